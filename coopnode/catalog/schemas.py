@@ -204,9 +204,9 @@ class TestimonialMetricSchema(ApiResponse, frozen=True, kw_only=True):
 
     name: str
     unit: str
-    was: Annotated[str | None, describe_field("Baseline value.")]
-    aim: Annotated[str, describe_field("Target agreed by buyer and seller.")]
-    reached: Annotated[str | None, describe_field("Latest measurement; null if there is none.")]
+    baseline: str | None
+    target: Annotated[str, describe_field("Target agreed by buyer and seller.")]
+    actual: Annotated[str | None, describe_field("Latest measurement; null if there is none.")]
 
 
 class TestimonialSchema(ApiResponse, frozen=True, kw_only=True):
@@ -221,7 +221,7 @@ class TestimonialSchema(ApiResponse, frozen=True, kw_only=True):
     goal: str
     result: Literal["reached", "partly", "not_reached"]
     text: str
-    measures: tuple[TestimonialMetricSchema, ...]
+    metrics: tuple[TestimonialMetricSchema, ...]
     minutes: Annotated[Count, describe_field("Minutes of help confirmed by the buyer.")]
     at_ms: TimestampMs
     age_s: AgeSeconds

@@ -26,16 +26,16 @@ from coopnode.goal_rooms.parsing import (
     resolve_item,
 )
 from coopnode.protocol.goal_rooms.changes import (
+    COMMITMENT,
     DELETED_FIELD,
-    HOURS,
     ISSUE,
     ITEM_KEY_BYTES,
     OFFER,
-    PROMISE,
     READING,
     ROW_PREFIX,
     SCENARIO,
     TASK,
+    TIME_ENTRY,
     ChangeKind,
 )
 from coopnode.protocol.goal_rooms.models import GoalProposal, GoalRoom, RoomItem
@@ -94,38 +94,38 @@ def run_action(actor: RoomActor, name: str, form: object) -> list[ChangeDict]:
 # Chat and participants
 
 
-@room_action("say", "text", "about")
+@room_action("comment", "text", "item")
 def post_message(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
-    """Post a chat message: `text`, and optionally `about`, the key of an item."""
-    change: ChangeDict = {"do": ChangeKind.CHAT, "text": require_text(form, "text", "Enter a message.")}
-    if get_text(form, "about"):
-        change["about"] = _resolve_any_item(actor.room, get_text(form, "about")).key
+    """Post a chat message: `text`, and optionally `item`, the key of an item."""
+    change: ChangeDict = {"type": ChangeKind.COMMENT, "text": require_text(form, "text", "Enter a message.")}
+    if get_text(form, "item"):
+        change["item"] = _resolve_any_item(actor.room, get_text(form, "item")).key
     return [change]
 
 
-@room_action("remove", "who", "why")
+@room_action("remove_participant", "participant", "reason")
 def remove_participant(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
-    """Remove a participant: `who` and `why`."""
-    party = parsing.resolve_participant(actor.room, require_text(form, "who", "Choose a participant."))
+    """Remove a participant: `participant` and `reason`."""
+    party = parsing.resolve_participant(actor.room, require_text(form, "participant", "Choose a participant."))
     if party == actor.room.buyer:
         raise InvalidInputError("The buyer owns the room and cannot be removed.")
-    return [{"do": ChangeKind.REMOVE, "who": party, "why": get_text(form, "why")}]
+    return [{"type": ChangeKind.REMOVE, "party": party, "reason": get_text(form, "reason")}]
 
 
-@room_action("leave", "why")
+@room_action("leave", "reason")
 def leave_room(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
-    """Leave the room: `why`."""
+    """Leave the room: `reason`."""
     if actor.party == actor.room.buyer:
         raise InvalidInputError("The buyer cannot leave. Close the room by recording the outcome instead.")
-    return [{"do": ChangeKind.LEAVE, "why": get_text(form, "why")}]
+    return [{"type": ChangeKind.LEAVE, "reason": get_text(form, "reason")}]
 
 
 # Goal and metrics
 
 
-@room_action("propose", "goal", "problem", "constraints", "budget", "measures", "why")
+@room_action("propose", "goal", "problem", "constraints", "budget", "metrics", "reason")
 def propose_goal(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
-    """Propose a goal: `goal`, `problem`, `constraints`, `budget`, `measures` and `why`.
+    """Propose a goal: `goal`, `problem`, `constraints`, `budget`, `metrics` and `reason`.
 
     An omitted field keeps its last proposed or adopted value; an empty field is cleared.
     """
@@ -133,7 +133,7 @@ def propose_goal(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     current = pending[-1].terms if pending else {} if adopted is None else adopted.terms
     terms: ChangeDict = {
         "goal": get_text(form, "goal") or require_text(current, "goal", "Enter a goal."),
-        "measures": parsing.parse_metrics(form["measures"]) if "measures" in form else current.get("measures", []),
+        "metrics": parsing.parse_metrics(form["metrics"]) if "metrics" in form else current.get("metrics", []),
     }
     for name in ("problem", "constraints"):
         value = get_text(form if name in form else current, name)
@@ -147,20 +147,20 @@ def propose_goal(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
         raise InvalidInputError("This has already been proposed. Sign it or make a change.")
     if not pending and current == terms:
         raise InvalidInputError("This goal has already been agreed.")
-    return [{"do": ChangeKind.PROPOSE, "terms": terms, **_get_reason_field(form)}]
+    return [{"type": ChangeKind.PROPOSE, "terms": terms, **_get_reason_field(form)}]
 
 
 @room_action("agree", "proposal")
 def sign_proposal(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Sign the `proposal` with the given ID, or the one awaiting this participant."""
-    return [{"do": ChangeKind.AGREE, "proposal": _resolve_proposal(actor, form).proposal_id}]
+    return [{"type": ChangeKind.AGREE, "proposal": _resolve_proposal(actor, form).proposal_id}]
 
 
-@room_action("decline", "why", "proposal")
+@room_action("decline", "reason", "proposal")
 def decline_proposal(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
-    """Decline a proposal, giving a reason in `why`."""
-    reason = require_text(form, "why", "Enter a reason for declining. The other participants will see it.")
-    return [{"do": ChangeKind.DECLINE, "proposal": _resolve_proposal(actor, form).proposal_id, "why": reason}]
+    """Decline a proposal, giving a reason in `reason`."""
+    reason = require_text(form, "reason", "Enter a reason for declining. The other participants will see it.")
+    return [{"type": ChangeKind.DECLINE, "proposal": _resolve_proposal(actor, form).proposal_id, "reason": reason}]
 
 
 def _resolve_proposal(actor: RoomActor, form: ActionInput) -> GoalProposal:
@@ -178,7 +178,7 @@ def _resolve_proposal(actor: RoomActor, form: ActionInput) -> GoalProposal:
 # Scenarios
 
 
-@room_action("scenario", "name", "text", "table", "rows", "key")
+@room_action("save_scenario", "name", "text", "table", "rows", "key")
 def save_scenario(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Add a scenario, or edit one by `key`: `name`, `text` and a `table` of "name = value" lines.
 
@@ -201,7 +201,7 @@ def save_scenario(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
         "name": get_required_field(form, "name", existing, "Enter a name for the scenario."),
         **pick_text_fields(form, "text"),
     }
-    [change] = build_put_change(actor, SCENARIO, existing, diff_fields(existing, fields | rows))
+    [change] = build_upsert_change(actor, SCENARIO, existing, diff_fields(existing, fields | rows))
     # Add each new row in its own change: fields within a change are unordered, but rows are ordered.
     existing_fields = () if existing is None else existing.fields
     new = [name for name in rows if name in change["set"] and name not in existing_fields]
@@ -209,79 +209,86 @@ def save_scenario(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     return [change, *row_changes] if change["set"] else row_changes
 
 
-@room_action("choose", "key", "why")
+@room_action("choose_scenario", "key", "reason")
 def choose_scenario(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
-    """Choose the scenario `key` with a reason in `why`, replacing any earlier choice."""
+    """Choose the scenario `key` with a reason in `reason`, replacing any earlier choice."""
     chosen = resolve_item(actor.room, require_text(form, "key", "Choose a scenario."), SCENARIO)
     previous = [other for other in actor.room.iter_items(SCENARIO) if other.get("chosen") and other is not chosen]
     deselections = [
-        {"do": ChangeKind.PUT, "what": SCENARIO, "key": other.key, "set": {"chosen": False}} for other in previous
+        {"type": ChangeKind.UPSERT, "kind": SCENARIO, "key": other.key, "set": {"chosen": False}} for other in previous
     ]
-    fields = {"chosen": True, "why": get_text(form, "why")}
-    return [*deselections, {"do": ChangeKind.PUT, "what": SCENARIO, "key": chosen.key, "set": fields}]
+    fields = {"chosen": True, "reason": get_text(form, "reason")}
+    return [*deselections, {"type": ChangeKind.UPSERT, "kind": SCENARIO, "key": chosen.key, "set": fields}]
 
 
-# Tasks and promises
+# Tasks and commitments
 
 
-@room_action("task", "title", "text", "who", "due", "state", "milestone", "needs", "after", "evidence", "key")
+@room_action(
+    "save_task", "title", "text", "assignee", "due", "status", "milestone", "supplies", "depends_on", "evidence", "key"
+)
 def save_task(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Add a task, or edit one by `key`.
 
-    Fields: `title`, `text`, `who`, `due`, `state` (open, doing, done, dropped), `milestone`, `needs` (shopping list
-    lines), `after` (keys of prerequisite tasks) and `evidence` (appended).
+    Fields: `title`, `text`, `assignee`, `due`, `status` (open, in_progress, done, canceled), `milestone`, `supplies` (shopping list
+    lines), `depends_on` (keys of prerequisite tasks) and `evidence` (appended).
     """
     existing = get_edited_item(actor, form, TASK)
     fields: ChangeDict = {
         "title": get_required_field(form, "title", existing, "Enter a title for the task."),
-        **pick_text_fields(form, "text", "needs"),
+        **pick_text_fields(form, "text", "supplies"),
     }
-    if "who" in form:
-        fields["who"] = parsing.resolve_assignee(actor.room, form)
+    if "assignee" in form:
+        fields["assignee"] = parsing.resolve_assignee(actor.room, form)
     if "due" in form:
         fields["due_ms"] = get_date_ms(form, "due")
-    if get_text(form, "state"):
-        fields["state"] = get_text(form, "state").lower()
+    if get_text(form, "status"):
+        fields["status"] = get_text(form, "status").lower()
     if "milestone" in form:
         fields["milestone"] = get_bool(form, "milestone")
     change: ChangeDict = {"fields": diff_fields(existing, fields)}
-    if "after" in form:
-        new_keys = {resolve_item(actor.room, query, TASK).key for query in parsing.get_list(form, "after")}
-        old_keys = set() if existing is None else set(existing.get_list("after"))
-        change |= {"add": {"after": sorted(new_keys - old_keys)}, "drop": {"after": sorted(old_keys - new_keys)}}
+    if "depends_on" in form:
+        new_keys = {resolve_item(actor.room, query, TASK).key for query in parsing.get_list(form, "depends_on")}
+        old_keys = set() if existing is None else set(existing.get_list("depends_on"))
+        change |= {
+            "add": {"depends_on": sorted(new_keys - old_keys)},
+            "remove": {"depends_on": sorted(old_keys - new_keys)},
+        }
     if parsing.get_list(form, "evidence"):
         change.setdefault("add", {})["evidence"] = parsing.get_list(form, "evidence")
-    return build_put_change(actor, TASK, existing, **change)
+    return build_upsert_change(actor, TASK, existing, **change)
 
 
-@room_action("promise", "text", "who", "due", "key")
-def save_promise(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
-    """Add a promise, or edit one by `key`: `text`, `who` (the assignee) and `due`."""
-    existing = get_edited_item(actor, form, PROMISE)
+@room_action("save_commitment", "text", "assignee", "due", "key")
+def save_commitment(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
+    """Add a commitment, or edit one by `key`: `text`, `assignee` (the assignee) and `due`."""
+    existing = get_edited_item(actor, form, COMMITMENT)
     fields: ChangeDict = {"text": get_required_field(form, "text", existing, "Describe what was promised.")}
-    if "who" in form:
-        fields["who"] = parsing.resolve_assignee(actor.room, form)
+    if "assignee" in form:
+        fields["assignee"] = parsing.resolve_assignee(actor.room, form)
     if "due" in form:
         fields["due_ms"] = get_date_ms(form, "due")
-    return build_put_change(actor, PROMISE, existing, diff_fields(existing, fields))
+    return build_upsert_change(actor, COMMITMENT, existing, diff_fields(existing, fields))
 
 
-@room_action("take", "key", "taken", "why")
-def answer_promise(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
-    """Accept the promise `key`, or decline it with `taken` = "no" and a reason in `why`."""
-    item = resolve_item(actor.room, require_text(form, "key", "Choose a promise."), PROMISE)
-    is_declined = bool(get_text(form, "taken")) and not get_bool(form, "taken")
+@room_action("answer_commitment", "key", "response", "reason")
+def answer_commitment(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
+    """Accept the commitment `key`, or decline it with `response` = "declined" and a reason in `reason`."""
+    item = resolve_item(actor.room, require_text(form, "key", "Choose a commitment."), COMMITMENT)
+    response = get_text(form, "response").lower() or "accepted"
+    if response not in ("accepted", "declined"):
+        raise InvalidInputError("The response must be accepted or declined.")
     reason = (
-        require_text(form, "why", "Enter a reason for declining. The other participants will see it.")
-        if is_declined
-        else get_text(form, "why")
+        require_text(form, "reason", "Enter a reason for declining. The other participants will see it.")
+        if response == "declined"
+        else get_text(form, "reason")
     )
     return [
         {
-            "do": ChangeKind.PUT,
-            "what": PROMISE,
+            "type": ChangeKind.UPSERT,
+            "kind": COMMITMENT,
             "key": item.key,
-            "set": {"taken": "no" if is_declined else "yes", "why": reason},
+            "set": {"response": response, "reason": reason},
         }
     ]
 
@@ -289,12 +296,12 @@ def answer_promise(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
 # After the purchase
 
 
-@room_action("reading", "measure", "value", "on", "text")
+@room_action("add_reading", "metric", "value", "date", "text")
 def record_reading(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
-    """Record a metric reading: `measure` (its name), `value`, `on` (default today) and `text`."""
+    """Record a metric reading: `metric` (its name), `value`, `date` (default today) and `text`."""
     terms = None if actor.room.adopted_proposal is None else actor.room.adopted_proposal.terms
-    metric_names = [metric["name"] for metric in terms["measures"]] if terms else []
-    query = get_line(form, "measure") or (metric_names[0] if len(metric_names) == 1 else "")
+    metric_names = [metric["name"] for metric in terms["metrics"]] if terms else []
+    query = get_line(form, "metric") or (metric_names[0] if len(metric_names) == 1 else "")
     matches = [name for name in metric_names if name.casefold() == query.casefold()] or [
         name for name in metric_names if query and name.casefold().startswith(query.casefold())
     ]
@@ -302,92 +309,94 @@ def record_reading(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
         raise InvalidInputError(
             f"Choose a metric: {', '.join(metric_names)}." if metric_names else "No metrics have been agreed yet."
         )
-    unit = next(metric.get("unit", "") for metric in terms["measures"] if metric["name"] == matches[0]) if terms else ""
+    unit = next(metric.get("unit", "") for metric in terms["metrics"] if metric["name"] == matches[0]) if terms else ""
     value = parsing.normalize_decimal(require_text(form, "value", "Enter the measured value."), unit)
-    on_ms = get_date_ms(form, "on")
-    fields = {"measure": matches[0], "value": value, "on_ms": actor.now_ms if on_ms is None else on_ms}
-    return build_put_change(actor, READING, None, {**fields, **diff_fields(None, pick_text_fields(form, "text"))})
+    on_ms = get_date_ms(form, "date")
+    fields = {"metric": matches[0], "value": value, "date_ms": actor.now_ms if on_ms is None else on_ms}
+    return build_upsert_change(actor, READING, None, {**fields, **diff_fields(None, pick_text_fields(form, "text"))})
 
 
-@room_action("issue", "text", "who", "due", "answer", "state", "key")
+@room_action("save_issue", "text", "assignee", "due", "resolution", "status", "key")
 def save_issue(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
-    """Report an issue (`text`, `who`, `due`), or resolve one by `key` with an `answer`."""
+    """Report an issue (`text`, `assignee`, `due`), or resolve one by `key` with a `resolution`."""
     existing = get_edited_item(actor, form, ISSUE)
     fields: ChangeDict = {
         "text": get_required_field(form, "text", existing, "Describe the issue."),
-        **pick_text_fields(form, "answer"),
+        **pick_text_fields(form, "resolution"),
     }
-    if "who" in form:
-        fields["who"] = parsing.resolve_assignee(actor.room, form)
+    if "assignee" in form:
+        fields["assignee"] = parsing.resolve_assignee(actor.room, form)
     if "due" in form:
         fields["due_ms"] = get_date_ms(form, "due")
-    if get_text(form, "state") or get_text(form, "answer"):
-        fields["state"] = get_text(form, "state").lower() or "solved"
-    return build_put_change(actor, ISSUE, existing, diff_fields(existing, fields))
+    if get_text(form, "status") or get_text(form, "resolution"):
+        fields["status"] = get_text(form, "status").lower() or "resolved"
+    return build_upsert_change(actor, ISSUE, existing, diff_fields(existing, fields))
 
 
-@room_action("hours", "hours", "who", "on", "text")
+@room_action("log_hours", "hours", "assignee", "date", "text")
 def log_hours(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
-    """Log hours of help: `hours` (such as 1.5), `who` (default the actor), `on` (default today), `text`."""
+    """Log hours of help: `hours` (such as 1.5), `assignee` (default the actor), `date` (default today), `text`."""
     minutes = parsing.parse_hours(
         require_text(form, "hours", "Enter the number of hours, such as 1.5."), MAX_LOGGED_HOURS
     )
     helper = parsing.resolve_assignee(actor.room, form) or actor.party
-    on_ms = get_date_ms(form, "on")
-    fields = {"minutes": minutes, "who": helper, "on_ms": actor.now_ms if on_ms is None else on_ms}
-    return build_put_change(actor, HOURS, None, {**fields, **diff_fields(None, pick_text_fields(form, "text"))})
+    on_ms = get_date_ms(form, "date")
+    fields = {"minutes": minutes, "assignee": helper, "date_ms": actor.now_ms if on_ms is None else on_ms}
+    return build_upsert_change(actor, TIME_ENTRY, None, {**fields, **diff_fields(None, pick_text_fields(form, "text"))})
 
 
-@room_action("offer", "text", "price", "until", "goods")
+@room_action("add_offer", "text", "price", "expires", "skus")
 def make_offer(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
-    """Make an offer: `text`, `price` (free text), `until` and `goods` (the actor's own SKUs)."""
+    """Make an offer: `text`, `price` (free text), `expires` and `skus` (the actor's own SKUs)."""
     fields: ChangeDict = {"text": require_text(form, "text", "Describe your offer.")}
     if get_line(form, "price"):
         fields["price"] = get_line(form, "price")
-    if get_text(form, "until"):
-        fields["until_ms"] = get_date_ms(form, "until")
-    listings = [[actor.party[:-1], sku] for sku in parsing.get_list(form, "goods")]
-    return build_put_change(actor, OFFER, None, fields, add={"goods": listings} if listings else {})
+    if get_text(form, "expires"):
+        fields["expires_ms"] = get_date_ms(form, "expires")
+    listings = [[actor.party[:-1], sku] for sku in parsing.get_list(form, "skus")]
+    return build_upsert_change(actor, OFFER, None, fields, add={"listings": listings} if listings else {})
 
 
-@room_action("settle", "key", "field", "whose")
+@room_action("resolve_conflict", "key", "field", "author")
 def resolve_conflict(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
-    """Resolve concurrent writes to `field` of item `key` in favor of the participant `whose`.
+    """Resolve concurrent writes to `field` of item `key` in favor of the participant `author`.
 
-    Without `whose`, the current value is kept.
+    Without `author`, the current value is kept.
     """
     item = _resolve_any_item(actor.room, require_text(form, "key", "Choose an item."))
     register = item.fields.get(get_text(form, "field"))
     if register is None or not register.conflicts:
         raise InvalidInputError("This conflict has already been resolved.")
     names = {participant.party: participant.name for participant in actor.room.participants.values()}
-    candidates = [write.value for write in register.conflicts if names.get(write.author) == get_text(form, "whose")]
-    if get_text(form, "whose") and not candidates:
+    candidates = [write.value for write in register.conflicts if names.get(write.author) == get_text(form, "author")]
+    if get_text(form, "author") and not candidates:
         raise InvalidInputError("The value has changed in the meantime. Refresh and try again.")
     value = candidates[-1] if candidates else register.current.value
-    return [{"do": ChangeKind.PUT, "what": item.kind, "key": item.key, "set": {get_text(form, "field"): value}}]
+    return [{"type": ChangeKind.UPSERT, "kind": item.kind, "key": item.key, "set": {get_text(form, "field"): value}}]
 
 
-@room_action("drop", "key")
+@room_action("remove_item", "key")
 def delete_item(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Delete the item `key`. It remains in the history."""
     item = _resolve_any_item(actor.room, require_text(form, "key", "Choose an item."))
-    return [{"do": ChangeKind.PUT, "what": item.kind, "key": item.key, "set": {DELETED_FIELD: True}}]
+    return [{"type": ChangeKind.UPSERT, "kind": item.kind, "key": item.key, "set": {DELETED_FIELD: True}}]
 
 
-@room_action("close", "result", "why")
+@room_action("close", "result", "reason")
 def close_goal(_: RoomActor, form: ActionInput) -> list[ChangeDict]:
-    """Close the goal: `result` (reached, partly, not_reached) and `why`."""
-    reason = require_text(form, "why", "Briefly explain the outcome. It helps everyone next time.")
-    return [{"do": ChangeKind.CLOSE, "result": re.sub("[ -]", "_", get_text(form, "result").lower()), "why": reason}]
+    """Close the goal: `result` (reached, partly, not_reached) and `reason`."""
+    reason = require_text(form, "reason", "Briefly explain the outcome. It helps everyone next time.")
+    return [
+        {"type": ChangeKind.CLOSE, "result": re.sub("[ -]", "_", get_text(form, "result").lower()), "reason": reason}
+    ]
 
 
-@room_action("next", "title")
+@room_action("next_goal", "title")
 def start_next_goal(_: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Start the next goal, `title`, with the same participants."""
     return [
         {
-            "do": ChangeKind.NEXT_GOAL,
+            "type": ChangeKind.NEXT_GOAL,
             "title": " ".join(require_text(form, "title", "Enter a title for the next goal.").split()),
         }
     ]
@@ -396,24 +405,24 @@ def start_next_goal(_: RoomActor, form: ActionInput) -> list[ChangeDict]:
 # Helpers
 
 
-def build_put_change(
+def build_upsert_change(
     actor: RoomActor,
     kind: str,
     existing: RoomItem | None,
     fields: ChangeDict,
     add: ChangeDict | None = None,
-    drop: ChangeDict | None = None,
+    remove: ChangeDict | None = None,
 ) -> list[ChangeDict]:
     """Return the change that creates or updates an item. Raises InvalidInputError if it is empty."""
     lists = {
         name: nonempty
-        for name, values in (("add", add), ("drop", drop))
+        for name, values in (("add", add), ("remove", remove))
         if (nonempty := {list_name: elements for list_name, elements in (values or {}).items() if elements})
     }
     if not fields and not lists:
         raise InvalidInputError("Nothing has changed.")
     key = actor.context.env.random_bytes(ITEM_KEY_BYTES) if existing is None else existing.key
-    return [{"do": ChangeKind.PUT, "what": kind, "key": key, **({"set": fields} if fields else {}), **lists}]
+    return [{"type": ChangeKind.UPSERT, "kind": kind, "key": key, **({"set": fields} if fields else {}), **lists}]
 
 
 def get_edited_item(actor: RoomActor, form: ActionInput, kind: str) -> RoomItem | None:
@@ -439,4 +448,4 @@ def pick_text_fields(form: ActionInput, *names: str) -> ChangeDict:
 
 
 def _get_reason_field(form: ActionInput) -> ChangeDict:
-    return {"why": get_text(form, "why")} if get_text(form, "why") else {}
+    return {"reason": get_text(form, "reason")} if get_text(form, "reason") else {}

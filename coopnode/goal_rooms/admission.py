@@ -74,9 +74,9 @@ def get_room_membership(
     ]
     for decoded in sorted(orphans, key=lambda decoded: (decoded.entry.at_ms, decoded.entry.entry_id)):
         for change in _decode_changes(decoded):
-            if change.get("do") in (ChangeKind.INVITE, ChangeKind.REMOVE) and type(change.get("who")) is bytes:
-                statuses[change["who"]] = (
-                    RoomMembership.ACTIVE if change["do"] == ChangeKind.INVITE else RoomMembership.REMOVED
+            if change.get("type") in (ChangeKind.INVITE, ChangeKind.REMOVE) and type(change.get("party")) is bytes:
+                statuses[change["party"]] = (
+                    RoomMembership.ACTIVE if change["type"] == ChangeKind.INVITE else RoomMembership.REMOVED
                 )
     return min(
         (status for party, status in statuses.items() if get_party_member_id(party) == member_id),
@@ -108,15 +108,15 @@ def _get_work_used(mailbox: MessageBox, member_id: bytes) -> int:
     return changes if hour == mailbox.context.env.now_ms() // HOUR_MS else 0
 
 
-def admit_message(mailbox: MessageBox, letter: DirectMessage) -> None:
+def admit_message(mailbox: MessageBox, message: DirectMessage) -> None:
     """Reject a message that exceeds a quota. The sender keeps it and retries."""
-    with charge_work_to(mailbox, letter.member_id):
-        _check_admission(mailbox, letter)
+    with charge_work_to(mailbox, message.member_id):
+        _check_admission(mailbox, message)
 
 
-def _check_admission(mailbox: MessageBox, letter: DirectMessage) -> None:
-    rooms, room_id, sender = mailbox.tx.goal_rooms, letter.body["room"], letter.member_id
-    if sender == mailbox.context.member_id or "give" not in letter.body:
+def _check_admission(mailbox: MessageBox, message: DirectMessage) -> None:
+    rooms, room_id, sender = mailbox.tx.goal_rooms, message.body["room"], message.member_id
+    if sender == mailbox.context.member_id or "entries" not in message.body:
         return
     if not rooms.has_room(room_id):
         if rooms.count_rooms_with_member(mailbox.context.env.now_ms() - DAY_MS, sender) >= MAX_NEW_ROOMS_PER_DAY:
@@ -127,7 +127,7 @@ def _check_admission(mailbox: MessageBox, letter: DirectMessage) -> None:
         raise ProtocolError(RejectionReason.QUOTA, "this room is full on this node")
     loaded, causal_order = load_room(mailbox.tx, room_id)
     if loaded is None:
-        if size >= MAX_ROOTLESS_BYTES and all(decoded.entry.parents for decoded in _decode_entries(letter)):
+        if size >= MAX_ROOTLESS_BYTES and all(decoded.entry.parents for decoded in _decode_entries(message)):
             raise ProtocolError(RejectionReason.QUOTA, "the first entry of this room has not arrived yet")
         return
     # Cap each member's share, so that one member cannot fill the room for everyone.
@@ -139,7 +139,7 @@ def _check_admission(mailbox: MessageBox, letter: DirectMessage) -> None:
         >= MAX_ROOM_CHANGES
     ):
         raise ProtocolError(RejectionReason.QUOTA, "this room is full on this node")
-    offered = [decoded for decoded in _decode_entries(letter) if decoded.entry.entry_id not in loaded.entries]
+    offered = [decoded for decoded in _decode_entries(message) if decoded.entry.entry_id not in loaded.entries]
     buyer_entries = [
         decoded for decoded in offered if decoded.entry.author == loaded.room.buyer and _is_authentic(mailbox, decoded)
     ]
@@ -172,10 +172,10 @@ def _count_changes_by_member(entries: Iterable[DecodedRoomEntry]) -> Counter[byt
     return counts
 
 
-def _decode_entries(letter: DirectMessage) -> list[DecodedRoomEntry]:
+def _decode_entries(message: DirectMessage) -> list[DecodedRoomEntry]:
     """Return the decodable entries of a message. Errors are reported later, on ingest."""
     entries = []
-    for data, payload in letter.body["give"]:
+    for data, payload in message.body["entries"]:
         try:
             entries.append(DecodedRoomEntry(entry.decode_entry(data), payload))
         except ProtocolError:

@@ -28,7 +28,7 @@ from coopnode.goal_rooms.service import MEMBER_SEAT
 from coopnode.governance import calendar
 from coopnode.governance.views import GovernanceView
 from coopnode.inventory.exporters.operations import get_seller_info
-from coopnode.protocol.goal_rooms.changes import ISSUE, OFFER, PROMISE, RENEWAL, TASK
+from coopnode.protocol.goal_rooms.changes import COMMITMENT, ISSUE, OFFER, RENEWAL, TASK
 from coopnode.protocol.goal_rooms.models import GoalRoom
 from coopnode.protocol.messaging import messages
 from coopnode.storage import Transaction
@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from icalendar import Event
 
 MEDIA_TYPE = calendar.MEDIA_TYPE
-CALENDAR_TOKEN_KEY = "dates_link"  # noqa: S105 (the name of a key, not a secret)
+CALENDAR_TOKEN_KEY = "calendar_token"  # noqa: S105 (the name of a key, not a secret)
 """Key in `meta` for the encrypted calendar token."""
 _ENCRYPTION_CONTEXT = "link of the member's calendar"
 
@@ -92,7 +92,7 @@ def render_member_calendar(tx: Transaction, context: NodeContext, token: str) ->
     unvoted = {poll["id"] for poll in governance.list_awaiting_ballot()}
     events = list(calendar.iter_events(governance.list_polls(), now_ms, unvoted))
     for summary in tx.goal_rooms.list_summaries():
-        if summary.state != "left":
+        if summary.status != "left":
             events += _iter_events(
                 service.require_room(tx, context, summary.room_id).room,
                 messages.make_party_id(context.member_id),
@@ -106,30 +106,30 @@ def iter_due_dates(room: GoalRoom, party: bytes) -> Iterator[RoomDueDate]:
     if room.get_active_participant(party) is None:
         return
     for renewal in room.iter_items(RENEWAL):
-        if renewal.get("ends_ms") is not None:
+        if renewal.get("expires_ms") is not None:
             is_mine, days = (
                 party == room.buyer and notifications.needs_renewal_decision(renewal),
-                renewal.get("days", notifications.DEFAULT_NOTICE_DAYS),
+                renewal.get("notice_days", notifications.DEFAULT_NOTICE_DAYS),
             )
             yield RoomDueDate(
-                f"{RENEWAL}-{renewal.key.hex()}", renewal.get("ends_ms"), renewal.get("title"), is_mine, days
+                f"{RENEWAL}-{renewal.key.hex()}", renewal.get("expires_ms"), renewal.get("title"), is_mine, days
             )
     if room.outcome is not None:
         return
-    for kind in (TASK, PROMISE, ISSUE, OFFER):
+    for kind in (TASK, COMMITMENT, ISSUE, OFFER):
         for renewal in room.iter_items(kind):
-            due_ms = renewal.get("until_ms" if kind == OFFER else "due_ms")
-            if due_ms is not None and renewal.get("state", "") not in FINISHED_STATES:
+            due_ms = renewal.get("expires_ms" if kind == OFFER else "due_ms")
+            if due_ms is not None and renewal.get("status", "") not in FINISHED_STATES:
                 yield RoomDueDate(
                     f"{kind}-{renewal.key.hex()}",
                     due_ms,
                     get_item_label(renewal).partition("\n")[0],
-                    renewal.get("who") == party,
+                    renewal.get("assignee") == party,
                 )
-    for number, renewal in enumerate([] if room.adopted_proposal is None else room.adopted_proposal.terms["measures"]):
-        if "by_ms" in renewal:
-            title = f"{renewal['name']}: {renewal['to']} {renewal.get('unit', '')}".strip()
-            yield RoomDueDate(f"measure{number}-{room.room_id.hex()}", renewal["by_ms"], title, party == room.buyer)
+    for number, renewal in enumerate([] if room.adopted_proposal is None else room.adopted_proposal.terms["metrics"]):
+        if "due_ms" in renewal:
+            title = f"{renewal['name']}: {renewal['target']} {renewal.get('unit', '')}".strip()
+            yield RoomDueDate(f"measure{number}-{room.room_id.hex()}", renewal["due_ms"], title, party == room.buyer)
 
 
 def _load_token(tx: Transaction, context: NodeContext) -> str:

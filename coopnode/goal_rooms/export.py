@@ -33,7 +33,7 @@ _INLINE_MARKUP = re.compile(r"([\\`*_\[\]<>|~&#$])")
 """Characters with a Markdown meaning anywhere in a line."""
 _BLOCK_MARKUP = re.compile(r"([-+=:]|\d{1,9}(?=[.)]))")
 """Line prefixes that start a list, heading or table."""
-_ID_FIELDS = frozenset({"thread", "member", "task", "after", "proposal", "reference"})
+_ID_FIELDS = frozenset({"thread", "seller", "task", "depends_on", "proposal", "testimonial"})
 """Binary ID fields, which appear in the JSON history but not in Markdown."""
 _BIDI_CONTROLS = frozenset("\u202a\u202b\u202c\u202d\u202e\u2066\u2067\u2068\u2069")
 _CONTROL_CATEGORIES = frozenset({"Cc", "Cs", "Zl", "Zp"})
@@ -59,12 +59,12 @@ def export_room(
 
 
 def serialize_history(room: GoalRoom) -> Iterator[Json]:
-    """Yield the history records in order. `before` holds the overwritten values."""
+    """Yield the history records in order. `old_values` holds the overwritten values."""
     current_values: dict[tuple[bytes, str], Any] = {}
     for record in room.history:
         change = record.change or {}
         before = {}
-        if change.get("do") == ChangeKind.PUT and record.reason is None:
+        if change.get("type") == ChangeKind.UPSERT and record.reason is None:
             for name, value in change.get("set", {}).items():
                 field_key = change["key"], name
                 if field_key in current_values:
@@ -72,13 +72,13 @@ def serialize_history(room: GoalRoom) -> Iterator[Json]:
                 current_values[field_key] = value
         yield {
             "entry": record.entry.entry_id.hex(),
-            "who": _get_participant_name(room, record.entry.author),
+            "author": _get_participant_name(room, record.entry.author),
             "at_ms": record.entry.at_ms,
-            "is_kept_from_us": record.change is None and record.reason is None,
+            "is_withheld": record.change is None and record.reason is None,
             "change": {name: _to_json_value(room, name, value) for name, value in change.items()},
-            "about": _get_changed_item_label(room, record),
-            "before": before,
-            "ignored": record.detail if record.reason is not None else "",
+            "item_label": _get_changed_item_label(room, record),
+            "old_values": before,
+            "rejection_reason": record.detail if record.reason is not None else "",
         }
 
 
@@ -97,7 +97,7 @@ def _get_participant_name(room: GoalRoom, party: bytes) -> str:
 def _to_json_value(room: GoalRoom, name: str, value: Any) -> Any:
     """Convert a value for JSON: parties become names, and other bytes become hex."""
     if isinstance(value, bytes):
-        return _get_participant_name(room, value) if name == "who" else value.hex()
+        return _get_participant_name(room, value) if name in ("party", "assignee") else value.hex()
     if isinstance(value, Mapping):
         return {str(key): _to_json_value(room, str(key), element) for key, element in value.items()}
     if isinstance(value, list | tuple):
@@ -148,57 +148,57 @@ def render_markdown(view: Json, history: Sequence[Json]) -> str:
     """Render a room view and its history as Markdown."""
     writer = _MarkdownWriter()
     writer.add_heading(1, escape_inline(view["title"]))
-    writer.add_facts((_("Created"), _format_time(view["begun_ms"])), (_("Viewed by"), view["me"]))
-    for outcome in filter(None, (view["closing"], *reversed(view["before"]))):
+    writer.add_facts((_("Created"), _format_time(view["created_ms"])), (_("Viewed by"), view["viewer_name"]))
+    for outcome in filter(None, (view["outcome"], *reversed(view["past_outcomes"]))):
         writer.add_heading(2, _("Outcome"))
         writer.add_facts(
             (_("Result"), _format_result(outcome["result"])),
             (_("Date"), _format_time(outcome["at_ms"])),
             (_("Goal"), outcome["title"]),
         )
-        writer.add_quote(outcome["why"])
+        writer.add_quote(outcome["reason"])
         writer.add_quote(outcome["goal"] if outcome["goal"] != outcome["title"] else "", _("Goal"))
     if view["terms"] is not None:
         writer.add_heading(2, _("Goal and metrics"))
-        _write_proposal(writer, view["terms"], view["measures"])
-    if view["measured_before"]:
+        _write_proposal(writer, view["terms"], view["metrics"])
+    if view["past_readings"]:
         writer.add_heading(2, _("Readings for earlier goals"))
     writer.add_table(
         (_("Metric"), _("Date"), _("Value"), _("By"), _("Note")),
         (
             (
-                reading["measure"],
-                format_date(reading["on_ms"] or reading["at_ms"]),
+                reading["metric"],
+                format_date(reading["date_ms"] or reading["at_ms"]),
                 reading["value"],
                 reading["author"],
                 reading["text"],
             )
-            for reading in view["measured_before"]
+            for reading in view["past_readings"]
         ),
     )
     for proposal in view["proposals"]:
         writer.add_heading(2, _("Proposal awaiting signatures"))
-        _write_proposal(writer, proposal, proposal["measures"])
+        _write_proposal(writer, proposal, proposal["metrics"])
     _write_scenarios(writer, view["scenarios"])
     _write_plan(writer, view)
     _write_follow_up(writer, view)
     writer.add_heading(2, _("Participants"))
-    for proposal in view["people"]:
-        state = "" if proposal["is_in"] else _("no longer in the room")
+    for proposal in view["participants"]:
+        state = "" if proposal["is_active"] else _("no longer in the room")
         writer.add_item(
             proposal["name"],
             (_("Role"), proposal["role"]),
             (_("Member"), proposal["member_name"]),
             ("", state),
-            ("", proposal["why"]),
+            ("", proposal["leave_reason"]),
         )
     writer.add_heading(2, _("Chat"))
-    for proposal in view["talk"]:
-        writer.add_item(proposal["who"], ("", _format_time(proposal["at_ms"])), text=proposal["text"])
+    for proposal in view["messages"]:
+        writer.add_item(proposal["author"], ("", _format_time(proposal["at_ms"])), text=proposal["text"])
     writer.add_heading(2, _("History"))
     writer.add_paragraph(_("All changes, including overwritten and rejected ones."))
     for proposal in history:
-        writer.add_item(proposal["who"], ("", _format_time(proposal["at_ms"])), *_describe_history_record(proposal))
+        writer.add_item(proposal["author"], ("", _format_time(proposal["at_ms"])), *_describe_history_record(proposal))
     return writer.render()
 
 
@@ -258,14 +258,14 @@ def _write_proposal(writer: _MarkdownWriter, proposal: Json, metrics: Sequence[J
     writer.add_quote(proposal["constraints"], _("Constraints"))
     writer.add_facts(
         (_("Budget"), proposal["budget"] and proposal["budget"]["text"]),
-        (_("Proposed by"), f"{proposal['who']}, {_format_time(proposal['at_ms'])}"),
-        (_("Reason"), proposal["why"]),
+        (_("Proposed by"), f"{proposal['author']}, {_format_time(proposal['at_ms'])}"),
+        (_("Reason"), proposal["reason"]),
         *(
-            (_("Signed by"), f"{signature['who']}, {_format_time(signature['at_ms'])}")
-            for signature in proposal["signed"]
+            (_("Signed by"), f"{signature['name']}, {_format_time(signature['at_ms'])}")
+            for signature in proposal["signatures"]
         ),
-        *((_("Not signed by"), name) for name in proposal["missing"]),
-        *((_("Declined by"), f"{refusal['who']}: {refusal['why']}") for refusal in proposal["declined"]),
+        *((_("Not signed by"), name) for name in proposal["pending_signers"]),
+        *((_("Declined by"), f"{refusal['name']}: {refusal['reason']}") for refusal in proposal["declines"]),
     )
     writer.add_table(
         (_("Metric"), _("Unit"), _("From"), _("To"), _("Due"), _("Current"), _("Measurement method")),
@@ -273,11 +273,11 @@ def _write_proposal(writer: _MarkdownWriter, proposal: Json, metrics: Sequence[J
             (
                 metric["name"],
                 metric["unit"],
-                metric["from"],
-                metric["to"],
-                format_date(metric["by_ms"]),
-                metric.get("now"),
-                metric["how"],
+                metric["baseline"],
+                metric["target"],
+                format_date(metric["due_ms"]),
+                metric.get("current"),
+                metric["method"],
             )
             for metric in metrics
         ),
@@ -288,7 +288,7 @@ def _write_proposal(writer: _MarkdownWriter, proposal: Json, metrics: Sequence[J
         (
             (
                 name,
-                format_date(reading["on_ms"] or reading["at_ms"]),
+                format_date(reading["date_ms"] or reading["at_ms"]),
                 reading["value"],
                 reading["author"],
                 reading["text"],
@@ -304,30 +304,30 @@ def _write_scenarios(writer: _MarkdownWriter, scenarios: Sequence[Json]) -> None
     for scenario in scenarios:
         writer.add_heading(3, escape_inline(scenario["name"]))
         writer.add_facts(
-            (_("Chosen"), (scenario["why"] or _("yes")) if scenario["chosen"] else ""), (_("By"), scenario["author"])
+            (_("Chosen"), (scenario["reason"] or _("yes")) if scenario["chosen"] else ""), (_("By"), scenario["author"])
         )
         writer.add_quote(scenario["text"])
         writer.add_table(
             (_("Row"), _("Formula"), _("Low"), _("Likely"), _("High")),
             (
-                (row["name"], row["said"], row["low"], row["likely"], row["high"] or row["error_message"])
+                (row["name"], row["source"], row["low"], row["likely"], row["high"] or row["error_message"])
                 for row in scenario["rows"]
             ),
         )
 
 
 def _write_plan(writer: _MarkdownWriter, view: Json) -> None:
-    """Write tasks, promises, orders and offers."""
+    """Write tasks, commitments, orders and offers."""
     if view["tasks"]:
         writer.add_heading(2, _("Plan"))
     for task in view["tasks"]:
-        after = ", ".join(str(prerequisite["title"]) for prerequisite in task["after"])
+        after = ", ".join(str(prerequisite["title"]) for prerequisite in task["depends_on"])
         writer.add_item(
             task["title"],
             ("", _("milestone") if task["milestone"] else ""),
             *(
-                (_("Status"), task["state"]),
-                (_("Assignee"), task["who"]),
+                (_("Status"), task["status"]),
+                (_("Assignee"), task["assignee"]),
                 (_("Due"), format_date(task["due_ms"])),
                 (_("Depends on"), after),
             ),
@@ -335,17 +335,17 @@ def _write_plan(writer: _MarkdownWriter, view: Json) -> None:
             *_describe_conflicts(task),
             text=task["text"],
         )
-        if task["needs"]:
-            writer.add_quote(task["needs"], _("Supplies needed"))
-    if view["promises"]:
-        writer.add_heading(2, _("Promises"))
-    for task in view["promises"]:
-        taken = {"yes": _("accepted"), "no": _("declined")}.get(task["taken"], _("not answered"))
+        if task["supplies"]:
+            writer.add_quote(task["supplies"], _("Supplies needed"))
+    if view["commitments"]:
+        writer.add_heading(2, _("Commitments"))
+    for task in view["commitments"]:
+        taken = {"accepted": _("accepted"), "declined": _("declined")}.get(task["response"], _("not answered"))
         details = [
-            (_("Assignee"), task["who"]),
+            (_("Assignee"), task["assignee"]),
             (_("Due"), format_date(task["due_ms"])),
             ("", taken),
-            (_("Reason"), task["why"]),
+            (_("Reason"), task["reason"]),
         ]
         writer.add_item(task["author"], *details, *_describe_conflicts(task), text=task["text"])
     if view["orders"]:
@@ -357,7 +357,7 @@ def _write_plan(writer: _MarkdownWriter, view: Json) -> None:
             (
                 order["title"],
                 order["number"],
-                order["owner"],
+                order["seller"],
                 order["status"],
                 order["total"] and order["total"]["text"],
                 titles.get(order["task"]),
@@ -368,10 +368,10 @@ def _write_plan(writer: _MarkdownWriter, view: Json) -> None:
     if view["offers"]:
         writer.add_heading(2, _("Offers"))
     for task in view["offers"]:
-        goods = ", ".join(listing["sku"] for listing in task["goods"])
+        goods = ", ".join(listing["sku"] for listing in task["listings"])
         details = [
             (_("Price"), task["price"]),
-            (_("Valid until"), format_date(task["until_ms"])),
+            (_("Valid until"), format_date(task["expires_ms"])),
             (_("Products"), goods),
         ]
         writer.add_item(task["author"], *details, text=task["text"])
@@ -382,42 +382,47 @@ def _write_follow_up(writer: _MarkdownWriter, view: Json) -> None:
     if view["issues"]:
         writer.add_heading(2, _("Issues"))
     for issue in view["issues"]:
-        solved = _("solved") if issue["state"] == "solved" else _("open")
+        solved = _("solved") if issue["status"] == "resolved" else _("open")
         details = (
             ("", solved),
-            (_("Assignee"), issue["who"]),
+            (_("Assignee"), issue["assignee"]),
             (_("Due"), format_date(issue["due_ms"])),
-            (_("Resolution"), issue["answer"]),
+            (_("Resolution"), issue["resolution"]),
         )
         writer.add_item(issue["author"], *details, *_describe_conflicts(issue), text=issue["text"])
     if view["renewals"]:
         writer.add_heading(2, _("Renewals"))
     for issue in view["renewals"]:
-        answer = {"next": _("becomes the next goal"), "end": _("not renewed")}.get(issue["answer"], "")
+        answer = {"next_goal": _("becomes the next goal"), "expire": _("not renewed")}.get(issue["decision"], "")
         facts = (
-            (_("Expires"), format_date(issue["ends_ms"])),
-            (_("Provider"), issue["who"]),
+            (_("Expires"), format_date(issue["expires_ms"])),
+            (_("Provider"), issue["assignee"]),
             ("", answer),
-            (_("Reason"), issue["why"]),
+            (_("Reason"), issue["reason"]),
         )
         writer.add_item(issue["title"], *facts, *_describe_conflicts(issue), text=issue["text"])
-    if view["hours"]:
+    if view["time_entries"]:
         writer.add_heading(2, _("Hours of help"))
     writer.add_table(
         (_("Date"), _("Name"), _("Hours"), _("Note")),
         (
-            (format_date(log_item["on_ms"]), log_item["who"], f"{log_item['minutes'] / 60:.2f}", log_item["text"])
-            for log_item in view["hours"]
+            (
+                format_date(log_item["date_ms"]),
+                log_item["assignee"],
+                f"{log_item['minutes'] / 60:.2f}",
+                log_item["text"],
+            )
+            for log_item in view["time_entries"]
         ),
     )
 
 
 def _describe_conflicts(item: Json) -> Iterator[tuple[str, object]]:
     """Yield an item's conflicting edits."""
-    for conflict in item["beside"]:
+    for conflict in item["conflicts"]:
         yield (
             _("Conflicting edit"),
-            f"{conflict['who']}: {conflict['field'].removeprefix(ROW_PREFIX)} = {_format_field(conflict)}",
+            f"{conflict['author']}: {conflict['field'].removeprefix(ROW_PREFIX)} = {_format_field(conflict)}",
         )
 
 
@@ -444,23 +449,23 @@ def _format_value(value: object) -> object:
 def _describe_history_record(record: Json) -> Iterator[tuple[str, object]]:
     """Yield the labeled parts of a history record. A rejected change may have any shape."""
     change = record["change"]
-    if record["is_kept_from_us"]:
+    if record["is_withheld"]:
         yield "", _("chat from before you joined")
     for name, value in change.items():
-        if name in ("set", "add", "drop") and isinstance(value, Mapping):
+        if name in ("set", "add", "remove") and isinstance(value, Mapping):
             for field, new in value.items():
                 text = _format_field({"field": field, "value": new})
-                if field in record["before"]:
-                    before = _format_field({"field": field, "value": record["before"][field]})
+                if field in record["old_values"]:
+                    before = _format_field({"field": field, "value": record["old_values"][field]})
                     text = f"{_or_dash(before)} → {_or_dash(text)}"
                 if field not in _ID_FIELDS:
                     yield _format_field_name(field if name == "set" else f"{name} {field}"), _or_dash(text)
-        elif name in ("do", "key"):
-            yield "", value if name == "do" else record["about"]
+        elif name in ("type", "key"):
+            yield "", value if name == "type" else record["item_label"]
         elif name not in _ID_FIELDS:
             yield _format_field_name(name), _format_field({"field": name, "value": value})
-    if record["ignored"]:
-        yield _("Rejected"), record["ignored"]
+    if record["rejection_reason"]:
+        yield _("Rejected"), record["rejection_reason"]
 
 
 def _or_dash(value: object) -> object:

@@ -54,9 +54,9 @@ def _serialize_guests(tx: Transaction, context: NodeContext, summaries: Iterable
                 "seat": summary.seat,
                 "name": participant.name,
                 "role": summary.role,
-                "state": summary.state,
+                "status": summary.status,
                 "email": email,
-                "begun_ms": loaded.room.created_at_ms,
+                "created_ms": loaded.room.created_at_ms,
                 "changed_ms": summary.changed_ms,
             }
         )

@@ -38,7 +38,7 @@ REQUEST_RETRY_MS = 10 * 60 * 1000
 
 _ENTRY_ROW = validation.tuple_of(
     ("entry", validation.blob(65, MAX_ENTRY_BYTES + 64)),
-    ("words", validation.nullable(validation.blob(messages.SALT_BYTES + 1, MAX_ENTRY_TEXT_BYTES))),
+    ("payload", validation.nullable(validation.blob(messages.SALT_BYTES + 1, MAX_ENTRY_TEXT_BYTES))),
 )
 _IDS = validation.array(validation.binary(32), 1, MAX_BATCH_ENTRIES)
 
@@ -142,11 +142,11 @@ def _send_entries(mailbox: MessageBox, loaded: LoadedRoom, member_id: bytes, owe
         row = [room_entry.signed.to_bytes(), loaded.entries[entry_id].payload if include_payload else None]
         row_size = sum(len(part or b"") for part in row)
         if batch and (size + row_size > MAX_BATCH_BYTES or len(batch) == MAX_BATCH_ENTRIES):
-            _send_message(mailbox, loaded.room_id, member_id, {"give": batch})
+            _send_message(mailbox, loaded.room_id, member_id, {"entries": batch})
             batch, size = [], 0
         batch.append(row)
         size += row_size
-    _send_message(mailbox, loaded.room_id, member_id, {"give": batch})
+    _send_message(mailbox, loaded.room_id, member_id, {"entries": batch})
 
 
 def _get_invitations(loaded: LoadedRoom, member_id: bytes) -> list[RoomEntry]:
@@ -162,13 +162,13 @@ def _cancel_deliveries(mailbox: MessageBox, room_id: bytes) -> None:
     """Cancel our pending messages for a room we were removed from, since no peer would accept them."""
     for pending in mailbox.tx.messages.list_unacknowledged():
         stored = mailbox.tx.messages.get(pending.message_id)
-        letter = None if stored is None else messages.decode_direct_message(stored.data)
-        if letter is None or letter.kind != ROOM_ENTRY_KIND or letter.body["room"] != room_id:
+        message = None if stored is None else messages.decode_direct_message(stored.data)
+        if message is None or message.kind != ROOM_ENTRY_KIND or message.body["room"] != room_id:
             continue
-        if letter.member_id != mailbox.context.member_id:
+        if message.member_id != mailbox.context.member_id:
             continue  # This one is being returned to an author who lost it.
         mailbox.tx.messages.mark_delivered(pending.message_id, pending.member_id, None)
-        entry_ids = [entry.decode_entry(data).entry_id for data, _ in letter.body.get("give", ())]
+        entry_ids = [entry.decode_entry(data).entry_id for data, _ in message.body.get("entries", ())]
         mailbox.tx.goal_rooms.mark_undelivered(room_id, pending.member_id, entry_ids)  # Resend if invited again.
 
 
@@ -180,14 +180,14 @@ def _send_message(mailbox: MessageBox, room_id: bytes, member_id: bytes, body: d
 # Receiving
 
 
-def _validate_message(letter: DirectMessage, _: DirectMessage | None) -> None:
+def _validate_message(message: DirectMessage, _: DirectMessage | None) -> None:
     """Reject a message that is malformed or not from one member's node to another's."""
-    if len(letter.recipients) != 1 or letter.author[-1] or letter.recipients[0][-1]:
+    if len(message.recipients) != 1 or message.author[-1] or message.recipients[0][-1]:
         raise ProtocolError(RejectionReason.NOT_A_PARTY, "room entries must go from one member's node to another's")
     validation.check_fields(
-        letter.body,
+        message.body,
         {"room": validation.binary(ROOM_ID_BYTES)},
-        {"give": validation.array(_ENTRY_ROW, 1, MAX_BATCH_ENTRIES), "want": _IDS, "have": _IDS},
+        {"entries": validation.array(_ENTRY_ROW, 1, MAX_BATCH_ENTRIES), "want": _IDS, "have": _IDS},
     )
 
 
@@ -195,13 +195,13 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     """Process a thread's new messages."""
     rooms, new = mailbox.tx.goal_rooms, dict[tuple[bytes, bytes], list[bytes]]()
     for count, data in mailbox.tx.messages.list_after(thread_id, rooms.get_thread_cursor(thread_id)):
-        letter = messages.decode_direct_message(data)
+        message = messages.decode_direct_message(data)
         rooms.set_thread_cursor(thread_id, count)
-        room_id, sender = letter.body["room"], letter.member_id
-        if "give" in letter.body:
-            new.setdefault((room_id, sender), []).extend(_ingest_entries(mailbox, room_id, letter))
-        if sender != mailbox.context.member_id and "want" in letter.body and mailbox.can_send:
-            _serve_entry_request(mailbox, room_id, sender, letter.body["want"], letter.body.get("have", ()))
+        room_id, sender = message.body["room"], message.member_id
+        if "entries" in message.body:
+            new.setdefault((room_id, sender), []).extend(_ingest_entries(mailbox, room_id, message))
+        if sender != mailbox.context.member_id and "want" in message.body and mailbox.can_send:
+            _serve_entry_request(mailbox, room_id, sender, message.body["want"], message.body.get("have", ()))
     for (room_id, sender), entry_ids in new.items():
         if entry_ids:
             with admission.charge_work_to(mailbox, sender):
@@ -209,10 +209,10 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
         _request_missing_entries(mailbox, room_id, sender)
 
 
-def _ingest_entries(mailbox: MessageBox, room_id: bytes, letter: DirectMessage) -> list[bytes]:
+def _ingest_entries(mailbox: MessageBox, room_id: bytes, message: DirectMessage) -> list[bytes]:
     """Store a message's entries and return the IDs of the new ones."""
     stored_ids, new_ids = [], []
-    for data, payload in letter.body.get("give", ()):
+    for data, payload in message.body.get("entries", ()):
         try:
             result = service.ingest_entry(mailbox, room_id, data, payload)
         except ProtocolError as error:
@@ -225,7 +225,7 @@ def _ingest_entries(mailbox: MessageBox, room_id: bytes, letter: DirectMessage) 
     if new_ids:
         mailbox.tx.goal_rooms.add_room(room_id, mailbox.context.env.now_ms())
     # Our own messages are returned by their recipient.
-    peer = next(iter(letter.recipients)) if letter.member_id == mailbox.context.member_id else letter.author
+    peer = next(iter(message.recipients)) if message.member_id == mailbox.context.member_id else message.author
     mailbox.tx.goal_rooms.mark_delivered(room_id, get_party_member_id(peer), stored_ids)
     return new_ids
 

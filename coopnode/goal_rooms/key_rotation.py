@@ -41,7 +41,7 @@ def announce_key_rotation(mailbox: MessageBox) -> None:
     room_ids = dict.fromkeys(
         summary.room_id
         for summary in (*rooms.list_summaries(), *rooms.list_guest_summaries())
-        if summary.state != "left"
+        if summary.status != "left"
     )
     for room_id in [candidate for candidate in room_ids if candidate not in checked][:MAX_ROOMS_PER_RUN]:
         loaded, causal_order = service.load_room(mailbox.tx, room_id)
@@ -59,6 +59,6 @@ def announce_key_rotation(mailbox: MessageBox) -> None:
         elif not causal_order.missing and rooms.get_received_ms(room_id) <= context.env.now_ms() - RECOVERY_GRACE_MS:
             checked.add(room_id)
             try:
-                service.append_entry(mailbox, loaded, {"do": ChangeKind.NEW_KEY}, seat=min(seats))
+                service.append_entry(mailbox, loaded, {"type": ChangeKind.NEW_KEY}, seat=min(seats))
             except NodeError:
                 continue  # Over quota, or removed from the room.

@@ -10,7 +10,7 @@ from enum import StrEnum
 
 from coopnode.goal_rooms.service import MEMBER_SEAT, LoadedRoom
 from coopnode.p2p.messaging.mailbox import MessageBox
-from coopnode.protocol.goal_rooms.changes import ISSUE, ORDER, PROMISE, RENEWAL, TASK, ChangeKind
+from coopnode.protocol.goal_rooms.changes import COMMITMENT, ISSUE, ORDER, RENEWAL, TASK, ChangeKind
 from coopnode.protocol.goal_rooms.models import (
     GoalProposal,
     GoalRoom,
@@ -26,7 +26,7 @@ from coopnode.storage.tables.notifications import DeliveryChannel
 
 NOTIFICATION_SCOPE = "room"
 """Distinguishes room notifications from those of orders. A guest's scope has the seat appended."""
-FINISHED_STATES = frozenset({"done", "dropped", "solved"})
+FINISHED_STATES = frozenset({"done", "canceled", "resolved"})
 DAY_MS = 24 * 3600 * 1000
 DEFAULT_NOTICE_DAYS = 30
 """How many days before expiry the buyer is asked about a renewal, unless the item sets its own."""
@@ -36,7 +36,7 @@ class PendingRoomAction(StrEnum):
     """An action that a room needs from a participant."""
 
     SIGN = "sign"
-    PROMISE = "promise"
+    COMMITMENT = "commitment"
     RENEWAL = "renewal"
 
 
@@ -46,17 +46,17 @@ class RoomNotificationKind(StrEnum):
     INVITED = "invited"
     REMOVED = "removed"
     PROPOSED = "proposed"
-    SIGNED = "signed"
-    PROMISED = "promised"
+    APPROVED = "approved"
+    COMMITMENT = "commitment"
     TASK = "task"
     ISSUE = "issue"
     ORDER = "order"
-    CHAT = "said"
+    COMMENTED = "commented"
     CLOSED = "closed"
-    TESTIMONIAL = "vouched"
+    TESTIMONIAL = "testimonial"
     DUE = "due"
-    EXPIRING = "ends"
-    LINK = "link"
+    EXPIRING = "expiring"
+    LINK = "link_reset"
 
 
 def get_notification_scope(seat: int) -> str:
@@ -108,9 +108,10 @@ def get_pending_actions(room: GoalRoom, participant: RoomParticipant, now_ms: in
         ):
             pending.append(PendingRoomAction.SIGN)
         if any(
-            promise.get("who") == participant.party and not promise.is_answered for promise in room.iter_items(PROMISE)
+            commitment.get("assignee") == participant.party and not commitment.is_answered
+            for commitment in room.iter_items(COMMITMENT)
         ):
-            pending.append(PendingRoomAction.PROMISE)
+            pending.append(PendingRoomAction.COMMITMENT)
     if participant.party == room.buyer and any(
         needs_renewal_decision(renewal) and get_notice_time_ms(renewal) <= now_ms
         for renewal in room.iter_items(RENEWAL)
@@ -121,12 +122,12 @@ def get_pending_actions(room: GoalRoom, participant: RoomParticipant, now_ms: in
 
 def needs_renewal_decision(renewal: RoomItem) -> bool:
     """Return whether the buyer has yet to decide on a renewal's current expiry date."""
-    return renewal.get("ends_ms") is not None and renewal.get("for_ms") != renewal.get("ends_ms")
+    return renewal.get("expires_ms") is not None and renewal.get("decided_for_ms") != renewal.get("expires_ms")
 
 
 def get_notice_time_ms(renewal: RoomItem) -> int:
     """Return when the buyer is first asked about a renewal."""
-    return int(renewal.get("ends_ms") - renewal.get("days", DEFAULT_NOTICE_DAYS) * DAY_MS)
+    return int(renewal.get("expires_ms") - renewal.get("notice_days", DEFAULT_NOTICE_DAYS) * DAY_MS)
 
 
 def get_pending_proposals(room: GoalRoom) -> list[GoalProposal]:
@@ -155,10 +156,10 @@ def is_unanswered_by(proposal: GoalProposal, party: bytes) -> bool:
 
 
 def iter_due_times(room: GoalRoom, party: bytes) -> Iterator[int]:
-    """Yield the due times of a party's unfinished tasks, promises and issues."""
-    for kind in (TASK, PROMISE, ISSUE):
+    """Yield the due times of a party's unfinished tasks, commitments and issues."""
+    for kind in (TASK, COMMITMENT, ISSUE):
         for item in room.iter_items(kind):
-            if item.get("who") == party and item.get("due_ms") and item.get("state", "") not in FINISHED_STATES:
+            if item.get("assignee") == party and item.get("due_ms") and item.get("status", "") not in FINISHED_STATES:
                 yield item.get("due_ms")
 
 
@@ -204,25 +205,25 @@ def _classify_change(
 ) -> RoomNotificationKind | None:
     """Return the notification that another's change triggers for a participant, if any."""
     change = record.change or {}
-    kind = change.get("do")
+    kind = change.get("type")
     if kind in (ChangeKind.INVITE, ChangeKind.REMOVE):
-        if change["who"] != participant.party:
+        if change["party"] != participant.party:
             return None
         return RoomNotificationKind.INVITED if kind == ChangeKind.INVITE else RoomNotificationKind.REMOVED
     if kind == ChangeKind.PROPOSE:
         return RoomNotificationKind.PROPOSED if participant.party in room.signers else None
     if kind == ChangeKind.AGREE:
         return (
-            RoomNotificationKind.SIGNED
+            RoomNotificationKind.APPROVED
             if room.adopted_proposal is not None and room.adopted_proposal.proposal_id == change["proposal"]
             else None
         )
     if kind == ChangeKind.TESTIMONIAL:
-        return RoomNotificationKind.TESTIMONIAL if change["who"] == participant.party else None
-    if kind == ChangeKind.PUT:
+        return RoomNotificationKind.TESTIMONIAL if change["party"] == participant.party else None
+    if kind == ChangeKind.UPSERT:
         return _classify_item_change(room.items[change["key"]], change, participant.party)
     return (
-        {ChangeKind.CHAT: RoomNotificationKind.CHAT, ChangeKind.CLOSE: RoomNotificationKind.CLOSED}.get(
+        {ChangeKind.COMMENT: RoomNotificationKind.COMMENTED, ChangeKind.CLOSE: RoomNotificationKind.CLOSED}.get(
             ChangeKind(kind)
         )
         if kind
@@ -232,8 +233,8 @@ def _classify_change(
 
 def _classify_item_change(item: RoomItem, change: RoomChange, party: bytes) -> RoomNotificationKind | None:
     fields = change.get("set", {})
-    if item.kind in (TASK, PROMISE) and "who" in fields and item.get("who") == party:
-        return RoomNotificationKind.TASK if item.kind == TASK else RoomNotificationKind.PROMISED
+    if item.kind in (TASK, COMMITMENT) and "assignee" in fields and item.get("assignee") == party:
+        return RoomNotificationKind.TASK if item.kind == TASK else RoomNotificationKind.COMMITMENT
     if item.kind == ISSUE and "text" in fields:
         return RoomNotificationKind.ISSUE
     return RoomNotificationKind.ORDER if item.kind == ORDER and "title" in fields else None

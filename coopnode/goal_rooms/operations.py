@@ -91,14 +91,14 @@ def open_room(
 
 
 def perform_room_action(
-    tx: Transaction, context: NodeContext, *, room: str, act: str, data: ActionInput, seat: int = MEMBER_SEAT
+    tx: Transaction, context: NodeContext, *, room: str, action: str, data: ActionInput, seat: int = MEMBER_SEAT
 ) -> tuple[Json, PostCommit]:
     """Run a named action with its raw input fields.
 
     Return the room and the `key` of the affected item.
     """
     mailbox = MessageBox(tx, context)
-    loaded, changes = _apply_action(mailbox, service.resolve_room(tx, context, room, seat), act, data, seat)
+    loaded, changes = _apply_action(mailbox, service.resolve_room(tx, context, room, seat), action, data, seat)
     key = next((change["key"].hex() for change in reversed(changes) if "key" in change), None)
     return {**build_room_response(tx, context, loaded, seat), "key": key}, mailbox.post_commit
 
@@ -112,7 +112,7 @@ def invite_participant(
     guest: str = "",
     role: str = RoomRole.SELLER,
     email: str = "",
-    without_talk: bool = False,
+    hide_chat_history: bool = False,
     seat: int = MEMBER_SEAT,
 ) -> tuple[Json, PostCommit]:
     """Invite a *member*, or a *guest* by name. For a guest, also return the private link and seat.
@@ -121,7 +121,7 @@ def invite_participant(
     """
     mailbox, loaded = MessageBox(tx, context), service.resolve_room(tx, context, room, seat)
     history_access, participants = (
-        RoomHistoryAccess.NO_CHAT if without_talk else RoomHistoryAccess.ALL,
+        RoomHistoryAccess.NO_CHAT if hide_chat_history else RoomHistoryAccess.ALL,
         loaded.room.participants.values(),
     )
     token, guest_seat = "", MEMBER_SEAT
@@ -242,7 +242,7 @@ def _append_invitation(
     history_access: RoomHistoryAccess,
     seat: int,
 ) -> LoadedRoom:
-    change = {"do": ChangeKind.INVITE, "who": party, "name": name, "role": role, "past": history_access}
+    change = {"type": ChangeKind.INVITE, "party": party, "name": name, "role": role, "history_access": history_access}
     return service.append_entry(mailbox, loaded, change, seat=seat)
 
 
@@ -258,7 +258,9 @@ def build_room_response(tx: Transaction, context: NodeContext, loaded: LoadedRoo
     )
     unreachable = {pending.member_id for pending in undelivered if pending.attempts} & member_ids
     return view | {
-        "not_reached": sorted(CatalogReader(tx, context).get_member_name(member_id) for member_id in unreachable)
+        "unreachable_members": sorted(
+            CatalogReader(tx, context).get_member_name(member_id) for member_id in unreachable
+        )
     }
 
 

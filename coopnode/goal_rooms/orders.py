@@ -44,7 +44,7 @@ VOID_STATUSES = frozenset({OrderStatus.REJECTED.value, OrderStatus.CANCELLED.val
 """Tasks whose order has one of these statuses still need their supplies."""
 
 
-@room_action("order", "order", "task")
+@room_action("link_order", "order", "task")
 def attach_orders(actor: RoomActor, form: ActionInput) -> list[dict[str, Any]]:
     """Attach own orders to the plan, optionally for a `task`.
 
@@ -64,7 +64,7 @@ def attach_orders(actor: RoomActor, form: ActionInput) -> list[dict[str, Any]]:
         existing = attached.get(order_row.thread_id)
         if existing is None:
             fields = {
-                "member": _get_seller_id(actor.context, order_row),
+                "seller": _get_seller_id(actor.context, order_row),
                 "thread": order_row.thread_id,
                 **_get_shared_fields(order_row),
             }
@@ -122,8 +122,8 @@ def iter_needed_lines(room: GoalRoom) -> Iterator[str]:
     """Yield the shopping list lines of open tasks that have no order."""
     ordered = {item.get("task") for item in room.iter_items(ORDER) if item.get("status") not in VOID_STATUSES}
     for task in room.iter_items(TASK):
-        if task.get("state", "open") not in notifications.FINISHED_STATES and task.key not in ordered:
-            yield from (line.strip() for line in task.get("needs", "").split("\n") if line.strip())
+        if task.get("status", "open") not in notifications.FINISHED_STATES and task.key not in ordered:
+            yield from (line.strip() for line in task.get("supplies", "").split("\n") if line.strip())
 
 
 def list_attachable_orders(
@@ -169,7 +169,7 @@ def track_attached_orders(mailbox: MessageBox, loaded: LoadedRoom) -> None:
             and room.get_active_participant(item.author) is not None
             and thread_id is not None
         ):
-            is_sold = _get_value_by_author(item, "member", item.author) == context.member_id
+            is_sold = _get_value_by_author(item, "seller", item.author) == context.member_id
             side = GUEST_SIDE if seat != MEMBER_SEAT else OrderSide.SELLER.value if is_sold else OrderSide.BUYER.value
             attachments.append(
                 RoomOrderRow(
@@ -248,7 +248,7 @@ def _get_shared_fields(order_row: OrderRow) -> dict[str, Any]:
 
 
 def _build_order_change(key: bytes, fields: Mapping[str, Any]) -> dict[str, Any]:
-    return {"do": ChangeKind.PUT, "what": ORDER, "key": key, "set": dict(fields)}
+    return {"type": ChangeKind.UPSERT, "kind": ORDER, "key": key, "set": dict(fields)}
 
 
 def _get_value_by_author(item: RoomItem, name: str, author: bytes) -> Any:

@@ -15,18 +15,18 @@ from coopnode.common.money import parse_number
 from coopnode.core.rpc import parse_date_ms
 from coopnode.protocol.goal_rooms.models import GoalRoom, RoomItem
 
-_METRIC = re.compile(r"(?P<name>[^:\[]+?) ?(?:\[(?P<unit>[^\]]+)\])? ?:(?P<rest>[^(]*)(?:\((?P<how>.+)\))?")
+_METRIC = re.compile(r"(?P<name>[^:\[]+?) ?(?:\[(?P<unit>[^\]]+)\])? ?:(?P<rest>[^(]*)(?:\((?P<method>.+)\))?")
 _DEADLINE = re.compile(r"\b(?:by )?(\d{4}-\d\d-\d\d)$")
 _VALUE = re.compile(r"(-?[\d.,' ]*\d) ?(%|(?!by$)[^\W\d][^\d ]*)?")
 """A number with an optional unit."""
 ActionInput = Mapping[str, Any]
 
 
-LIST_FIELDS = frozenset({"measures", "rows", "after", "evidence", "goods"})
+LIST_FIELDS = frozenset({"metrics", "rows", "depends_on", "evidence", "skus"})
 """Multi-valued fields: a list, or a string with one value per line."""
-MULTILINE_FIELDS = frozenset({"table", "needs", "order"})
+MULTILINE_FIELDS = frozenset({"table", "supplies", "order"})
 """Multi-line text fields, which API clients may send as lists."""
-_METRIC_FIELDS = ("name", "unit", "from", "to", "by", "how")
+_METRIC_FIELDS = ("name", "unit", "baseline", "target", "due", "method")
 _BOOLEANS = {"yes": True, "true": True, "on": True, "1": True, "no": False, "false": False, "off": False, "0": False}
 _CURRENCY_SYMBOLS = {"€": "EUR", "£": "GBP"}
 """Symbols that identify exactly one currency."""
@@ -55,10 +55,7 @@ def normalize_input(action: str, names: Sequence[str], form: object) -> ActionIn
             )
         is_list = isinstance(value, list | tuple) and name in LIST_FIELDS | MULTILINE_FIELDS
         values = (
-            [
-                _normalize_metric(element) if name == "measures" else _normalize_scalar(name, element)
-                for element in value
-            ]
+            [_normalize_metric(element) if name == "metrics" else _normalize_scalar(name, element) for element in value]
             if is_list
             else []
         )
@@ -75,7 +72,7 @@ def normalize_input(action: str, names: Sequence[str], form: object) -> ActionIn
 def _normalize_metric(value: object) -> Any:
     """Normalize a metric to a string or a mapping of strings."""
     if not isinstance(value, Mapping):
-        return _normalize_scalar("measures", value)
+        return _normalize_scalar("metrics", value)
     if not value.keys() <= set(_METRIC_FIELDS):
         raise InvalidInputError(
             "A metric can only have these fields: {metric_fields}.", metric_fields=", ".join(_METRIC_FIELDS)
@@ -206,8 +203,8 @@ def resolve_participant(room: GoalRoom, query: str) -> bytes:
 
 
 def resolve_assignee(room: GoalRoom, form: ActionInput) -> bytes | None:
-    """Return the party named in `who`, or None if it is empty."""
-    value = get_text(form, "who")
+    """Return the party named in `assignee`, or None if it is empty."""
+    value = get_text(form, "assignee")
     return resolve_participant(room, value) if value else None
 
 
@@ -248,25 +245,25 @@ def get_item_label(item: RoomItem) -> str:
 def parse_metrics(rows: Iterable[ActionInput | str] | str) -> list[dict[str, Any]]:
     """Parse goal metrics, skipping empty rows. Raises InvalidInputError.
 
-    Each is a line such as "Energy [kWh]: 5200 -> 2600 by 2027-06-30 (meter)", or a mapping with `name`, `unit`, `from`,
-    `to`, `by` and `how`.
+    Each is a line such as "Energy [kWh]: 5200 -> 2600 by 2027-06-30 (meter)", or a mapping with `name`, `unit`, `baseline`,
+    `target`, `due` and `method`.
     """
     metrics = []
     for row in rows.splitlines() if isinstance(rows, str) else rows:
         parts: ActionInput = row if isinstance(row, Mapping) else _split_metric_line(row)
-        if not any(get_text(parts, name) for name in ("name", "to", "from")):
+        if not any(get_text(parts, name) for name in ("name", "target", "baseline")):
             continue
         metric: dict[str, Any] = {
             "name": " ".join(require_text(parts, "name", "Enter a name for the metric.").split()),
-            "to": normalize_decimal(require_text(parts, "to", "Enter a target value.")),
+            "target": normalize_decimal(require_text(parts, "target", "Enter a target value.")),
         }
-        for name in ("unit", "how"):
+        for name in ("unit", "method"):
             if get_line(parts, name):
                 metric[name] = get_line(parts, name)
-        if get_text(parts, "from"):
-            metric["from"] = normalize_decimal(get_text(parts, "from"))
-        if get_text(parts, "by"):
-            metric["by_ms"] = get_date_ms(parts, "by")
+        if get_text(parts, "baseline"):
+            metric["baseline"] = normalize_decimal(get_text(parts, "baseline"))
+        if get_text(parts, "due"):
+            metric["due_ms"] = get_date_ms(parts, "due")
         metrics.append(metric)
     return metrics
 
@@ -289,10 +286,10 @@ def _split_metric_line(row: str) -> ActionInput:
     return {
         "name": match["name"],
         "unit": match["unit"] or numbers[-1][1],
-        "from": numbers[0][0] if len(numbers) > 1 else "",
-        "to": numbers[-1][0],
-        "by": "" if deadline is None else deadline[1],
-        "how": match["how"] or "",
+        "baseline": numbers[0][0] if len(numbers) > 1 else "",
+        "target": numbers[-1][0],
+        "due": "" if deadline is None else deadline[1],
+        "method": match["method"] or "",
     }
 
 
@@ -317,7 +314,7 @@ def parse_scenario_table(table: str, *, allow_empty: bool = False) -> dict[str, 
 def diff_fields(existing: RoomItem | None, fields: Mapping[str, Any]) -> dict[str, Any]:
     """Return only the changed fields, so that unchanged ones cannot cause conflicts."""
     if existing is None:
-        return {name: value for name, value in fields.items() if value not in (None, "", False) or name == "who"}
+        return {name: value for name, value in fields.items() if value not in (None, "", False) or name == "assignee"}
     return {name: value for name, value in fields.items() if existing.get(name, _EMPTY.get(type(value))) != value}
 
 

@@ -46,7 +46,7 @@ MAX_RESPONSE_REVISIONS = 50
 """Maximum revisions of one response."""
 RESPONSE_RETENTION_MS = 400 * DAY_MS
 """Longer than any RFQ can stay open."""
-NOTIFICATION_SCOPE, NOTIFICATION_KIND = "wanted", "answered"
+NOTIFICATION_SCOPE, NOTIFICATION_KIND = "rfq", "responded"
 """Scope and kind of response notifications, which are stored with those of orders and rooms."""
 
 
@@ -83,12 +83,12 @@ def respond_to_rfq(
     previous = tx.rfq_responses.get(thread_id)
     if previous is not None and _has_open_room(tx, previous):
         raise InvalidInputError("You already share a goal room for this request. Write there instead.")
-    body = {"wanted": rfq.key, "kind": str(kind), "text": text.strip().replace("\r\n", "\n")}
+    body = {"rfq": rfq.key, "kind": str(kind), "text": text.strip().replace("\r\n", "\n")}
     mailbox = MessageBox(tx, context)
     try:
         mailbox.send(
             RFQ_RESPONSE_KIND,
-            body | ({"goods": skus} if skus else {}),
+            body | ({"skus": skus} if skus else {}),
             thread_id=thread_id,
             to=[messages.make_party_id(requester_id)],
         )
@@ -260,7 +260,7 @@ def _resolve_response(tx: Transaction, context: NodeContext, text: str) -> RfqRe
 def _find_rfq_room(tx: Transaction, context: NodeContext, key: str) -> service.LoadedRoom | None:
     """Return this member's open room for one of its own RFQs."""
     for summary in tx.goal_rooms.list_summaries():
-        if summary.role == RoomRole.BUYER and summary.state == "open":
+        if summary.role == RoomRole.BUYER and summary.status == "open":
             loaded = service.require_room(tx, context, summary.room_id)
             if loaded.room.rfq_key == key:
                 return loaded
@@ -304,35 +304,35 @@ def send_private_rfq(
 # Message handlers
 
 
-def _validate_message(letter: DirectMessage, _: DirectMessage | None) -> None:
+def _validate_message(message: DirectMessage, _: DirectMessage | None) -> None:
     """Reject a message that is not a response from one member to another."""
-    if len(letter.recipients) != 1 or letter.author[-1] or letter.recipients[0][-1]:
+    if len(message.recipients) != 1 or message.author[-1] or message.recipients[0][-1]:
         raise ProtocolError(RejectionReason.NOT_A_PARTY, "an RFQ response must go from one member to another")
     rfq_response.validate_response(
-        letter.body,
-        letter.thread_id,
-        requester_id=messages.get_party_member_id(letter.recipients[0]),
-        responder_id=letter.member_id,
+        message.body,
+        message.thread_id,
+        requester_id=messages.get_party_member_id(message.recipients[0]),
+        responder_id=message.member_id,
     )
 
 
-def _admit_message(mailbox: MessageBox, letter: DirectMessage) -> None:
+def _admit_message(mailbox: MessageBox, message: DirectMessage) -> None:
     """Reject responses to RFQs that are not open, and enforce rate limits."""
-    context, tx, author = mailbox.context, mailbox.tx, letter.member_id
+    context, tx, author = mailbox.context, mailbox.tx, message.member_id
     if author == context.member_id:
         return  # Our own message, returned after data loss.
     now_ms = context.env.now_ms()
-    rfq = shopping_rfqs.find_rfq(tx, CatalogReader(tx, context), context.member_id, letter.body["wanted"], now_ms)
+    rfq = shopping_rfqs.find_rfq(tx, CatalogReader(tx, context), context.member_id, message.body["rfq"], now_ms)
     if rfq is None or rfq.is_expired(now_ms) or rfq.kind == shopping_rfqs.HELP_OFFER:
         raise ProtocolError(RejectionReason.UNASKED, "this request is no longer open")
-    if letter.number >= MAX_RESPONSE_REVISIONS:
+    if message.number >= MAX_RESPONSE_REVISIONS:
         raise ProtocolError(RejectionReason.QUOTA, f"a response can be revised at most {MAX_RESPONSE_REVISIONS} times")
     recent = [
         response
         for response in tx.rfq_responses.list_all()
         if response.responder == author and response.at_ms > now_ms - DAY_MS
     ]
-    if len(recent) >= MAX_RESPONSES_PER_DAY and all(response.thread_id != letter.thread_id for response in recent):
+    if len(recent) >= MAX_RESPONSES_PER_DAY and all(response.thread_id != message.thread_id for response in recent):
         raise ProtocolError(
             RejectionReason.QUOTA, f"a member can respond to at most {MAX_RESPONSES_PER_DAY} requests per day"
         )
@@ -346,11 +346,9 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     latest = thread_state.by_author[thread_state.first_message.author][-1]
     body, previous = latest.body, mailbox.tx.rfq_responses.get(thread_id)
     at_ms = min(latest.sent_at_ms, mailbox.context.env.now_ms())
-    requester_id, goods = messages.get_party_member_id(latest.recipients[0]), "\n".join(body.get("goods", ()))
+    requester_id, goods = messages.get_party_member_id(latest.recipients[0]), "\n".join(body.get("skus", ()))
     mailbox.tx.rfq_responses.save(
-        RfqResponseRow(
-            thread_id, requester_id, latest.member_id, body["wanted"], body["kind"], body["text"], goods, at_ms
-        )
+        RfqResponseRow(thread_id, requester_id, latest.member_id, body["rfq"], body["kind"], body["text"], goods, at_ms)
     )
     if previous is None and requester_id == mailbox.context.member_id:
         # The admin pages list all open responses, so there is no seen state to track.
@@ -366,7 +364,7 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
 
 def _has_open_room(tx: Transaction, response: RfqResponseRow) -> bool:
     """Return whether a response has led to a room that is still open."""
-    return any(room.room_id == response.room_id and room.state == "open" for room in tx.goal_rooms.list_summaries())
+    return any(room.room_id == response.room_id and room.status == "open" for room in tx.goal_rooms.list_summaries())
 
 
 def _run_maintenance(mailbox: MessageBox) -> None:
@@ -376,10 +374,10 @@ def _run_maintenance(mailbox: MessageBox) -> None:
     tx.rfq_responses.delete_before(now_ms - RESPONSE_RETENTION_MS)
     for pending in tx.messages.list_unacknowledged():
         stored = tx.messages.get(pending.message_id) if pending.attempts else None
-        letter = None if stored is None else messages.decode_direct_message(stored.data)
-        if letter is None or letter.kind != RFQ_RESPONSE_KIND or letter.member_id != context.member_id:
+        message = None if stored is None else messages.decode_direct_message(stored.data)
+        if message is None or message.kind != RFQ_RESPONSE_KIND or message.member_id != context.member_id:
             continue
-        rfq = shopping_rfqs.find_rfq(tx, catalog, pending.member_id, letter.body["wanted"], now_ms)
+        rfq = shopping_rfqs.find_rfq(tx, catalog, pending.member_id, message.body["rfq"], now_ms)
         if rfq is None or rfq.is_expired(now_ms):
             tx.messages.delete(pending.message_id)
 
@@ -413,10 +411,10 @@ def _repost_response(mailbox: MessageBox, room_id: bytes, _: Sequence[bytes]) ->
         return  # Already posted before a restore.
     if response.kind == RfqResponseKind.OFFER:
         goods = [[own_id, sku] for sku in response.skus.splitlines()]
-        change: Json = {"do": ChangeKind.PUT, "what": OFFER, "key": key, "set": {"text": response.text}}
-        change |= {"add": {"goods": goods}} if goods else {}
+        change: Json = {"type": ChangeKind.UPSERT, "kind": OFFER, "key": key, "set": {"text": response.text}}
+        change |= {"add": {"listings": goods}} if goods else {}
     else:
-        change = {"do": ChangeKind.CHAT, "text": response.text}
+        change = {"type": ChangeKind.COMMENT, "text": response.text}
     try:
         service.append_entry(mailbox, loaded, change)
     except NodeError as error:

@@ -63,7 +63,7 @@ def evaluate_table(rows: Mapping[str, str], *, is_over_limit: bool = False) -> l
         results.append(
             {
                 "name": name,
-                "said": source,
+                "source": source,
                 "is_formula": name in table.formulas,
                 "error_message": error_message,
                 **values,

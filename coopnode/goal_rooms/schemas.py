@@ -39,7 +39,9 @@ class OpenRoomRequest(ApiRequest, frozen=True, kw_only=True):
 class RoomActionRequest(ApiRequest, frozen=True, kw_only=True):
     """An action in a goal room."""
 
-    act: Annotated[str, Meta(min_length=1, max_length=32, description="Action name, such as `say`, `agree` or `task`.")]
+    action: Annotated[
+        str, Meta(min_length=1, max_length=32, description="Action name, such as `comment`, `agree` or `task`.")
+    ]
     data: Annotated[FormFields, describe_field("The action's fields, as they would be entered in a form.")] = field(
         default_factory=dict
     )
@@ -54,64 +56,64 @@ class RoomParticipantSchema(ApiResponse, frozen=True, kw_only=True):
     party: str
     name: str
     role: Literal["buyer", "seller", "expert", "partner"]
-    is_in: bool
+    is_active: bool
     is_me: bool
-    why: Annotated[str, describe_field("Why the participant is no longer in the room.")]
+    leave_reason: Annotated[str, describe_field("Why the participant is no longer in the room.")]
     member: MemberId
     member_name: Annotated[str, describe_field("For a guest, the member whose node hosts them.")]
     is_guest: bool
-    sees_talk_before: bool
+    has_chat_history: bool
     must_sign: bool
 
 
-class GoalMetricSchema(ApiResponse, frozen=True, kw_only=True, rename={"begins": "from"}):
+class GoalMetricSchema(ApiResponse, frozen=True, kw_only=True):
     """A metric that shows whether the goal is reached."""
 
     name: str
     unit: str
-    begins: DecimalText | None
-    to: DecimalText
-    by_ms: TimestampMs | None
-    how: str
+    baseline: DecimalText | None
+    target: DecimalText
+    due_ms: TimestampMs | None
+    method: str
 
 
 class TermsSignatureSchema(ApiResponse, frozen=True, kw_only=True):
     """Who signed the terms, and when."""
 
-    who: str
+    name: str
     at_ms: TimestampMs
 
 
 class TermsDeclineSchema(ApiResponse, frozen=True, kw_only=True):
     """Who declined the terms, and why."""
 
-    who: str
-    why: str
+    name: str
+    reason: str
 
 
 class RoomTermsSchema(ApiResponse, frozen=True, kw_only=True):
     """A proposed or agreed goal with its metrics."""
 
     proposal: HexHash
-    who: str
+    author: str
     at_ms: TimestampMs
-    why: str
+    reason: str
     goal: str
     problem: str
     constraints: str
     budget: PriceSchema | None
-    measures: tuple[GoalMetricSchema, ...]
-    signed: tuple[TermsSignatureSchema, ...]
-    missing: Annotated[tuple[str, ...], describe_field("Participants who have not responded yet.")]
-    declined: tuple[TermsDeclineSchema, ...]
-    waits_for_me: bool
+    metrics: tuple[GoalMetricSchema, ...]
+    signatures: tuple[TermsSignatureSchema, ...]
+    pending_signers: Annotated[tuple[str, ...], describe_field("Participants who have not responded yet.")]
+    declines: tuple[TermsDeclineSchema, ...]
+    needs_my_response: bool
 
 
 class ConflictingEditSchema(ApiResponse, frozen=True, kw_only=True):
     """The losing value of two concurrent edits to one field."""
 
     field: str
-    who: str
+    author: str
     at_ms: TimestampMs
     value: Any
 
@@ -122,16 +124,16 @@ class RoomItemView(ApiResponse, frozen=True, kw_only=True):
     key: RoomItemKey
     author: str
     at_ms: TimestampMs
-    who: Annotated[str, describe_field("The assignee; empty if unassigned.")]
+    assignee: Annotated[str, describe_field("The assignee; empty if unassigned.")]
     is_mine: bool
-    beside: tuple[ConflictingEditSchema, ...]
+    conflicts: tuple[ConflictingEditSchema, ...]
 
 
 class ScenarioRowSchema(ApiResponse, frozen=True, kw_only=True):
     """One row of a what-if table."""
 
     name: str
-    said: Annotated[str, describe_field("The input as entered.")]
+    source: Annotated[str, describe_field("The input as entered.")]
     is_formula: bool
     error_message: Annotated[str, describe_field("Why the row could not be evaluated.")]
     low: DecimalText | None
@@ -144,7 +146,7 @@ class RoomScenarioSchema(RoomItemView, frozen=True, kw_only=True):
 
     name: str | None
     text: str | None
-    why: Annotated[str | None, describe_field("Why it was chosen.")]
+    reason: Annotated[str | None, describe_field("Why it was chosen.")]
     chosen: bool
     rows: tuple[ScenarioRowSchema, ...]
 
@@ -162,13 +164,13 @@ class RoomTaskSchema(RoomItemView, frozen=True, kw_only=True):
     title: str | None
     text: str | None
     due_ms: TimestampMs | None
-    needs: Annotated[str | None, describe_field("Lines of a shopping list.")]
-    state: Literal["open", "doing", "done", "dropped"]
+    supplies: Annotated[str | None, describe_field("Lines of a shopping list.")]
+    status: Literal["open", "in_progress", "done", "canceled"]
     milestone: bool
     evidence: tuple[str, ...]
-    after: tuple[TaskDependencySchema, ...]
-    waits: Annotated[bool, describe_field("Whether the task is blocked by an unfinished prerequisite.")]
-    is_late: bool
+    depends_on: tuple[TaskDependencySchema, ...]
+    is_blocked: Annotated[bool, describe_field("Whether the task is blocked by an unfinished prerequisite.")]
+    is_overdue: bool
     orders: Annotated[tuple[RoomItemKey, ...], describe_field("Orders placed for this task.")]
 
 
@@ -177,15 +179,15 @@ class RoomCommitmentSchema(RoomItemView, frozen=True, kw_only=True):
 
     text: str | None
     due_ms: TimestampMs | None
-    taken: Annotated[Literal["yes", "no"] | None, describe_field("Whether the assignee has accepted it.")]
-    why: str
+    response: Annotated[Literal["accepted", "declined"] | None, describe_field("Whether the assignee has accepted it.")]
+    reason: str
 
 
 class MetricReadingSchema(RoomItemView, frozen=True, kw_only=True):
     """One measurement of a metric."""
 
     value: DecimalText
-    on_ms: TimestampMs | None
+    date_ms: TimestampMs | None
     text: str | None
 
 
@@ -193,15 +195,15 @@ class TrackedMetricSchema(GoalMetricSchema, frozen=True, kw_only=True):
     """An agreed metric with all its measurements."""
 
     readings: tuple[MetricReadingSchema, ...]
-    now: DecimalText | None
+    current: DecimalText | None
 
 
 class RoomIssueSchema(RoomItemView, frozen=True, kw_only=True):
     """A reported problem."""
 
     text: str | None
-    state: Literal["open", "solved"] | None
-    answer: str | None
+    status: Literal["open", "resolved"] | None
+    resolution: str | None
     due_ms: TimestampMs | None
 
 
@@ -211,7 +213,7 @@ class RoomOrderSchema(RoomItemView, frozen=True, kw_only=True):
     title: str | None
     number: str | None
     status: str | None
-    owner: Annotated[str, describe_field("The seller.")]
+    seller: Annotated[str, describe_field("The seller.")]
     total: PriceSchema | None
     task: RoomItemKey | None
 
@@ -228,8 +230,8 @@ class RoomOfferSchema(RoomItemView, frozen=True, kw_only=True):
 
     text: str | None
     price: Annotated[str | None, describe_field("Free text.")]
-    until_ms: TimestampMs | None
-    goods: tuple[RoomListingRefSchema, ...]
+    expires_ms: TimestampMs | None
+    listings: tuple[RoomListingRefSchema, ...]
 
 
 class RoomRenewalSchema(RoomItemView, frozen=True, kw_only=True):
@@ -237,38 +239,38 @@ class RoomRenewalSchema(RoomItemView, frozen=True, kw_only=True):
 
     title: str | None
     text: str | None
-    ends_ms: Annotated[TimestampMs | None, describe_field("Last day of validity.")]
-    days: Annotated[int, describe_field("How many days before expiry the buyer is asked to decide.")]
-    answer: Annotated[
-        Literal["renew", "next", "end"] | None, describe_field("The buyer's decision for this expiry date.")
+    expires_ms: Annotated[TimestampMs | None, describe_field("Last day of validity.")]
+    notice_days: Annotated[int, describe_field("How many days before expiry the buyer is asked to decide.")]
+    decision: Annotated[
+        Literal["renew", "next_goal", "expire"] | None, describe_field("The buyer's decision for this expiry date.")
     ]
-    why: str
-    is_asked: Annotated[bool, describe_field("Whether the buyer's decision is due.")]
+    reason: str
+    is_decision_due: Annotated[bool, describe_field("Whether the buyer's decision is due.")]
 
 
 class RoomTimeEntrySchema(RoomItemView, frozen=True, kw_only=True):
     """Time logged by a participant."""
 
     minutes: int
-    on_ms: TimestampMs | None
+    date_ms: TimestampMs | None
     text: str | None
 
 
 class RoomMessageSchema(ApiResponse, frozen=True, kw_only=True):
     """A chat message."""
 
-    who: str
+    author: str
     is_me: bool
     text: str
     at_ms: TimestampMs
-    about: RoomItemKey | None
+    item: RoomItemKey | None
 
 
 class GoalOutcomeSchema(ApiResponse, frozen=True, kw_only=True):
     """The outcome of a goal, as stated by the buyer."""
 
     result: Literal["reached", "partly", "not_reached"]
-    why: str
+    reason: str
     at_ms: TimestampMs
     title: str
     goal: str
@@ -277,9 +279,9 @@ class GoalOutcomeSchema(ApiResponse, frozen=True, kw_only=True):
 class RejectedRoomActionSchema(ApiResponse, frozen=True, kw_only=True):
     """An action that broke the rules and had no effect."""
 
-    who: str
+    author: str
     at_ms: TimestampMs
-    why: str
+    reason: str
 
 
 class RoomResponse(ApiResponse, frozen=True, kw_only=True):
@@ -287,35 +289,35 @@ class RoomResponse(ApiResponse, frozen=True, kw_only=True):
 
     room: RoomId
     title: str
-    begun_ms: TimestampMs
-    wanted: Annotated[str | None, describe_field("The buyer's request for quotation that the room is about.")]
-    me: str
+    created_ms: TimestampMs
+    rfq: Annotated[str | None, describe_field("The buyer's request for quotation that the room is about.")]
+    viewer_name: str
     role: Literal["buyer", "seller", "expert", "partner"]
-    is_in: bool
+    is_active: bool
     is_buyer: bool
-    state: Literal["open", "closed", "left"]
-    waits_for: Annotated[tuple[str, ...], describe_field("Actions awaiting you: sign, promise, renewal.")]
+    status: Literal["open", "closed", "left"]
+    pending_actions: Annotated[tuple[str, ...], describe_field("Actions awaiting you: sign, commitment, renewal.")]
     due_ms: Annotated[TimestampMs | None, describe_field("The next due date among your assignments.")]
-    people: tuple[RoomParticipantSchema, ...]
+    participants: tuple[RoomParticipantSchema, ...]
     terms: Annotated[RoomTermsSchema | None, describe_field("The terms that everyone has signed.")]
     proposals: tuple[RoomTermsSchema, ...]
     scenarios: tuple[RoomScenarioSchema, ...]
     tasks: tuple[RoomTaskSchema, ...]
-    promises: tuple[RoomCommitmentSchema, ...]
-    measures: tuple[TrackedMetricSchema, ...]
+    commitments: tuple[RoomCommitmentSchema, ...]
+    metrics: tuple[TrackedMetricSchema, ...]
     issues: tuple[RoomIssueSchema, ...]
     orders: tuple[RoomOrderSchema, ...]
     offers: tuple[RoomOfferSchema, ...]
     renewals: Annotated[tuple[RoomRenewalSchema, ...], describe_field("Items that expire after the purchase.")]
-    hours: tuple[RoomTimeEntrySchema, ...]
-    talk: tuple[RoomMessageSchema, ...]
-    closing: GoalOutcomeSchema | None
-    before: tuple[GoalOutcomeSchema, ...]
-    references: Annotated[
+    time_entries: tuple[RoomTimeEntrySchema, ...]
+    messages: tuple[RoomMessageSchema, ...]
+    outcome: GoalOutcomeSchema | None
+    past_outcomes: tuple[GoalOutcomeSchema, ...]
+    testimonial_counts: Annotated[
         dict[str, int], describe_field("Number of public testimonials signed by the buyer, by party.")
     ]
-    refused: tuple[RejectedRoomActionSchema, ...]
-    not_reached: Annotated[tuple[str, ...], describe_field("Members whose nodes are not yet up to date.")]
+    rejected_changes: tuple[RejectedRoomActionSchema, ...]
+    unreachable_members: Annotated[tuple[str, ...], describe_field("Members whose nodes are not yet up to date.")]
 
 
 class OpenRoomResponse(RoomResponse, frozen=True, kw_only=True):

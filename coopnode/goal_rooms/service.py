@@ -254,7 +254,7 @@ def create_room(
     mailbox: MessageBox, title: str, name: str, *, seat: int = MEMBER_SEAT, rfq_key: str = ""
 ) -> LoadedRoom:
     """Create a room with a local participant as buyer. Raises InvalidInputError or NodeError."""
-    change = {"do": changes.ChangeKind.CREATE, "title": title, "name": name, **({"wanted": rfq_key} if rfq_key else {})}
+    change = {"type": changes.ChangeKind.CREATE, "title": title, "name": name, **({"rfq": rfq_key} if rfq_key else {})}
     return _write_entry(mailbox, None, seat, [change])
 
 

@@ -23,7 +23,7 @@ from coopnode.p2p.messaging.mailbox import MessageBox, require_can_send
 from coopnode.protocol.catalog.records import TESTIMONIAL
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.goal_rooms import testimonial
-from coopnode.protocol.goal_rooms.changes import HOURS, ITEM_SCHEMAS, READING, ChangeKind
+from coopnode.protocol.goal_rooms.changes import ITEM_SCHEMAS, READING, TIME_ENTRY, ChangeKind
 from coopnode.protocol.goal_rooms.models import GoalOutcome, RoomItem, RoomParticipant
 from coopnode.protocol.goal_rooms.testimonial import SignedTestimonial
 from coopnode.protocol.messaging import messages
@@ -46,7 +46,7 @@ def write_testimonial(
     context: NodeContext,
     *,
     room: str,
-    who: str,
+    participant: str,
     text: str = "",
     hours: str = "",
     seat: int = MEMBER_SEAT,
@@ -60,23 +60,23 @@ def write_testimonial(
     own_party = messages.make_party_id(context.member_id, seat)
     if own_party != loaded.room.buyer:
         raise InvalidInputError("Only the buyer can write testimonials.")
-    goal, participant = _ClosedGoal(loaded), _resolve_subject(loaded, who)
-    if get_party_member_id(participant.party) == context.member_id:
+    goal, subject = _ClosedGoal(loaded), _resolve_subject(loaded, participant)
+    if get_party_member_id(subject.party) == context.member_id:
         raise InvalidInputError(
             "You cannot write a testimonial for {name}, because they run the site that hosts you in this room.",
-            name=participant.name,
+            name=subject.name,
         )
     fields = {
         "buyer": own_party,
         "epoch": context.publisher.get_epoch(tx),
-        "about": get_party_member_id(participant.party),
+        "subject": get_party_member_id(subject.party),
         "goal": goal.summary,
         "result": goal.outcome.result.value,
         "text": text.replace("\r\n", "\n").strip(),
-        "measures": goal.get_metrics(),
+        "metrics": goal.get_metrics(),
         "minutes": parsing.parse_hours(hours, MAX_CONFIRMED_HOURS, 0)
         if hours.strip()
-        else goal.sum_minutes(participant.party),
+        else goal.sum_minutes(subject.party),
         "at_ms": context.env.now_ms(),
     }
     try:
@@ -87,10 +87,10 @@ def write_testimonial(
         raise InvalidInputError(
             "The testimonial could not be saved: {detail}.", detail=error.detail, code=error.reason.value
         ) from error
-    change = {"do": ChangeKind.TESTIMONIAL, "who": participant.party, "reference": signed.signed.to_bytes()}
+    change = {"type": ChangeKind.TESTIMONIAL, "party": subject.party, "testimonial": signed.signed.to_bytes()}
     service.append_entry(mailbox, loaded, change, seat=seat)
     view = testimonials.serialize_testimonial(context, CatalogReader(tx, context), signed)
-    return {"room": loaded.room_id.hex(), "who": participant.name, "reference": view}, mailbox.post_commit
+    return {"room": loaded.room_id.hex(), "participant": subject.name, "reference": view}, mailbox.post_commit
 
 
 def list_testimonial_candidates(
@@ -125,7 +125,7 @@ def list_testimonial_candidates(
                 "goal": goal.summary,
                 "result": goal.outcome.result.value,
                 "text": "" if last is None else last.text,
-                "measures": testimonials.serialize_metrics(goal.get_metrics()),
+                "metrics": testimonials.serialize_metrics(goal.get_metrics()),
                 "minutes": goal.sum_minutes(participant.party) if last is None else last.minutes,
                 "is_guest": own_party[-1] != MEMBER_SEAT,
                 "buyer": context.member_id.hex(),
@@ -187,18 +187,18 @@ class _ClosedGoal:
         """Return name, unit, baseline, target and latest reading for each metric."""
         readings = sorted(
             self._iter_items(READING),
-            key=lambda reading: (reading.get("on_ms") or reading.at_ms, reading.at_ms, reading.key.hex()),
+            key=lambda reading: (reading.get("date_ms") or reading.at_ms, reading.at_ms, reading.key.hex()),
         )
-        last = {reading.get("measure"): reading.get("value") for reading in readings}
+        last = {reading.get("metric"): reading.get("value") for reading in readings}
         terms = self.outcome.terms or {}
         return [
-            [metric["name"], metric.get("unit", ""), metric.get("from"), metric["to"], last.get(metric["name"])]
-            for metric in terms.get("measures", ())
+            [metric["name"], metric.get("unit", ""), metric.get("baseline"), metric["target"], last.get(metric["name"])]
+            for metric in terms.get("metrics", ())
         ]
 
     def sum_minutes(self, party: bytes) -> int:
         """Return the minutes of help logged for a party."""
-        return sum(item.get("minutes") for item in self._iter_items(HOURS) if item.get("who") == party)
+        return sum(item.get("minutes") for item in self._iter_items(TIME_ENTRY) if item.get("assignee") == party)
 
     def _iter_items(self, kind: str) -> Iterator[RoomItem]:
         """Yield this goal's items of one kind, excluding those of earlier and later goals."""
@@ -327,7 +327,7 @@ def _load_received(tx: Transaction, context: NodeContext) -> list[_ReceivedTesti
     by_key: dict[bytes, _ReceivedTestimonial] = {}
     for summary in tx.goal_rooms.list_summaries():
         # Building a room is slow, and few rooms contain a testimonial.
-        if not any(b"reference" in (row.content or b"") for row in tx.goal_rooms.list_entries(summary.room_id)):
+        if not any(b"testimonial" in (row.content or b"") for row in tx.goal_rooms.list_entries(summary.room_id)):
             continue
         loaded, _ = service.load_room(tx, summary.room_id)
         for data in () if loaded is None else loaded.room.testimonials.get(own_party, ()):

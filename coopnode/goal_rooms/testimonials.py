@@ -92,7 +92,7 @@ def serialize_member_testimonials(
 
 def serialize_metrics(metrics: Iterable[Sequence[str | None]]) -> list[Json]:
     """Return each metric's baseline, target and result as JSON."""
-    names = ("name", "unit", "was", "aim", "reached")
+    names = ("name", "unit", "baseline", "target", "actual")
     return [dict(zip(names, metric, strict=True)) for metric in metrics]
 
 
@@ -111,7 +111,7 @@ def serialize_testimonial(context: NodeContext, catalog: CatalogReader, signed_t
         "goal": signed_testimonial.goal,
         "result": signed_testimonial.result.value,
         "text": signed_testimonial.text,
-        "measures": serialize_metrics(signed_testimonial.metrics),
+        "metrics": serialize_metrics(signed_testimonial.metrics),
         "minutes": signed_testimonial.minutes,
         "at_ms": at_ms,
         "age_s": (now_ms - at_ms) // 1_000,

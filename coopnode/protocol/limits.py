@@ -161,5 +161,5 @@ MAX_ROOM_ITEMS_PER_MEMBER = 2_000  # Tasks, scenarios and other items.
 MAX_ROOM_ITEM_FIELDS = 64
 MAX_SET_ITEMS = 64  # Per list field of an item.
 MAX_DEPENDENCIES_PER_MEMBER = 2_000  # Per room. Each dependency is traversed during planning.
-MAX_MEASURES = 32  # Per goal.
+MAX_METRICS = 32  # Per goal.
 MAX_TESTIMONIAL_BYTES = 8 * KIB

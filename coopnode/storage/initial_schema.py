@@ -471,9 +471,9 @@ CREATE TABLE room_seats (
     seat INTEGER NOT NULL,
     title TEXT NOT NULL,
     role TEXT NOT NULL,
-    state TEXT NOT NULL,
-    waits_for TEXT NOT NULL,
-    people INTEGER NOT NULL,
+    status TEXT NOT NULL,
+    pending_actions TEXT NOT NULL,
+    participant_count INTEGER NOT NULL,
     due_ms INTEGER NOT NULL,
     changed_ms INTEGER NOT NULL,
     PRIMARY KEY (room, seat)
@@ -485,8 +485,8 @@ CREATE TABLE rooms (
     received_ms INTEGER NOT NULL,
     removed INTEGER NOT NULL,
     delivery_pending INTEGER NOT NULL,
-    wanted BLOB NOT NULL,
-    asked_ms INTEGER NOT NULL
+    request_key BLOB NOT NULL,
+    requested_ms INTEGER NOT NULL
 ) STRICT, WITHOUT ROWID;
 
 -- The entries that were sent to each participant.
@@ -500,15 +500,15 @@ CREATE TABLE room_deliveries (
 -- Progress through each message thread that carries room entries.
 CREATE TABLE room_threads (
     thread BLOB PRIMARY KEY,
-    taken INTEGER NOT NULL
+    last_seq INTEGER NOT NULL
 ) STRICT, WITHOUT ROWID;
 
 -- Guests who take part in a goal room through this node.
 CREATE TABLE room_guests (
-    link_hash BLOB PRIMARY KEY,
+    token_hash BLOB PRIMARY KEY,
     room BLOB NOT NULL,
     seat INTEGER NOT NULL,
-    sealed BLOB NOT NULL,
+    encrypted_token BLOB NOT NULL,
     email TEXT NOT NULL
 ) STRICT, WITHOUT ROWID;
 
@@ -528,10 +528,10 @@ CREATE TABLE rfq_responses (
     thread BLOB PRIMARY KEY,
     requester BLOB NOT NULL,
     responder BLOB NOT NULL,
-    wanted TEXT NOT NULL,
+    rfq_key TEXT NOT NULL,
     kind TEXT NOT NULL,
     text TEXT NOT NULL,
-    goods TEXT NOT NULL,
+    skus TEXT NOT NULL,
     at_ms INTEGER NOT NULL,
     room BLOB
 ) STRICT, WITHOUT ROWID;

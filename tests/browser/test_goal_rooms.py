@@ -63,13 +63,13 @@ async def test_goal_is_approved_and_planned_on_a_phone(browser: Browser, room_co
         await page.get_by_text("Add scenario", exact=True).click()
         await page.get_by_label("Scenario name").fill("Panels")
         await page.get_by_label("Estimates (one per line)").fill("panels = 20 | 25 | 30\nyield = panels * 90")
-        await page.locator("#scenario").get_by_role("button", name="Save").click()
+        await page.locator("#save_scenario").get_by_role("button", name="Save").click()
         await expect(page.get_by_role("cell", name="2,250")).to_be_visible()
         await page.get_by_text("Add task", exact=True).click()
-        await page.locator("#task").get_by_label("Task", exact=True).fill("Measure the roof")
-        await page.locator("#task").get_by_label("Assignee").select_option("bakery")
-        await page.locator("#task").get_by_label("Due date").fill("2027-03-01")
-        await page.locator("#task").get_by_role("button", name="Save").click()
+        await page.locator("#save_task").get_by_label("Task", exact=True).fill("Measure the roof")
+        await page.locator("#save_task").get_by_label("Assignee").select_option("bakery")
+        await page.locator("#save_task").get_by_label("Due date").fill("2027-03-01")
+        await page.locator("#save_task").get_by_role("button", name="Save").click()
         await page.get_by_role("button", name="Mark as done Measure the roof").click()
         await expect(page.get_by_text("1 closed task")).to_be_visible()
         await check_page(page, "goal-planned-phone")
@@ -109,24 +109,36 @@ async def test_full_room_is_accessible_on_every_screen(browser: Browser, room_co
     for name in ("solar", "heat"):
         room_coop.perform(name, room, "agree")
     table = "panels = 20 | 25 | 30\nprice = 11000\nsaving a year = panels * 90 * 0.3\nyears = price / saving a year"
-    room_coop.perform("solar", room, "scenario", {"name": "Panels", "table": table, "text": "On the south roof"})
+    room_coop.perform("solar", room, "save_scenario", {"name": "Panels", "table": table, "text": "On the south roof"})
     other = table.replace("11000", "7000").replace("90", "50").replace("panels", "pumps")
-    room_coop.perform("heat", room, "scenario", {"name": "Heat pump", "table": other})
-    room_coop.perform("bakery", room, "choose", {"key": "Panels", "why": "pays back soonest"})
-    room_coop.perform("solar", room, "promise", {"text": "Ready before Easter", "who": "bakery", "due": "2027-03-20"})
-    room_coop.perform("solar", room, "promise", {"text": "Ten years of service", "who": "solar"})
-    room_coop.perform("solar", room, "task", {"title": "Mount the panels", "who": "solar", "due": "2027-02-01"})
-    fields = {"title": "Connect the meter", "who": "bakery", "after": "Mount", "milestone": "1", "needs": "1 meter"}
-    room_coop.perform("bakery", room, "task", fields)
+    room_coop.perform("heat", room, "save_scenario", {"name": "Heat pump", "table": other})
+    room_coop.perform("bakery", room, "choose_scenario", {"key": "Panels", "reason": "pays back soonest"})
+    room_coop.perform(
+        "solar", room, "save_commitment", {"text": "Ready before Easter", "assignee": "bakery", "due": "2027-03-20"}
+    )
+    room_coop.perform("solar", room, "save_commitment", {"text": "Ten years of service", "assignee": "solar"})
+    room_coop.perform(
+        "solar", room, "save_task", {"title": "Mount the panels", "assignee": "solar", "due": "2027-02-01"}
+    )
+    fields = {
+        "title": "Connect the meter",
+        "assignee": "bakery",
+        "depends_on": "Mount",
+        "milestone": "1",
+        "supplies": "1 meter",
+    }
+    room_coop.perform("bakery", room, "save_task", fields)
     for value, day in (("5000", "2027-01-31"), ("4300", "2027-04-30"), ("4100", "2027-07-31")):
-        room_coop.perform("bakery", room, "reading", {"value": value, "on": day})
-    room_coop.perform("heat", room, "offer", {"text": "A look at your oven", "price": "free"})
-    room_coop.perform("heat", room, "issue", {"text": "The meter counts backwards", "who": "bakery"})
-    room_coop.perform("solar", room, "renewal", {"title": "Care of the panels", "ends": "2027-02-01", "who": "solar"})
-    room_coop.perform("bakery", room, "renewal", {"title": "Warranty of the pump", "ends": "2032-01-31"})
-    room_coop.perform("solar", room, "say", {"text": "We come on Monday at eight."})
-    room_coop.perform("bakery", room, "say", {"text": "Good. Coffee will be ready."})
-    room_coop.perform("heat", room, "propose", {**GOAL, "goal": "Save two thirds", "why": "The pump does more"})
+        room_coop.perform("bakery", room, "add_reading", {"value": value, "date": day})
+    room_coop.perform("heat", room, "add_offer", {"text": "A look at your oven", "price": "free"})
+    room_coop.perform("heat", room, "save_issue", {"text": "The meter counts backwards", "assignee": "bakery"})
+    room_coop.perform(
+        "solar", room, "save_renewal", {"title": "Care of the panels", "expires": "2027-02-01", "assignee": "solar"}
+    )
+    room_coop.perform("bakery", room, "save_renewal", {"title": "Warranty of the pump", "expires": "2032-01-31"})
+    room_coop.perform("solar", room, "comment", {"text": "We come on Monday at eight."})
+    room_coop.perform("bakery", room, "comment", {"text": "Good. Coffee will be ready."})
+    room_coop.perform("heat", room, "propose", {**GOAL, "goal": "Save two thirds", "reason": "The pump does more"})
     SCREENSHOT_DIR.mkdir(parents=True, exist_ok=True)
     async with serve_member(room_coop.net, "bakery") as shop:
         for size in ("phone", "dark"):

@@ -105,8 +105,8 @@ async def test_buyer_verifies_listing_from_its_page(page: Page, coop: LocalCoop,
 async def test_buyer_verifies_testimonial(page: Page, coop: LocalCoop, shop: RunningNode) -> None:
     core = coop.shops[1].core
     fields = {"epoch": 0, "goal": "Bread at six", "result": "partly", "text": "Nearly every day", "minutes": 90}
-    parties = {"buyer": make_party_id(core.member_id), "about": coop.shops[0].core.member_id}
-    extra = {"measures": [], "at_ms": time.time_ns() // 1_000_000}
+    parties = {"buyer": make_party_id(core.member_id), "subject": coop.shops[0].core.member_id}
+    extra = {"metrics": [], "at_ms": time.time_ns() // 1_000_000}
     raw_coop_id = core.require_membership().coop_id
     testimonial = room_testimonial.sign_testimonial(
         {**fields, **parties, **extra}, coop_id=raw_coop_id, seed=core.keys.signing_seed

@@ -42,7 +42,7 @@ def start_shops(tmp_path: Path) -> Iterator[StartShops]:
 
 def do_action(shop: ShopProcess, room: str, action: str, **fields: Any) -> Any:
     """Perform a room action, as `coopnode room` does."""
-    return shop.rpc("room.do", room=room, act=action, data=fields)
+    return shop.rpc("room.do", room=room, action=action, data=fields)
 
 
 def get_room(shop: ShopProcess, room: str) -> Any:
@@ -78,7 +78,7 @@ async def agree_on_goal(page: Page, room: str, sellers: list[ShopProcess]) -> No
     await goal.get_by_role("button", name="Propose and approve").click()
     for shop in sellers:
         wait_until(
-            lambda shop=shop: any(proposal["measures"] for proposal in get_room(shop, room).get("proposals", ())),  # type: ignore[misc]
+            lambda shop=shop: any(proposal["metrics"] for proposal in get_room(shop, room).get("proposals", ())),  # type: ignore[misc]
             f"{shop.home.name} to receive the goal",
         )
         do_action(shop, room, "agree")
@@ -87,9 +87,9 @@ async def agree_on_goal(page: Page, room: str, sellers: list[ShopProcess]) -> No
 async def buy_plan_items(page: Page, room_url: str) -> None:
     """Have the bakery buy the plan's items from two sellers and link both orders to the plan."""
     await page.get_by_text("Add task", exact=True).click()
-    await page.locator("#task").get_by_label("Task", exact=True).fill("Mount it all")
+    await page.locator("#save_task").get_by_label("Task", exact=True).fill("Mount it all")
     await page.get_by_label("Items to buy").fill("1 solar panel 430 W\n1 heat pump for hot water")
-    await page.locator("#task").get_by_role("button", name="Save").click()
+    await page.locator("#save_task").get_by_role("button", name="Save").click()
     await page.get_by_role("button", name="Find products for this plan").click()
     await page.get_by_role("button", name="Add all to cart").click()
     await page.get_by_role("button", name="Check out").click()
@@ -136,46 +136,46 @@ async def test_goal_room_from_rfq_to_testimonial(start_shops: StartShops, browse
     room = room_url.rpartition("/")[2]
     await agree_on_goal(page, room, [solar, heat])
     wait_until(lambda: get_room(bakery, room)["terms"], "everyone to have signed")
-    assert {entry["name"]: entry["role"] for entry in get_room(bakery, room)["people"]} == {
+    assert {entry["name"]: entry["role"] for entry in get_room(bakery, room)["participants"]} == {
         "bakery": "buyer",
         "solar": "seller",
         "heat": "seller",
         "adviser": "expert",
     }
 
-    do_action(solar, room, "scenario", name="Panels", table="price = 9000\nsaving = 1800 | 2000 | 2200")
-    do_action(heat, room, "scenario", name="Both", table="price = 14000\nsaving = 2500 | 2800 | 3000")
+    do_action(solar, room, "save_scenario", name="Panels", table="price = 9000\nsaving = 1800 | 2000 | 2200")
+    do_action(heat, room, "save_scenario", name="Both", table="price = 14000\nsaving = 2500 | 2800 | 3000")
     both = next(entry["key"] for entry in wait_for_items(bakery, room, "scenarios", 2) if entry["name"] == "Both")
     await page.goto(room_url)
-    await page.locator(f"[id='choose{both}'] summary").click()
-    await page.locator(f"[id='choose{both}']").get_by_role("button", name="Select scenario").click()
+    await page.locator(f"[id='choose_scenario{both}'] summary").click()
+    await page.locator(f"[id='choose_scenario{both}']").get_by_role("button", name="Select scenario").click()
     await expect(page.get_by_role("columnheader", name="Both")).to_contain_text("selected")
     await buy_plan_items(page, room_url)
     await page.get_by_label("Your message").fill(CANARY)
     await page.get_by_role("button", name="Send", exact=True).click()
 
     for who in ("solar", "heat"):
-        do_action(adviser, room, "promise", text=f"Service by {who} for ten years", who=who)
+        do_action(adviser, room, "save_commitment", text=f"Service by {who} for ten years", assignee=who)
     for shop in (solar, heat):
-        promises = wait_for_items(shop, room, "promises", 2)
-        do_action(shop, room, "take", key=next(entry["key"] for entry in promises if entry["is_mine"]))
+        commitments = wait_for_items(shop, room, "commitments", 2)
+        do_action(shop, room, "answer_commitment", key=next(entry["key"] for entry in commitments if entry["is_mine"]))
     wait_until(
-        lambda: [entry["taken"] for entry in get_room(bakery, room)["promises"]] == ["yes"] * 2,
+        lambda: [entry["response"] for entry in get_room(bakery, room)["commitments"]] == ["accepted"] * 2,
         "both commitments to be accepted",
     )
 
     heat.stop()
     now = datetime.now(UTC)
     for months, value in ((3, "4300"), (2, "3100")):
-        do_action(bakery, room, "reading", value=value, on=f"{now - timedelta(days=30 * months):%Y-%m-%d}")
+        do_action(bakery, room, "add_reading", value=value, date=f"{now - timedelta(notice_days=30 * months):%Y-%m-%d}")
     await page.goto(room_url)
     await page.get_by_text("Add check-in", exact=True).click()
     await page.get_by_label("Value", exact=True).fill("2550")
-    await page.locator("#reading").get_by_role("button", name="Save").click()
+    await page.locator("#add_reading").get_by_role("button", name="Save").click()
     await expect(page.get_by_text("3 check-ins")).to_be_visible()
     heat.start()
     wait_until(
-        lambda: [len(entry["readings"]) for entry in get_room(heat, room)["measures"]] == [3],
+        lambda: [len(entry["readings"]) for entry in get_room(heat, room)["metrics"]] == [3],
         "heat to have all check-ins",
     )
 

@@ -91,7 +91,9 @@ class RestoreScenario:
 
     def add_room_task(self, name: str) -> None:
         self.count += 1
-        self.rooms.perform(name, self.room, "task", {"title": f"Task {self.count}", "who": name, "due": "2027-02-01"})
+        self.rooms.perform(
+            name, self.room, "save_task", {"title": f"Task {self.count}", "assignee": name, "due": "2027-02-01"}
+        )
 
     def hold_vote(self, name: str) -> None:
         self.count += 1

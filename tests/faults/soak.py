@@ -152,7 +152,9 @@ class SoakWorkload:
             )
         if turn % 4 == 0:
             fields = {"text": f"What we know after {turn} rounds."}
-            self._run_counted("words", lambda: self.shops[0].rpc("room.do", room=self._room, act="say", data=fields))
+            self._run_counted(
+                "words", lambda: self.shops[0].rpc("room.do", room=self._room, act="comment", data=fields)
+            )
         if turn % 30 == 1:
             self._run_counted("votes", lambda: self._vote(turn))
         if turn % RESTART_EVERY == 0:

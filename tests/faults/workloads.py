@@ -82,8 +82,8 @@ def use_goal_room(market: OrderEnvironment) -> None:
     """Have both members write to a goal room."""
     rooms = RoomEnvironment(market.net, market.post)
     room = rooms.open_room("bert", "anna")
-    rooms.perform("anna", room, "task", {"title": "Mount the panels", "who": "anna", "due": "2027-02-01"})
-    rooms.perform("bert", room, "close", {"result": "partly", "why": "winter was long"})
+    rooms.perform("anna", room, "save_task", {"title": "Mount the panels", "assignee": "anna", "due": "2027-02-01"})
+    rooms.perform("bert", room, "close", {"result": "partly", "reason": "winter was long"})
 
 
 def import_catalog(market: OrderEnvironment) -> None:

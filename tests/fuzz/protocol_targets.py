@@ -204,7 +204,7 @@ def _state_proof_seeds() -> list[FuzzCase]:
 
 
 def _testimonial_seeds() -> list[FuzzCase]:
-    return [{"data": vector["data"]} for vector in _load_vectors()["reference"]]
+    return [{"data": vector["data"]} for vector in _load_vectors()["testimonial"]]
 
 
 def _offer_seeds() -> list[FuzzCase]:
@@ -341,9 +341,9 @@ PROTOCOL_TARGETS = (
     ),
     FuzzTarget("invitation", _invitation_seeds, _parse_invitation),
     FuzzTarget("entry", _seeds_from("room_entry"), _wrap_bytes_parser(entry.decode_entry)),
-    FuzzTarget("entry's words", _entry_body_seeds, _parse_entry_body),
+    FuzzTarget("entry payload", _entry_body_seeds, _parse_entry_body),
     FuzzTarget(
-        "reference",
+        "testimonial",
         _testimonial_seeds,
         _wrap_bytes_parser(lambda data: testimonial.verify_testimonial_proof(data, None)),
         MAX_MESSAGE_BYTES,

@@ -160,7 +160,7 @@ def open_room_with_responders(state: CliContext, answers: tuple[str, ...], title
 @click.argument("title")
 @click.argument("members", nargs=-1, required=True)
 @click.option("--goal", default="", help="The goal.")
-@click.option("--measure", "measures", multiple=True, help="Success metric: 'Energy [kWh]: 5200 -> 2600'.")
+@click.option("--metric", "measures", multiple=True, help="Success metric: 'Energy [kWh]: 5200 -> 2600'.")
 @click.option("--budget", default="", help="Budget, such as '1200 EUR'.")
 @click.option(
     "--separate", "apart", is_flag=True, help="Open one room per member, so they cannot see each other's offers."
@@ -180,7 +180,7 @@ def send_private_request(
     as_json: bool,
 ) -> None:
     """Send a private request to MEMBERS in a new goal room."""
-    terms = {"goal": goal, "measures": list(measures), "budget": budget} if goal or measures or budget else None
+    terms = {"goal": goal, "metrics": list(measures), "budget": budget} if goal or measures or budget else None
     response = state.call("rfq.ask", members=list(members), title=title, goal=terms, apart=apart)
     _print_rooms(response["rooms"], as_json=as_json)
 
@@ -190,5 +190,5 @@ def _print_rooms(rooms: list[dict[str, Any]], *, as_json: bool) -> None:
         output.print_json({"rooms": rooms})
         return
     for room in rooms:
-        names = ", ".join(participant["name"] for participant in room["people"] if participant["is_in"])
+        names = ", ".join(participant["name"] for participant in room["participants"] if participant["is_active"])
         output.print_line(f"{room['title']}: {names}. coopnode room show {room['room'][:SHORT_ID_LENGTH]}")

@@ -15,7 +15,7 @@ from coopnode.cli.commands.room_goals import drop_unset_options, goal_options, r
 from coopnode.cli.commands.room_output import DEFAULT_MAX_MESSAGES, RoomPrinter, format_day, get_unique_prefix_length
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 
-_PENDING_LABELS = {"sign": "your signature", "promise": "promise confirmation", "renewal": "renewal decision"}
+_PENDING_LABELS = {"sign": "your signature", "commitment": "commitment confirmation", "renewal": "renewal decision"}
 
 
 @click.group()
@@ -44,16 +44,16 @@ def list_rooms(state: CliContext, *, as_json: bool) -> None:
             entry["room"][:length],
             entry["title"],
             entry["role"],
-            entry["people"],
-            entry["state"],
-            ", ".join(_PENDING_LABELS.get(name, name) for name in entry["waits_for"]),
+            entry["participants"],
+            entry["status"],
+            ", ".join(_PENDING_LABELS.get(name, name) for name in entry["pending_actions"]),
             format_day(entry["due_ms"]),
-            "yes" if entry["news"] else "",
+            "yes" if entry["unread"] else "",
         )
         for entry in rooms
     ]
     if rows:
-        output.print_table(("room", "title", "your role", ">people", "state", "pending", "next due", "unread"), rows)
+        output.print_table(("room", "title", "your role", ">people", "status", "pending", "next due", "unread"), rows)
     output.print_line(f"{output.pluralize(len(rows), 'room')}.")
 
 
@@ -85,7 +85,7 @@ def open_room(
     output.print_line(f"Room {response['room'][:8]} is open: {response['title']}")
     output.print_line(
         RoomPrinter(response).format_participants()
-        if len(response["people"]) > 1
+        if len(response["participants"]) > 1
         else "Invite participants with `coopnode room invite`."
     )
 
@@ -94,7 +94,7 @@ def open_room(
 @click.argument("room")
 @click.option(
     "--messages",
-    "talk",
+    "messages",
     default=DEFAULT_MAX_MESSAGES,
     show_default=True,
     type=click.IntRange(0),
@@ -103,7 +103,7 @@ def open_room(
 @json_option
 @with_examples("coopnode room show energy", "coopnode room show energy --messages 100")
 @pass_state
-def show_room(state: CliContext, room: str, talk: int, *, as_json: bool) -> None:
+def show_room(state: CliContext, room: str, messages: int, *, as_json: bool) -> None:
     """Show ROOM with its goal, plan, messages and participants."""
     with state.open_client() as client:
         response = client.call("room.show", room=room)
@@ -111,19 +111,21 @@ def show_room(state: CliContext, room: str, talk: int, *, as_json: bool) -> None
             output.print_json(response)
             return
         client.call("room.seen", room=response["room"])
-    RoomPrinter(response).print(talk)
+    RoomPrinter(response).print(messages)
 
 
 @room.command("comment")
 @click.argument("room")
 @click.argument("text")
-@click.option("--about", metavar="KEY", help="Key or key prefix of the related task, promise, scenario or other item.")
+@click.option(
+    "--item", metavar="KEY", help="Key or key prefix of the related task, commitment, scenario or other item."
+)
 @json_option
 @with_examples("coopnode room comment energy 'The meter is behind the oven.'")
 @pass_state
 def post_message(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
     """Post TEXT to everyone in ROOM."""
-    run_room_action(state, room, "say", fields, as_json, lambda response: f"Posted in {response['title']}.")
+    run_room_action(state, room, "comment", fields, as_json, lambda response: f"Posted in {response['title']}.")
 
 
 # Participants
@@ -141,7 +143,9 @@ def post_message(state: CliContext, /, room: str, *, as_json: bool, **fields: An
     help="Sellers co-sign the goal and measures; experts and partners do not.",
 )
 @click.option("--email", default="", help="With --guest: email address for notifications.")
-@click.option("--without-history", "without_talk", is_flag=True, help="Hide earlier messages from the new participant.")
+@click.option(
+    "--without-history", "hide_chat_history", is_flag=True, help="Hide earlier messages from the new participant."
+)
 @json_option
 @with_examples(
     "coopnode room invite energy 'Heat Works' --role expert",
@@ -177,14 +181,14 @@ def list_guests(state: CliContext, *, as_json: bool) -> None:
             entry["role"],
             entry["room"][:length],
             entry["title"],
-            entry["state"],
-            format_day(entry["begun_ms"]),
+            entry["status"],
+            format_day(entry["created_ms"]),
             entry["email"],
         )
         for entry in rows
     ]
     if table_rows:
-        output.print_table(("guest", "role", "room", "title", "state", "started", "email"), table_rows)
+        output.print_table(("guest", "role", "room", "title", "status", "started", "email"), table_rows)
     output.print_line(f"{output.pluralize(len(rows), 'guest')}.")
 
 
@@ -208,10 +212,10 @@ def replace_guest_link(state: CliContext, room: str, guest: str, *, as_json: boo
 
 @room.command("remove")
 @click.argument("room")
-@click.argument("who", metavar="PARTICIPANT")
-@click.option("--why", default="", help="Reason shown to everyone in the room.")
+@click.argument("participant", metavar="PARTICIPANT")
+@click.option("--reason", default="", help="Reason shown to everyone in the room.")
 @json_option
-@with_examples("coopnode room remove energy 'Heat Works' --why 'They have no time this year.'")
+@with_examples("coopnode room remove energy 'Heat Works' --reason 'They have no time this year.'")
 @pass_state
 def remove_participant(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
     """Remove PARTICIPANT from ROOM (buyer only).
@@ -219,15 +223,15 @@ def remove_participant(state: CliContext, /, room: str, *, as_json: bool, **fiel
     They keep what they have already received.
     """
     run_room_action(
-        state, room, "remove", fields, as_json, lambda response: RoomPrinter(response).format_participants()
+        state, room, "remove_participant", fields, as_json, lambda response: RoomPrinter(response).format_participants()
     )
 
 
 @room.command("leave")
 @click.argument("room")
-@click.option("--why", default="", help="Reason shown to everyone in the room.")
+@click.option("--reason", default="", help="Reason shown to everyone in the room.")
 @json_option
-@with_examples("coopnode room leave energy --why 'We have no time this year.'")
+@with_examples("coopnode room leave energy --reason 'We have no time this year.'")
 @pass_state
 def leave_room(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
     """Leave ROOM. The buyer must close it instead."""

@@ -1,4 +1,4 @@
-"""The `coopnode room` commands for goals, scenarios, tasks, promises and follow-up.
+"""The `coopnode room` commands for goals, scenarios, tasks, commitments and follow-up.
 
 Input is validated by the node. An omitted option leaves its field unchanged; an empty one ('') clears it.
 """
@@ -40,7 +40,7 @@ def run_room_action(
     format_result: Callable[[Json], str],
 ) -> None:
     """Run an action in a room, and print the response as JSON or through `format_result`."""
-    response = state.call_and_broadcast("room.do", room=room, act=action, data=drop_unset_options(options))
+    response = state.call_and_broadcast("room.do", room=room, action=action, data=drop_unset_options(options))
     if as_json:
         output.print_json(response)
     else:
@@ -55,8 +55,8 @@ def goal_options(function: F) -> F:
     """Add the options that describe a goal."""
     for option in (
         click.option(
-            "--measure",
-            "measures",
+            "--metric",
+            "metrics",
             multiple=True,
             help="Success metric: 'Energy [kWh]: 5200 -> 2600 by 2027-12-31 (meter)'. Repeatable.",
         ),
@@ -75,11 +75,11 @@ def goal_options(function: F) -> F:
 @click.argument("room")
 @click.argument("goal", required=False)
 @goal_options
-@click.option("--why", help="Reason for the change.")
+@click.option("--reason", help="Reason for the change.")
 @json_option
 @with_examples(
-    "coopnode room propose energy 'Halve our energy bill' --measure 'Energy [kWh]: 5200 -> 2600 by 2027-12-31'",
-    "coopnode room propose energy --budget '15000 EUR' --why 'The roof must be repaired first.'",
+    "coopnode room propose energy 'Halve our energy bill' --metric 'Energy [kWh]: 5200 -> 2600 by 2027-12-31'",
+    "coopnode room propose energy --budget '15000 EUR' --reason 'The roof must be repaired first.'",
 )
 @pass_state
 def propose_goal(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
@@ -103,7 +103,7 @@ def sign_proposal(state: CliContext, /, room: str, *, as_json: bool, **fields: A
 
 @click.command("decline")
 @click.argument("room")
-@click.argument("why", metavar="REASON")
+@click.argument("reason", metavar="REASON")
 @click.option("--proposal", metavar="KEY", help="Proposal to decline. Default: the latest one awaiting your response.")
 @json_option
 @with_examples("coopnode room decline energy 'Not before the roof is repaired.'")
@@ -124,7 +124,7 @@ def _format_signature_status(response: Json) -> str:
     """Describe whose signatures are still missing."""
     if not response["proposals"]:
         return "Everyone has signed. The goal and measures are in effect."
-    return f"Signed. Still waiting for: {', '.join(response['proposals'][0]['missing'])}."
+    return f"Signed. Still waiting for: {', '.join(response['proposals'][0]['pending_signers'])}."
 
 
 # Scenarios
@@ -153,7 +153,7 @@ def save_scenario(state: CliContext, /, room: str, table: Path | None, *, as_jso
     Three numbers in a row are the low, likely and high estimates.
     """
     fields["table"] = None if table is None else _read_table(table)
-    response = state.call_and_broadcast("room.do", room=room, act="scenario", data=drop_unset_options(fields))
+    response = state.call_and_broadcast("room.do", room=room, action="save_scenario", data=drop_unset_options(fields))
     if as_json:
         output.print_json(response)
         return
@@ -177,16 +177,18 @@ def _read_table(file: Path) -> str:
 @click.command("choose")
 @click.argument("room")
 @click.argument("key", metavar="SCENARIO")
-@click.option("--why", help="Reason for the choice.")
+@click.option("--reason", help="Reason for the choice.")
 @json_option
-@with_examples("coopnode room choose energy panels --why 'It pays back soonest.'")
+@with_examples("coopnode room choose energy panels --reason 'It pays back soonest.'")
 @pass_state
 def choose_scenario(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
     """Choose a SCENARIO of ROOM by key or name (buyer only)."""
-    run_room_action(state, room, "choose", fields, as_json, lambda response: f"Chosen. {_format_item(response)}")
+    run_room_action(
+        state, room, "choose_scenario", fields, as_json, lambda response: f"Chosen. {_format_item(response)}"
+    )
 
 
-# Tasks and promises
+# Tasks and commitments
 
 
 @click.command("task")
@@ -194,69 +196,73 @@ def choose_scenario(state: CliContext, /, room: str, *, as_json: bool, **fields:
 @click.argument("title", required=False)
 @click.option("--key", help="Edit the task with this key or title prefix.")
 @click.option("--text", help="Description.")
-@click.option("--who", help="Assignee: the name of a participant.")
+@click.option("--assignee", help="Assignee: the name of a participant.")
 @click.option("--due", metavar="DAY", help="Due date, such as 2027-02-01.")
-@click.option("--state", type=click.Choice(("open", "doing", "done", "dropped")), help="Status.")
+@click.option("--status", type=click.Choice(("open", "in_progress", "done", "canceled")), help="Status.")
 @click.option("--milestone/--no-milestone", default=None, help="Whether the task is a milestone.")
-@click.option("--needs", multiple=True, help="Item to buy for the task: '25 solar panels'. Repeatable.")
-@click.option("--after", multiple=True, metavar="KEY", help="A task that this one depends on. Repeatable.")
+@click.option("--supplies", multiple=True, help="Item to buy for the task: '25 solar panels'. Repeatable.")
+@click.option("--depends-on", multiple=True, metavar="KEY", help="A task that this one depends on. Repeatable.")
 @click.option("--evidence", multiple=True, help="Evidence of completion, such as a number or link. Repeatable.")
 @json_option
 @with_examples(
-    "coopnode room task energy 'Mount the panels' --who 'Heat Works' --due 2027-02-01",
-    "coopnode room task energy --key mount --state done --evidence 'Report 1174'",
+    "coopnode room task energy 'Mount the panels' --assignee 'Heat Works' --due 2027-02-01",
+    "coopnode room task energy --key mount --status done --evidence 'Report 1174'",
 )
 @pass_state
-def save_task(state: CliContext, /, room: str, needs: tuple[str, ...], *, as_json: bool, **fields: Any) -> None:
+def save_task(state: CliContext, /, room: str, supplies: tuple[str, ...], *, as_json: bool, **fields: Any) -> None:
     """Add the task TITLE to ROOM, or edit one with --key."""
-    fields["needs"] = "\n".join(needs) if needs else None
-    run_room_action(state, room, "task", fields, as_json, _format_item)
+    fields["supplies"] = "\n".join(supplies) if supplies else None
+    run_room_action(state, room, "save_task", fields, as_json, _format_item)
 
 
-@click.command("promise")
+@click.command("commitment")
 @click.argument("room")
 @click.argument("text", required=False)
-@click.option("--key", help="Edit the promise with this key or text prefix.")
-@click.option("--who", help="The responsible participant, who is asked to confirm.")
+@click.option("--key", help="Edit the commitment with this key or text prefix.")
+@click.option("--assignee", help="The responsible participant, who is asked to confirm.")
 @click.option("--due", metavar="DAY", help="Due date, such as 2027-03-20.")
 @json_option
-@with_examples("coopnode room promise energy 'Ready before Easter' --who 'Heat Works' --due 2027-03-20")
+@with_examples("coopnode room commitment energy 'Ready before Easter' --assignee 'Heat Works' --due 2027-03-20")
 @pass_state
-def save_promise(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
-    """Record the promise TEXT in ROOM."""
-    run_room_action(state, room, "promise", fields, as_json, _format_item)
+def save_commitment(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
+    """Record the commitment TEXT in ROOM."""
+    run_room_action(state, room, "save_commitment", fields, as_json, _format_item)
 
 
 @click.command("take")
 @click.argument("room")
-@click.argument("key", metavar="PROMISE")
-@click.option("--no", "is_no", is_flag=True, help="Decline the promise. Requires --why.")
-@click.option("--why", help="Reason shown to the other participants.")
+@click.argument("key", metavar="COMMITMENT")
+@click.option("--no", "is_no", is_flag=True, help="Decline the commitment. Requires --reason.")
+@click.option("--reason", help="Reason shown to the other participants.")
 @json_option
-@with_examples("coopnode room take energy ready", "coopnode room take energy ready --no --why 'Only after Easter.'")
+@with_examples("coopnode room take energy ready", "coopnode room take energy ready --no --reason 'Only after Easter.'")
 @pass_state
 def respond_to_promise(state: CliContext, /, room: str, *, is_no: bool, as_json: bool, **fields: Any) -> None:
-    """Accept or decline a PROMISE assigned to you in ROOM.
+    """Accept or decline a COMMITMENT assigned to you in ROOM.
 
-    PROMISE is a key or text prefix.
+    COMMITMENT is a key or text prefix.
     """
-    fields["taken"] = "no" if is_no else "yes"
-    verdict = "Promise declined" if is_no else "Promise accepted"
-    run_room_action(state, room, "take", fields, as_json, lambda response: f"{verdict}. {_format_item(response)}")
+    fields["response"] = "declined" if is_no else "accepted"
+    verdict = "Commitment declined" if is_no else "Commitment accepted"
+    run_room_action(
+        state, room, "answer_commitment", fields, as_json, lambda response: f"{verdict}. {_format_item(response)}"
+    )
 
 
 @click.command("offer")
 @click.argument("room")
 @click.argument("text")
 @click.option("--price", help="Price as free text: '320 EUR each, mounted'.")
-@click.option("--until", metavar="DAY", help="Last valid day, such as 2027-01-31.")
-@click.option("--goods", multiple=True, metavar="SKU", help="One of your products included in the offer. Repeatable.")
+@click.option("--expires", metavar="DAY", help="Last valid day, such as 2027-01-31.")
+@click.option(
+    "--sku", "skus", multiple=True, metavar="SKU", help="One of your products included in the offer. Repeatable."
+)
 @json_option
-@with_examples("coopnode room offer energy '25 panels, mounted' --price '8000 EUR' --until 2027-01-31")
+@with_examples("coopnode room offer energy '25 panels, mounted' --price '8000 EUR' --expires 2027-01-31")
 @pass_state
 def make_offer(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
     """Make the non-binding offer TEXT in ROOM."""
-    run_room_action(state, room, "offer", fields, as_json, _format_item)
+    run_room_action(state, room, "add_offer", fields, as_json, _format_item)
 
 
 # After the purchase
@@ -265,25 +271,25 @@ def make_offer(state: CliContext, /, room: str, *, as_json: bool, **fields: Any)
 @click.command("reading", context_settings={"ignore_unknown_options": True})  # allows negative values such as -18
 @click.argument("room")
 @click.argument("value")
-@click.option("--measure", metavar="NAME", help="Name of the measure. Required if there are several.")
-@click.option("--on", metavar="DAY", help="Date of the reading. Default: today.")
+@click.option("--metric", metavar="NAME", help="Name of the measure. Required if there are several.")
+@click.option("--date", metavar="DAY", help="Date of the reading. Default: today.")
 @click.option("--text", help="Note.")
 @json_option
-@with_examples("coopnode room reading energy 4100 --on 2027-02-28")
+@with_examples("coopnode room reading energy 4100 --date 2027-02-28")
 @pass_state
 def record_reading(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
     """Record the current VALUE of a measure in ROOM."""
-    run_room_action(state, room, "reading", fields, as_json, _format_reading)
+    run_room_action(state, room, "add_reading", fields, as_json, _format_reading)
 
 
 def _format_reading(response: Json) -> str:
-    measure = next(
-        item for item in response["measures"] if any(reading["key"] == response["key"] for reading in item["readings"])
+    metric = next(
+        item for item in response["metrics"] if any(reading["key"] == response["key"] for reading in item["readings"])
     )
-    recorded = next(reading for reading in measure["readings"] if reading["key"] == response["key"])
-    progress = room_output.format_progress(measure)
-    return f"{measure['name']}: {recorded['value']} {measure['unit']}".rstrip() + (
-        f". That is {progress} of the way to {measure['to']}." if progress else f". The goal is {measure['to']}."
+    recorded = next(reading for reading in metric["readings"] if reading["key"] == response["key"])
+    progress = room_output.format_progress(metric)
+    return f"{metric['name']}: {recorded['value']} {metric['unit']}".rstrip() + (
+        f". That is {progress} of the way to {metric['target']}." if progress else f". The goal is {metric['target']}."
     )
 
 
@@ -291,69 +297,69 @@ def _format_reading(response: Json) -> str:
 @click.argument("room")
 @click.argument("text", required=False)
 @click.option("--key", help="Edit the issue with this key or text prefix.")
-@click.option("--who", help="Assignee: the name of a participant.")
+@click.option("--assignee", help="Assignee: the name of a participant.")
 @click.option("--due", metavar="DAY", help="Due date, such as 2027-03-20.")
-@click.option("--answer", help="Resolution. Marks the issue as solved.")
-@click.option("--state", type=click.Choice(("open", "solved")), help="Status.")
+@click.option("--resolution", help="Resolution. Marks the issue as solved.")
+@click.option("--status", type=click.Choice(("open", "resolved")), help="Status.")
 @json_option
 @with_examples(
-    "coopnode room issue energy 'One panel is dark' --who 'Heat Works'",
-    "coopnode room issue energy --key one --answer 'A loose plug.'",
+    "coopnode room issue energy 'One panel is dark' --assignee 'Heat Works'",
+    "coopnode room issue energy --key one --resolution 'A loose plug.'",
 )
 @pass_state
 def save_issue(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
     """Report the issue TEXT in ROOM, or solve one with --key."""
-    run_room_action(state, room, "issue", fields, as_json, _format_item)
+    run_room_action(state, room, "save_issue", fields, as_json, _format_item)
 
 
 @click.command("renewal")
 @click.argument("room")
 @click.argument("title", required=False)
 @click.option("--key", help="Edit the renewal with this key or title prefix.")
-@click.option("--ends", metavar="DAY", help="Expiry date, such as 2028-03-31.")
-@click.option("--days", type=click.IntRange(0, 366), help="Days before expiry to remind the buyer. Default: 30.")
-@click.option("--who", help="The other party: the name of a participant.")
+@click.option("--expires", metavar="DAY", help="Expiry date, such as 2028-03-31.")
+@click.option("--notice-days", type=click.IntRange(0, 366), help="Days before expiry to remind the buyer. Default: 30.")
+@click.option("--assignee", help="The other party: the name of a participant.")
 @click.option("--text", help="Description.")
 @json_option
-@with_examples("coopnode room renewal energy 'Care of the panels' --ends 2028-03-31 --who 'Solar Hill'")
+@with_examples("coopnode room renewal energy 'Care of the panels' --expires 2028-03-31 --assignee 'Solar Hill'")
 @pass_state
 def save_renewal(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
     """Track an expiring contract, license or warranty in ROOM.
 
     Renewals remain active after the room is closed.
     """
-    run_room_action(state, room, "renewal", fields, as_json, _format_item)
+    run_room_action(state, room, "save_renewal", fields, as_json, _format_item)
 
 
 @click.command("renew")
 @click.argument("room")
 @click.argument("key", metavar="RENEWAL")
-@click.argument("answer", type=click.Choice(("renew", "next", "end")))
-@click.option("--until", metavar="DAY", help="New expiry date, with renew.")
-@click.option("--why", help="Reason shown to the other participants.")
+@click.argument("decision", type=click.Choice(("renew", "next_goal", "expire")))
+@click.option("--expires", metavar="DAY", help="New expiry date, with renew.")
+@click.option("--reason", help="Reason shown to the other participants.")
 @json_option
-@with_examples("coopnode room renew energy care renew --until 2029-03-31", "coopnode room renew energy care end")
+@with_examples("coopnode room renew energy care renew --expires 2029-03-31", "coopnode room renew energy care expire")
 @pass_state
 def decide_renewal(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
     """Decide on a RENEWAL in ROOM (buyer only).
 
     Renew it, make it the next goal, or let it end.
     """
-    run_room_action(state, room, "renew", fields, as_json, _format_item)
+    run_room_action(state, room, "decide_renewal", fields, as_json, _format_item)
 
 
 @click.command("hours")
 @click.argument("room")
 @click.argument("hours")
-@click.option("--who", help="The participant who helped. Default: you.")
-@click.option("--on", metavar="DAY", help="Date. Default: today.")
+@click.option("--assignee", help="The participant who helped. Default: you.")
+@click.option("--date", metavar="DAY", help="Date. Default: today.")
 @click.option("--text", help="Description of the work.")
 @json_option
 @with_examples("coopnode room hours energy 1.5 --text 'Read the meter with them'")
 @pass_state
 def log_hours(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
     """Log HOURS of help in ROOM."""
-    run_room_action(state, room, "hours", fields, as_json, _format_item)
+    run_room_action(state, room, "log_hours", fields, as_json, _format_item)
 
 
 @click.command("drop")
@@ -364,7 +370,7 @@ def log_hours(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) 
 @pass_state
 def remove_item(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
     """Remove the item KEY from ROOM. It stays in the history."""
-    run_room_action(state, room, "drop", fields, as_json, _format_item)
+    run_room_action(state, room, "remove_item", fields, as_json, _format_item)
 
 
 # Closing a room
@@ -373,7 +379,7 @@ def remove_item(state: CliContext, /, room: str, *, as_json: bool, **fields: Any
 @click.command("close")
 @click.argument("room")
 @click.argument("result", type=click.Choice(("reached", "partly", "not-reached")))
-@click.argument("why", metavar="REASON")
+@click.argument("reason", metavar="REASON")
 @json_option
 @with_examples("coopnode room close energy reached 'The bill is 48 % of what it was.'")
 @pass_state
@@ -393,7 +399,9 @@ def close_room(state: CliContext, /, room: str, *, as_json: bool, **fields: Any)
 @pass_state
 def start_next_goal(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
     """Start the next goal, TITLE, in a closed ROOM."""
-    run_room_action(state, room, "next", fields, as_json, lambda response: f"Next goal started: {response['title']}")
+    run_room_action(
+        state, room, "next_goal", fields, as_json, lambda response: f"Next goal started: {response['title']}"
+    )
 
 
 COMMANDS = (
@@ -403,7 +411,7 @@ COMMANDS = (
     save_scenario,
     choose_scenario,
     save_task,
-    save_promise,
+    save_commitment,
     respond_to_promise,
     make_offer,
     record_reading,

@@ -1,4 +1,4 @@
-"""The `coopnode room order`, `needs`, `export` and `dates` commands."""
+"""The `coopnode room order`, `supplies`, `export` and `dates` commands."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def link_order(state: CliContext, room: str, order: str, task: str, *, as_json: 
         return
     titles = {entry["key"]: entry["title"] for entry in response["tasks"]}
     rows = [
-        (entry["number"], entry["title"], entry["owner"], entry["status"], titles.get(entry["task"], ""))
+        (entry["number"], entry["title"], entry["seller"], entry["status"], titles.get(entry["task"], ""))
         for entry in response["orders"]
     ]
     output.print_table(("number", "item", "seller", "status", "for"), rows)

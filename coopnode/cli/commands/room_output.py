@@ -17,23 +17,23 @@ DEFAULT_MAX_MESSAGES = 20
 """Number of recent messages printed by default."""
 PENDING_MESSAGES = {
     "sign": "approve or decline the goal and measures (`coopnode room agree`)",
-    "promise": "confirm a promise (`coopnode room take`)",
+    "commitment": "confirm a commitment (`coopnode room take`)",
     "renewal": "decide on a renewal (`coopnode room renew`)",
 }
 # For each list in the room response: the item's label and its title field.
 _ITEM_KINDS = {
     "scenarios": ("Scenario", "name"),
     "tasks": ("Task", "title"),
-    "promises": ("Promise", "text"),
+    "commitments": ("Commitment", "text"),
     "issues": ("Issue", "text"),
     "offers": ("Offer", "text"),
     "orders": ("Order", "title"),
     "renewals": ("Renewal", "title"),
-    "hours": ("Hours", "text"),
+    "time_entries": ("Hours", "text"),
 }
 _RESULT_LABELS = {"reached": "reached", "partly": "partly reached", "not_reached": "not reached"}
-_RENEWAL_LABELS = {"next": "next goal", "end": "expires"}
-_PROMISE_LABELS = {"yes": "accepted", "no": "declined", None: "pending"}
+_RENEWAL_LABELS = {"next_goal": "next goal", "expire": "expires"}
+_PROMISE_LABELS = {"accepted": "accepted", "declined": "declined", None: "pending"}
 
 
 def get_unique_prefix_length(keys: Iterable[str]) -> int:
@@ -56,11 +56,11 @@ def format_day(at_ms: int | None) -> str:
         return "out of range"
 
 
-def format_progress(measure: Json) -> str:
+def format_progress(metric: Json) -> str:
     """Format the progress from baseline to target, such as "62 %"."""
-    if measure["from"] is None or measure["now"] is None:
+    if metric["baseline"] is None or metric["current"] is None:
         return ""
-    start, goal, current = (float(measure[name]) for name in ("from", "to", "now"))
+    start, goal, current = (float(metric[name]) for name in ("baseline", "target", "current"))
     return "" if start == goal else f"{round(100 * (current - start) / (goal - start))} %"
 
 
@@ -83,11 +83,11 @@ class RoomPrinter:
                 if item["key"] == key:
                     details = [
                         f"{item['minutes'] / 60:.2f} h" if item.get("minutes") else "",
-                        item["who"],
-                        f"until {format_day(item.get('due_ms') or item.get('ends_ms'))}"
-                        if item.get("due_ms") or item.get("ends_ms")
+                        item["assignee"],
+                        f"until {format_day(item.get('due_ms') or item.get('expires_ms'))}"
+                        if item.get("due_ms") or item.get("expires_ms")
                         else "",
-                        item["state"] if item.get("state") not in (None, "open") else "",
+                        item["status"] if item.get("status") not in (None, "open") else "",
                     ]
                     title = " ".join(str(item[field] or "").split())
                     return ", ".join([f"{label} {self.shorten_key(key)}: {title}".rstrip(": "), *filter(None, details)])
@@ -97,7 +97,7 @@ class RoomPrinter:
         """List the current participants."""
         return (
             f"Participants in {self._room['title']}: "
-            f"{_join_names(participant['name'] for participant in self._room['people'] if participant['is_in'])}."
+            f"{_join_names(participant['name'] for participant in self._room['participants'] if participant['is_active'])}."
         )
 
     def print(self, max_messages: int = DEFAULT_MAX_MESSAGES) -> None:
@@ -116,26 +116,28 @@ class RoomPrinter:
 
     def _print_header(self) -> None:
         room = self._room
-        output.print_line(f"{room['title']} (room {room['room'][:8]}), opened on {format_day(room['begun_ms'])}")
-        if room["closing"]:
+        output.print_line(f"{room['title']} (room {room['room'][:8]}), opened on {format_day(room['created_ms'])}")
+        if room["outcome"]:
             output.print_line(
-                f"Closed on {format_day(room['closing']['at_ms'])}: {self._format_closing(room['closing'])}"
+                f"Closed on {format_day(room['outcome']['at_ms'])}: {self._format_closing(room['outcome'])}"
             )
-        if not room["is_in"]:
+        if not room["is_active"]:
             output.print_line("You are no longer in this room. It is shown as it was when you left.")
         else:
-            for kind in room["waits_for"]:
+            for kind in room["pending_actions"]:
                 output.print_line(f"Action needed: {PENDING_MESSAGES.get(kind, kind)}.")
-            if room["due_ms"] and not room["closing"]:
+            if room["due_ms"] and not room["outcome"]:
                 output.print_line(f"Next due date: {format_day(room['due_ms'])}.")
-        if room["not_reached"]:
-            output.print_line(f"Not yet delivered to: {', '.join(room['not_reached'])}. Your node keeps retrying.")
+        if room["unreachable_members"]:
+            output.print_line(
+                f"Not yet delivered to: {', '.join(room['unreachable_members'])}. Your node keeps retrying."
+            )
 
     def _format_closing(self, closing: Json) -> str:
-        return f"{_RESULT_LABELS.get(closing['result'], closing['result'])}. {closing['why']}"
+        return f"{_RESULT_LABELS.get(closing['result'], closing['result'])}. {closing['reason']}"
 
     def _print_goal(self) -> None:
-        for item in self._room["before"]:
+        for item in self._room["past_outcomes"]:
             output.print_line(f"Previous goal: {item['title']}, {self._format_closing(item)}")
         terms = self._room["terms"]
         _print_heading("Goal")
@@ -143,41 +145,48 @@ class RoomPrinter:
             output.print_line("No goal has been agreed yet.")
             return
         _print_terms(terms)
-        output.print_line(f"Signed by {', '.join(item['who'] for item in terms['signed'])}.")
+        output.print_line(f"Signed by {', '.join(item['name'] for item in terms['signatures'])}.")
         rows = [
             (
                 item["name"],
                 item["unit"],
-                item["from"],
-                item["to"],
-                format_day(item["by_ms"]),
-                item["now"],
+                item["baseline"],
+                item["target"],
+                format_day(item["due_ms"]),
+                item["current"],
                 format_progress(item),
-                item["how"],
+                item["method"],
             )
-            for item in self._room["measures"]
+            for item in self._room["metrics"]
         ]
         if rows:
-            output.print_table(("measure", "unit", ">from", ">to", "by", ">now", ">done", "notes"), rows)
+            output.print_table(("metric", "unit", ">from", ">to", "due", ">now", ">done", "notes"), rows)
 
     def _print_proposals(self) -> None:
         for proposal in self._room["proposals"]:
             _print_heading(
-                f"Proposal {self.shorten_key(proposal['proposal'])} by {proposal['who']}, "
+                f"Proposal {self.shorten_key(proposal['proposal'])} by {proposal['author']}, "
                 f"{format_day(proposal['at_ms'])}"
             )
-            if proposal["why"]:
-                _print_text("Reason", proposal["why"])
+            if proposal["reason"]:
+                _print_text("Reason", proposal["reason"])
             _print_terms(proposal)
             rows = [
-                (entry["name"], entry["unit"], entry["from"], entry["to"], format_day(entry["by_ms"]), entry["how"])
-                for entry in proposal["measures"]
+                (
+                    entry["name"],
+                    entry["unit"],
+                    entry["baseline"],
+                    entry["target"],
+                    format_day(entry["due_ms"]),
+                    entry["method"],
+                )
+                for entry in proposal["metrics"]
             ]
             if rows:
-                output.print_table(("measure", "unit", ">from", ">to", "by", "notes"), rows)
+                output.print_table(("metric", "unit", ">from", ">to", "due", "notes"), rows)
             output.print_line(
-                f"Signed by {_join_names(entry['who'] for entry in proposal['signed'])}; missing: "
-                f"{_join_names(proposal['missing'])}."
+                f"Signed by {_join_names(entry['name'] for entry in proposal['signatures'])}; missing: "
+                f"{_join_names(proposal['pending_signers'])}."
             )
 
     def _print_scenarios(self) -> None:
@@ -185,7 +194,7 @@ class RoomPrinter:
         if scenarios:
             _print_heading("Scenarios")
         for item in scenarios:
-            reason = f": {item['why']}" if item["why"] else ""
+            reason = f": {item['reason']}" if item["reason"] else ""
             output.print_line(
                 f"{self.shorten_key(item['key'])}  {item['name']}{f' (chosen{reason})' if item['chosen'] else ''}"
             )
@@ -208,57 +217,59 @@ class RoomPrinter:
             (
                 self.shorten_key(item["key"]),
                 item["title"],
-                item["who"],
+                item["assignee"],
                 format_day(item["due_ms"]),
                 self._format_task_state(item),
             )
             for item in room["tasks"]
         ]
-        _print_section("Plan", ("key", "task", "assignee", "until", "state"), tasks)
+        _print_section("Plan", ("key", "task", "assignee", "expires", "status"), tasks)
         for item in room["tasks"]:
-            for label, lines in (("needs", item["needs"]), ("evidence", "\n".join(item["evidence"]))):
+            for label, lines in (("supplies", item["supplies"]), ("evidence", "\n".join(item["evidence"]))):
                 if lines:
                     _print_text(f"{self.shorten_key(item['key'])} {label}", lines)
-        promises = [
+        commitments = [
             (
                 self.shorten_key(item["key"]),
                 " ".join(item["text"].split()),
-                item["who"],
+                item["assignee"],
                 format_day(item["due_ms"]),
-                f"{_PROMISE_LABELS[item['taken']]}{': ' if item['why'] else ''}{item['why']}",
+                f"{_PROMISE_LABELS[item['response']]}{': ' if item['reason'] else ''}{item['reason']}",
             )
-            for item in room["promises"]
+            for item in room["commitments"]
         ]
-        _print_section("Promises", ("key", "promise", "responsible", "until", "response"), promises)
+        _print_section("Commitments", ("key", "commitment", "responsible", "expires", "response"), commitments)
         offers = [
             (
                 self.shorten_key(item["key"]),
                 item["author"],
                 " ".join(item["text"].split()),
                 item["price"],
-                format_day(item["until_ms"]),
+                format_day(item["expires_ms"]),
             )
             for item in room["offers"]
         ]
-        _print_section("Offers", ("key", "from", "offer", "price", "until"), offers)
+        _print_section("Offers", ("key", "baseline", "offer", "price", "expires"), offers)
         orders = [
             (
                 self.shorten_key(item["key"]),
                 item["title"],
-                item["owner"],
+                item["seller"],
                 item["number"],
                 item["status"],
                 item["total"] and item["total"]["text"],
             )
             for item in room["orders"]
         ]
-        _print_section("Orders", ("key", "order", "from", "number", "state", ">total"), orders)
+        _print_section("Orders", ("key", "order", "baseline", "number", "status", ">total"), orders)
 
     @staticmethod
     def _format_task_state(task: Json) -> str:
-        blockers = f"waits for {_join_names(item['title'] for item in task['after'])}" if task["waits"] else ""
-        marks = ("late" if task["is_late"] else "", blockers, "milestone" if task["milestone"] else "")
-        return ", ".join([task["state"], *filter(None, marks)])
+        blockers = (
+            f"waits for {_join_names(item['title'] for item in task['depends_on'])}" if task["is_blocked"] else ""
+        )
+        marks = ("late" if task["is_overdue"] else "", blockers, "milestone" if task["milestone"] else "")
+        return ", ".join([task["status"], *filter(None, marks)])
 
     def _print_follow_up(self) -> None:
         room = self._room
@@ -266,44 +277,44 @@ class RoomPrinter:
             (
                 self.shorten_key(item["key"]),
                 " ".join(item["text"].split()),
-                item["who"],
+                item["assignee"],
                 format_day(item["due_ms"]),
-                item["state"] or "open",
-                " ".join((item["answer"] or "").split()),
+                item["status"] or "open",
+                " ".join((item["resolution"] or "").split()),
             )
             for item in room["issues"]
         ]
-        _print_section("Issues", ("key", "issue", "assignee", "until", "state", "response"), issues)
+        _print_section("Issues", ("key", "issue", "assignee", "expires", "status", "response"), issues)
         renewals = [
             (
                 self.shorten_key(item["key"]),
                 item["title"],
-                item["who"],
-                format_day(item["ends_ms"]),
-                _RENEWAL_LABELS.get(item["answer"], ""),
+                item["assignee"],
+                format_day(item["expires_ms"]),
+                _RENEWAL_LABELS.get(item["decision"], ""),
             )
             for item in room["renewals"]
         ]
-        _print_section("Renewals", ("key", "title", "assignee", "until", "then"), renewals)
+        _print_section("Renewals", ("key", "title", "assignee", "expires", "then"), renewals)
         hours = [
             (
                 self.shorten_key(item["key"]),
-                format_day(item["on_ms"]),
-                item["who"],
+                format_day(item["date_ms"]),
+                item["assignee"],
                 f"{item['minutes'] / 60:.2f}",
                 item["text"],
             )
-            for item in room["hours"]
+            for item in room["time_entries"]
         ]
         _print_section("Hours of help", ("key", "day", "assignee", ">hours", "description"), hours)
 
     def _print_messages(self, limit: int) -> None:
-        messages = self._room["talk"]
+        messages = self._room["messages"]
         if messages and limit:
             _print_heading("Messages" if len(messages) <= limit else f"Messages (last {limit} of {len(messages)})")
             for message in messages[-limit:]:
-                about = f" (about {self.shorten_key(message['about'])})" if message["about"] else ""
-                _print_text(f"{output.format_time(message['at_ms'])[:16]} {message['who']}{about}", message["text"])
+                about = f" (about {self.shorten_key(message['item'])})" if message["item"] else ""
+                _print_text(f"{output.format_time(message['at_ms'])[:16]} {message['author']}{about}", message["text"])
 
     def _print_participants(self) -> None:
         rows = [
@@ -311,27 +322,29 @@ class RoomPrinter:
                 f"{participant['name']}{' (you)' if participant['is_me'] else ''}",
                 participant["role"],
                 f"guest of {participant['member_name']}" if participant["is_guest"] else participant["member"][:12],
-                "" if participant["is_in"] else f"left{': ' if participant['why'] else ''}{participant['why']}",
+                ""
+                if participant["is_active"]
+                else f"left{': ' if participant['leave_reason'] else ''}{participant['leave_reason']}",
             )
-            for participant in self._room["people"]
+            for participant in self._room["participants"]
         ]
         _print_section("Participants", ("name", "role", "id", ""), rows)
 
     def _print_conflicts(self) -> None:
         """Print conflicting edits and rejected entries."""
-        if any(item["beside"] for name in _ITEM_KINDS for item in self._room[name]):
+        if any(item["conflicts"] for name in _ITEM_KINDS for item in self._room[name]):
             _print_heading("Conflicting edits")
         for name, (_, field) in _ITEM_KINDS.items():
             for item in self._room[name]:
-                for edit in item["beside"]:
+                for edit in item["conflicts"]:
                     location = f"{self.shorten_key(item['key'])} ({' '.join(str(item[field] or '').split())[:40]})"
                     value = format_day(edit["value"]) if edit["field"].endswith("_ms") else edit["value"]
-                    description = f"{edit['who']} wrote '{value}' for '{_get_field_label(edit['field'])}'"
+                    description = f"{edit['author']} wrote '{value}' for '{_get_field_label(edit['field'])}'"
                     output.print_line(f"{location}: {description}. To use that value, enter it again.")
-        if self._room["refused"]:
+        if self._room["rejected_changes"]:
             _print_heading("Rejected entries")
-        for item in self._room["refused"]:
-            output.print_line(f"Entry by {item['who']} on {format_day(item['at_ms'])}: {item['why']}.")
+        for item in self._room["rejected_changes"]:
+            output.print_line(f"Entry by {item['author']} on {format_day(item['at_ms'])}: {item['reason']}.")
 
 
 # Helpers
@@ -345,7 +358,7 @@ def print_scenario(scenario: Json) -> None:
             row["low"],
             row["likely"],
             row["high"],
-            row["error_message"] or (row["said"] if row["is_formula"] else ""),
+            row["error_message"] or (row["source"] if row["is_formula"] else ""),
         )
         for row in scenario["rows"]
     ]
@@ -375,7 +388,7 @@ def _join_names(names: Iterable[str]) -> str:
 
 
 def _get_field_label(field: str) -> str:
-    return {"due_ms": "until", "until_ms": "until", "on_ms": "day"}.get(field, field.removeprefix("= "))
+    return {"due_ms": "expires", "expires_ms": "expires", "date_ms": "day"}.get(field, field.removeprefix("= "))
 
 
 def _print_terms(terms: Json) -> None:

@@ -40,7 +40,7 @@ def list_testimonials(state: CliContext, member: str, *, as_json: bool) -> None:
         for testimonial in response["references"]
     ]
     if rows:
-        columns = ("key", "goal", "result", ">help", "from", "age", *(() if member else ("visible to",)))
+        columns = ("key", "goal", "result", ">help", "baseline", "age", *(() if member else ("visible to",)))
         output.print_table(columns, rows)
     output.print_line(f"{output.pluralize(len(rows), 'testimonial')} for {response['name']}.")
 
@@ -77,19 +77,19 @@ def hide_testimonial(state: CliContext, key: str, *, as_json: bool) -> None:
 
 @click.command("testimonial")
 @click.argument("room")
-@click.argument("who", metavar="PARTICIPANT")
+@click.argument("participant", metavar="PARTICIPANT")
 @click.option("--text", default="", help="Public text of the testimonial.")
 @click.option("--hours", default="", help="Hours of help to confirm. Default: the hours logged in the room.")
 @json_option
 @with_examples("coopnode room testimonial Energy 'Valley Solar' --text 'Quick, clean, and it works'")
 @pass_state
-def give_testimonial(state: CliContext, room: str, who: str, text: str, hours: str, *, as_json: bool) -> None:
+def give_testimonial(state: CliContext, room: str, participant: str, text: str, hours: str, *, as_json: bool) -> None:
     """Give PARTICIPANT a public testimonial for the closed ROOM."""
-    response = state.call("room.vouch", room=room, who=who, text=text, hours=hours)
+    response = state.call("room.vouch", room=room, participant=participant, text=text, hours=hours)
     if as_json:
         output.print_json(response)
     else:
-        output.print_line(f"{response['who']} can now publish: {_format_summary(response['reference'])}")
+        output.print_line(f"{response['participant']} can now publish: {_format_summary(response['reference'])}")
 
 
 def _format_summary(testimonial: dict[str, Any]) -> str:

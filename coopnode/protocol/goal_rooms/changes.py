@@ -17,7 +17,7 @@ from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import (
     MAX_KEY_BYTES,
-    MAX_MEASURES,
+    MAX_METRICS,
     MAX_NAME_BYTES,
     MAX_PRICE_MINOR,
     MAX_ROOM_ITEM_FIELDS,
@@ -36,18 +36,18 @@ _MAX_DIGITS = 15
 class ChangeKind(StrEnum):
     """The type of a change to a goal room."""
 
-    CREATE = "begin"
+    CREATE = "create"
     INVITE = "invite"
     REMOVE = "remove"
     LEAVE = "leave"
-    CHAT = "say"
-    PUT = "put"
+    COMMENT = "comment"
+    UPSERT = "upsert"
     PROPOSE = "propose"
     AGREE = "agree"
     DECLINE = "decline"
     CLOSE = "close"
-    NEXT_GOAL = "go_on"
-    TESTIMONIAL = "vouch"
+    NEXT_GOAL = "next_goal"
+    TESTIMONIAL = "testimonial"
     NEW_KEY = "new_key"
 
 
@@ -64,7 +64,7 @@ class RoomHistoryAccess(StrEnum):
     """How much earlier history a new participant may read."""
 
     ALL = "all"
-    NO_CHAT = "no_talk"
+    NO_CHAT = "no_chat"
 
 
 class GoalResult(StrEnum):
@@ -104,18 +104,18 @@ _AMOUNT = validation.integer(0, MAX_PRICE_MINOR)
 _DUE = validation.nullable(_MS)
 _ASSIGNEE = validation.nullable(_PARTY)
 
-_METRIC_REQUIRED: dict[str, validation.FieldValidator] = {"name": _NAME, "to": check_decimal}
+_METRIC_REQUIRED: dict[str, validation.FieldValidator] = {"name": _NAME, "target": check_decimal}
 _METRIC_OPTIONAL: dict[str, validation.FieldValidator] = {
     "unit": validation.text(1, 40),
-    "from": check_decimal,
-    "by_ms": _MS,
-    "how": validation.text(1, 500),
+    "baseline": check_decimal,
+    "due_ms": _MS,
+    "method": validation.text(1, 500),
 }
 
 
 def _check_metrics(value: Any, name: str) -> None:
     validation.array(
-        lambda metric, _: validation.check_fields(metric, _METRIC_REQUIRED, _METRIC_OPTIONAL), 0, MAX_MEASURES
+        lambda metric, _: validation.check_fields(metric, _METRIC_REQUIRED, _METRIC_OPTIONAL), 0, MAX_METRICS
     )(value, name)
     if len({metric["name"] for metric in value}) < len(value):
         raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"'{name}' must not contain duplicate metric names")
@@ -124,7 +124,7 @@ def _check_metrics(value: Any, name: str) -> None:
 def _check_terms(value: Any, name: str) -> None:
     validation.check_fields(
         value,
-        {"goal": _NONEMPTY_TEXT, "measures": _check_metrics},
+        {"goal": _NONEMPTY_TEXT, "metrics": _check_metrics},
         {"problem": _TEXT, "constraints": _TEXT, "budget_minor": _AMOUNT, "currency": records.validate_currency},
     )
     if ("budget_minor" in value) != ("currency" in value):
@@ -136,39 +136,39 @@ def _check_terms(value: Any, name: str) -> None:
 _FIELDS: dict[ChangeKind, tuple[dict[str, validation.FieldValidator], dict[str, validation.FieldValidator]]] = {
     ChangeKind.CREATE: (
         {"title": _LINE, "name": _NAME},
-        # Key of the buyer's published `rfq` record (RFQ).
-        {"wanted": validation.text(1, MAX_KEY_BYTES)},
+        # Key of the buyer's published RFQ.
+        {"rfq": validation.text(1, MAX_KEY_BYTES)},
     ),
     ChangeKind.INVITE: (
         {
-            "who": _PARTY,
+            "party": _PARTY,
             "name": _NAME,
             "role": validation.one_of(RoomRole.SELLER, RoomRole.EXPERT, RoomRole.PARTNER),
-            "past": validation.one_of(*RoomHistoryAccess),
+            "history_access": validation.one_of(*RoomHistoryAccess),
         },
         {},
     ),
-    ChangeKind.REMOVE: ({"who": _PARTY, "why": _REASON}, {}),
-    ChangeKind.LEAVE: ({"why": _REASON}, {}),
-    ChangeKind.CHAT: ({"text": _NONEMPTY_TEXT}, {"about": _KEY}),
-    ChangeKind.PUT: (
-        {"what": validation.text(1, 32), "key": _KEY},
+    ChangeKind.REMOVE: ({"party": _PARTY, "reason": _REASON}, {}),
+    ChangeKind.LEAVE: ({"reason": _REASON}, {}),
+    ChangeKind.COMMENT: ({"text": _NONEMPTY_TEXT}, {"item": _KEY}),
+    ChangeKind.UPSERT: (
+        {"kind": validation.text(1, 32), "key": _KEY},
         {
             "set": lambda value, _: validation.check_fields(value, {}, allow_extra=True),
             "add": lambda value, _: validation.check_fields(value, {}, allow_extra=True),
-            "drop": lambda value, _: validation.check_fields(value, {}, allow_extra=True),
+            "remove": lambda value, _: validation.check_fields(value, {}, allow_extra=True),
         },
     ),
-    ChangeKind.PROPOSE: ({"terms": _check_terms}, {"why": _REASON}),
+    ChangeKind.PROPOSE: ({"terms": _check_terms}, {"reason": _REASON}),
     ChangeKind.AGREE: ({"proposal": _ENTRY}, {}),
-    ChangeKind.DECLINE: ({"proposal": _ENTRY, "why": _NONEMPTY_REASON}, {}),
-    ChangeKind.CLOSE: ({"result": validation.one_of(*GoalResult), "why": _NONEMPTY_REASON}, {}),
+    ChangeKind.DECLINE: ({"proposal": _ENTRY, "reason": _NONEMPTY_REASON}, {}),
+    ChangeKind.CLOSE: ({"result": validation.one_of(*GoalResult), "reason": _NONEMPTY_REASON}, {}),
     ChangeKind.NEXT_GOAL: ({"title": _LINE}, {}),
     ChangeKind.NEW_KEY: ({}, {}),
-    ChangeKind.TESTIMONIAL: ({"who": _PARTY, "reference": validation.blob(65, MAX_TESTIMONIAL_BYTES + 64)}, {}),
+    ChangeKind.TESTIMONIAL: ({"party": _PARTY, "testimonial": validation.blob(65, MAX_TESTIMONIAL_BYTES + 64)}, {}),
 }
 
-CHAT_KINDS = frozenset({ChangeKind.CHAT})
+CHAT_KINDS = frozenset({ChangeKind.COMMENT})
 """Change kinds that only add to the chat."""
 
 
@@ -189,19 +189,19 @@ class RoomItemSchema:
 
 
 ROW_PREFIX = "= "
-DEPENDENCIES_FIELD = "after"
+DEPENDENCIES_FIELD = "depends_on"
 """The list of a task's prerequisites. No other kind has a list of this name."""
-DELETED_FIELD = "gone"
+DELETED_FIELD = "deleted"
 """Tombstone field of every item: true hides the item but keeps its history."""
 
-SCENARIO, TASK, PROMISE, READING = "scenario", "task", "promise", "reading"
-ISSUE, ORDER, HOURS, OFFER = "issue", "order", "hours", "offer"
+SCENARIO, TASK, COMMITMENT, READING = "scenario", "task", "commitment", "reading"
+ISSUE, ORDER, TIME_ENTRY, OFFER = "issue", "order", "time_entry", "offer"
 RENEWAL = "renewal"
 
 ITEM_SCHEMAS: dict[str, RoomItemSchema] = {
     SCENARIO: RoomItemSchema(
         "name",
-        {"name": _NAME, "text": _TEXT, "chosen": validation.boolean, "why": _REASON},
+        {"name": _NAME, "text": _TEXT, "chosen": validation.boolean, "reason": _REASON},
         rows=validation.text(0, 300),
     ),
     TASK: RoomItemSchema(
@@ -209,41 +209,41 @@ ITEM_SCHEMAS: dict[str, RoomItemSchema] = {
         {
             "title": _LINE,
             "text": _TEXT,
-            "who": _ASSIGNEE,
+            "assignee": _ASSIGNEE,
             "due_ms": _DUE,
-            "state": validation.one_of("open", "doing", "done", "dropped"),
+            "status": validation.one_of("open", "in_progress", "done", "canceled"),
             "milestone": validation.boolean,
             # Shopping list lines for what the task requires.
-            "needs": _TEXT,
+            "supplies": _TEXT,
         },
         {DEPENDENCIES_FIELD: _KEY, "evidence": _LINE},
     ),
-    PROMISE: RoomItemSchema(
+    COMMITMENT: RoomItemSchema(
         "text",
         {
             "text": _NONEMPTY_TEXT,
-            "who": _ASSIGNEE,
+            "assignee": _ASSIGNEE,
             "due_ms": _DUE,
-            "taken": validation.one_of("yes", "no"),
-            "why": _REASON,
+            "response": validation.one_of("accepted", "declined"),
+            "reason": _REASON,
         },
     ),
-    READING: RoomItemSchema("value", {"measure": _NAME, "value": check_decimal, "on_ms": _MS, "text": _TEXT}),
+    READING: RoomItemSchema("value", {"metric": _NAME, "value": check_decimal, "date_ms": _MS, "text": _TEXT}),
     ISSUE: RoomItemSchema(
         "text",
         {
             "text": _NONEMPTY_TEXT,
-            "who": _ASSIGNEE,
+            "assignee": _ASSIGNEE,
             "due_ms": _DUE,
-            "state": validation.one_of("open", "solved"),
-            "answer": _TEXT,
+            "status": validation.one_of("open", "resolved"),
+            "resolution": _TEXT,
         },
     ),
     ORDER: RoomItemSchema(
         "title",
         {
             "title": _LINE,
-            "member": validation.binary(MEMBER_ID_BYTES),
+            "seller": validation.binary(MEMBER_ID_BYTES),
             "number": validation.text(0, 64),
             "thread": validation.binary(16),
             "status": validation.text(1, 32),
@@ -252,15 +252,15 @@ ITEM_SCHEMAS: dict[str, RoomItemSchema] = {
             "task": validation.nullable(_KEY),
         },
     ),
-    HOURS: RoomItemSchema(
+    TIME_ENTRY: RoomItemSchema(
         "minutes",
-        {"minutes": validation.integer(1, 60 * 24 * 31), "who": _PARTY, "on_ms": _MS, "text": _TEXT},
+        {"minutes": validation.integer(1, 60 * 24 * 31), "assignee": _PARTY, "date_ms": _MS, "text": _TEXT},
     ),
     OFFER: RoomItemSchema(
         "text",
-        {"text": _NONEMPTY_TEXT, "price": validation.text(0, 100), "until_ms": _DUE},
+        {"text": _NONEMPTY_TEXT, "price": validation.text(0, 100), "expires_ms": _DUE},
         {
-            "goods": validation.tuple_of(
+            "listings": validation.tuple_of(
                 ("member", validation.binary(MEMBER_ID_BYTES)), ("sku", validation.text(1, MAX_SKU_BYTES))
             )
         },
@@ -270,13 +270,13 @@ ITEM_SCHEMAS: dict[str, RoomItemSchema] = {
         {
             "title": _LINE,
             "text": _TEXT,
-            "who": _ASSIGNEE,
-            "ends_ms": _MS,
-            "days": validation.integer(0, MAX_NOTICE_DAYS),
-            "answer": validation.one_of("renew", "next", "end"),
+            "assignee": _ASSIGNEE,
+            "expires_ms": _MS,
+            "notice_days": validation.integer(0, MAX_NOTICE_DAYS),
+            "decision": validation.one_of("renew", "next_goal", "expire"),
             # The expiry date that the answer applies to. A new date needs a new answer.
-            "for_ms": _MS,
-            "why": _REASON,
+            "decided_for_ms": _MS,
+            "reason": _REASON,
         },
     ),
 }
@@ -287,27 +287,27 @@ def validate_change(change: Mapping[str, Any]) -> ChangeKind:
 
     Raises ProtocolError: wrong_shape, out_of_range, or unknown_step for kinds from a later version.
     """
-    raw_kind = change.get("do")
+    raw_kind = change.get("type")
     if type(raw_kind) is not str:
-        raise ProtocolError(RejectionReason.WRONG_SHAPE, "'do' must be a string")
+        raise ProtocolError(RejectionReason.WRONG_SHAPE, "'type' must be a string")
     if raw_kind not in set(ChangeKind):
         raise ProtocolError(RejectionReason.UNKNOWN_STEP, "unknown change kind")
     kind = ChangeKind(raw_kind)
     required, optional = _FIELDS[kind]
-    validation.check_fields({name: value for name, value in change.items() if name != "do"}, required, optional)
-    if kind is ChangeKind.PUT:
-        _check_put(change)
+    validation.check_fields({name: value for name, value in change.items() if name != "type"}, required, optional)
+    if kind is ChangeKind.UPSERT:
+        _check_upsert(change)
     return kind
 
 
 def is_chat_only(changes: list[dict[str, Any]]) -> bool:
     """Return whether all changes are chat messages."""
-    return all(change.get("do") in CHAT_KINDS for change in changes)
+    return all(change.get("type") in CHAT_KINDS for change in changes)
 
 
-def _check_put(change: Mapping[str, Any]) -> None:
+def _check_upsert(change: Mapping[str, Any]) -> None:
     """Validate an item change against the schema of its kind."""
-    schema = ITEM_SCHEMAS.get(change["what"])
+    schema = ITEM_SCHEMAS.get(change["kind"])
     if schema is None:
         raise ProtocolError(RejectionReason.UNKNOWN_STEP, "unknown item kind")
     fields = change.get("set", {})
@@ -321,7 +321,7 @@ def _check_put(change: Mapping[str, Any]) -> None:
         if check is None:
             raise ProtocolError(RejectionReason.WRONG_SHAPE, f"unknown field {name[:40]!a}")
         check(value, name)
-    for operation in ("add", "drop"):
+    for operation in ("add", "remove"):
         for name, values in change.get(operation, {}).items():
             if name not in schema.lists:
                 raise ProtocolError(RejectionReason.WRONG_SHAPE, f"unknown list {name[:40]!a}")

@@ -37,10 +37,10 @@ _FIELDS: dict[str, validation.FieldValidator] = {
     "room": validation.nullable(validation.binary(ROOM_ID_BYTES)),
     "author": validation.binary(messages.PARTY_ID_BYTES),
     "epoch": validation.integer(0, 2**48),
-    "after": validation.array(validation.binary(32), 0, MAX_ENTRY_PARENTS),
+    "parents": validation.array(validation.binary(32), 0, MAX_ENTRY_PARENTS),
     "at_ms": validation.integer(0, 2**53),
-    "talk": validation.boolean,
-    "words": validation.binary(32),
+    "is_chat": validation.boolean,
+    "payload_hash": validation.binary(32),
 }
 _PAYLOAD = validation.array(
     lambda value, name: validation.check_fields(value, {}, allow_extra=True), 1, MAX_ENTRY_CHANGES
@@ -89,10 +89,10 @@ def sign_entry(
         "room": room_id,
         "author": author,
         "epoch": epoch,
-        "after": sorted(parents),
+        "parents": sorted(parents),
         "at_ms": at_ms,
-        "talk": is_chat,
-        "words": hashlib.sha256(payload).digest(),
+        "is_chat": is_chat,
+        "payload_hash": hashlib.sha256(payload).digest(),
     }
     return decode_entry(signing.sign_object(ROOM_ENTRY_KIND, coop_id, encode(value), seed).to_bytes())
 
@@ -107,9 +107,9 @@ def decode_entry(data: bytes) -> RoomEntry:
     value = decode(signed.body, MAX_ENTRY_BYTES)
     validation.check_version(value, "an entry")
     validation.check_fields(value, _FIELDS)
-    if any(previous >= current for previous, current in pairwise(value["after"])):
-        raise ProtocolError(RejectionReason.NOT_CANONICAL, "'after' must be sorted and free of duplicates")
-    if (value["room"] is None) != (not value["after"]):
+    if any(previous >= current for previous, current in pairwise(value["parents"])):
+        raise ProtocolError(RejectionReason.NOT_CANONICAL, "'parents' must be sorted and free of duplicates")
+    if (value["room"] is None) != (not value["parents"]):
         raise ProtocolError(
             RejectionReason.WRONG_SHAPE,
             "the first entry must have neither a room nor parents; all others must have both",
@@ -120,10 +120,10 @@ def decode_entry(data: bytes) -> RoomEntry:
         value["room"] or signed.object_id[:ROOM_ID_BYTES],
         value["author"],
         value["epoch"],
-        tuple(value["after"]),
+        tuple(value["parents"]),
         value["at_ms"],
-        value["talk"],
-        value["words"],
+        value["is_chat"],
+        value["payload_hash"],
     )
 
 
@@ -186,5 +186,5 @@ def decode_payload(entry: RoomEntry, payload: bytes) -> list[dict[str, Any]]:
     """
     check_payload(entry, payload)
     value: list[dict[str, Any]] = decode(payload[SALT_BYTES:], MAX_ENTRY_TEXT_BYTES - SALT_BYTES)
-    _PAYLOAD(value, "words")
+    _PAYLOAD(value, "payload")
     return value

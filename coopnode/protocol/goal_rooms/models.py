@@ -64,7 +64,7 @@ class FieldRegister:
 
 @dataclass(slots=True)
 class RoomItem:
-    """An item in a room, such as a task, promise or scenario."""
+    """An item in a room, such as a task, commitment or scenario."""
 
     kind: str
     key: bytes
@@ -75,7 +75,7 @@ class RoomItem:
     lists: dict[str, dict[Any, int]] = field(default_factory=dict)
     """Observed-remove sets by name. Maps each value to a bitmask of the entries whose additions are still live."""
     is_answered: bool = False
-    """For a promise, whether the assignee has answered its current version."""
+    """For a commitment, whether the assignee has answered its current version."""
 
     def get(self, name: str, default: Any = None) -> Any:
         """Return the current value of a field."""
@@ -116,7 +116,7 @@ class GoalProposal:
     author: bytes
     at_ms: int
     terms: Mapping[str, Any]
-    why: str
+    reason: str
     agreed: dict[bytes, int] = field(default_factory=dict)
     """Signing time by party."""
     declined: dict[bytes, str] = field(default_factory=dict)
@@ -134,7 +134,7 @@ class GoalOutcome:
     """The outcome that the buyer recorded when closing a goal."""
 
     result: GoalResult
-    why: str
+    reason: str
     at_ms: int
     entry_id: bytes
     title: str
@@ -173,7 +173,7 @@ class GoalRoom:
     title: str
     created_at_ms: int
     rfq_key: str = ""
-    """Key of the buyer's `rfq` record (RFQ) that the room is about."""
+    """Key of the buyer's RFQ that the room is about."""
     participants: dict[bytes, RoomParticipant] = field(default_factory=dict)
     items: dict[bytes, RoomItem] = field(default_factory=dict)
     proposals: dict[bytes, GoalProposal] = field(default_factory=dict)

@@ -12,11 +12,12 @@ from typing import Any
 
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.goal_rooms import changes, entry
+from coopnode.protocol.goal_rooms.authorization import EntryAuthorizer
 from coopnode.protocol.goal_rooms.causal_order import CausalOrder
 from coopnode.protocol.goal_rooms.changes import (
+    COMMITMENT,
     DEPENDENCIES_FIELD,
     ITEM_SCHEMAS,
-    PROMISE,
     RENEWAL,
     SCENARIO,
     ChangeKind,
@@ -25,7 +26,6 @@ from coopnode.protocol.goal_rooms.changes import (
     RoomRole,
 )
 from coopnode.protocol.goal_rooms.entry import RoomEntry
-from coopnode.protocol.goal_rooms.exclusions import EntryExclusions
 from coopnode.protocol.goal_rooms.models import (
     FieldRegister,
     FieldWrite,
@@ -94,9 +94,9 @@ def reduce_room(causal_order: CausalOrder, payloads: Mapping[bytes, bytes]) -> G
         room_entry.entry_id: _decode_changes(room_entry, payloads.get(room_entry.entry_id))
         for room_entry in causal_order.order
     }
-    exclusions = EntryExclusions(room, causal_order, causal_order.order)
-    exclusions.index_events(decoded)
-    _apply_entries(room, causal_order, causal_order.order, decoded, exclusions)
+    authorizer = EntryAuthorizer(room, causal_order, causal_order.order)
+    authorizer.index_events(decoded)
+    _apply_entries(room, causal_order, causal_order.order, decoded, authorizer)
     return room
 
 
@@ -113,10 +113,10 @@ def reduce_incrementally(
     }
     new_changes = [change for payload in decoded.values() if type(payload) is list for change in payload]
     room = previous.copy({change["key"] for change in new_changes if type(change.get("key")) is bytes})
-    exclusions = EntryExclusions(room, causal_order, new)
-    if not exclusions.index_events(decoded):
+    authorizer = EntryAuthorizer(room, causal_order, new)
+    if not authorizer.index_events(decoded):
         return None
-    _apply_entries(room, causal_order, new, decoded, exclusions)
+    _apply_entries(room, causal_order, new, decoded, authorizer)
     return room
 
 
@@ -125,17 +125,17 @@ def _apply_entries(
     causal_order: CausalOrder,
     entries: Sequence[RoomEntry],
     decoded: Mapping[bytes, Any],
-    exclusions: EntryExclusions,
+    authorizer: EntryAuthorizer,
 ) -> None:
     """Apply entries in order."""
     prerequisites = {key for item in room.items.values() for key in item.lists.get(DEPENDENCIES_FIELD, ())}
     for room_entry in entries:
         step, payload = _ReducerStep(room, causal_order, room_entry, prerequisites), decoded[room_entry.entry_id]
         try:
-            exclusions.check_key(room_entry)
+            authorizer.check_key(room_entry)
             if isinstance(payload, ProtocolError):
                 raise payload
-            exclusions.check_author(room_entry)
+            authorizer.check_author(room_entry)
         except ProtocolError as error:
             room.history.append(RoomHistoryRecord(room_entry, None, error.reason, error.detail))
             continue
@@ -174,7 +174,7 @@ def _apply_create(step: _ReducerStep, change: RoomChange) -> None:
     room = step.room
     if step.entry.parents or room.participants:
         raise ProtocolError(RejectionReason.WRONG_TURN, "the room has already been created")
-    room.title, room.rfq_key = change["title"], change.get("wanted", "")
+    room.title, room.rfq_key = change["title"], change.get("rfq", "")
     room.participants[step.author] = RoomParticipant(
         step.author, change["name"], RoomRole.BUYER, RoomHistoryAccess.ALL, step.entry.entry_id
     )
@@ -182,7 +182,7 @@ def _apply_create(step: _ReducerStep, change: RoomChange) -> None:
 
 def _apply_invite(step: _ReducerStep, change: RoomChange) -> None:
     step.require_buyer("invite")
-    room, party = step.room, change["who"]
+    room, party = step.room, change["party"]
     if room.get_active_participant(party) is not None:
         raise ProtocolError(RejectionReason.WRONG_TURN, "the invitee is already in the room")
     if party not in room.participants and len(room.participants) >= MAX_ROOM_TOTAL_PARTICIPANTS:
@@ -193,17 +193,21 @@ def _apply_invite(step: _ReducerStep, change: RoomChange) -> None:
     if sum(participant.is_active for participant in room.participants.values()) >= MAX_ROOM_PARTICIPANTS:
         raise ProtocolError(RejectionReason.TOO_MUCH, f"a room can have at most {MAX_ROOM_PARTICIPANTS} participants")
     room.participants[party] = RoomParticipant(
-        party, change["name"], RoomRole(change["role"]), RoomHistoryAccess(change["past"]), step.entry.entry_id
+        party,
+        change["name"],
+        RoomRole(change["role"]),
+        RoomHistoryAccess(change["history_access"]),
+        step.entry.entry_id,
     )
 
 
 def _apply_remove(step: _ReducerStep, change: RoomChange) -> None:
     step.require_buyer("remove participants")
-    _end_participation(step, change["who"], change["why"])
+    _end_participation(step, change["party"], change["reason"])
 
 
 def _apply_leave(step: _ReducerStep, change: RoomChange) -> None:
-    _end_participation(step, step.author, change["why"])
+    _end_participation(step, step.author, change["reason"])
 
 
 def _end_participation(step: _ReducerStep, party: bytes, reason: str) -> None:
@@ -213,10 +217,10 @@ def _end_participation(step: _ReducerStep, party: bytes, reason: str) -> None:
     step.room.participants[party] = replace(participant, leave_entry_id=step.entry.entry_id, leave_reason=reason)
 
 
-def _apply_chat(step: _ReducerStep, change: RoomChange) -> None:
+def _apply_comment(step: _ReducerStep, change: RoomChange) -> None:
     room_entry = step.entry
     step.room.chat.append(
-        RoomChatMessage(change["text"], room_entry.author, room_entry.at_ms, room_entry.entry_id, change.get("about"))
+        RoomChatMessage(change["text"], room_entry.author, room_entry.at_ms, room_entry.entry_id, change.get("item"))
     )
 
 
@@ -226,7 +230,7 @@ def _apply_propose(step: _ReducerStep, change: RoomChange) -> None:
     if room_entry.entry_id in room.proposals:
         raise ProtocolError(RejectionReason.TOO_MUCH, "an entry can contain only one proposal")
     room.proposals[room_entry.entry_id] = GoalProposal(
-        room_entry.entry_id, room_entry.author, room_entry.at_ms, change["terms"], change.get("why", "")
+        room_entry.entry_id, room_entry.author, room_entry.at_ms, change["terms"], change.get("reason", "")
     )
     if room_entry.author in room.signers:  # Experts and partners can propose but do not sign.
         _sign_proposal(step, room.proposals[room_entry.entry_id])
@@ -259,7 +263,7 @@ def _apply_decline(step: _ReducerStep, change: RoomChange) -> None:
     if proposal.is_adopted:
         raise ProtocolError(RejectionReason.WRONG_TURN, "the proposal has already been adopted; make a new one")
     proposal.agreed.pop(step.author, None)
-    proposal.declined[step.author] = change["why"]
+    proposal.declined[step.author] = change["reason"]
 
 
 def _adopt_if_signed(room: GoalRoom) -> None:
@@ -275,7 +279,7 @@ def _apply_close(step: _ReducerStep, change: RoomChange) -> None:
     room, room_entry = step.room, step.entry
     terms = None if room.adopted_proposal is None else room.adopted_proposal.terms
     room.outcome = GoalOutcome(
-        GoalResult(change["result"]), change["why"], room_entry.at_ms, room_entry.entry_id, room.title, terms
+        GoalResult(change["result"]), change["reason"], room_entry.at_ms, room_entry.entry_id, room.title, terms
     )
 
 
@@ -293,13 +297,13 @@ def _apply_next_goal(step: _ReducerStep, change: RoomChange) -> None:
 
 def _apply_testimonial(step: _ReducerStep, change: RoomChange) -> None:
     step.require_buyer("write testimonials")
-    if change["who"] not in step.room.participants:
+    if change["party"] not in step.room.participants:
         raise ProtocolError(RejectionReason.NOT_A_PARTY, "this person was never in the room")
-    step.room.testimonials.setdefault(change["who"], []).append(change["reference"])
+    step.room.testimonials.setdefault(change["party"], []).append(change["testimonial"])
 
 
 def _apply_new_key(_: _ReducerStep, __: RoomChange) -> None:
-    """Do nothing: `EntryExclusions` has already indexed the rotation."""
+    """Do nothing: `EntryAuthorizer` has already indexed the rotation."""
 
 
 def _check_open(step: _ReducerStep) -> None:
@@ -312,12 +316,12 @@ def _check_open(step: _ReducerStep) -> None:
 # Items
 
 
-def _apply_put(step: _ReducerStep, change: RoomChange) -> None:
-    if change["what"] != RENEWAL:  # Contracts outlive the goal.
+def _apply_upsert(step: _ReducerStep, change: RoomChange) -> None:
+    if change["kind"] != RENEWAL:  # Contracts outlive the goal.
         _check_open(step)
     room, key = step.room, change["key"]
     item = room.items.get(key)
-    schema, fields = ITEM_SCHEMAS[change["what"]], change.get("set", {})
+    schema, fields = ITEM_SCHEMAS[change["kind"]], change.get("set", {})
     if item is None:
         if schema.required_field not in fields:
             raise ProtocolError(RejectionReason.WRONG_SHAPE, f"a new item must have a '{schema.required_field}'")
@@ -325,8 +329,8 @@ def _apply_put(step: _ReducerStep, change: RoomChange) -> None:
             raise ProtocolError(
                 RejectionReason.TOO_MUCH, f"a member can add at most {MAX_ROOM_ITEMS_PER_MEMBER} items to a room"
             )
-        item = RoomItem(change["what"], key, step.author, step.entry.at_ms)
-    if item.kind != change["what"]:
+        item = RoomItem(change["kind"], key, step.author, step.entry.at_ms)
+    if item.kind != change["kind"]:
         raise ProtocolError(RejectionReason.WRONG_SHAPE, f"this item's kind is '{item.kind}'")
     _check_permissions(step, item, fields)
     if len(item.fields.keys() | fields.keys()) > MAX_ROOM_ITEM_FIELDS:
@@ -340,7 +344,7 @@ def _apply_put(step: _ReducerStep, change: RoomChange) -> None:
     room.items[key] = item  # No rejections after this point: a change is atomic.
     for name, value in fields.items():
         _write_field(step, item, name, value)
-    for name, values in change.get("drop", {}).items():
+    for name, values in change.get("remove", {}).items():
         tags = item.lists.get(name, {})
         for value in map(_to_hashable, values):
             # Observed-remove semantics: a concurrent add survives.
@@ -354,7 +358,7 @@ def _apply_put(step: _ReducerStep, change: RoomChange) -> None:
         for value in map(_to_hashable, values):
             tags[value] = tags.get(value, 0) | step.causal_order.get_bit(step.entry.entry_id)
     step.prerequisites.update(change.get("add", {}).get(DEPENDENCIES_FIELD, ()))
-    if item.kind == PROMISE:
+    if item.kind == COMMITMENT:
         item.is_answered = _is_answered(step, item)
 
 
@@ -368,10 +372,10 @@ def _write_field(step: _ReducerStep, item: RoomItem, name: str, value: Any) -> N
     register.writes.append(step.make_write(value))
 
 
-def _is_answered(step: _ReducerStep, promise: RoomItem) -> bool:
-    """Return whether the assignee has answered the current version of a promise."""
-    answer = promise.fields.get("taken")
-    writes = (promise.fields[name].current for name in ("text", "who", "due_ms") if name in promise.fields)
+def _is_answered(step: _ReducerStep, commitment: RoomItem) -> bool:
+    """Return whether the assignee has answered the current version of a commitment."""
+    answer = commitment.fields.get("response")
+    writes = (commitment.fields[name].current for name in ("text", "assignee", "due_ms") if name in commitment.fields)
     return answer is not None and all(
         step.causal_order.has_seen(answer.current.entry_id, write.entry_id) for write in writes
     )
@@ -381,10 +385,10 @@ def _check_permissions(step: _ReducerStep, item: RoomItem, fields: Mapping[str, 
     """Reject writes to fields reserved for the buyer or the assignee."""
     if item.kind == SCENARIO and "chosen" in fields:
         step.require_buyer("choose a scenario")
-    if item.kind == RENEWAL and not fields.keys().isdisjoint(("answer", "for_ms")):
+    if item.kind == RENEWAL and not fields.keys().isdisjoint(("decision", "decided_for_ms")):
         step.require_buyer("decide on a renewal")
-    if item.kind == PROMISE and "taken" in fields and item.get("who") != step.author:
-        raise ProtocolError(RejectionReason.NOT_ENTITLED, "only the assignee can accept or decline a promise")
+    if item.kind == COMMITMENT and "response" in fields and item.get("assignee") != step.author:
+        raise ProtocolError(RejectionReason.NOT_ENTITLED, "only the assignee can accept or decline a commitment")
 
 
 def _check_lists(step: _ReducerStep, item: RoomItem, change: RoomChange) -> None:
@@ -430,8 +434,8 @@ _CHANGE_HANDLERS: dict[ChangeKind, Callable[[_ReducerStep, RoomChange], None]] =
     ChangeKind.INVITE: _apply_invite,
     ChangeKind.REMOVE: _apply_remove,
     ChangeKind.LEAVE: _apply_leave,
-    ChangeKind.CHAT: _apply_chat,
-    ChangeKind.PUT: _apply_put,
+    ChangeKind.COMMENT: _apply_comment,
+    ChangeKind.UPSERT: _apply_upsert,
     ChangeKind.PROPOSE: _apply_propose,
     ChangeKind.AGREE: _apply_agree,
     ChangeKind.DECLINE: _apply_decline,

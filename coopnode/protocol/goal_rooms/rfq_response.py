@@ -15,7 +15,7 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_KEY_BYTES, MAX_SET_ITEMS, MAX_SKU_BYTES, MAX_TEXT_BYTES
 from coopnode.protocol.messaging.messages import THREAD_ID_BYTES
 
-RFQ_RESPONSE_KIND = "answer"
+RFQ_RESPONSE_KIND = "rfq_response"
 """The direct message kind."""
 
 
@@ -32,21 +32,21 @@ class RfqResponseKind(StrEnum):
 _REQUIRED_FIELDS: dict[str, validation.FieldValidator] = {
     "kind": validation.one_of(*RfqResponseKind),
     "text": validation.text(1, MAX_TEXT_BYTES, multiline=True),
-    "wanted": validation.text(1, MAX_KEY_BYTES),
+    "rfq": validation.text(1, MAX_KEY_BYTES),
 }
 _OPTIONAL_FIELDS: dict[str, validation.FieldValidator] = {
-    "goods": validation.array(validation.text(1, MAX_SKU_BYTES), 1, MAX_SET_ITEMS)
+    "skus": validation.array(validation.text(1, MAX_SKU_BYTES), 1, MAX_SET_ITEMS)
 }
 
 
 def derive_response_thread_id(requester_id: bytes, responder_id: bytes, rfq_key: str) -> bytes:
     """Return the thread ID for one member's response to another's RFQ."""
-    preimage = b"coopnode/answer/v1\0" + requester_id + responder_id + rfq_key.encode()
+    preimage = b"coopnode/rfq-response/v1\0" + requester_id + responder_id + rfq_key.encode()
     return hashlib.sha256(preimage).digest()[:THREAD_ID_BYTES]
 
 
 def validate_response(body: Mapping[str, Any], thread_id: bytes, *, requester_id: bytes, responder_id: bytes) -> None:
     """Validate a response body and its thread ID. Raises ProtocolError: wrong_shape or out_of_range."""
     validation.check_fields(dict(body), _REQUIRED_FIELDS, _OPTIONAL_FIELDS, allow_extra=True)
-    if thread_id != derive_response_thread_id(requester_id, responder_id, body["wanted"]):
+    if thread_id != derive_response_thread_id(requester_id, responder_id, body["rfq"]):
         raise ProtocolError(RejectionReason.OUT_OF_RANGE, "the response is not in the thread derived from its RFQ")

@@ -19,10 +19,10 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.goal_rooms.changes import GoalResult, check_decimal
 from coopnode.protocol.governance import state_proofs
 from coopnode.protocol.governance.state_proofs import VerifiedState
-from coopnode.protocol.limits import MAX_MEASURES, MAX_MESSAGE_BYTES, MAX_NAME_BYTES, MAX_TESTIMONIAL_BYTES
+from coopnode.protocol.limits import MAX_MESSAGE_BYTES, MAX_METRICS, MAX_NAME_BYTES, MAX_TESTIMONIAL_BYTES
 from coopnode.protocol.messaging.messages import PARTY_ID_BYTES, get_party_member_id
 
-TESTIMONIAL_KIND = "reference"
+TESTIMONIAL_KIND = "testimonial"
 COLLECTION = "testimonial"
 KEY_CHARS = 16
 """A testimonial's record key is the first 16 hex digits of its ID."""
@@ -31,26 +31,26 @@ _MS = validation.integer(0, 2**53)
 _METRIC = validation.tuple_of(
     ("name", validation.text(1, MAX_NAME_BYTES)),
     ("unit", validation.text(0, 40)),
-    ("from", validation.nullable(check_decimal)),
-    ("to", check_decimal),
-    ("reached", validation.nullable(check_decimal)),
+    ("baseline", validation.nullable(check_decimal)),
+    ("target", check_decimal),
+    ("actual", validation.nullable(check_decimal)),
 )
 _FIELDS: dict[str, validation.FieldValidator] = {
     "v": validation.integer(1, 1),
     "buyer": validation.binary(PARTY_ID_BYTES),
     "epoch": validation.integer(0, 2**48),
-    "about": validation.binary(MEMBER_ID_BYTES),
+    "subject": validation.binary(MEMBER_ID_BYTES),
     "goal": validation.text(1, 500),
     "result": validation.one_of(*GoalResult),
     "text": validation.text(0, 2_000, multiline=True),
-    "measures": validation.array(_METRIC, 0, MAX_MEASURES),
+    "metrics": validation.array(_METRIC, 0, MAX_METRICS),
     "minutes": validation.integer(0, 2**31),
     "at_ms": _MS,
 }
 _BYTES = validation.blob(1, MAX_MESSAGE_BYTES)
 PROOF_FIELDS: tuple[tuple[str, validation.FieldValidator], ...] = (
-    ("reference", validation.blob(65, MAX_TESTIMONIAL_BYTES + 64)),
-    ("extract", _BYTES),
+    ("testimonial", validation.blob(65, MAX_TESTIMONIAL_BYTES + 64)),
+    ("state_proof", _BYTES),
 )
 """Fields of a testimonial proof. Offer proofs and state proofs have more."""
 
@@ -95,19 +95,21 @@ def decode_testimonial(data: bytes) -> SignedTestimonial:
     """
     signed = signing.parse_signed_object(data, MAX_TESTIMONIAL_BYTES)
     value = decode(signed.body, MAX_TESTIMONIAL_BYTES)
-    validation.check_version(value, "a reference")
+    validation.check_version(value, "a testimonial")
     validation.check_fields(value, _FIELDS)
-    if get_party_member_id(value["buyer"]) == value["about"]:  # Includes the member's guests, since it signs for them.
+    if (
+        get_party_member_id(value["buyer"]) == value["subject"]
+    ):  # Includes the member's guests, since it signs for them.
         raise ProtocolError(RejectionReason.NOT_A_PARTY, "members cannot write testimonials about themselves")
     return SignedTestimonial(
         signed,
         value["buyer"],
         value["epoch"],
-        value["about"],
+        value["subject"],
         value["goal"],
         GoalResult(value["result"]),
         value["text"],
-        tuple(map(tuple, value["measures"])),
+        tuple(map(tuple, value["metrics"])),
         value["minutes"],
         value["at_ms"],
     )

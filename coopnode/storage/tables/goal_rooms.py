@@ -29,7 +29,7 @@ class RoomSummaryRow:
     """0 for the member itself; other seats are guests."""
     title: str
     role: str
-    state: str
+    status: str
     """`open`, `closed`, or `left` if the participant is no longer in the room."""
     pending_actions: str
     """Space-separated actions that the participant has to take; empty if none."""
@@ -182,7 +182,8 @@ class GoalRoomTable:
         """Record a request for missing entries. Return False if the same request was already made since *since_ms*."""
         return bool(
             self._db.execute(
-                "UPDATE rooms SET wanted = ?, asked_ms = ? WHERE room = ? AND (wanted <> ? OR asked_ms < ?)",
+                "UPDATE rooms SET request_key = ?, requested_ms = ? WHERE room = ? AND (request_key <> ? OR "
+                "requested_ms < ?)",
                 (request_key, now_ms, room_id, request_key, since_ms),
             ).rowcount
         )
@@ -217,7 +218,7 @@ class GoalRoomTable:
 
     def get_thread_cursor(self, thread_id: bytes) -> int:
         """Return the sequence number of the last processed message of a thread, or 0."""
-        row = self._db.execute("SELECT taken FROM room_threads WHERE thread = ?", (thread_id,)).fetchone()
+        row = self._db.execute("SELECT last_seq FROM room_threads WHERE thread = ?", (thread_id,)).fetchone()
         return 0 if row is None else int(row[0])
 
     def set_thread_cursor(self, thread_id: bytes, seq: int) -> None:
@@ -233,7 +234,7 @@ class GoalRoomTable:
 
     def get_guest(self, token_hash: bytes) -> RoomGuestRow | None:
         """Return the guest with this token hash, or None."""
-        row = self._db.execute("SELECT * FROM room_guests WHERE link_hash = ?", (token_hash,)).fetchone()
+        row = self._db.execute("SELECT * FROM room_guests WHERE token_hash = ?", (token_hash,)).fetchone()
         return None if row is None else RoomGuestRow(*row)
 
     def list_guests(self, room_id: bytes) -> list[RoomGuestRow]:

@@ -15,7 +15,7 @@ class RfqResponseRow:
     requester: bytes
     responder: bytes
     rfq_key: str
-    """Key of the requester's `rfq` record."""
+    """Key of the requester's RFQ record."""
     kind: str
     """`offer`, `goal` or `help`."""
     text: str
@@ -36,7 +36,7 @@ class RfqResponseTable:
         """Insert a response or update the one in the same thread, keeping its room."""
         self._db.execute(
             "INSERT INTO rfq_responses VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT (thread) DO UPDATE"
-            " SET kind = excluded.kind, text = excluded.text, goods = excluded.goods, at_ms = excluded.at_ms",
+            " SET kind = excluded.kind, text = excluded.text, skus = excluded.skus, at_ms = excluded.at_ms",
             astuple(response),
         )
 

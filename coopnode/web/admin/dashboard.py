@@ -43,7 +43,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "others": max(0, catalog.get_coverage()["members"] - 1),
                 "publication": publication_status.get_publication_status(tx, node.context),
                 "notes": publication_status.list_feed_warnings(tx),
-                "rooms": [room for room in rooms if room["waits_for"] or room["news"]][:MAX_DASHBOARD_ITEMS],
+                "rooms": [room for room in rooms if room["pending_actions"] or room["unread"]][:MAX_DASHBOARD_ITEMS],
                 "answers": sum(
                     response["room"] is None and response["is_wanted"]
                     for response in require_operation("rfq.answers").run_legacy(tx, node.context)[0]["answers"]

@@ -27,7 +27,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     node = admin.node
 
     async def list_rooms(request: web.Request) -> web.StreamResponse:
-        """List rooms with pending actions and updates. `ask` preselects an invitee for a new room."""
+        """List rooms with pending actions and updates. `invite` preselects an invitee for a new room."""
         return await render_list(request, request.query, "")
 
     async def render_list(
@@ -37,13 +37,15 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             guests = require_operation("room.guests").run_legacy(tx, node.context)[0]["guests"]
             return {
                 "rooms": require_operation("room.list").run_legacy(tx, node.context)[0]["rooms"],
-                "typed": form,
-                "ticked": goal_room_forms.parse_invitees(form),
-                "others": goal_room_forms.list_member_choices(catalog, node.context, node.context.member_id.hex()),
+                "submitted": form,
+                "selected_ids": goal_room_forms.parse_invitees(form),
+                "member_choices": goal_room_forms.list_member_choices(
+                    catalog, node.context, node.context.member_id.hex()
+                ),
                 "error_message": error_message,
-                "dates_path": calendar.get_calendar_path(tx, node.context),
+                "calendar_path": calendar.get_calendar_path(tx, node.context),
                 "guests": guests,
-                "link_of": find_guest_link(tx, guests, request.query.get("link", "")),
+                "shown_guest": find_guest_link(tx, guests, request.query.get("link", "")),
             }
 
         return await admin.render_page(request, "admin/goal_rooms.html", build, status=status)
@@ -57,7 +59,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return {**guest, "link": guest_links.decrypt_guest_token(node.context, row)}
 
     async def create_room(request: web.Request, form: Form) -> web.StreamResponse:
-        """Open a room as the buyer. Fields: `problem`, `goal`, `title`, and the invitees in `ask`."""
+        """Open a room as the buyer. Fields: `problem`, `goal`, `title`, and the invitees in `invite`."""
         title, goal = goal_room_forms.parse_new_room(form)
         try:
             result = await admin.run_operation(
@@ -86,7 +88,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await admin.render_page(request, "goal_room.html", build, status=status)
 
     async def post_action(request: web.Request, form: Form) -> web.StreamResponse:
-        """Perform the room action named by `act`."""
+        """Perform the room action named by `action`."""
         room = request.match_info["room"]
         try:
             await node.run_action(lambda tx: goal_room_forms.perform_form_action(tx, node.context, room, form))
@@ -95,20 +97,22 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return goal_room_forms.redirect_to_result(f"{PATH}/{room}", form)
 
     async def invite(request: web.Request, form: Form) -> web.StreamResponse:
-        """Invite a `member`, or a `guest` by name and show their link. Fields: `role`, `email`, `without_talk`."""
+        """Invite a `member`, or a `guest` by name and show their link. Fields: `role`, `email`, `hide_chat_history`."""
         room = request.match_info["room"]
         fields = {name: form.get(name, "") for name in ("member", "guest", "role", "email")}
         try:
-            result = await admin.run_operation("room.invite", room=room, **fields, without_talk="without_talk" in form)
+            result = await admin.run_operation(
+                "room.invite", room=room, **fields, hide_chat_history="hide_chat_history" in form
+            )
         except NodeError as error:
-            return await render_room(request, {**form, "act": "invite"}, translate_message(error), 400)
+            return await render_room(request, {**form, "action": "invite"}, translate_message(error), 400)
         if result["link"]:
             return goal_room_forms.redirect_to_private_link(f"{PATH}/{room}", result["seat"])
-        return goal_room_forms.redirect_to_result(f"{PATH}/{room}", {"act": "remove"})
+        return goal_room_forms.redirect_to_result(f"{PATH}/{room}", {"action": "remove_participant"})
 
     async def renew_guest_link(request: web.Request, form: Form) -> web.StreamResponse:
-        """Replace a `guest`'s link and show it in the room, or in the list if `from` is "list"."""
-        room, from_list = request.match_info["room"], form.get("from") == "list"
+        """Replace a `guest`'s link and show it in the room, or in the list if `source` is "list"."""
+        room, from_list = request.match_info["room"], form.get("source") == "list"
         try:
             result = await admin.run_operation("room.link", room=room, guest=form.get("guest", ""))
         except NodeError as error:

@@ -60,7 +60,7 @@ def create_routes(node: NodeRuntime, checkout: CheckoutService) -> Iterator[web.
 
         def perform(tx: Transaction) -> tuple[Json, PostCommit]:
             return room_operations.perform_room_action(
-                tx, node.context, room=guest.room_id.hex(), seat=guest.seat, act=body.act, data=body.data
+                tx, node.context, room=guest.room_id.hex(), seat=guest.seat, action=body.action, data=body.data
             )
 
         return no_store_json_response(_to_api_schema(await node.run_action(perform), RoomResponse))

@@ -21,47 +21,47 @@ from coopnode.goal_rooms import parsing as room_parsing
 from coopnode.goal_rooms import service as room_service
 from coopnode.goal_rooms.notifications import FINISHED_STATES
 from coopnode.goal_rooms.service import MEMBER_SEAT
-from coopnode.protocol.limits import MAX_MEASURES
+from coopnode.protocol.limits import MAX_METRICS
 from coopnode.protocol.messaging import messages
 from coopnode.storage import Transaction
 from coopnode.web.middleware import csrf
 
 Form = Mapping[str, str]
-MEASURE_FIELDS = ("name", "unit", "from", "to", "by", "how")
+METRIC_FIELDS = ("name", "unit", "baseline", "target", "due", "method")
 """The fields of one measure row. Input names end with the row number."""
-_MEASURE_INPUTS = frozenset(f"{part}{row}" for part in MEASURE_FIELDS for row in range(MAX_MEASURES))
-_NON_ACTION_INPUTS = _MEASURE_INPUTS | {"act", csrf.CSRF_FIELD}
+_METRIC_INPUTS = frozenset(f"{part}{row}" for part in METRIC_FIELDS for row in range(MAX_METRICS))
+_NON_ACTION_INPUTS = _METRIC_INPUTS | {"action", csrf.CSRF_FIELD}
 MAX_INITIAL_INVITEES = 8
 """Members that can be invited when a room is created."""
 MAX_ITEMS_SHOWN = 100
 """Limit per kind of item. A room can hold thousands, and a participant could flood it."""
-ITEM_KINDS = ("scenarios", "tasks", "promises", "issues", "offers", "orders", "renewals")
+ITEM_KINDS = ("scenarios", "tasks", "commitments", "issues", "offers", "orders", "renewals")
 MAX_TITLE_CHARS = 80
-ORIGINAL_PREFIX = "was-"
+ORIGINAL_PREFIX = "original-"
 """Prefix of hidden inputs that hold a field's value at render time."""
 GUEST_SEATS = frozenset(map(str, range(MEMBER_SEAT + 1, guest_links.MAX_SEAT + 1)))
 SECTION_BY_ACTION = {
-    "say": "talk",
-    "remove": "people",
-    "leave": "people",
+    "comment": "messages",
+    "remove_participant": "participants",
+    "leave": "participants",
     "propose": "goal",
     "agree": "goal",
     "decline": "goal",
-    "scenario": "scenarios",
-    "choose": "scenarios",
-    "task": "plan",
-    "promise": "promises",
-    "take": "promises",
-    "reading": "readings",
-    "issue": "issues",
-    "renewal": "renewals",
-    "renew": "renewals",
-    "hours": "hours",
-    "offer": "orders",
-    "order": "orders",
+    "save_scenario": "scenarios",
+    "choose_scenario": "scenarios",
+    "save_task": "plan",
+    "save_commitment": "commitments",
+    "answer_commitment": "commitments",
+    "add_reading": "readings",
+    "save_issue": "issues",
+    "save_renewal": "renewals",
+    "decide_renewal": "renewals",
+    "log_hours": "hours",
+    "add_offer": "orders",
+    "link_order": "orders",
     "close": "main",
-    "next": "main",
-    "email": "keep",
+    "next_goal": "main",
+    "set_email": "save-link",
 }
 """The page section to scroll to after each action."""
 
@@ -80,9 +80,9 @@ def parse_action_fields(form: Form) -> Json:
     }
     if "table" in fields and ORIGINAL_PREFIX + "table" in form:
         fields["rows"] = _diff_scenario_rows(form[ORIGINAL_PREFIX + "table"], fields.pop("table"))
-    if not _MEASURE_INPUTS.isdisjoint(form):
-        fields["measures"] = [
-            {part: form.get(f"{part}{row}", "") for part in MEASURE_FIELDS} for row in range(MAX_MEASURES)
+    if not _METRIC_INPUTS.isdisjoint(form):
+        fields["metrics"] = [
+            {part: form.get(f"{part}{row}", "") for part in METRIC_FIELDS} for row in range(MAX_METRICS)
         ]
     return fields
 
@@ -119,7 +119,7 @@ def _shorten_title(text: str) -> str:
 
 def parse_invitees(form: Form) -> list[str]:
     """Return the members to invite, one per line, without duplicates."""
-    return list(dict.fromkeys(line.strip() for line in form.get("ask", "").split("\n") if line.strip()))
+    return list(dict.fromkeys(line.strip() for line in form.get("invite", "").split("\n") if line.strip()))
 
 
 def list_member_choices(catalog: CatalogReader, context: NodeContext, *excluded: str) -> Sequence[tuple[str, str]]:
@@ -139,19 +139,19 @@ def perform_form_action(
     tx: Transaction, context: NodeContext, room: str, form: Form, seat: int = MEMBER_SEAT
 ) -> tuple[Json, PostCommit]:
     """Perform the form's action: a room action, writing or publishing a testimonial, or setting an email address."""
-    action, key = form.get("act", ""), form.get("key", "")
-    if action == "vouch":
+    action, key = form.get("action", ""), form.get("key", "")
+    if action == "write_testimonial":
         fields = {"text": form.get("text", ""), "hours": form.get("hours", "")}
-        return testimonial_operations.write_testimonial(tx, context, room=room, who=key, **fields, seat=seat)
-    if action == "publish" and seat == MEMBER_SEAT:
+        return testimonial_operations.write_testimonial(tx, context, room=room, participant=key, **fields, seat=seat)
+    if action == "publish_testimonial" and seat == MEMBER_SEAT:
         return testimonial_operations.publish_testimonial(tx, context, key=key)
-    if action == "email" and seat != MEMBER_SEAT:
+    if action == "set_email" and seat != MEMBER_SEAT:
         guest = next(
             candidate for candidate in tx.goal_rooms.list_guests(bytes.fromhex(room)) if candidate.seat == seat
         )
         return guests.set_guest_email(tx, guest, form.get("email", ""))
     return room_operations.perform_room_action(
-        tx, context, room=room, act=action, data=parse_action_fields(form), seat=seat
+        tx, context, room=room, action=action, data=parse_action_fields(form), seat=seat
     )
 
 
@@ -167,7 +167,7 @@ def build_room_context(
     seat: int = MEMBER_SEAT,
     link_seat: str = "",
 ) -> Json:
-    """Return the context for `room.html`.
+    """Return the context for `goal_room.html`.
 
     Forms post to `base_path`. `form` holds rejected input to show again. `link_seat` is the seat of a guest whose
     private link should be displayed.
@@ -181,33 +181,33 @@ def build_room_context(
         if stored.room.testimonials.get(me)
         else []
     )
-    view["tasks"].sort(key=lambda item: (item["state"] in FINISHED_STATES, item["due_ms"] or 2**53, item["at_ms"]))
-    present_members = [item["member"] for item in view["people"] if item["is_in"] and not item["is_guest"]]
+    view["tasks"].sort(key=lambda item: (item["status"] in FINISHED_STATES, item["due_ms"] or 2**53, item["at_ms"]))
+    present_members = [item["member"] for item in view["participants"] if item["is_active"] and not item["is_guest"]]
     item_count = sum(len(view[kind]) for kind in ITEM_KINDS)
     view |= {kind: _limit_items(view[kind]) for kind in ITEM_KINDS}
     return {
         "room": view,
-        "place": base_path,
-        "left_off": item_count - sum(len(view[kind]) for kind in ITEM_KINDS),
+        "base_path": base_path,
+        "omitted_count": item_count - sum(len(view[kind]) for kind in ITEM_KINDS),
         "is_guest": seat != MEMBER_SEAT,
-        "typed": form,
+        "submitted": form,
         "error_message": error_message,
-        "here_now": [item for item in view["people"] if item["is_in"]],
-        "others": list_member_choices(catalog, context, *present_members),
-        "new_link": private_link,
-        "new_link_of": stored.room.participants[messages.make_party_id(context.member_id, guest_seat)].name
+        "active_participants": [item for item in view["participants"] if item["is_active"]],
+        "member_choices": list_member_choices(catalog, context, *present_members),
+        "guest_token": private_link,
+        "guest_name": stored.room.participants[messages.make_party_id(context.member_id, guest_seat)].name
         if private_link
         else "",
         "is_public": bool(context.config.public_url),
-        "needs": "\n".join(orders.iter_needed_lines(stored.room)),
-        "to_hang": orders.list_attachable_orders(tx, context, catalog, stored.room, me),
-        "to_vouch": testimonial_operations.list_testimonial_candidates(context, catalog, stored, me),
-        "about_me": [item for item in testimonials if item["room"] == view["room"]],
-        "due": [
-            item | {"act": action, "called": item.get("title") or item["text"]}
-            for action, items in (("task", view["tasks"]), ("issue", view["issues"]))
+        "supplies": "\n".join(orders.iter_needed_lines(stored.room)),
+        "attachable_orders": orders.list_attachable_orders(tx, context, catalog, stored.room, me),
+        "testimonial_candidates": testimonial_operations.list_testimonial_candidates(context, catalog, stored, me),
+        "received_testimonials": [item for item in testimonials if item["room"] == view["room"]],
+        "my_open_items": [
+            item | {"action": action, "label": item.get("title") or item["text"]}
+            for action, items in (("save_task", view["tasks"]), ("save_issue", view["issues"]))
             for item in items
-            if item["is_mine"] and item["state"] not in FINISHED_STATES
+            if item["is_mine"] and item["status"] not in FINISHED_STATES
         ],
     }
 
@@ -238,5 +238,5 @@ def export_response(tx: Transaction, context: NodeContext, room: str, seat: int 
 
 def redirect_to_result(base_path: str, form: Form) -> web.Response:
     """Redirect to the affected item or its section of the page."""
-    anchor = form.get("key") or SECTION_BY_ACTION.get(form.get("act", ""), "main")
+    anchor = form.get("key") or SECTION_BY_ACTION.get(form.get("action", ""), "main")
     return web.Response(status=303, headers={"Location": f"{base_path}#{quote(anchor)}"})

@@ -65,7 +65,7 @@ def format_pending_action(value: str) -> str:
     """Return the label for the action a room is waiting for."""
     labels = {
         PendingRoomAction.SIGN: _("Sign the goal"),
-        PendingRoomAction.PROMISE: _("Accept a commitment"),
+        PendingRoomAction.COMMITMENT: _("Accept a commitment"),
         PendingRoomAction.RENEWAL: _("Decide on renewal"),
     }
     return labels.get(PendingRoomAction(value), value)
@@ -77,12 +77,12 @@ def format_update(value: str) -> str:
         RoomNotificationKind.INVITED: _("you were invited"),
         RoomNotificationKind.REMOVED: _("you were removed"),
         RoomNotificationKind.PROPOSED: _("new proposal"),
-        RoomNotificationKind.SIGNED: _("everyone has signed the goal"),
-        RoomNotificationKind.PROMISED: _("new commitment for you"),
+        RoomNotificationKind.APPROVED: _("everyone has signed the goal"),
+        RoomNotificationKind.COMMITMENT: _("new commitment for you"),
         RoomNotificationKind.TASK: _("new task for you"),
         RoomNotificationKind.ISSUE: _("issue reported"),
         RoomNotificationKind.ORDER: _("new order"),
-        RoomNotificationKind.CHAT: _("new messages"),
+        RoomNotificationKind.COMMENTED: _("new messages"),
         RoomNotificationKind.CLOSED: _("closed by the buyer"),
         RoomNotificationKind.TESTIMONIAL: _("new testimonial from the buyer"),
         RoomNotificationKind.DUE: _("an item is due"),
@@ -117,17 +117,17 @@ def format_range(row: Json) -> str:
 # Progress charts
 
 
-def build_progress_chart(measure: Json, created_at_ms: int) -> Json:
+def build_progress_chart(metric: Json, created_at_ms: int) -> Json:
     """Return a measure's progress (0 to 100, or None) and SVG paths for its plan and readings."""
-    points = [(reading["on_ms"] or reading["at_ms"], float(reading["value"])) for reading in measure["readings"]]
-    target = float(measure["to"])
-    baseline = float(measure["from"]) if measure["from"] is not None else points[0][1] if points else target
+    points = [(reading["date_ms"] or reading["at_ms"], float(reading["value"])) for reading in metric["readings"]]
+    target = float(metric["target"])
+    baseline = float(metric["baseline"]) if metric["baseline"] is not None else points[0][1] if points else target
     current = points[-1][1] if points else baseline
     percent = (
         None if baseline == target else round(max(0.0, min(1.0, (current - baseline) / (target - baseline))) * 100)
     )
     start_ms = min([created_at_ms, *(at_ms for at_ms, _value in points)])
-    end_ms = max([measure["by_ms"] or 0, start_ms + DAY_MS, *(at_ms for at_ms, _value in points)])
+    end_ms = max([metric["due_ms"] or 0, start_ms + DAY_MS, *(at_ms for at_ms, _value in points)])
     values = [baseline, target, *(value for _at_ms, value in points)]
     lowest, highest = min(values), max(values)
 
@@ -136,9 +136,9 @@ def build_progress_chart(measure: Json, created_at_ms: int) -> Json:
         y = HEIGHT - PADDING - (HEIGHT - 2 * PADDING) * (value - lowest) / ((highest - lowest) or 1)
         return f"{x:.0f} {y:.1f}"
 
-    plan = [to_xy(start_ms, baseline), to_xy(measure["by_ms"] or end_ms, target)]
+    plan = [to_xy(start_ms, baseline), to_xy(metric["due_ms"] or end_ms, target)]
     return {
-        "far": percent,
+        "percent": percent,
         "plan": "M" + "L".join(plan),
         "line": "M" + "L".join(to_xy(*point) for point in points) if points else "",
         "dots": "".join(f"M{to_xy(*point)}h0" for point in points),
@@ -177,7 +177,7 @@ def _build_bars(cells: Sequence[Json | None], valued_cells: Sequence[Json]) -> l
 
     def span(start: float, end: float) -> Json:
         first, last = sorted(round(WIDTH * ((value / 2 - lowest) / extent)) for value in (start, end))
-        return {"x": first, "wide": max(4, last - first)}
+        return {"x": first, "width": max(4, last - first)}
 
     return [
         None
@@ -192,18 +192,18 @@ def _build_bars(cells: Sequence[Json | None], valued_cells: Sequence[Json]) -> l
 
 
 FILTERS: dict[str, Callable[..., Any]] = {
-    "compared": compare_scenarios,
-    "course": build_progress_chart,
+    "compare_scenarios": compare_scenarios,
+    "progress_chart": build_progress_chart,
     "date": format_date,
     "decimal": i18n.format_decimal,
-    "drawn": build_scenario_charts,
+    "scenario_charts": build_scenario_charts,
     "figure": format_figure,
     "hours": format_hours,
-    "room_news": format_update,
-    "room_order": format_order_status,
+    "room_update": format_update,
+    "room_order_status": format_order_status,
     "room_result": format_result,
     "room_role": format_role,
-    "room_waits": format_pending_action,
-    "spread": format_range,
-    "typed_day": format_date_input,
+    "room_pending_action": format_pending_action,
+    "value_range": format_range,
+    "date_input": format_date_input,
 }

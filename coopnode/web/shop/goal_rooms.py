@@ -39,28 +39,28 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
     # New room
 
     async def show_goal_form(request: web.Request) -> web.Response:
-        """Show the form for a new goal. `ask` preselects a member. Logged-in members are sent to the admin page."""
+        """Show the form for a new goal. `invite` preselects a member. Logged-in members are sent to the admin page."""
         if await auth.is_logged_in(request):
             return mark_no_store(
-                see_other("/admin/rooms", **({"ask": request.query["ask"]} if "ask" in request.query else {}))
+                see_other("/admin/rooms", **({"invite": request.query["invite"]} if "invite" in request.query else {}))
             )
         return await render_goal_form(request, request.query, "")
 
     async def render_goal_form(request: web.Request, form: Form, error_message: str, status: int = 200) -> web.Response:
         def build(_tables: Transaction, catalog: CatalogReader) -> Json:
             return {
-                "typed": form,
-                "ticked": goal_room_forms.parse_invitees(form),
-                "others": goal_room_forms.list_member_choices(catalog, node.context),
+                "submitted": form,
+                "selected_ids": goal_room_forms.parse_invitees(form),
+                "member_choices": goal_room_forms.list_member_choices(catalog, node.context),
                 "is_open": checkout.accepts_guests,
-                "mails": can_send_email(node),
+                "can_send_email": can_send_email(node),
                 "error_message": error_message,
             }
 
         return mark_no_store(await render_page(node, cache, request, "shop/new_goal_room.html", build, status=status))
 
     async def create_room(request: web.Request) -> web.Response:
-        """Open a room for a guest and redirect to it. Fields: `problem`, `goal`, `name`, `email`, `ask` (up to 8)."""
+        """Open a room for a guest and redirect to it. Fields: `problem`, `goal`, `name`, `email`, `invite` (up to 8)."""
         csrf.check_origin(request, node.context.config.public_url)
         form = await read_form(request)
         try:
@@ -100,14 +100,20 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
                 tx, node.context, catalog, room, room_path, form, error_message, seat=guest.seat, link_seat=link_seat
             )
             qr_code = Markup(qr.render_qr_svg(f"{get_site_url(node)}{room_path}"))  # noqa: S704 - (a QR code that we generate ourselves)
-            return {**values, "done": "", "way_back": qr_code, "email": guest.email, "mails": can_send_email(node)}
+            return {
+                **values,
+                "done": "",
+                "qr_code": qr_code,
+                "email": guest.email,
+                "can_send_email": can_send_email(node),
+            }
 
         response = mark_no_store(await render_page(node, cache, request, "goal_room.html", build, status=status))
         response.headers["X-Robots-Tag"] = "noindex"
         return response
 
     async def post_action(request: web.Request) -> web.Response:
-        """Perform the room action named by `act`."""
+        """Perform the room action named by `action`."""
         csrf.check_origin(request, node.context.config.public_url)
         guest, form = await require_guest(request), await read_form(request)
 
@@ -122,7 +128,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
         return mark_no_store(goal_room_forms.redirect_to_result(_get_room_path(request), form))
 
     async def invite(request: web.Request) -> web.Response:
-        """Invite a `member`, or a `guest` by name and show their link. Fields: `role`, `without_talk`."""
+        """Invite a `member`, or a `guest` by name and show their link. Fields: `role`, `hide_chat_history`."""
         csrf.check_origin(request, node.context.config.public_url)
         guest, form = await require_guest(request), await read_form(request)
 
@@ -130,7 +136,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
             # No email field: guests must not be able to make this node send email.
             invitee: Json = {name: form.get(name, "") for name in ("member", "guest", "role")}
             return room_operations.invite_participant(
-                tx, node.context, **invitee, without_talk="without_talk" in form, **_get_seat_arguments(guest)
+                tx, node.context, **invitee, hide_chat_history="hide_chat_history" in form, **_get_seat_arguments(guest)
             )
 
         try:
@@ -141,12 +147,14 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
                 await checkout.check_room_limit(request)
             result = await node.run_action(perform)
         except NodeError as error:
-            return await render_room(request, guest, {**form, "act": "invite"}, translate_message(error), error.status)
+            return await render_room(
+                request, guest, {**form, "action": "invite"}, translate_message(error), error.status
+            )
         room_path = _get_room_path(request)
         return mark_no_store(
             goal_room_forms.redirect_to_private_link(room_path, result["seat"])
             if result["link"]
-            else goal_room_forms.redirect_to_result(room_path, {"act": "remove"})
+            else goal_room_forms.redirect_to_result(room_path, {"action": "remove_participant"})
         )
 
     async def export_room(request: web.Request) -> web.Response:

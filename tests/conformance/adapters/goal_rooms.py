@@ -8,7 +8,7 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.goal_rooms import entry, testimonial, visibility
 from coopnode.protocol.goal_rooms import reducer as room_reducer
 from coopnode.protocol.goal_rooms.causal_order import build_causal_order
-from coopnode.protocol.goal_rooms.changes import PROMISE
+from coopnode.protocol.goal_rooms.changes import COMMITMENT
 from coopnode.protocol.goal_rooms.models import GoalRoom, RoomItem
 from coopnode.protocol.messaging.messages import get_party_member_id
 from tests.conformance.adapters.core import VectorInput, VectorOutput, format_diagnostic, identity_from_input, unhex
@@ -46,7 +46,7 @@ def op_room(inputs: VectorInput) -> VectorOutput:
             ]
             for item in order.order
         ],
-        "reads": {
+        "visibility": {
             item.hex(): "".join(
                 str(visibility.get_visibility(room, order, item, room_entry)) for room_entry in order.order
             )
@@ -58,19 +58,19 @@ def op_room(inputs: VectorInput) -> VectorOutput:
 def room_to_json(room: GoalRoom) -> VectorOutput:
     return {
         "title": room.title,
-        "people": [
+        "participants": [
             [item.party.hex(), item.name, item.role.value, item.is_active] for item in room.participants.values()
         ],
-        "things": [item_to_json(item) for item in room.items.values()],
-        "signed": [
+        "items": [item_to_json(item) for item in room.items.values()],
+        "signatures": [
             [item.proposal_id.hex()[:8], sorted(party.hex() for party in item.agreed), item.is_adopted]
             for item in room.proposals.values()
         ],
         "terms": room.adopted_proposal and room.adopted_proposal.proposal_id.hex()[:8],
         "result": room.outcome and room.outcome.result.value,
-        "before": [item.result.value for item in room.past_outcomes],
-        "talk": [item.text for item in room.chat],
-        "references": sorted(
+        "past_results": [item.result.value for item in room.past_outcomes],
+        "chat": [item.text for item in room.chat],
+        "testimonials": sorted(
             [party.hex(), hashlib.sha256(item).hexdigest()]
             for party, given in room.testimonials.items()
             for item in given
@@ -80,12 +80,12 @@ def room_to_json(room: GoalRoom) -> VectorOutput:
 
 def item_to_json(item: RoomItem) -> VectorOutput:
     fields = sorted(item.fields.items())
-    answered = {"answered": item.is_answered} if item.kind == PROMISE else {}
+    answered = {"answered": item.is_answered} if item.kind == COMMITMENT else {}
     return {
         "key": item.key.hex(),
-        "what": item.kind,
+        "kind": item.kind,
         "fields": {name: format_diagnostic(register.current.value) for name, register in fields},
-        "rivals": {
+        "conflicts": {
             name: [format_diagnostic(conflict.value) for conflict in register.conflicts]
             for name, register in fields
             if register.conflicts
@@ -99,6 +99,6 @@ def item_to_json(item: RoomItem) -> VectorOutput:
     }
 
 
-def op_reference(inputs: VectorInput) -> VectorOutput:
+def op_testimonial(inputs: VectorInput) -> VectorOutput:
     parsed, _ = testimonial.verify_testimonial_proof(unhex(inputs["data"]), unhex(inputs["coop"]))
     return {"id": parsed.signed.object_id.hex(), "result": parsed.result.value}

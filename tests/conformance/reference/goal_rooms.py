@@ -47,10 +47,10 @@ ENTRY: dict[str, Validator] = {
     "room": nil_or(binary(16)),
     "author": PARTY,
     "epoch": EPOCH,
-    "after": array_of(0, 64, HASH),
+    "parents": array_of(0, 64, HASH),
     "at_ms": MS,
-    "talk": boolean,
-    "words": HASH,
+    "is_chat": boolean,
+    "payload_hash": HASH,
 }
 
 
@@ -65,55 +65,72 @@ def check_decimal(value: Any) -> None:
     require(parsed is not None and len("".join(parsed.groups(""))) <= 15, "wrong_shape")
 
 
-def check_measures(value: Any) -> None:
-    optional = {"unit": text_field(1, 40), "from": check_decimal, "by_ms": MS, "how": LINE}
-    array_of(0, 32, lambda measure: check_fields(measure, {"name": NAME, "to": check_decimal}, optional))(value)
-    names = [measure["name"] for measure in value]
+def check_metrics(value: Any) -> None:
+    optional = {"unit": text_field(1, 40), "baseline": check_decimal, "due_ms": MS, "method": LINE}
+    array_of(0, 32, lambda metric: check_fields(metric, {"name": NAME, "target": check_decimal}, optional))(value)
+    names = [metric["name"] for metric in value]
     require(sorted(set(names)) == sorted(names), "out_of_range")
 
 
 def check_terms(value: Any) -> None:
     optional = {"problem": TEXT, "constraints": TEXT, "budget_minor": AMOUNT, "currency": check_currency}
-    check_fields(value, {"goal": NONEMPTY_TEXT, "measures": check_measures}, optional)
+    check_fields(value, {"goal": NONEMPTY_TEXT, "metrics": check_metrics}, optional)
     require(len({"budget_minor", "currency"} & set(value)) != 1, "wrong_shape")
 
 
 CHANGE_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
-    "begin": ({"title": LINE, "name": NAME}, {"wanted": text_field(1, 96)}),
+    "create": ({"title": LINE, "name": NAME}, {"rfq": text_field(1, 96)}),
     "invite": (
-        {"who": PARTY, "name": NAME, "role": one_of("seller", "expert", "partner"), "past": one_of("all", "no_talk")},
+        {
+            "party": PARTY,
+            "name": NAME,
+            "role": one_of("seller", "expert", "partner"),
+            "history_access": one_of("all", "no_chat"),
+        },
         {},
     ),
-    "remove": ({"who": PARTY, "why": REASON}, {}),
-    "leave": ({"why": REASON}, {}),
-    "say": ({"text": NONEMPTY_TEXT}, {"about": KEY}),
-    "put": ({"what": text_field(1, 32), "key": KEY}, {"set": check_map, "add": check_map, "drop": check_map}),
-    "propose": ({"terms": check_terms}, {"why": REASON}),
+    "remove": ({"party": PARTY, "reason": REASON}, {}),
+    "leave": ({"reason": REASON}, {}),
+    "comment": ({"text": NONEMPTY_TEXT}, {"item": KEY}),
+    "upsert": ({"kind": text_field(1, 32), "key": KEY}, {"set": check_map, "add": check_map, "remove": check_map}),
+    "propose": ({"terms": check_terms}, {"reason": REASON}),
     "agree": ({"proposal": HASH}, {}),
-    "decline": ({"proposal": HASH, "why": NONEMPTY_REASON}, {}),
-    "close": ({"result": RESULT, "why": NONEMPTY_REASON}, {}),
-    "go_on": ({"title": LINE}, {}),
-    "vouch": ({"who": PARTY, "reference": binary(65, 8256)}, {}),
+    "decline": ({"proposal": HASH, "reason": NONEMPTY_REASON}, {}),
+    "close": ({"result": RESULT, "reason": NONEMPTY_REASON}, {}),
+    "next_goal": ({"title": LINE}, {}),
+    "testimonial": ({"party": PARTY, "testimonial": binary(65, 8256)}, {}),
     "new_key": ({}, {}),
 }
 ASSIGNEE, DUE = nil_or(PARTY), nil_or(MS)
 ITEM_SCHEMAS: dict[str, dict[str, Validator]] = {
-    "scenario": {"name": NAME, "text": TEXT, "chosen": boolean, "why": REASON},
+    "scenario": {"name": NAME, "text": TEXT, "chosen": boolean, "reason": REASON},
     "task": {
         "title": LINE,
         "text": TEXT,
-        "needs": TEXT,
-        "who": ASSIGNEE,
+        "supplies": TEXT,
+        "assignee": ASSIGNEE,
         "due_ms": DUE,
-        "state": one_of("open", "doing", "done", "dropped"),
+        "status": one_of("open", "in_progress", "done", "canceled"),
         "milestone": boolean,
     },
-    "promise": {"text": NONEMPTY_TEXT, "who": ASSIGNEE, "due_ms": DUE, "taken": one_of("yes", "no"), "why": REASON},
-    "reading": {"value": check_decimal, "measure": NAME, "on_ms": MS, "text": TEXT},
-    "issue": {"text": NONEMPTY_TEXT, "who": ASSIGNEE, "due_ms": DUE, "state": one_of("open", "solved"), "answer": TEXT},
+    "commitment": {
+        "text": NONEMPTY_TEXT,
+        "assignee": ASSIGNEE,
+        "due_ms": DUE,
+        "response": one_of("accepted", "declined"),
+        "reason": REASON,
+    },
+    "reading": {"value": check_decimal, "metric": NAME, "date_ms": MS, "text": TEXT},
+    "issue": {
+        "text": NONEMPTY_TEXT,
+        "assignee": ASSIGNEE,
+        "due_ms": DUE,
+        "status": one_of("open", "resolved"),
+        "resolution": TEXT,
+    },
     "order": {
         "title": LINE,
-        "member": binary(20),
+        "seller": binary(20),
         "number": text_field(0, 64),
         "thread": binary(16),
         "status": text_field(1, 32),
@@ -121,50 +138,50 @@ ITEM_SCHEMAS: dict[str, dict[str, Validator]] = {
         "currency": check_currency,
         "task": nil_or(KEY),
     },
-    "hours": {"minutes": integer(1, 44640), "who": PARTY, "on_ms": MS, "text": TEXT},
-    "offer": {"text": NONEMPTY_TEXT, "price": text_field(0, 100), "until_ms": DUE},
+    "time_entry": {"minutes": integer(1, 44640), "assignee": PARTY, "date_ms": MS, "text": TEXT},
+    "offer": {"text": NONEMPTY_TEXT, "price": text_field(0, 100), "expires_ms": DUE},
     "renewal": {
         "title": LINE,
         "text": TEXT,
-        "who": ASSIGNEE,
-        "ends_ms": MS,
-        "days": integer(0, 366),
-        "answer": one_of("renew", "next", "end"),
-        "for_ms": MS,
-        "why": REASON,
+        "assignee": ASSIGNEE,
+        "expires_ms": MS,
+        "notice_days": integer(0, 366),
+        "decision": one_of("renew", "next_goal", "expire"),
+        "decided_for_ms": MS,
+        "reason": REASON,
     },
 }
 """Fields of each item kind. The first field is required when the item is created."""
 ITEM_LISTS: dict[str, dict[str, Validator]] = {
-    "task": {"after": KEY, "evidence": LINE},
-    "offer": {"goods": tuple_of(binary(20), text_field(1, 64))},
+    "task": {"depends_on": KEY, "evidence": LINE},
+    "offer": {"listings": tuple_of(binary(20), text_field(1, 64))},
 }
 
 
-def check_put(change: dict[str, Any]) -> None:
-    require(change["what"] in ITEM_SCHEMAS, "unknown_step")
-    fields = {**ITEM_SCHEMAS[change["what"]], "gone": boolean}
+def check_upsert(change: dict[str, Any]) -> None:
+    require(change["kind"] in ITEM_SCHEMAS, "unknown_step")
+    fields = {**ITEM_SCHEMAS[change["kind"]], "deleted": boolean}
     require(len(change.get("set", {})) <= 64, "out_of_range")
     for name, value in change.get("set", {}).items():
-        if name.startswith("= ") and change["what"] == "scenario":
+        if name.startswith("= ") and change["kind"] == "scenario":
             NAME(name[2:])
             text_field(0, 300)(value)
         else:
             require(name in fields, "wrong_shape")
             fields[name](value)
-    for name, values in [*change.get("add", {}).items(), *change.get("drop", {}).items()]:
-        lists = ITEM_LISTS.get(change["what"], {})
+    for name, values in [*change.get("add", {}).items(), *change.get("remove", {}).items()]:
+        lists = ITEM_LISTS.get(change["kind"], {})
         require(name in lists, "wrong_shape")
         array_of(1, 64, lists[name])(values)
 
 
 def check_change(change: dict[str, Any]) -> None:
-    require(type(change.get("do")) is str, "wrong_shape")
-    require(change["do"] in CHANGE_SCHEMAS, "unknown_step")
-    required, optional = CHANGE_SCHEMAS[change["do"]]
-    check_fields({name: value for name, value in change.items() if name != "do"}, required, optional)
-    if change["do"] == "put":
-        check_put(change)
+    require(type(change.get("type")) is str, "wrong_shape")
+    require(change["type"] in CHANGE_SCHEMAS, "unknown_step")
+    required, optional = CHANGE_SCHEMAS[change["type"]]
+    check_fields({name: value for name, value in change.items() if name != "type"}, required, optional)
+    if change["type"] == "upsert":
+        check_upsert(change)
 
 
 # Entries and causal order
@@ -175,17 +192,17 @@ def parse_entry(data: bytes) -> dict[str, Any]:
     value = decode_canonical(body, 4096)
     check_version(value)
     check_fields(value, ENTRY)
-    require(value["after"] == sorted(set(value["after"])), "not_canonical")
-    require((value["room"] is None) == (value["after"] == []), "wrong_shape")
+    require(value["parents"] == sorted(set(value["parents"])), "not_canonical")
+    require((value["room"] is None) == (value["parents"] == []), "wrong_shape")
     return {**value, "id": sha256(body), "room": value["room"] or sha256(body)[:16]}
 
 
 def parse_changes(room_entry: dict[str, Any], payload: bytes) -> list[dict[str, Any]]:
-    require(sha256(payload) == room_entry["words"], "proof_mismatch")
+    require(sha256(payload) == room_entry["payload_hash"], "proof_mismatch")
     require(len(payload) <= 65536, "too_large")
     value: list[dict[str, Any]] = decode_canonical(payload[16:], 65536)
     array_of(1, 64, check_map)(value)
-    require(not room_entry["talk"] or all(change.get("do") == "say" for change in value), "wrong_shape")
+    require(not room_entry["is_chat"] or all(change.get("type") == "comment" for change in value), "wrong_shape")
     return value
 
 
@@ -196,12 +213,12 @@ def sort_causally(entries: list[dict[str, Any]]) -> list[dict[str, Any]]:
         ready = [
             room_entry
             for room_entry in entries
-            if room_entry["id"] not in placed and set(room_entry["after"]) <= set(placed)
+            if room_entry["id"] not in placed and set(room_entry["parents"]) <= set(placed)
         ]
         if not ready:
             return sorted(placed.values(), key=lambda room_entry: (room_entry["depth"], room_entry["id"]))
         for room_entry in ready:
-            parents = [placed[other] for other in room_entry["after"]]
+            parents = [placed[other] for other in room_entry["parents"]]
             depth = 1 + max(other["depth"] for other in parents) if parents else 0
             placed[room_entry["id"]] = {
                 **room_entry,
@@ -214,7 +231,7 @@ def sort_causally(entries: list[dict[str, Any]]) -> list[dict[str, Any]]:
 
 
 class RoomReducer:
-    """Computes a room's state from its entries. The `do_<change>` handlers are looked up by name."""
+    """Computes a room's state from its entries. The `apply_<change>` handlers are looked up by name."""
 
     def __init__(self, entries: list[dict[str, Any]], payloads: dict[bytes, bytes]) -> None:
         self.entries = sort_causally(entries)
@@ -255,7 +272,7 @@ class RoomReducer:
             self.history.append(self.apply_entry(decoded[room_entry["id"]]))
 
     def announces_new_key(self, room_entry: dict[str, Any], decoded: Any) -> bool:
-        matches = [change for change in decoded if change == {"do": "new_key"}] if type(decoded) is list else []
+        matches = [change for change in decoded if change == {"type": "new_key"}] if type(decoded) is list else []
         return bool(matches)
 
     def uses_superseded_key(self, room_entry: dict[str, Any]) -> bool:
@@ -284,10 +301,10 @@ class RoomReducer:
                 check_change(change)
             except RejectionError:
                 continue
-            if change["do"] == "leave":
+            if change["type"] == "leave":
                 parties.append(room_entry["author"])
-            elif change["do"] == "remove" and room_entry["author"] == self.buyer:
-                parties.append(change["who"])
+            elif change["type"] == "remove" and room_entry["author"] == self.buyer:
+                parties.append(change["party"])
         return [party for party in parties if party != self.buyer]
 
     def apply_entry(self, decoded: Any) -> list[str | None]:
@@ -304,7 +321,7 @@ class RoomReducer:
         for change in decoded or []:
             try:
                 check_change(change)
-                getattr(self, f"do_{change['do']}")(change)
+                getattr(self, f"apply_{change['type']}")(change)
                 reasons.append(None)
             except RejectionError as error:
                 reasons.append(error.reason)
@@ -313,14 +330,14 @@ class RoomReducer:
 
     def check_author(self) -> None:
         room_entry = self.current
-        if not room_entry["after"]:
+        if not room_entry["parents"]:
             return
         participant = self.participants.get(room_entry["author"])
-        require(participant is not None and participant["came"] in room_entry["seen"], "not_a_party")
+        require(participant is not None and participant["joined"] in room_entry["seen"], "not_a_party")
         assert participant is not None
-        require(participant["went"] is None or participant["went"] not in room_entry["seen"], "not_a_party")
+        require(participant["left"] is None or participant["left"] not in room_entry["seen"], "not_a_party")
         for departure_id, party in self.departures:
-            if party == room_entry["author"] and departure_id not in self.ancestors[participant["came"]]:
+            if party == room_entry["author"] and departure_id not in self.ancestors[participant["joined"]]:
                 require(
                     departure_id in room_entry["seen"] or room_entry["id"] in self.ancestors[departure_id],
                     "not_a_party",
@@ -328,7 +345,7 @@ class RoomReducer:
 
     @property
     def present(self) -> list[bytes]:
-        return [party for party, participant in self.participants.items() if participant["went"] is None]
+        return [party for party, participant in self.participants.items() if participant["left"] is None]
 
     @property
     def signers(self) -> set[bytes]:
@@ -342,124 +359,132 @@ class RoomReducer:
 
     def adopt_signed_proposals(self) -> None:
         for proposal_id, proposal in self.proposals.items():
-            if not proposal["holds"] and self.signers and self.signers <= proposal["signed"]:
-                proposal["holds"], self.terms = True, proposal_id
+            if not proposal["adopted"] and self.signers and self.signers <= proposal["signatures"]:
+                proposal["adopted"], self.terms = True, proposal_id
 
-    def do_begin(self, change: dict[str, Any]) -> None:
-        require(not self.current["after"] and not self.participants, "wrong_turn")
+    def apply_create(self, change: dict[str, Any]) -> None:
+        require(not self.current["parents"] and not self.participants, "wrong_turn")
         self.title = change["title"]
         self.add_participant(self.current["author"], change["name"], "buyer", "all")
 
-    def add_participant(self, party: bytes, name: str, role: str, past: str) -> None:
-        self.participants[party] = {"name": name, "role": role, "past": past, "came": self.current["id"], "went": None}
+    def add_participant(self, party: bytes, name: str, role: str, history_access: str) -> None:
+        self.participants[party] = {
+            "name": name,
+            "role": role,
+            "history_access": history_access,
+            "joined": self.current["id"],
+            "left": None,
+        }
 
-    def do_invite(self, change: dict[str, Any]) -> None:
+    def apply_invite(self, change: dict[str, Any]) -> None:
         self.require_buyer()
-        require(change["who"] not in self.present, "wrong_turn")
+        require(change["party"] not in self.present, "wrong_turn")
         require(len(self.present) < 64, "too_much")
-        require(change["who"] in self.participants or len(self.participants) < 500, "too_much")
-        self.add_participant(*(change[name] for name in ("who", "name", "role", "past")))
+        require(change["party"] in self.participants or len(self.participants) < 500, "too_much")
+        self.add_participant(*(change[name] for name in ("party", "name", "role", "history_access")))
 
     def remove_participant(self, party: bytes) -> None:
         require(party != self.buyer and party in self.present, "wrong_turn")
-        self.participants[party]["went"] = self.current["id"]
+        self.participants[party]["left"] = self.current["id"]
 
-    def do_remove(self, change: dict[str, Any]) -> None:
+    def apply_remove(self, change: dict[str, Any]) -> None:
         self.require_buyer()
-        self.remove_participant(change["who"])
+        self.remove_participant(change["party"])
 
-    def do_leave(self, _: dict[str, Any]) -> None:
+    def apply_leave(self, _: dict[str, Any]) -> None:
         self.remove_participant(self.current["author"])
 
-    def do_say(self, change: dict[str, Any]) -> None:
+    def apply_comment(self, change: dict[str, Any]) -> None:
         self.comments.append(change["text"])
 
-    def do_propose(self, change: dict[str, Any]) -> None:
+    def apply_propose(self, change: dict[str, Any]) -> None:
         self.require_open()
         require(self.current["id"] not in self.proposals, "too_much")
-        self.proposals[self.current["id"]] = {"signed": set(), "holds": False}
+        self.proposals[self.current["id"]] = {"signatures": set(), "adopted": False}
         if self.current["author"] in self.signers:
             self.sign(self.current["id"])
 
     def sign(self, proposal: bytes) -> None:
         for candidate in self.proposals.values():
-            if not candidate["holds"]:
-                candidate["signed"].discard(self.current["author"])
-        self.proposals[proposal]["signed"].add(self.current["author"])
+            if not candidate["adopted"]:
+                candidate["signatures"].discard(self.current["author"])
+        self.proposals[proposal]["signatures"].add(self.current["author"])
 
     def find_proposal(self, change: dict[str, Any]) -> bytes:
         proposal_id: bytes = change["proposal"]
         require(proposal_id in self.proposals and proposal_id in self.current["seen"], "wrong_quote")
         return proposal_id
 
-    def do_agree(self, change: dict[str, Any]) -> None:
+    def apply_agree(self, change: dict[str, Any]) -> None:
         self.require_open()
         proposal = self.find_proposal(change)
         require(self.current["author"] in self.signers, "not_entitled")
         self.sign(proposal)
 
-    def do_decline(self, change: dict[str, Any]) -> None:
+    def apply_decline(self, change: dict[str, Any]) -> None:
         proposal = self.proposals[self.find_proposal(change)]
-        require(not proposal["holds"], "wrong_turn")
-        proposal["signed"].discard(self.current["author"])
+        require(not proposal["adopted"], "wrong_turn")
+        proposal["signatures"].discard(self.current["author"])
 
-    def do_close(self, change: dict[str, Any]) -> None:
+    def apply_close(self, change: dict[str, Any]) -> None:
         self.require_buyer()
         self.require_open()
         self.closed = {"id": self.current["id"], "result": change["result"]}
 
-    def do_go_on(self, change: dict[str, Any]) -> None:
+    def apply_next_goal(self, change: dict[str, Any]) -> None:
         self.require_buyer()
         require(self.closed is not None, "wrong_turn")
         assert self.closed is not None
         self.goals.append(self.closed["result"])
         self.closed, self.terms, self.title = None, None, change["title"]
         for proposal in self.proposals.values():
-            if not proposal["holds"]:
-                proposal["signed"] = set()
+            if not proposal["adopted"]:
+                proposal["signatures"] = set()
 
-    def do_new_key(self, _: dict[str, Any]) -> None:
+    def apply_new_key(self, _: dict[str, Any]) -> None:
         pass
 
-    def do_vouch(self, change: dict[str, Any]) -> None:
+    def apply_testimonial(self, change: dict[str, Any]) -> None:
         self.require_buyer()
-        require(change["who"] in self.participants, "not_a_party")
-        self.testimonials.append([change["who"].hex(), sha256(change["reference"]).hex()])
+        require(change["party"] in self.participants, "not_a_party")
+        self.testimonials.append([change["party"].hex(), sha256(change["testimonial"]).hex()])
 
-    def do_put(self, change: dict[str, Any]) -> None:
-        if change["what"] != "renewal":
+    def apply_upsert(self, change: dict[str, Any]) -> None:
+        if change["kind"] != "renewal":
             self.require_open()
-        kind, key, new = change["what"], change["key"], change.get("set", {})
+        kind, key, new = change["kind"], change["key"], change.get("set", {})
         item = self.items.get(key)
         if item is None:
             require(next(iter(ITEM_SCHEMAS[kind])) in new, "wrong_shape")
             authored = [element for element in self.items.values() if element["of"] == self.current["author"][:20]]
             require(len(authored) < 2000, "too_much")
-            item = {"what": kind, "fields": {}, "lists": {}, "of": self.current["author"][:20]}
-        require(item["what"] == kind, "wrong_shape")
-        if (kind == "scenario" and "chosen" in new) or (kind == "renewal" and {"answer", "for_ms"} & new.keys()):
+            item = {"kind": kind, "fields": {}, "lists": {}, "of": self.current["author"][:20]}
+        require(item["kind"] == kind, "wrong_shape")
+        if (kind == "scenario" and "chosen" in new) or (
+            kind == "renewal" and {"decision", "decided_for_ms"} & new.keys()
+        ):
             self.require_buyer()
-        if kind == "promise" and "taken" in new:
-            assignee = item["fields"].get("who")
+        if kind == "commitment" and "response" in new:
+            assignee = item["fields"].get("assignee")
             require(assignee is not None and assignee["value"] == self.current["author"], "not_entitled")
         require(len({*item["fields"], *new}) <= 64, "too_much")
         for name, values in change.get("add", {}).items():
             existing = [value for value, _ in item["lists"].get(name, [])]
             require(len({format_diagnostic(value) for value in [*existing, *values]}) <= 64, "too_much")
-            if name == "after":
+            if name == "depends_on":
                 added = {value for value in values if value not in existing}
                 require(self.dependency_counts.get(self.current["author"][:20], 0) + len(added) <= 2000, "too_much")
-            require(name != "after" or not any(self.depends_on(value, key) for value in values), "circular")
+            require(name != "depends_on" or not any(self.depends_on(value, key) for value in values), "circular")
         self.items[key] = item
-        if "after" in change.get("add", {}):
-            existing = [value for value, _ in item["lists"].get("after", [])]
+        if "depends_on" in change.get("add", {}):
+            existing = [value for value, _ in item["lists"].get("depends_on", [])]
             author_id = self.current["author"][:20]
             self.dependency_counts[author_id] = self.dependency_counts.get(author_id, 0) + len(
-                {element for element in change["add"]["after"] if element not in existing}
+                {element for element in change["add"]["depends_on"] if element not in existing}
             )
         for name, value in new.items():
             self.set_field(item["fields"], name, value)
-        for name, values in change.get("drop", {}).items():
+        for name, values in change.get("remove", {}).items():
             members = item["lists"].get(name, [])
             item["lists"][name] = [
                 element for element in members if element[0] not in values or element[1] not in self.current["seen"]
@@ -475,7 +500,7 @@ class RoomReducer:
                 value
                 for key in reachable
                 if key in self.items
-                for value, _ in self.items[key]["lists"].get("after", [])
+                for value, _ in self.items[key]["lists"].get("depends_on", [])
             }
             if successors <= reachable:
                 return end in reachable
@@ -483,11 +508,11 @@ class RoomReducer:
 
     def set_field(self, fields: dict[str, Any], name: str, value: Any) -> None:
         before = fields.get(name)
-        candidates = [] if before is None else [*before["rivals"], [before["value"], before["by"]]]
+        candidates = [] if before is None else [*before["conflicts"], [before["value"], before["by"]]]
         conflicts = [
             candidate for candidate in candidates if candidate[0] != value and candidate[1] not in self.current["seen"]
         ][-8:]
-        fields[name] = {"value": value, "by": self.current["id"], "rivals": conflicts}
+        fields[name] = {"value": value, "by": self.current["id"], "conflicts": conflicts}
 
     # Visibility
 
@@ -499,12 +524,12 @@ class RoomReducer:
         level = 2 if room_entry["author"][:20] == member else 0
         for party, participant in self.participants.items():
             if party[:20] == member and (
-                participant["went"] is None or room_entry["id"] in self.ancestors[participant["went"]]
+                participant["left"] is None or room_entry["id"] in self.ancestors[participant["left"]]
             ):
                 is_withheld = (
-                    room_entry["talk"]
-                    and participant["past"] == "no_talk"
-                    and participant["came"] not in room_entry["seen"]
+                    room_entry["is_chat"]
+                    and participant["history_access"] == "no_chat"
+                    and participant["joined"] not in room_entry["seen"]
                 )
                 level = max(level, 1 if is_withheld else 2)
         return level
@@ -515,12 +540,12 @@ class RoomReducer:
         fields = item["fields"]
         result: VectorOutput = {
             "key": key.hex(),
-            "what": item["what"],
+            "kind": item["kind"],
             "fields": {name: format_diagnostic(register["value"]) for name, register in sorted(fields.items())},
-            "rivals": {
-                name: [format_diagnostic(value) for value, _ in register["rivals"]]
+            "conflicts": {
+                name: [format_diagnostic(value) for value, _ in register["conflicts"]]
                 for name, register in sorted(fields.items())
-                if register["rivals"]
+                if register["conflicts"]
             },
             "lists": {
                 name: sorted({format_diagnostic(value) for value, _ in values})
@@ -528,9 +553,11 @@ class RoomReducer:
                 if values
             },
         }
-        if item["what"] == "promise":
-            request_entries = [fields[name]["by"] for name in ("text", "who", "due_ms") if name in fields]
-            result["answered"] = "taken" in fields and set(request_entries) <= self.ancestors[fields["taken"]["by"]]
+        if item["kind"] == "commitment":
+            request_entries = [fields[name]["by"] for name in ("text", "assignee", "due_ms") if name in fields]
+            result["answered"] = (
+                "response" in fields and set(request_entries) <= self.ancestors[fields["response"]["by"]]
+            )
         return result
 
     def to_json(self) -> VectorOutput:
@@ -538,21 +565,21 @@ class RoomReducer:
             "order": [element["id"].hex()[:8] for element in self.entries],
             "history": self.history,
             "title": self.title,
-            "people": [
-                [party.hex(), element["name"], element["role"], element["went"] is None]
+            "participants": [
+                [party.hex(), element["name"], element["role"], element["left"] is None]
                 for party, element in self.participants.items()
             ],
-            "things": [self.item_to_json(key, element) for key, element in self.items.items()],
-            "signed": [
-                [name.hex()[:8], sorted(party.hex() for party in element["signed"]), element["holds"]]
+            "items": [self.item_to_json(key, element) for key, element in self.items.items()],
+            "signatures": [
+                [name.hex()[:8], sorted(party.hex() for party in element["signatures"]), element["adopted"]]
                 for name, element in self.proposals.items()
             ],
             "terms": self.terms and self.terms.hex()[:8],
             "result": self.closed and self.closed["result"],
-            "before": self.goals,
-            "talk": self.comments,
-            "references": sorted(self.testimonials),
-            "reads": {
+            "past_results": self.goals,
+            "chat": self.comments,
+            "testimonials": sorted(self.testimonials),
+            "visibility": {
                 member.hex(): self.visibility(member) for member in sorted({party[:20] for party in self.participants})
             },
         }
@@ -600,11 +627,11 @@ TESTIMONIAL: dict[str, Validator] = {
     "v": integer(1, 1),
     "buyer": PARTY,
     "epoch": EPOCH,
-    "about": binary(20),
+    "subject": binary(20),
     "goal": LINE,
     "result": RESULT,
     "text": REASON,
-    "measures": array_of(
+    "metrics": array_of(
         0, 32, tuple_of(NAME, text_field(0, 40), nil_or(check_decimal), check_decimal, nil_or(check_decimal))
     ),
     "minutes": integer(0, 2**31),
@@ -612,7 +639,7 @@ TESTIMONIAL: dict[str, Validator] = {
 }
 
 
-def op_reference(inputs: VectorInput) -> VectorOutput:
+def op_testimonial(inputs: VectorInput) -> VectorOutput:
     value = decode_canonical(unhex(inputs["data"]), 2**21)
     tuple_of(binary(65, 8256), binary(1, 2**21))(value)
     data, state_proof = value
@@ -620,7 +647,7 @@ def op_reference(inputs: VectorInput) -> VectorOutput:
     testimonial = decode_canonical(body, 8192)
     check_version(testimonial)
     check_fields(testimonial, TESTIMONIAL)
-    require(testimonial["buyer"][:20] != testimonial["about"], "not_a_party")
+    require(testimonial["buyer"][:20] != testimonial["subject"], "not_a_party")
     proved_rows = dict(op_extract({"data": state_proof.hex(), "coop": inputs["coop"]})["lines"])
     _, bundle, log, steps = decode_canonical(state_proof, 2**21)
     state, _ = parse_genesis(bundle, unhex(inputs["coop"]))
@@ -632,5 +659,5 @@ def op_reference(inputs: VectorInput) -> VectorOutput:
     recorded, identity_log = decode_canonical(bytes.fromhex(proved_rows[row_key]), 2**21)[3], state.logs.get(member, {})
     require(recorded in identity_log, "unknown_author")
     identity = ResolvedIdentity(list(identity_log.values()), member, recorded)
-    identity.verify("reference", unhex(inputs["coop"]), testimonial["epoch"], data)
+    identity.verify("testimonial", unhex(inputs["coop"]), testimonial["epoch"], data)
     return {"id": sha256(body).hex(), "result": testimonial["result"]}

@@ -77,11 +77,11 @@ FILES: dict[str, tuple[str, str, Callable[[], list[Vector]]]] = {
         "countersigning and account reconciliation",
         treasury.build_treasury_vectors,
     ),
-    "rooms": ("goal-rooms.md", "goal rooms and testimonials", goal_rooms.build_goal_room_vectors),
+    "goal_rooms": ("goal-rooms.md", "goal rooms and testimonials", goal_rooms.build_goal_room_vectors),
 }
 
 
-FILES_WITH_SHARED_VALUES = ("minutes", "acts", "openings", "polls", "effects", "orders", "rooms")
+FILES_WITH_SHARED_VALUES = ("minutes", "acts", "openings", "polls", "effects", "orders", "goal_rooms")
 """Files that store repeated values only once."""
 
 

@@ -30,9 +30,9 @@ from tests.conformance.vectors.state_proofs import ProvableChain
 
 EntryInput = list[str | None]
 NAMES = {ANNA: "anna", BERT: "bert", CLEO: "cleo", GUEST: "anna"}
-TERMS: dict[str, Any] = {"goal": "Half the energy bill", "measures": [{"name": "Power", "unit": "kWh", "to": "450"}]}
-OTHER_TERMS: dict[str, Any] = {"goal": "A third of it", "measures": [], "budget_minor": 900_000, "currency": "EUR"}
-KEYS = [make_bytes(f"thing {number}", 8) for number in range(4)]
+TERMS: dict[str, Any] = {"goal": "Half the energy bill", "metrics": [{"name": "Power", "unit": "kWh", "target": "450"}]}
+OTHER_TERMS: dict[str, Any] = {"goal": "A third of it", "metrics": [], "budget_minor": 900_000, "currency": "EUR"}
+KEYS = [make_bytes(f"item {number}", 8) for number in range(4)]
 
 
 def make_entry_fields(**changes: Any) -> dict[str, Any]:
@@ -41,10 +41,10 @@ def make_entry_fields(**changes: Any) -> dict[str, Any]:
         "room": None,
         "author": ANNA,
         "epoch": 0,
-        "after": [],
+        "parents": [],
         "at_ms": NOW_MS,
-        "talk": False,
-        "words": hashlib.sha256(b"words").digest(),
+        "is_chat": False,
+        "payload_hash": hashlib.sha256(b"payload_hash").digest(),
     }
     return {**row, **changes}
 
@@ -61,28 +61,28 @@ class RoomHistory:
     def last_id(self) -> bytes:
         return get_object_id(self.entries[-1])
 
-    def put_item(self, author: bytes, what: str, key: int = 0, /, **fields: Any) -> RoomHistory:
-        lists: dict[str, Any] = {name: fields.pop(name) for name in ("add", "drop") if name in fields}
-        return self.append(author, {"do": "put", "what": what, "key": KEYS[key], "set": fields, **lists})
+    def put_item(self, author: bytes, kind: str, key: int = 0, /, **fields: Any) -> RoomHistory:
+        lists: dict[str, Any] = {name: fields.pop(name) for name in ("add", "remove") if name in fields}
+        return self.append(author, {"type": "upsert", "kind": kind, "key": KEYS[key], "set": fields, **lists})
 
     def append(
         self, author: bytes, *changes: dict[str, Any], is_chat: bool | None = None, payload: bytes = b"", epoch: int = 0
     ) -> RoomHistory:
         """Append an entry that follows all others. `payload` overrides the encoded changes."""
-        payload = payload or make_bytes(f"words {len(self.entries)}", 16) + encode(list(changes))
+        payload = payload or make_bytes(f"salt {len(self.entries)}", 16) + encode(list(changes))
         referenced = {item for tips in self.parents.values() for item in tips}
         tips = sorted(set(self.parents) - referenced)
         row = make_entry_fields(
             room=get_object_id(self.entries[0])[:16] if self.entries else None,
             author=author,
             epoch=epoch,
-            after=tips,
+            parents=tips,
             at_ms=NOW_MS + len(self.entries),
-            talk=all(item.get("do") == "say" for item in changes) if is_chat is None else is_chat,
-            words=hashlib.sha256(payload).digest(),
+            is_chat=all(item.get("type") == "comment" for item in changes) if is_chat is None else is_chat,
+            payload_hash=hashlib.sha256(payload).digest(),
         )
         data = sign_object("room", f"{NAMES[author]} key 0", row, COOP)
-        name = f"{len(self.entries) + 1} {changes[0].get('do') if changes else 'nothing'}"
+        name = f"{len(self.entries) + 1} {changes[0].get('type') if changes else 'nothing'}"
         while builders.SHARED.get(name, [data.hex(), payload.hex()]) != [data.hex(), payload.hex()]:
             name += "'"
         builders.share_value(name, [data.hex(), payload.hex()])
@@ -104,13 +104,19 @@ class RoomHistory:
         ]
 
 
-def make_invite(who: bytes, role: str, past: str = "all") -> dict[str, Any]:
-    return {"do": "invite", "who": who, "name": NAMES[who].title(), "role": role, "past": past}
+def make_invite(party: bytes, role: str, history_access: str = "all") -> dict[str, Any]:
+    return {
+        "type": "invite",
+        "party": party,
+        "name": NAMES[party].title(),
+        "role": role,
+        "history_access": history_access,
+    }
 
 
 def make_room() -> RoomHistory:
     """Return a room that Anna has created and to which she has invited Bert as seller."""
-    opening = {"do": "begin", "title": "Half the energy bill", "name": "Anna"}
+    opening = {"type": "create", "title": "Half the energy bill", "name": "Anna"}
     return RoomHistory().append(ANNA, opening).append(ANNA, make_invite(BERT, "seller"))
 
 
@@ -127,34 +133,42 @@ def build_entry_vectors() -> list[Vector]:
         vectors.append(make_vector(name, description, "room_entry", expect, data=data.hex(), coop=COOP.hex(), log=log))
 
     first_parent, second_parent = sorted([make_bytes("one", 32), make_bytes("other", 32)])
-    in_room: dict[str, Any] = {"room": make_bytes("room", 16), "after": [first_parent, second_parent]}
-    add_case("first entry", "its id names the room")
-    add_case("later entry", "on two others", **in_room)
+    in_room: dict[str, Any] = {"room": make_bytes("room", 16), "parents": [first_parent, second_parent]}
+    add_case("first entry", "its ID determines the room ID")
+    add_case("later entry", "two parents", **in_room)
     add_case("entry of a guest", "seat 1", author=GUEST, **in_room)
-    add_case("entry after a change of key", "its key of epoch 1", by="anna key 1", epoch=1)
-    add_case("entry in the last epoch", "of its key", by="anna key 1", epoch=999_999)
-    add_case("entry of a far epoch", "of the next key", "epoch_not_fenced", by="anna key 1", epoch=1_000_000)
-    add_case("entry signed by another", "not the author", "bad_signature", by="bert key 0")
-    add_case("entry of version 2", "whatever else it says", "wrong_version", v=2, author=1)
-    add_case("entry with another field", "no others", "wrong_shape", more=1)
-    add_case("a room on nothing", "only the first rests on nothing", "wrong_shape", room=make_bytes("room", 16))
-    add_case("no room on something", "only the first names none", "wrong_shape", after=[first_parent])
+    add_case("entry after key rotation", "signed with the key of epoch 1", by="anna key 1", epoch=1)
+    add_case("entry in the last epoch", "the highest epoch of the current key", by="anna key 1", epoch=999_999)
     add_case(
-        "entry on one twice",
-        "each once",
+        "entry in a reserved epoch",
+        "the epoch belongs to the next key",
+        "epoch_not_fenced",
+        by="anna key 1",
+        epoch=1_000_000,
+    )
+    add_case("entry with a wrong signer", "not signed by the author", "bad_signature", by="bert key 0")
+    add_case("entry of version 2", "the version is checked first", "wrong_version", v=2, author=1)
+    add_case("entry with an unknown field", "unknown fields are rejected", "wrong_shape", more=1)
+    add_case(
+        "room ID without parents", "only the first entry has no parents", "wrong_shape", room=make_bytes("room", 16)
+    )
+    add_case("parents without room ID", "only the first entry has no room ID", "wrong_shape", parents=[first_parent])
+    add_case(
+        "duplicate parent",
+        "parents must be distinct",
         "not_canonical",
         room=make_bytes("room", 16),
-        after=[first_parent, first_parent],
+        parents=[first_parent, first_parent],
     )
     add_case(
-        "entry on two out of order",
-        "descending",
+        "unsorted parents",
+        "parents must be ascending",
         "not_canonical",
         room=make_bytes("room", 16),
-        after=[second_parent, first_parent],
+        parents=[second_parent, first_parent],
     )
     many = [bytes([number]) * 32 for number in range(65)]
-    add_case("entry on 65", "64 at most", "out_of_range", room=make_bytes("room", 16), after=many)
+    add_case("65 parents", "at most 64 are allowed", "out_of_range", room=make_bytes("room", 16), parents=many)
     return vectors
 
 
@@ -169,217 +183,295 @@ def build_room_state_vectors() -> list[Vector]:
     def add_rejected(name: str, description: str, expect: str, history: RoomHistory) -> None:
         add_case(name, description, history, expect)
 
-    add_case("begun", "buyer and seller", make_room())
+    add_case("room created", "buyer and seller", make_room())
     history = make_room()
     reversed_history = RoomHistory(tuple(reversed(history.entries)), history.payloads, history.parents)
-    add_case("in another order", "the same room", reversed_history)
+    add_case("reversed arrival order", "gives the same state", reversed_history)
     add_case(
-        "one missing",
-        "what rests on it waits",
-        RoomHistory((history.entries[0], history.append(BERT, SAY).entries[2]), history.append(BERT, SAY).payloads),
+        "missing parent",
+        "its descendants are deferred",
+        RoomHistory(
+            (history.entries[0], history.append(BERT, COMMENT).entries[2]), history.append(BERT, COMMENT).payloads
+        ),
     )
 
     # Goal and metrics.
-    proposed = make_room().append(ANNA, {"do": "propose", "terms": TERMS, "why": "As we said"})
-    agree = {"do": "agree", "proposal": proposed.last_id}
-    add_case("proposed", "one has signed", proposed)
-    add_case("agreed", "both have", proposed.append(BERT, agree))
-    declined = proposed.append(BERT, {"do": "decline", "proposal": proposed.last_id, "why": "Too little time"})
-    add_case("declined", "nothing holds", declined)
-    add_case("agreed after all", "both have signed", declined.append(BERT, agree))
-    second = proposed.append(BERT, {"do": "propose", "terms": OTHER_TERMS})
-    add_case("signed another", "one at a time", second.append(ANNA, {"do": "agree", "proposal": second.last_id}))
+    proposed = make_room().append(ANNA, {"type": "propose", "terms": TERMS, "reason": "As we said"})
+    agree = {"type": "agree", "proposal": proposed.last_id}
+    add_case("proposed", "only the buyer has signed", proposed)
+    add_case("agreed", "buyer and seller have signed", proposed.append(BERT, agree))
+    declined = proposed.append(BERT, {"type": "decline", "proposal": proposed.last_id, "reason": "Too little time"})
+    add_case("declined", "no terms are adopted", declined)
+    add_case("agreed after declining", "both have signed", declined.append(BERT, agree))
+    second = proposed.append(BERT, {"type": "propose", "terms": OTHER_TERMS})
+    add_case(
+        "second proposal signed",
+        "withdraws the first signature",
+        second.append(ANNA, {"type": "agree", "proposal": second.last_id}),
+    )
     expert = make_room().append(ANNA, make_invite(CLEO, "expert"))
-    by_expert = expert.append(CLEO, {"do": "propose", "terms": TERMS})
-    add_case("proposed by an expert", "who does not sign", by_expert)
+    by_expert = expert.append(CLEO, {"type": "propose", "terms": TERMS})
+    add_case("proposed by an expert", "experts do not sign", by_expert)
     add_rejected(
         "agreed by an expert",
-        "not for her to sign",
+        "experts cannot sign",
         "not_entitled",
-        by_expert.append(CLEO, {"do": "agree", "proposal": by_expert.last_id}),
+        by_expert.append(CLEO, {"type": "agree", "proposal": by_expert.last_id}),
     )
     add_rejected(
-        "no such proposal",
-        "another entry",
+        "unknown proposal",
+        "the ID is not that of a proposal",
         "wrong_quote",
-        proposed.append(BERT, {"do": "agree", "proposal": make_bytes("no", 32)}),
+        proposed.append(BERT, {"type": "agree", "proposal": make_bytes("declined", 32)}),
     )
     add_rejected(
         "two proposals",
-        "one in an entry",
+        "one per entry is allowed",
         "too_much",
-        make_room().append(BERT, *[{"do": "propose", "terms": TERMS}] * 2),
+        make_room().append(BERT, *[{"type": "propose", "terms": TERMS}] * 2),
     )
-    half = {**OTHER_TERMS, "measures": [{"name": "Power", "to": ".5"}]}
-    add_rejected("half a number", "0.5", "wrong_shape", make_room().append(BERT, {"do": "propose", "terms": half}))
-    twice = {**TERMS, "measures": TERMS["measures"] * 2}
+    half = {**OTHER_TERMS, "metrics": [{"name": "Power", "target": ".5"}]}
     add_rejected(
-        "a measure twice", "each once", "out_of_range", make_room().append(BERT, {"do": "propose", "terms": twice})
+        "decimal without integer part",
+        ".5 must be written 0.5",
+        "wrong_shape",
+        make_room().append(BERT, {"type": "propose", "terms": half}),
+    )
+    twice = {**TERMS, "metrics": TERMS["metrics"] * 2}
+    add_rejected(
+        "duplicate metric",
+        "names must be distinct",
+        "out_of_range",
+        make_room().append(BERT, {"type": "propose", "terms": twice}),
     )
     three = make_room().append(ANNA, make_invite(CLEO, "seller"))
-    waiting = three.append(ANNA, {"do": "propose", "terms": TERMS})
-    waiting = waiting.append(BERT, {"do": "agree", "proposal": waiting.last_id})
-    add_case("the one who had not signed leaves", "it holds", waiting.append(CLEO, LEAVE))
-    late = waiting.append(ANNA, CLOSE).append(ANNA, {"do": "go_on", "title": "Next"}).append(CLEO, LEAVE)
-    add_case("a proposal for an earlier goal", "it does not come to hold", late)
+    waiting = three.append(ANNA, {"type": "propose", "terms": TERMS})
+    waiting = waiting.append(BERT, {"type": "agree", "proposal": waiting.last_id})
+    add_case("last missing signer leaves", "the proposal is adopted", waiting.append(CLEO, LEAVE))
+    late = waiting.append(ANNA, CLOSE).append(ANNA, {"type": "next_goal", "title": "Next"}).append(CLEO, LEAVE)
+    add_case("proposal for an earlier goal", "it is not adopted", late)
 
     # Items.
-    task = make_room().put_item(ANNA, "task", title="Measure", state="open", add={"evidence": ["https://a.example"]})
-    add_case("a task", "with a link", task)
+    task = make_room().put_item(ANNA, "task", title="Measure", status="open", add={"evidence": ["https://a.example"]})
+    add_case("task", "with a link as evidence", task)
     title, other_title = (
         task.put_item(ANNA, "task", title="Measure the flat"),
         task.put_item(BERT, "task", title="Measure all"),
     )
     both = title.merge(other_title)
-    add_case("a title twice", "the later counts, the other is beside it", both)
-    add_case("a title settled", "by who had seen both", both.put_item(BERT, "task", title="Measure the house"))
-    dropped = task.put_item(ANNA, "task", drop={"evidence": ["https://a.example"]})
-    add_case("dropped", "the list is empty", dropped)
-    for lines in (0, 1):
-        added = task.append(BERT, SAY) if lines else task
+    add_case("concurrent writes", "the later one wins and the other is a conflict", both)
+    add_case(
+        "conflict resolved",
+        "by an author who had seen both writes",
+        both.put_item(BERT, "task", title="Measure the house"),
+    )
+    value_removed = task.put_item(ANNA, "task", remove={"evidence": ["https://a.example"]})
+    add_case("list value removed", "the list is empty", value_removed)
+    for depth in (0, 1):
+        added = task.append(BERT, COMMENT) if depth else task
         added = added.put_item(BERT, "task", add={"evidence": ["https://a.example"]})
-        add_case(f"added and dropped at once, {lines}", "it stays", dropped.merge(added))
+        add_case(f"concurrent add and remove, {depth}", "the addition wins", value_removed.merge(added))
     tasks = task.put_item(ANNA, "task", 1, title="Insulate")
-    one_way, other_way = (
+    forward, backward = (
         tasks.put_item(ANNA, "task", add=make_dependency(1)),
         tasks.put_item(BERT, "task", 1, add=make_dependency(0)),
     )
-    order = sorted([one_way, other_way], key=lambda branch: branch.last_id)
-    add_rejected("halves of a circle", "the later one", "circular", order[0].merge(order[1]))
-    add_case("halves of a circle, the earlier", "counts", order[1].merge(order[0]))
+    order = sorted([forward, backward], key=lambda branch: branch.last_id)
+    add_rejected("concurrent cycle, later half", "has no effect", "circular", order[0].merge(order[1]))
+    add_case("concurrent cycle, earlier half", "takes effect", order[1].merge(order[0]))
     add_rejected(
-        "a task after itself", "it would never begin", "circular", tasks.put_item(ANNA, "task", add=make_dependency(0))
+        "task depends on itself",
+        "a cycle of length 1",
+        "circular",
+        tasks.put_item(ANNA, "task", add=make_dependency(0)),
     )
-    add_rejected("no title", "a task begins with one", "wrong_shape", make_room().put_item(ANNA, "task", state="open"))
     add_rejected(
-        "a task that is an issue", "it keeps its kind", "wrong_shape", task.put_item(ANNA, "issue", text="It leaks")
+        "task without title", "required on creation", "wrong_shape", make_room().put_item(ANNA, "task", status="open")
     )
-    add_rejected("a color", "no field", "wrong_shape", task.put_item(ANNA, "task", color="red"))
-    add_rejected("a song", "no such things", "unknown_step", make_room().put_item(ANNA, "song", title="La"))
-    add_rejected("a dance", "no such change", "unknown_step", make_room().append(BERT, {"do": "dance"}))
+    add_rejected("item kind changed", "the kind is fixed", "wrong_shape", task.put_item(ANNA, "issue", text="It leaks"))
+    add_rejected("unknown item field", "not in the schema", "wrong_shape", task.put_item(ANNA, "task", color="red"))
+    add_rejected(
+        "unknown item kind",
+        "may come from a later version",
+        "unknown_step",
+        make_room().put_item(ANNA, "song", title="La"),
+    )
+    add_rejected(
+        "unknown change type",
+        "may come from a later version",
+        "unknown_step",
+        make_room().append(BERT, {"type": "dance"}),
+    )
     rows = {f"= {number}": "1" for number in range(62)}
     scenario = make_room().put_item(ANNA, "scenario", name="Heat pump", chosen=True, **rows)
     add_case(
-        "a scenario",
+        "scenario",
         "with a row",
         make_room().put_item(ANNA, "scenario", name="Heat pump", **{"= Price": "9000"}),
     )
-    add_rejected("64 fields and one more", "too many", "too_much", scenario.put_item(ANNA, "scenario", why="Warm"))
+    add_rejected("65 fields", "at most 64 are allowed", "too_much", scenario.put_item(ANNA, "scenario", reason="Warm"))
     add_rejected(
-        "chosen by the seller", "the buyer's to say", "not_entitled", scenario.put_item(BERT, "scenario", chosen=False)
+        "scenario chosen by the seller",
+        "only the buyer can choose",
+        "not_entitled",
+        scenario.put_item(BERT, "scenario", chosen=False),
     )
-    promise = make_room().put_item(ANNA, "promise", text="Ten pumps", who=BERT, due_ms=NOW_MS)
-    taken = promise.put_item(BERT, "promise", taken="yes")
-    add_case("a promise", "answered", taken)
-    add_case("another promise", "to be answered again", taken.put_item(ANNA, "promise", text="Twelve pumps"))
+    commitment = make_room().put_item(ANNA, "commitment", text="Ten pumps", assignee=BERT, due_ms=NOW_MS)
+    accepted = commitment.put_item(BERT, "commitment", response="accepted")
+    add_case("commitment", "accepted by the assignee", accepted)
+    add_case("commitment changed", "needs a new response", accepted.put_item(ANNA, "commitment", text="Twelve pumps"))
     add_rejected(
-        "another's promise", "Bert's to answer", "not_entitled", promise.put_item(ANNA, "promise", taken="yes")
+        "commitment accepted by another party",
+        "only the assignee can respond",
+        "not_entitled",
+        commitment.put_item(ANNA, "commitment", response="accepted"),
     )
-    goods = {"goods": [[make_member_id("bert"), "PUMP"]]}
-    add_case("an offer", "with goods", make_room().put_item(BERT, "offer", text="All of it", price="9000", add=goods))
+    listings = {"listings": [[make_member_id("bert"), "PUMP"]]}
+    add_case(
+        "offer", "with a listing", make_room().put_item(BERT, "offer", text="All of it", price="9000", add=listings)
+    )
 
     # Participants.
-    with_chat = expert.append(CLEO, SAY)
-    removed = with_chat.append(ANNA, {"do": "remove", "who": CLEO, "why": "Thank you"})
-    add_case("removed", "what she said before stays", removed)
-    add_rejected("after the removal", "she knows", "not_a_party", removed.append(CLEO, SAY))
+    with_chat = expert.append(CLEO, COMMENT)
+    removed = with_chat.append(ANNA, {"type": "remove", "party": CLEO, "reason": "Thank you"})
+    add_case("participant removed", "earlier entries remain valid", removed)
+    add_rejected("entry after removal", "the author had seen the removal", "not_a_party", removed.append(CLEO, COMMENT))
     add_rejected(
-        "as if she had not heard",
-        "on old entries",
+        "entry concurrent with removal",
+        "uses old parents",
         "not_a_party",
-        removed.merge(with_chat.append(CLEO, SAY).append(CLEO, SAY)),
+        removed.merge(with_chat.append(CLEO, COMMENT).append(CLEO, COMMENT)),
     )
-    reinvited = removed.append(ANNA, make_invite(CLEO, "partner")).append(CLEO, SAY)
-    add_case("invited again", "she counts again", reinvited)
-    gone = with_chat.append(CLEO, LEAVE)
-    add_rejected("left, and goes on", "beside her leaving", "not_a_party", gone.merge(with_chat.append(CLEO, SAY)))
-    add_rejected("the buyer leaves", "never", "wrong_turn", make_room().append(ANNA, LEAVE))
-    add_rejected("invited twice", "she is here", "wrong_turn", expert.append(ANNA, make_invite(CLEO, "seller")))
+    reinvited = removed.append(ANNA, make_invite(CLEO, "partner")).append(CLEO, COMMENT)
+    add_case("invited again", "new entries are valid", reinvited)
+    left = with_chat.append(CLEO, LEAVE)
+    add_rejected(
+        "entry concurrent with leaving", "has no effect", "not_a_party", left.merge(with_chat.append(CLEO, COMMENT))
+    )
+    add_rejected("buyer leaves", "not allowed", "wrong_turn", make_room().append(ANNA, LEAVE))
+    add_rejected(
+        "invited twice", "already a participant", "wrong_turn", expert.append(ANNA, make_invite(CLEO, "seller"))
+    )
     add_rejected(
         "invited by the seller",
-        "the buyer's to do",
+        "only the buyer can invite",
         "not_entitled",
         make_room().append(BERT, make_invite(CLEO, "expert")),
     )
-    changed = make_room().append(BERT, SAY, epoch=1_000_000)
-    add_case("a new key", "it goes on", changed)
-    add_rejected("the old key again", "someone has stolen it", "superseded", changed.append(BERT, SAY))
-    add_case("the old key, from before", "late", changed.merge(make_room().append(BERT, LEAVE)))
-    rekeyed = make_room().append(BERT, SAY).append(BERT, {"do": "new_key"}, epoch=1_000_000)
-    add_case("his key is new", "what he had written before stays", rekeyed)
-    stolen = make_room().append(BERT, SAY).append(BERT, SAY)
-    add_rejected("a stolen key on old entries", "he had not seen this", "superseded", rekeyed.merge(stolen))
-    add_rejected(
-        "a stolen key takes nobody out", "Bert stays", "superseded", rekeyed.merge(make_room().append(BERT, LEAVE))
-    )
-    thief = make_room().append(BERT, SAY).append(BERT, {"do": "new_key"}, epoch=1_000_000)
-    robbed = make_room().append(BERT, SAY).append(BERT, SAY).append(BERT, {"do": "new_key"}, epoch=2_000_000)
-    add_rejected("the thief says it, too", "and bars nothing", "superseded", robbed.merge(thief))
-    far = make_room().append(BERT, {"do": "new_key"}, epoch=999_999)
+    changed = make_room().append(BERT, COMMENT, epoch=1_000_000)
+    add_case("new key", "its entries are valid", changed)
+    add_rejected("old key after new key", "indicates a stolen key", "superseded", changed.append(BERT, COMMENT))
     add_case(
-        "an epoch of the old key", "no key is new there", make_room().append(BERT, SAY).merge(far).append(BERT, SAY)
+        "old key concurrent with new key",
+        "valid without an announcement",
+        changed.merge(make_room().append(BERT, LEAVE)),
     )
-    again = make_room().append(BERT, SAY).merge(make_room().append(BERT, {"do": "new_key"}, epoch=1_000_000))
-    add_case("a new key, said twice", "it had seen more", again.append(BERT, {"do": "new_key"}, epoch=1_000_000))
+    rekeyed = make_room().append(BERT, COMMENT).append(BERT, {"type": "new_key"}, epoch=1_000_000)
+    add_case("key rotation announced", "earlier entries remain valid", rekeyed)
+    stolen = make_room().append(BERT, COMMENT).append(BERT, COMMENT)
     add_rejected(
-        "a new key, and more",
-        "no fields",
+        "stolen key with old parents", "the announcement had not seen the entry", "superseded", rekeyed.merge(stolen)
+    )
+    add_rejected(
+        "leave signed with a stolen key",
+        "the participant stays",
+        "superseded",
+        rekeyed.merge(make_room().append(BERT, LEAVE)),
+    )
+    thief = make_room().append(BERT, COMMENT).append(BERT, {"type": "new_key"}, epoch=1_000_000)
+    robbed = make_room().append(BERT, COMMENT).append(BERT, COMMENT).append(BERT, {"type": "new_key"}, epoch=2_000_000)
+    add_rejected("rotation announced with a stolen key", "excludes no entries", "superseded", robbed.merge(thief))
+    far = make_room().append(BERT, {"type": "new_key"}, epoch=999_999)
+    add_case(
+        "rotation announced with the first key",
+        "excludes no entries",
+        make_room().append(BERT, COMMENT).merge(far).append(BERT, COMMENT),
+    )
+    again = make_room().append(BERT, COMMENT).merge(make_room().append(BERT, {"type": "new_key"}, epoch=1_000_000))
+    add_case(
+        "rotation announced twice",
+        "the second announcement had seen more",
+        again.append(BERT, {"type": "new_key"}, epoch=1_000_000),
+    )
+    add_rejected(
+        "rotation with an extra field",
+        "the change has no fields",
         "wrong_shape",
-        make_room().append(BERT, {"do": "new_key", "why": "Lost"}, epoch=1_000_000),
+        make_room().append(BERT, {"type": "new_key", "reason": "Lost"}, epoch=1_000_000),
     )
-    add_rejected("a stranger", "not invited", "not_a_party", make_room().append(CLEO, SAY))
+    add_rejected("entry by a non-participant", "never invited", "not_a_party", make_room().append(CLEO, COMMENT))
     add_rejected(
-        "begun again", "once", "wrong_turn", make_room().append(ANNA, {"do": "begin", "title": "Again", "name": "Anna"})
+        "room created twice",
+        "allowed only in the first entry",
+        "wrong_turn",
+        make_room().append(ANNA, {"type": "create", "title": "Again", "name": "Anna"}),
     )
 
     # Closing.
     closed = task.append(ANNA, CLOSE)
-    add_case("closed", "reached", closed)
+    add_case("closed", "the goal was reached", closed)
     add_rejected(
-        "changed after the end", "he had seen it", "wrong_turn", closed.put_item(BERT, "task", title="Measured")
+        "edit after closing",
+        "the author had seen the closing",
+        "wrong_turn",
+        closed.put_item(BERT, "task", title="Measured"),
     )
-    add_case("changed at the end", "he could not know", closed.merge(task.put_item(BERT, "task", title="Measured")))
-    care = closed.put_item(BERT, "renewal", 3, title="Care of the pump", ends_ms=NOW_MS, days=30, who=BERT)
-    add_case("what runs out", "written down after the end", care)
-    renewed = {"answer": "renew", "for_ms": NOW_MS, "ends_ms": NOW_MS + 1}
-    add_case("renewed", "until another day", care.put_item(ANNA, "renewal", 3, **renewed))
+    add_case(
+        "edit concurrent with closing", "takes effect", closed.merge(task.put_item(BERT, "task", title="Measured"))
+    )
+    renewal = closed.put_item(
+        BERT, "renewal", 3, title="Care of the pump", expires_ms=NOW_MS, notice_days=30, assignee=BERT
+    )
+    add_case("renewal", "allowed after closing", renewal)
+    renewed = {"decision": "renew", "decided_for_ms": NOW_MS, "expires_ms": NOW_MS + 1}
+    add_case("renewed", "with a new expiry date", renewal.put_item(ANNA, "renewal", 3, **renewed))
     add_rejected(
-        "renewed by the seller", "the buyer's to say", "not_entitled", care.put_item(BERT, "renewal", 3, **renewed)
+        "renewed by the seller",
+        "only the buyer can decide",
+        "not_entitled",
+        renewal.put_item(BERT, "renewal", 3, **renewed),
     )
-    add_case("the next goal", "things stay", closed.append(ANNA, {"do": "go_on", "title": "The other half"}))
-    vouch = {"do": "vouch", "who": BERT, "reference": make_bytes("reference", 32) * 3}
-    add_case("a reference", "not read here", closed.append(ANNA, vouch))
+    add_case("next goal", "items are kept", closed.append(ANNA, {"type": "next_goal", "title": "The other half"}))
+    testimonial = {"type": "testimonial", "party": BERT, "testimonial": make_bytes("testimonial", 32) * 3}
+    add_case("testimonial change", "its content is not validated here", closed.append(ANNA, testimonial))
 
     # Visibility.
-    quiet = make_room().append(BERT, SAY).append(ANNA, make_invite(CLEO, "partner", "no_talk")).append(BERT, SAY)
-    add_case("talk before someone came", "is kept from her", quiet)
-    add_case("as she sees it", "without the words", quiet, withheld=[quiet.entries[2]])
-    lie = {"do": "put", "what": "task", "key": KEYS[0], "set": {"title": "Measure"}}
-    add_rejected("no talk", "and says that it is", "wrong_shape", make_room().append(BERT, lie, is_chat=True))
+    quiet = (
+        make_room().append(BERT, COMMENT).append(ANNA, make_invite(CLEO, "partner", "no_chat")).append(BERT, COMMENT)
+    )
+    add_case("chat before an invitation", "withheld from the invitee", quiet)
+    add_case("withheld payload", "the same state without that message", quiet, withheld=[quiet.entries[2]])
+    not_chat = {"type": "upsert", "kind": "task", "key": KEYS[0], "set": {"title": "Measure"}}
     add_rejected(
-        "no change",
-        "at least one",
+        "chat entry with another change",
+        "the entry has no effect",
+        "wrong_shape",
+        make_room().append(BERT, not_chat, is_chat=True),
+    )
+    add_rejected(
+        "empty payload",
+        "at least one change is required",
         "out_of_range",
         make_room().append(BERT, payload=make_bytes("salt", 16) + encode([])),
     )
-    swapped = make_room().append(BERT, SAY)
-    other_payloads = {**swapped.payloads, swapped.last_id: make_bytes("salt", 16) + encode([SAY])}
+    swapped = make_room().append(BERT, COMMENT)
+    other_payloads = {**swapped.payloads, swapped.last_id: make_bytes("salt", 16) + encode([COMMENT])}
     add_rejected(
-        "other words",
-        "not those signed",
+        "wrong payload",
+        "does not match the signed hash",
         "proof_mismatch",
         RoomHistory(swapped.entries, other_payloads, swapped.parents),
     )
     return vectors
 
 
-SAY: dict[str, Any] = {"do": "say", "text": "Good morning"}
-LEAVE: dict[str, Any] = {"do": "leave", "why": ""}
-CLOSE: dict[str, Any] = {"do": "close", "result": "reached", "why": "430 kWh"}
+COMMENT: dict[str, Any] = {"type": "comment", "text": "Good morning"}
+LEAVE: dict[str, Any] = {"type": "leave", "reason": ""}
+CLOSE: dict[str, Any] = {"type": "close", "result": "reached", "reason": "430 kWh"}
 
 
 def make_dependency(number: int) -> dict[str, Any]:
-    return {"after": [KEYS[number]]}
+    return {"depends_on": [KEYS[number]]}
 
 
 def build_testimonial_vectors() -> list[Vector]:
@@ -394,26 +486,28 @@ def build_testimonial_vectors() -> list[Vector]:
             "v": 1,
             "buyer": CLEO,
             "epoch": 0,
-            "about": make_member_id("bert"),
+            "subject": make_member_id("bert"),
             "goal": "Half the energy bill",
             "result": "partly",
             "text": "Bert has stayed until it worked.",
-            "measures": [["Power", "kWh", "900", "450", "460.5"]],
+            "metrics": [["Power", "kWh", "900", "450", "460.5"]],
             "minutes": 600,
             "at_ms": NOW_MS,
         }
-        data = sign_object("reference", f"{by} key 0", {**value, **changes}, coop)
+        data = sign_object("testimonial", f"{by} key 0", {**value, **changes}, coop)
         steps = [chain.make_step(0, with_tellers=True), chain.make_step(1, MEMBER_PREFIX + make_member_id(about))]
         people = () if name == "no identity of the buyer" else ("cleo",)
         proof = encode([data, chain.encode_proof(steps, people)])
-        vectors.append(make_vector(name, description, "reference", expect, data=proof.hex(), coop=coop.hex()))
+        vectors.append(make_vector(name, description, "testimonial", expect, data=proof.hex(), coop=coop.hex()))
 
-    add_case("reference", "by Cleo on Bert")
-    add_case("reference by a guest", "her node signs", buyer=make_member_id("cleo") + b"\x01")
-    add_case("reference by another", "he has praised himself", "bad_signature", by="bert")
-    add_case("reference to oneself", "through a guest", "not_a_party", buyer=make_member_id("bert") + b"\x01")
-    add_case("another's line", "it says nothing of Cleo", "proof_mismatch", about="anna")
-    add_case("no identity of the buyer", "nothing says how she signs", "unknown_author")
-    add_case("reference of version 2", "whatever else it says", "wrong_version", v=2, goal=1)
-    add_case("a perhaps", "no result", "out_of_range", result="perhaps")
+    add_case("testimonial", "by Cleo about Bert")
+    add_case("testimonial by a guest", "signed by the hosting member", buyer=make_member_id("cleo") + b"\x01")
+    add_case("testimonial with a wrong signer", "signed by its subject", "bad_signature", by="bert")
+    add_case(
+        "testimonial about oneself", "written through a guest", "not_a_party", buyer=make_member_id("bert") + b"\x01"
+    )
+    add_case("proof of another member", "does not cover the buyer", "proof_mismatch", about="anna")
+    add_case("no identity of the buyer", "the signing key is unknown", "unknown_author")
+    add_case("testimonial of version 2", "the version is checked first", "wrong_version", v=2, goal=1)
+    add_case("unknown result", "not one of the three results", "out_of_range", result="perhaps")
     return vectors

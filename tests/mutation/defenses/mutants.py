@@ -428,7 +428,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "self.epoch // EPOCHS_PER_KEY",
             "self.epoch",
-            "unit/protocol/goal_rooms/test_exclusions.py::test_key_change_within_old_key_epochs_excludes_nothing",
+            "unit/protocol/goal_rooms/test_authorization.py::test_key_change_within_old_key_epochs_excludes_nothing",
         ),
         (
             "entry.key_number > identity.current.epoch // EPOCHS_PER_KEY",
@@ -437,11 +437,11 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/protocol/goal_rooms/exclusions.py",
+        "coopnode/protocol/goal_rooms/authorization.py",
         (
             "self._filter_excluded(\n                    member_id, key_number, masks[key_number]\n                )",
             "masks[key_number]",
-            "unit/protocol/goal_rooms/test_exclusions.py::test_key_change_forged_by_thief_is_overridden",
+            "unit/protocol/goal_rooms/test_authorization.py::test_key_change_forged_by_thief_is_overridden",
         ),
     ),
     *_in_file(

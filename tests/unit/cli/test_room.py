@@ -37,7 +37,7 @@ def open_offline_cli(house: RoomEnvironment, name: str) -> NodeCli:
 def sole_member(tmp_path: Path) -> NodeCli:
     """Return a member who is the only participant of a room with an agreed goal."""
     member = NodeCli(tmp_path).init_node()
-    args = ("--goal", "Halve it", "--measure", MEASURE, "--budget", "12000 EUR", "--problem", "The oven")
+    args = ("--goal", "Halve it", "--metric", MEASURE, "--budget", "12000 EUR", "--problem", "The oven")
     assert "is open: Energy\nInvite participants" in member.invoke("room", "open", "Energy", *args).stdout
     return member
 
@@ -52,10 +52,10 @@ def extract_key(output: str) -> str:
 def test_buyer_uses_every_room_command(house: RoomEnvironment) -> None:
     room = house.open_room("bakery", "solar", goal=GOAL)
     house.perform("solar", room, "agree")
-    house.perform("solar", room, "say", {"text": "Hello\nall"})
+    house.perform("solar", room, "comment", {"text": "Hello\nall"})
     bakery = open_offline_cli(house, "bakery")
     assert "1 room." in bakery.invoke("room", "list").stdout
-    assert bakery.run_json("room", "list")["rooms"][0]["news"] == ["said", "signed"]
+    assert bakery.run_json("room", "list")["rooms"][0]["unread"] == ["approved", "commented"]
 
     def run_room_command(*args: str) -> str:
         result = bakery.invoke("room", args[0], "energy", *args[1:])
@@ -64,19 +64,19 @@ def test_buyer_uses_every_room_command(house: RoomEnvironment) -> None:
 
     output = run_room_command("scenario", "Panels", "--row", "panels = 20 | 25 | 30", "--row", "a = panels*2")
     assert re.search(r"panels +20 +25 +30\na +40 +50 +60 +panels\*2", output), "rows keep their order"
-    assert "Chosen. Scenario" in run_room_command("choose", "panels", "--why", "cheap")
-    task = extract_key(run_room_command("task", "Repair the roof", "--who", "bakery", "--due", "2027-01-20"))
+    assert "Chosen. Scenario" in run_room_command("choose", "panels", "--reason", "cheap")
+    task = extract_key(run_room_command("task", "Repair the roof", "--assignee", "bakery", "--due", "2027-01-20"))
     assert "Task " in run_room_command(
-        "task", "Mount", "--after", task, "--milestone", "--needs", "25 panels", "--needs", "cable"
+        "task", "Mount", "--depends-on", task, "--milestone", "--supplies", "25 panels", "--supplies", "cable"
     )
-    output = run_room_command("promise", "Ready before Easter", "--who", "solar", "--due", "2027-03-20")
+    output = run_room_command("commitment", "Ready before Easter", "--assignee", "solar", "--due", "2027-03-20")
     assert "Ready before Easter, solar, until 2027-03-20" in output
     assert "25 % of the way to 2600" in run_room_command("reading", "4550")
-    assert "Hours " in run_room_command("hours", "1,5", "--who", "solar", "--text", "Meter")
+    assert "Hours " in run_room_command("hours", "1,5", "--assignee", "solar", "--text", "Meter")
     assert "One is dark" in run_room_command("issue", "One is dark")
-    assert "One is dark" in run_room_command("issue", "--key", "one", "--answer", "A plug")
-    assert "Old oven" in run_room_command("offer", "Old oven", "--price", "free", "--goods", "A1")
-    assert run_room_command("comment", "About the roof", "--about", task) == "Posted in Energy.\n"
+    assert "One is dark" in run_room_command("issue", "--key", "one", "--resolution", "A plug")
+    assert "Old oven" in run_room_command("offer", "Old oven", "--price", "free", "--sku", "A1")
+    assert run_room_command("comment", "About the roof", "--item", task) == "Posted in Energy.\n"
 
     details = bakery.invoke("room", "show", "energy").stdout
     for text in (
@@ -86,13 +86,13 @@ def test_buyer_uses_every_room_command(house: RoomEnvironment) -> None:
         "Panels (chosen: cheap)",
         "open, waits for Repair the roof, milestone",
         "pending",
-        "solved",
+        "resolved",
         "1.50",
         f"bakery (about {task}): About the roof",
         "solar: Hello\n      all",
     ):
         assert text in details
-    assert bakery.run_json("room", "list")["rooms"][0]["news"] == [], "viewing the room clears its unread items"
+    assert bakery.run_json("room", "list")["rooms"][0]["unread"] == [], "viewing the room clears its unread items"
     assert "last 1 of 2" in bakery.invoke("room", "show", "energy", "--messages", "1").stdout
 
     assert "was removed" in bakery.invoke("room", "drop", "energy", "mount").stdout
@@ -106,13 +106,13 @@ def test_buyer_uses_every_room_command(house: RoomEnvironment) -> None:
 
 def test_seller_responds_to_pending_items(house: RoomEnvironment) -> None:
     room = house.open_room("bakery", "solar", goal=GOAL)
-    house.perform("bakery", room, "promise", {"text": "Ready", "who": "solar"})
+    house.perform("bakery", room, "save_commitment", {"text": "Ready", "assignee": "solar"})
     solar = open_offline_cli(house, "solar")
-    assert "your signature, promise confirmation" in solar.invoke("room", "list").stdout
+    assert "your signature, commitment confirmation" in solar.invoke("room", "list").stdout
     assert "Action needed: approve or decline the goal and measures" in solar.invoke("room", "show", "energy").stdout
     assert "missing: solar" in solar.invoke("room", "show", "energy").stdout
     assert "Enter a reason for declining" in solar.run_failing("room", "take", "energy", "ready", "--no")
-    assert "Promise declined" in solar.invoke("room", "take", "energy", "ready", "--no", "--why", "Ill").stdout
+    assert "Commitment declined" in solar.invoke("room", "take", "energy", "ready", "--no", "--reason", "Ill").stdout
     assert "declined: Ill" in solar.invoke("room", "show", "energy").stdout
     assert "Proposal declined" in solar.invoke("room", "decline", "energy", "Too late in the year").stdout
     assert (
@@ -121,7 +121,7 @@ def test_seller_responds_to_pending_items(house: RoomEnvironment) -> None:
     )
     assert "already been proposed" in solar.run_failing("room", "propose", "energy")
     assert "only the buyer can invite" in solar.run_failing("room", "invite", "energy", "solange")
-    assert "You have left Energy" in solar.invoke("room", "leave", "energy", "--why", "Ill").stdout
+    assert "You have left Energy" in solar.invoke("room", "leave", "energy", "--reason", "Ill").stdout
     assert "no longer in this room" in solar.run_failing("room", "comment", "energy", "One more word")
     assert "You are no longer in this room" in solar.invoke("room", "show", "energy").stdout
     assert solar.invoke("room", "forget", "energy").exit_code == 0
@@ -142,7 +142,7 @@ def test_buyer_adds_and_removes_participants(house: RoomEnvironment) -> None:
     assert bakery.run_json("room", "link", "energy", "Solveig Lind")["link"] not in first
     assert "/room/" in bakery.invoke("room", "link", "energy", "Solveig Lind").stdout
     assert "No guest 'solange'" in bakery.run_failing("room", "link", "energy", "solange")
-    assert "Several participants" in bakery.run_failing("room", "task", "energy", "Measure", "--who", "sol")
+    assert "Several participants" in bakery.run_failing("room", "task", "energy", "Measure", "--assignee", "sol")
     assert "guest of bakery" in bakery.invoke("room", "show", "energy").stdout
     assert bakery.invoke("room", "remove", "energy", "solv").stdout == "Participants in Energy: bakery, solange.\n"
     assert "No participant is named 'solv'" in bakery.run_failing("room", "remove", "energy", "solv")
@@ -160,17 +160,17 @@ def test_buyer_adds_and_removes_participants(house: RoomEnvironment) -> None:
         (("propose", "energy"), "already been agreed"),
         (("propose", "energy", "--budget", "12"), "with its currency"),
         (("propose", "energy", "--budget", "-12 EUR"), "is negative"),
-        (("propose", "energy", "--measure", "less"), "Enter a metric in this form"),
-        (("propose", "energy", "--measure", "A: 1 -> 2 by 2027-13-01"), "Enter the date in the form"),
+        (("propose", "energy", "--metric", "less"), "Enter a metric in this form"),
+        (("propose", "energy", "--metric", "A: 1 -> 2 by 2027-13-01"), "Enter the date in the form"),
         (("agree", "energy"), "No proposal is waiting"),
         (("decline", "energy", "No"), "No proposal is waiting"),
         (("task", "energy"), "Enter a title for the task"),
-        (("task", "energy", "Roof", "--who", "nobody"), "No participant is named 'nobody'"),
+        (("task", "energy", "Roof", "--assignee", "nobody"), "No participant is named 'nobody'"),
         (("task", "energy", "Roof", "--due", "soon"), "Enter the date in the form"),
         (("task", "energy", "Roof", "--due", "1900-01-01"), "too far in the past"),
         (("task", "energy", "--key", "ffff"), "There is no task 'ffff'"),
         (("reading", "energy", "much"), "is not a number"),
-        (("reading", "energy", "12", "--measure", "water"), "Choose a metric: Energy"),
+        (("reading", "energy", "12", "--metric", "water"), "Choose a metric: Energy"),
         (("hours", "energy", "0"), "number of hours"),
         (("hours", "energy", "1000"), "number of hours"),
         (("scenario", "energy", "--row", "a = 1"), "Enter a name for the scenario"),
@@ -223,17 +223,17 @@ def test_exact_title_wins_over_prefix_match(sole_member: NodeCli) -> None:
 def test_proposal_keeps_omitted_fields(sole_member: NodeCli) -> None:
     assert (
         "Everyone has signed"
-        in sole_member.invoke("room", "propose", "energy", "--problem", "", "--why", "Solved").stdout
+        in sole_member.invoke("room", "propose", "energy", "--problem", "", "--reason", "Solved").stdout
     )
     terms = sole_member.run_json("room", "show", "energy")["terms"]
     assert (terms["goal"], terms["problem"], terms["budget"]["text"]) == ("Halve it", "", "12000.00 EUR")
-    assert [entry["name"] for entry in terms["measures"]] == ["Energy"]
+    assert [entry["name"] for entry in terms["metrics"]] == ["Energy"]
 
 
 def test_next_goal_discards_earlier_proposals(house: RoomEnvironment) -> None:
     room = house.open_room("bakery", "solar", goal=GOAL)
-    house.perform("bakery", room, "close", {"result": "not reached", "why": "Nobody answers"})
-    house.perform("bakery", room, "next", {"title": "Less waste"})
+    house.perform("bakery", room, "close", {"result": "not reached", "reason": "Nobody answers"})
+    house.perform("bakery", room, "next_goal", {"title": "Less waste"})
     assert house.view_room("solar", room)["proposals"] == []
     house.perform("bakery", room, "propose", {"goal": "Half the waste"})
     assert [entry["goal"] for entry in house.view_room("solar", room)["proposals"]] == ["Half the waste"]
@@ -242,23 +242,23 @@ def test_next_goal_discards_earlier_proposals(house: RoomEnvironment) -> None:
 
 def test_reading_can_be_negative(sole_member: NodeCli) -> None:
     assert "Energy: -18 kWh" in sole_member.invoke("room", "reading", "energy", "-18").stdout
-    assert sole_member.run_json("room", "show", "energy")["measures"][0]["now"] == "-18"
+    assert sole_member.run_json("room", "show", "energy")["metrics"][0]["current"] == "-18"
 
 
 def test_conflicting_edits_are_shown(house: RoomEnvironment) -> None:
     room = house.open_room("bakery", "solar")
-    key = house.perform("bakery", room, "task", {"title": "Roof", "due": "2027-01-20"})["key"]
+    key = house.perform("bakery", room, "save_task", {"title": "Roof", "due": "2027-01-20"})["key"]
     house.net.offline.add("solar")
-    house.perform("bakery", room, "task", {"key": key, "due": "2027-01-25"})
+    house.perform("bakery", room, "save_task", {"key": key, "due": "2027-01-25"})
     house.net.offline.clear()
     house.net.offline.add("bakery")
-    house.perform("solar", room, "task", {"key": key, "due": "2027-01-28"})
+    house.perform("solar", room, "save_task", {"key": key, "due": "2027-01-28"})
     house.net.offline.clear()
     house.net.clock.tick(60)
     house.post.deliver_all()
     details = open_offline_cli(house, "bakery").invoke("room", "show", "energy").stdout
     assert "== Conflicting edits" in details
-    assert re.search(r"\(Roof\): (bakery|solar) wrote '2027-01-2[58]' for 'until'", details)
+    assert re.search(r"\(Roof\): (bakery|solar) wrote '2027-01-2[58]' for 'expires'", details)
 
 
 def test_keys_use_shortest_unique_prefix() -> None:
@@ -267,9 +267,9 @@ def test_keys_use_shortest_unique_prefix() -> None:
 
 
 def test_progress_and_date_formatting_handle_edge_cases() -> None:
-    same: dict[str, Any] = {"from": "5", "to": "5", "now": "7"}
+    same: dict[str, Any] = {"baseline": "5", "target": "5", "current": "7"}
     assert format_progress(same) == ""
-    assert format_progress({"from": "10", "to": "0", "now": "12"}) == "-20 %"
+    assert format_progress({"baseline": "10", "target": "0", "current": "12"}) == "-20 %"
     assert format_day(2**53) == "out of range"
 
 

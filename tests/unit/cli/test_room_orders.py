@@ -1,4 +1,4 @@
-"""Tests for `coopnode room order`, `needs`, `export` and `dates`."""
+"""Tests for `coopnode room order`, `supplies`, `export` and `dates`."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def data_dir(tmp_path: Path) -> DataDirectory:
         "solar", inventory_operations.add_listing, sku="panel", listing=listing, quantity_milli=50_000
     )
     room_id = house.open_room("bakery", "solar")
-    house.perform("bakery", room_id, "task", {"title": "Mount", "needs": "2 panels\n20 screws"})
+    house.perform("bakery", room_id, "save_task", {"title": "Mount", "supplies": "2 panels\n20 screws"})
     drafts = [SellerOrderDraft(house.net["solar"].member_id, (("panel", 1),), None)]
     house.post.execute(
         "bakery", checkout.check_out, access_token=ACCESS_TOKEN, drafts=drafts, customer={}, destination={}, seat=0

@@ -41,10 +41,10 @@ def invoke_as(house: RoomEnvironment, name: str, *args: str) -> Result:
 
 
 def test_buyer_writes_testimonial_and_seller_publishes_it(house: RoomEnvironment) -> None:
-    room = house.open_room("bakery", "solar", goal={**GOAL, "measures": []})
+    room = house.open_room("bakery", "solar", goal={**GOAL, "metrics": []})
     house.perform("solar", room, "agree")
-    house.perform("bakery", room, "hours", {"hours": "1.5", "who": "solar"})
-    house.perform("bakery", room, "close", {"result": "not_reached", "why": "no sun"})
+    house.perform("bakery", room, "log_hours", {"hours": "1.5", "assignee": "solar"})
+    house.perform("bakery", room, "close", {"result": "not_reached", "reason": "no sun"})
     output = invoke_as(house, "bakery", "room", "testimonial", "Energy", "solar", "--text", "Quick").stdout
     assert output == "solar can now publish: 'Halve the energy bill' not reached, 1.5 h of help\n"
     listed = invoke_as(house, "solar", "testimonial", "list").stdout

@@ -23,7 +23,7 @@ GOAL = {
     "goal": "Halve the energy bill",
     "problem": "The oven takes 60 % of it",
     "budget": "12000 EUR",
-    "measures": ["Energy [kWh a month]: 5200 -> 2600 by 2027-12-31 (read off the meter)"],
+    "metrics": ["Energy [kWh a month]: 5200 -> 2600 by 2027-12-31 (read off the meter)"],
 }
 
 
@@ -42,7 +42,7 @@ class RoomEnvironment:
     def perform(self, name: str, room: str, action: str, fields: Mapping[str, Any] | None = None, seat: int = 0) -> Any:
         """Perform a room action and deliver the resulting messages."""
         return self.post.execute(
-            name, room_operations.perform_room_action, room=room, act=action, data=fields or {}, seat=seat
+            name, room_operations.perform_room_action, room=room, action=action, data=fields or {}, seat=seat
         )
 
     def invite(self, name: str, room: str, **invitee: Any) -> Any:

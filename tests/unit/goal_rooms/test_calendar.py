@@ -40,10 +40,12 @@ def get_calendar_token(house: RoomEnvironment, **options: Any) -> str:
 def test_due_dates_become_events_with_reminders_for_the_assignee(room_env: RoomEnvironment) -> None:
     room = room_env.open_room("bakery", "solar", goal=GOAL)
     room_env.perform("solar", room, "agree")
-    room_env.perform("solar", room, "task", {"title": "Mount, and test", "who": "solar", "due": "2027-02-01"})
-    room_env.perform("solar", room, "task", {"title": "Done", "due": "2027-02-01", "state": "done"})
-    room_env.perform("bakery", room, "promise", {"text": "Tea\nfor all", "who": "bakery", "due": "2027-02-02"})
-    room_env.perform("solar", room, "offer", {"text": "Panels", "until": "2027-02-03"})
+    room_env.perform("solar", room, "save_task", {"title": "Mount, and test", "assignee": "solar", "due": "2027-02-01"})
+    room_env.perform("solar", room, "save_task", {"title": "Done", "due": "2027-02-01", "status": "done"})
+    room_env.perform(
+        "bakery", room, "save_commitment", {"text": "Tea\nfor all", "assignee": "bakery", "due": "2027-02-02"}
+    )
+    room_env.perform("solar", room, "add_offer", {"text": "Panels", "expires": "2027-02-03"})
     events = get_room_events(room_env, room)
     assert [(event["SUMMARY"], event["DTSTART;VALUE=DATE"], "TRIGGER" in event) for event in events] == [
         ("Mount\\, and test", "20270201", True),
@@ -52,21 +54,21 @@ def test_due_dates_become_events_with_reminders_for_the_assignee(room_env: RoomE
         ("Energy: 2600 kWh a month", "20271231", False),
     ]
     assert events[0]["DESCRIPTION"] == "Energy"
-    room_env.perform("bakery", room, "close", {"result": "reached", "why": "done"})
+    room_env.perform("bakery", room, "close", {"result": "reached", "reason": "done"})
     assert get_room_events(room_env, room) == []
 
 
 def test_out_of_range_date_is_omitted(room_env: RoomEnvironment) -> None:
     room = room_env.open_room("bakery", "solar")
     fields = {"title": "Late", "due_ms": 2**53}
-    room_env.write_changes("bakery", room, {"do": "put", "what": "task", "key": bytes(8), "set": fields})
+    room_env.write_changes("bakery", room, {"type": "upsert", "kind": "task", "key": bytes(8), "set": fields})
     assert get_room_events(room_env, room) == []
 
 
 def test_member_calendar_covers_polls_and_rooms_and_token_rotates(room_env: RoomEnvironment) -> None:
     for title in ("One", "Two"):
         room = room_env.open_room("bakery", "solar")
-        room_env.perform("bakery", room, "task", {"title": title, "due": "2027-02-01"})
+        room_env.perform("bakery", room, "save_task", {"title": title, "due": "2027-02-01"})
     open_poll(room_env.net, "bakery", title="Van")
     token = get_calendar_token(room_env)
     assert get_calendar_token(room_env) == token

@@ -19,8 +19,8 @@ NAMES = ("bakery", "solar", "heat", "expert")
 MEMBERS = st.sampled_from(NAMES)
 STEPS = st.lists(
     st.one_of(
-        st.tuples(st.just("write"), MEMBERS, st.sampled_from(["say", "task", "state", "propose"])),
-        st.tuples(st.just("write"), MEMBERS, st.sampled_from(["say", "task", "state", "propose"])),
+        st.tuples(st.just("write"), MEMBERS, st.sampled_from(["comment", "save_task", "rename_task", "propose"])),
+        st.tuples(st.just("write"), MEMBERS, st.sampled_from(["comment", "save_task", "rename_task", "propose"])),
         st.tuples(st.just("away"), MEMBERS, st.none()),
         st.tuples(st.just("back"), MEMBERS, st.none()),
         st.tuples(st.just("deaf"), MEMBERS, MEMBERS),
@@ -73,10 +73,12 @@ class ChaosScenario:
                         room=self.room,
                         member=member,
                         role="seller",
-                        without_talk=argument,
+                        hide_chat_history=argument,
                     )
                 case "remove":
-                    house.perform("bakery", self.room, "remove", {"who": member, "why": "enough"})
+                    house.perform(
+                        "bakery", self.room, "remove_participant", {"participant": member, "reason": "enough"}
+                    )
                 case "save" if member not in self.saved:
                     self.saved.add(member)
                     house.net.back_up(member, f"backup of {member}")
@@ -90,7 +92,7 @@ class ChaosScenario:
                     house.net.start(member)
                     house.net.connect(member)
                 case "leave":
-                    house.perform(member, self.room, "leave", {"why": "done"})
+                    house.perform(member, self.room, "leave", {"reason": "done"})
         except NodeError:
             return  # The member is not in the room, or is in it already.
         post.deliver_all()
@@ -98,12 +100,12 @@ class ChaosScenario:
     def write(self, member: str, argument: str) -> None:
         """Write to the room. An offline member's entry stays in its outbox."""
         fields = {
-            "say": {"text": f"Word {self.count}"},
-            "task": {"title": f"Task {self.count}", "who": member},
-            "state": {"key": "Task", "title": f"Called {self.count}"},
-            "propose": {"goal": f"Goal {self.count}", "measures": "Energy: 10 -> 5"},
+            "comment": {"text": f"Word {self.count}"},
+            "save_task": {"title": f"Task {self.count}", "assignee": member},
+            "rename_task": {"key": "Task", "title": f"Called {self.count}"},
+            "propose": {"goal": f"Goal {self.count}", "metrics": "Energy: 10 -> 5"},
         }[argument]
-        self.environment.perform(member, self.room, "task" if argument == "state" else argument, fields)
+        self.environment.perform(member, self.room, "save_task" if argument == "rename_task" else argument, fields)
 
 
 def assert_same_view(house: RoomEnvironment, room: str, names: Sequence[str], ignored: Sequence[str] = ()) -> None:
@@ -111,8 +113,8 @@ def assert_same_view(house: RoomEnvironment, room: str, names: Sequence[str], ig
     first = house.get_buyer_view("bakery", room)
     for name in names:
         view = house.get_buyer_view(name, room)
-        assert [message for message in first["talk"] if message in view["talk"]] == view["talk"], name
-        differing = {field for field in first if field not in ("talk", *ignored) and view[field] != first[field]}
+        assert [message for message in first["messages"] if message in view["messages"]] == view["messages"], name
+        differing = {field for field in first if field not in ("messages", *ignored) and view[field] != first[field]}
         assert not differing, (name, {field: (view[field], first[field]) for field in differing})
 
 
@@ -130,14 +132,14 @@ def test_all_participants_converge(
         house.converge()
         participants = [
             participant["name"]
-            for participant in house.view_room("bakery", scenario.room)["people"]
-            if participant["is_in"]
+            for participant in house.view_room("bakery", scenario.room)["participants"]
+            if participant["is_active"]
         ]
-        assert_same_view(house, scenario.room, participants, ignored=("refused",))
+        assert_same_view(house, scenario.room, participants, ignored=("rejected_changes",))
         for name in (
             participants
         ):  # Entries that a removed member sent to only some peers spread with those peers' next entries.
-            house.perform(name, scenario.room, "say", {"text": "That was all"})
+            house.perform(name, scenario.room, "comment", {"text": "That was all"})
         house.converge(11)
         assert_same_view(house, scenario.room, participants)
         assert len({frozenset(house.get_entry_ids(name, scenario.room)) for name in participants}) == 1

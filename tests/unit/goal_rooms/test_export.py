@@ -35,20 +35,23 @@ def test_export_contains_all_room_content(room_env: RoomEnvironment) -> None:
     room = room_env.open_room("bakery", "solar", goal=GOAL)
     room_env.perform("solar", room, "agree")
     room_env.perform(
-        "solar", room, "scenario", {"name": "Panels", "table": "panels = 20 | 25 | 30\nyield = panels * 90"}
+        "solar", room, "save_scenario", {"name": "Panels", "table": "panels = 20 | 25 | 30\nyield = panels * 90"}
     )
-    room_env.perform("bakery", room, "choose", {"key": "Panels", "why": "pays back soonest"})
+    room_env.perform("bakery", room, "choose_scenario", {"key": "Panels", "reason": "pays back soonest"})
     room_env.perform(
-        "solar", room, "task", {"title": "Mount", "who": "solar", "due": "2027-03-20", "needs": "20 screws"}
+        "solar",
+        room,
+        "save_task",
+        {"title": "Mount", "assignee": "solar", "due": "2027-03-20", "supplies": "20 screws"},
     )
-    room_env.perform("solar", room, "task", {"key": "Mount", "state": "done", "evidence": "photo 7"})
-    room_env.perform("solar", room, "promise", {"text": "Ready by Easter", "who": "solar"})
-    room_env.perform("solar", room, "offer", {"text": "All panels", "price": "9000 EUR", "goods": "panel"})
-    room_env.perform("bakery", room, "issue", {"text": "One is dark", "who": "solar"})
-    room_env.perform("bakery", room, "reading", {"value": "4100", "on": "2027-02-28", "text": "cold"})
-    room_env.perform("solar", room, "hours", {"hours": "1.5", "text": "on the roof"})
-    room_env.perform("bakery", room, "say", {"text": "Thank you\nall"})
-    room_env.perform("bakery", room, "close", {"result": "partly", "why": "winter was long"})
+    room_env.perform("solar", room, "save_task", {"key": "Mount", "status": "done", "evidence": "photo 7"})
+    room_env.perform("solar", room, "save_commitment", {"text": "Ready by Easter", "assignee": "solar"})
+    room_env.perform("solar", room, "add_offer", {"text": "All panels", "price": "9000 EUR", "skus": "panel"})
+    room_env.perform("bakery", room, "save_issue", {"text": "One is dark", "assignee": "solar"})
+    room_env.perform("bakery", room, "add_reading", {"value": "4100", "date": "2027-02-28", "text": "cold"})
+    room_env.perform("solar", room, "log_hours", {"hours": "1.5", "text": "on the roof"})
+    room_env.perform("bakery", room, "comment", {"text": "Thank you\nall"})
+    room_env.perform("bakery", room, "close", {"result": "partly", "reason": "winter was long"})
     text = export_room(room_env, room)["text"]
     for expected in (
         *("Halve the energy bill", "12000.00 EUR", "Signed by: solar", "| 2250 |", "pays back soonest", "20 screws"),
@@ -57,22 +60,22 @@ def test_export_contains_all_room_content(room_env: RoomEnvironment) -> None:
     ):
         assert expected in text, expected
     assert [line for line in text.split("\n") if line.startswith("## ")] == [
-        *("## Outcome", "## Goal and metrics", "## Scenarios", "## Plan", "## Promises", "## Offers"),
+        *("## Outcome", "## Goal and metrics", "## Scenarios", "## Plan", "## Commitments", "## Offers"),
         *("## Issues", "## Hours of help", "## Participants", "## Chat", "## History"),
     ]
 
 
 def test_history_includes_overwritten_and_rejected_changes(room_env: RoomEnvironment) -> None:
     room = room_env.open_room("bakery", "solar")
-    room_env.perform("bakery", room, "task", {"title": "Bake", "due": "2027-03-20"})
-    room_env.perform("solar", room, "task", {"key": "Bake", "title": "Rest", "due": "2027-03-21"})
+    room_env.perform("bakery", room, "save_task", {"title": "Bake", "due": "2027-03-20"})
+    room_env.perform("solar", room, "save_task", {"key": "Bake", "title": "Rest", "due": "2027-03-21"})
     history = export_room(room_env, room, form="json")["history"]
-    assert history[-1]["before"]["title"] == "Bake"
+    assert history[-1]["old_values"]["title"] == "Bake"
     assert json.loads(json.dumps(history)) == history
-    room_env.perform("solar", room, "task", {"title": "Eat"})
+    room_env.perform("solar", room, "save_task", {"title": "Eat"})
     room_env.net.offline.add("solar")
-    room_env.perform("bakery", room, "task", {"key": "Eat", "after": "Rest"})
-    room_env.perform("solar", room, "task", {"key": "Rest", "after": "Eat"})
+    room_env.perform("bakery", room, "save_task", {"key": "Eat", "depends_on": "Rest"})
+    room_env.perform("solar", room, "save_task", {"key": "Rest", "depends_on": "Eat"})
     room_env.net.offline.clear()
     for name in ("bakery", "solar"):
         room_env.post.retry_now(name)
@@ -87,19 +90,22 @@ def test_user_text_cannot_inject_markup(room_env: RoomEnvironment) -> None:
     room = room_env.open_room(
         "bakery",
         "solar",
-        goal={"goal": MARKUP_INJECTION, "problem": MARKUP_INJECTION, "measures": [{"name": "a|b", "to": "1"}]},
+        goal={"goal": MARKUP_INJECTION, "problem": MARKUP_INJECTION, "metrics": [{"name": "a|b", "target": "1"}]},
     )
-    room_env.perform("solar", room, "say", {"text": MARKUP_INJECTION})
+    room_env.perform("solar", room, "comment", {"text": MARKUP_INJECTION})
     room_env.perform(
         "solar",
         room,
-        "task",
-        {"title": MARKUP_INJECTION.replace("\n", " "), "text": MARKUP_INJECTION, "needs": MARKUP_INJECTION},
+        "save_task",
+        {"title": MARKUP_INJECTION.replace("\n", " "), "text": MARKUP_INJECTION, "supplies": MARKUP_INJECTION},
     )
     room_env.perform(
-        "solar", room, "scenario", {"name": "`a` | b", "text": MARKUP_INJECTION, "table": "x`| y = 1\n<b> = 2 | 3 | 4"}
+        "solar",
+        room,
+        "save_scenario",
+        {"name": "`a` | b", "text": MARKUP_INJECTION, "table": "x`| y = 1\n<b> = 2 | 3 | 4"},
     )
-    room_env.perform("solar", room, "issue", {"text": MARKUP_INJECTION})
+    room_env.perform("solar", room, "save_issue", {"text": MARKUP_INJECTION})
     tokens = MarkdownIt("gfm-like", {"linkify": False}).parse(export_room(room_env, room)["text"])
     headings = [tokens[index + 1].content for index, token in enumerate(tokens) if token.type == "heading_open"]
     assert headings == [
@@ -119,9 +125,9 @@ def test_unknown_format_is_rejected(room_env: RoomEnvironment) -> None:
 def test_export_keeps_earlier_goals(room_env: RoomEnvironment) -> None:
     room = room_env.open_room("bakery", "solar", goal=GOAL)
     room_env.perform("solar", room, "agree")
-    room_env.perform("bakery", room, "reading", {"value": "2500 kWh a month", "text": "with the new oven"})
-    room_env.perform("bakery", room, "close", {"result": "reached", "why": "It is"})
-    room_env.perform("bakery", room, "next", {"title": "Less waste"})
+    room_env.perform("bakery", room, "add_reading", {"value": "2500 kWh a month", "text": "with the new oven"})
+    room_env.perform("bakery", room, "close", {"result": "reached", "reason": "It is"})
+    room_env.perform("bakery", room, "next_goal", {"title": "Less waste"})
     text = room_env.net.run_operation("solar", export.export_room, room=room)["text"]
     assert "> Halve the energy bill" in text
     assert "| Energy | 2027-01-15 | 2500 | bakery | with the new oven |" in text
@@ -130,9 +136,9 @@ def test_export_keeps_earlier_goals(room_env: RoomEnvironment) -> None:
 
 def test_guest_export_omits_chat_from_before_joining(room_env: RoomEnvironment) -> None:
     room = room_env.open_room("bakery", "solar")
-    room_env.perform("bakery", room, "say", {"text": "our secret price"})
-    room_env.invite("bakery", room, guest="Gil", without_talk=True)
-    room_env.perform("bakery", room, "say", {"text": "welcome"})
+    room_env.perform("bakery", room, "comment", {"text": "our secret price"})
+    room_env.invite("bakery", room, guest="Gil", hide_chat_history=True)
+    room_env.perform("bakery", room, "comment", {"text": "welcome"})
     text = export_room(room_env, room, seat=1)["text"]
     assert "welcome" in text
     assert "secret" not in text

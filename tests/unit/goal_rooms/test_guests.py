@@ -48,7 +48,7 @@ def test_new_link_replaces_the_lost_one(room_env: RoomEnvironment) -> None:
     notices = room_env.net["bakery"].context.database.read(
         lambda tables: tables.notifications.get_unseen(side, [room_id])
     )
-    assert "link" in notices[room_id], "the guest is notified that the link was replaced"
+    assert "link_reset" in notices[room_id], "the guest is notified that the link was replaced"
 
 
 def test_guest_beyond_the_list_limit_can_get_a_new_link(

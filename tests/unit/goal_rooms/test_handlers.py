@@ -32,7 +32,7 @@ def sign_raw_entry(
     house: RoomEnvironment, name: str, room: str, text: str, after: Sequence[bytes], seat: int = 0
 ) -> DecodedRoomEntry:
     """Sign a chat entry with arbitrary parents without storing it, as a misbehaving node could."""
-    core, payload = house.net[name].context, [{"do": "say", "text": text}]
+    core, payload = house.net[name].context, [{"type": "comment", "text": text}]
     packed = entry.encode_payload(payload, core.env.random_bytes(16))
     signed_entry = entry.sign_entry(
         packed,
@@ -59,7 +59,7 @@ def send_entries(house: RoomEnvironment, name: str, to: str, room: str, *pieces:
         tables.goal_rooms.set_thread_cursor(thread_id, MAX_INT64)  # Keep the sender from processing its own message.
         box.send(
             entry.ROOM_ENTRY_KIND,
-            {"room": room_id, "give": rows},
+            {"room": room_id, "entries": rows},
             thread_id=thread_id,
             to=[messages.make_party_id(member_id)],
         )
@@ -77,7 +77,7 @@ def get_tips(house: RoomEnvironment, name: str, room: str) -> list[bytes]:
 
 
 def get_chat(house: RoomEnvironment, name: str, room: str) -> list[str]:
-    return [message["text"] for message in house.view_room(name, room)["talk"]]
+    return [message["text"] for message in house.view_room(name, room)["messages"]]
 
 
 # Recovery from backups
@@ -91,7 +91,7 @@ def test_room_converges_after_restore_from_old_backup(room_env: RoomEnvironment,
     room_env.net.start(member)
     room_env.net.connect(member)
     for name in ("bakery", "solar", "heat"):
-        room_env.perform(name, room, "say", {"text": f"{name} says it"})
+        room_env.perform(name, room, "comment", {"text": f"{name} says it"})
     room_env.post.run_maintenance()
     room_env.net.connect(member)
     room_env.net.stop(member)
@@ -99,7 +99,7 @@ def test_room_converges_after_restore_from_old_backup(room_env: RoomEnvironment,
     room_env.net.start(member)
     if writes:
         room_env.net.connect(member)
-        room_env.perform(member, room, "say", {"text": "Where was I?"})
+        room_env.perform(member, room, "comment", {"text": "Where was I?"})
     room_env.catch_up(member)
     room_env.converge()
     expected = {"bakery says it", "solar says it", "heat says it", *(["Where was I?"] if writes else [])}
@@ -114,7 +114,7 @@ def test_room_converges_after_restore_from_old_backup(room_env: RoomEnvironment,
 
 def test_rooms_are_recovered_with_only_the_keys(room_env: RoomEnvironment) -> None:
     room = room_env.open_room("bakery", "solar", "heat")
-    room_env.perform("solar", room, "say", {"text": "I can help"})
+    room_env.perform("solar", room, "comment", {"text": "I can help"})
     before = room_env.get_buyer_view("bakery", room)
     net, solar = room_env.net, room_env.net.get_data_dir("solar")
     net.stop("solar")
@@ -130,7 +130,7 @@ def test_rooms_are_recovered_with_only_the_keys(room_env: RoomEnvironment) -> No
     room_env.catch_up("solar")
     room_env.converge()
     assert room_env.get_buyer_view("solar", room) == before
-    room_env.perform("solar", room, "say", {"text": "Here again"})
+    room_env.perform("solar", room, "comment", {"text": "Here again"})
     room_env.converge()
     assert get_chat(room_env, "heat", room) == ["I can help", "Here again"]
 
@@ -142,9 +142,9 @@ def test_rooms_are_recovered_with_only_the_keys(room_env: RoomEnvironment) -> No
 def test_non_participants_cannot_read_entries(room_env: RoomEnvironment) -> None:
     """This includes relays that hold messages for an offline participant."""
     room = room_env.open_room("bakery", "solar", "heat")
-    room_env.perform("bakery", room, "remove", {"who": "heat", "why": "too dear"})
+    room_env.perform("bakery", room, "remove_participant", {"participant": "heat", "reason": "too dear"})
     room_env.net.offline.add("solar")
-    room_env.perform("bakery", room, "say", {"text": CANARY})
+    room_env.perform("bakery", room, "comment", {"text": CANARY})
     room_env.converge()
     assert get_chat(room_env, "solar", room) == [CANARY]
     assert [room_env.has_text_on_disk(name, CANARY) for name in ("bakery", "solar", "heat", "expert")] == [
@@ -158,11 +158,11 @@ def test_non_participants_cannot_read_entries(room_env: RoomEnvironment) -> None
 
 def test_participant_invited_without_chat_history_never_receives_it(room_env: RoomEnvironment) -> None:
     room = room_env.open_room("bakery", "solar")
-    room_env.perform("solar", room, "say", {"text": CANARY})
+    room_env.perform("solar", room, "comment", {"text": CANARY})
     room_env.post.execute(
-        "bakery", room_operations.invite_participant, room=room, member="expert", role="expert", without_talk=True
+        "bakery", room_operations.invite_participant, room=room, member="expert", role="expert", hide_chat_history=True
     )
-    room_env.perform("solar", room, "say", {"text": "Welcome"})
+    room_env.perform("solar", room, "comment", {"text": "Welcome"})
     room_env.converge()
     assert get_chat(room_env, "expert", room) == ["Welcome"]
     assert not room_env.has_text_on_disk("expert", CANARY)
@@ -178,8 +178,8 @@ def test_host_does_not_see_its_guests_rooms(room_env: RoomEnvironment) -> None:
     room_env.post.execute(
         "bakery", room_operations.invite_participant, room=room, guest="Gustav", role="expert", seat=1
     )
-    room_env.perform("bakery", room, "say", {"text": "It rains in"}, seat=1)
-    room_env.perform("bakery", room, "say", {"text": "I know roofs"}, seat=2)
+    room_env.perform("bakery", room, "comment", {"text": "It rains in"}, seat=1)
+    room_env.perform("bakery", room, "comment", {"text": "I know roofs"}, seat=2)
     assert get_chat(room_env, "solar", room) == ["It rains in", "I know roofs"]
     assert room_env.net.run_operation("bakery", room_operations.list_rooms)["rooms"] == []
     assert [
@@ -191,12 +191,12 @@ def test_removed_guest_sees_the_room_as_of_removal(room_env: RoomEnvironment) ->
     """The guest's host is still a participant and stores the later entries."""
     room = room_env.open_room("bakery", "solar")
     room_env.post.execute("bakery", room_operations.invite_participant, room=room, guest="Gustav", role="expert")
-    room_env.perform("solar", room, "say", {"text": "Hello"})
-    room_env.perform("bakery", room, "remove", {"who": "Gustav", "why": "All is said"})
-    room_env.perform("solar", room, "say", {"text": "Now to the price"})
-    room_env.perform("solar", room, "task", {"title": "A secret plan"})
+    room_env.perform("solar", room, "comment", {"text": "Hello"})
+    room_env.perform("bakery", room, "remove_participant", {"participant": "Gustav", "reason": "All is said"})
+    room_env.perform("solar", room, "comment", {"text": "Now to the price"})
+    room_env.perform("solar", room, "save_task", {"title": "A secret plan"})
     view = room_env.view_room("bakery", room, 1)
-    assert ([message["text"] for message in view["talk"]], view["tasks"], view["state"]) == (["Hello"], [], "left")
+    assert ([message["text"] for message in view["messages"]], view["tasks"], view["status"]) == (["Hello"], [], "left")
     assert get_chat(room_env, "bakery", room) == ["Hello", "Now to the price"]
 
 
@@ -208,24 +208,24 @@ def test_guests_of_two_nodes_share_a_room(room_env: RoomEnvironment) -> None:
 
     def invite(tables: Transaction, core: NodeContext) -> tuple[None, PostCommit]:
         box, loaded_room = MessageBox(tables, core), room_service.resolve_room(tables, core, room)
-        payload = {"do": "invite", "who": electrician, "name": "Elke", "role": "expert", "past": "all"}
+        payload = {"type": "invite", "party": electrician, "name": "Elke", "role": "expert", "history_access": "all"}
         room_service.append_entry(box, loaded_room, payload)
         return None, box.post_commit
 
     room_env.post.execute("bakery", invite)
     assert room_env.net.run_operation("solar", guests.reissue_guest_link, room=room, guest="Elke")["link"]
-    room_env.perform("solar", room, "say", {"text": "Which fuse?"}, seat=1)
-    room_env.perform("bakery", room, "say", {"text": "The red one"}, seat=1)
-    room_env.perform("solar", room, "leave", {"why": "Elke does it"})
-    room_env.perform("bakery", room, "say", {"text": "Thank you"})
+    room_env.perform("solar", room, "comment", {"text": "Which fuse?"}, seat=1)
+    room_env.perform("bakery", room, "comment", {"text": "The red one"}, seat=1)
+    room_env.perform("solar", room, "leave", {"reason": "Elke does it"})
+    room_env.perform("bakery", room, "comment", {"text": "Thank you"})
     for name, seat in (("bakery", 0), ("bakery", 1), ("solar", 1)):
-        assert [message["text"] for message in room_env.view_room(name, room, seat)["talk"]] == [
+        assert [message["text"] for message in room_env.view_room(name, room, seat)["messages"]] == [
             "Which fuse?",
             "The red one",
             "Thank you",
         ]
-    room_env.perform("bakery", room, "remove", {"who": "Elke", "why": "all is done"})
-    room_env.perform("bakery", room, "say", {"text": CANARY})
+    room_env.perform("bakery", room, "remove_participant", {"participant": "Elke", "reason": "all is done"})
+    room_env.perform("bakery", room, "comment", {"text": CANARY})
     assert not room_env.has_text_on_disk("solar", CANARY)
 
 
@@ -238,8 +238,8 @@ def test_equivocation_becomes_visible_to_everyone(room_env: RoomEnvironment) -> 
     for name, text in (("bakery", "It costs 10"), ("heat", "It costs 20")):
         assert send_entries(room_env, "solar", name, room, sign_raw_entry(room_env, "solar", room, text, before)) == ""
     assert (get_chat(room_env, "bakery", room), get_chat(room_env, "heat", room)) == (["It costs 10"], ["It costs 20"])
-    room_env.perform("bakery", room, "say", {"text": "Ten is fine"})
-    room_env.perform("heat", room, "say", {"text": "Twenty is dear"})
+    room_env.perform("bakery", room, "comment", {"text": "Ten is fine"})
+    room_env.perform("heat", room, "comment", {"text": "Twenty is dear"})
     room_env.converge()
     assert (
         room_env.get_entry_ids("bakery", room)
@@ -255,11 +255,11 @@ def test_withheld_parent_is_requested_and_does_not_block_the_room(room_env: Room
     orphan = sign_raw_entry(room_env, "solar", room, "This rests on it", [withheld.entry.entry_id])
     assert send_entries(room_env, "solar", "bakery", room, orphan) == ""
     room_env.converge()
-    room_env.perform("bakery", room, "say", {"text": "What did you say?"})
+    room_env.perform("bakery", room, "comment", {"text": "What did you say?"})
     assert get_chat(room_env, "bakery", room) == get_chat(room_env, "solar", room) == ["What did you say?"]
     assert send_entries(room_env, "solar", "bakery", room, withheld) == ""
     room_env.converge()
-    room_env.perform("bakery", room, "say", {"text": "I see"})
+    room_env.perform("bakery", room, "comment", {"text": "I see"})
     assert len(get_chat(room_env, "bakery", room)) == len(get_chat(room_env, "solar", room)) == 4
     assert room_env.get_entry_ids("bakery", room) == room_env.get_entry_ids("solar", room)
 
@@ -268,20 +268,20 @@ def test_removed_member_is_notified_and_stops_sending(room_env: RoomEnvironment)
     """What the member wrote while offline is no longer sent, until they are invited again."""
     room = room_env.open_room("bakery", "solar", "heat")
     room_env.net.offline.add("heat")
-    room_env.perform("heat", room, "say", {"text": "I am late"})
-    room_env.perform("solar", room, "say", {"text": "Heat never answers"})
-    room_env.perform("bakery", room, "remove", {"who": "heat", "why": "never answers"})
+    room_env.perform("heat", room, "comment", {"text": "I am late"})
+    room_env.perform("solar", room, "comment", {"text": "Heat never answers"})
+    room_env.perform("bakery", room, "remove_participant", {"participant": "heat", "reason": "never answers"})
     assert room_env.count_undelivered("heat") == 2
     room_env.converge()
     assert [room_env.count_undelivered(name) for name in ("bakery", "solar", "heat")] == [0, 0, 0]
     (listed,) = room_env.net.run_operation("heat", room_operations.list_rooms)["rooms"]
-    assert (listed["state"], "removed" in listed["news"]) == ("left", True)
+    assert (listed["status"], "removed" in listed["unread"]) == ("left", True)
     with pytest.raises(InvalidInputError, match="no longer in this room"):
-        room_env.perform("heat", room, "say", {"text": "But"})
+        room_env.perform("heat", room, "comment", {"text": "But"})
     assert get_chat(room_env, "bakery", room) == ["Heat never answers"]
 
     room_env.post.execute("bakery", room_operations.invite_participant, room=room, member="heat")
-    room_env.perform("heat", room, "say", {"text": "Sorry"})
+    room_env.perform("heat", room, "comment", {"text": "Sorry"})
     room_env.converge()
     for name in ("bakery", "solar", "heat"):
         assert get_chat(room_env, name, room) == ["Heat never answers", "Sorry"], name
@@ -295,7 +295,7 @@ def test_removed_member_is_notified_and_stops_sending(room_env: RoomEnvironment)
 def test_entries_from_a_removed_member_are_rejected(room_env: RoomEnvironment) -> None:
     room = room_env.open_room("bakery", "solar", "heat")
     before = get_tips(room_env, "heat", room)
-    room_env.perform("bakery", room, "remove", {"who": "heat", "why": "spam"})
+    room_env.perform("bakery", room, "remove_participant", {"participant": "heat", "reason": "spam"})
     entries = room_env.get_entry_ids("bakery", room)
     for name in ("bakery", "solar"):
         assert "not in this room" in send_entries(
@@ -308,14 +308,14 @@ def test_removal_applies_before_its_parents_arrive(room_env: RoomEnvironment) ->
     """Solar has the entry that removes heat, but not its parents."""
     room = room_env.open_room("bakery", "solar", "heat")
     room_env.post.is_lost = lambda source, target: (source, target) == ("bakery", "solar")
-    room_env.perform("bakery", room, "say", {"text": "Heat is too dear"})
-    room_env.perform("bakery", room, "remove", {"who": "heat", "why": "too dear"})
+    room_env.perform("bakery", room, "comment", {"text": "Heat is too dear"})
+    room_env.perform("bakery", room, "remove_participant", {"participant": "heat", "reason": "too dear"})
     room_env.post.is_lost = lambda source, target: False
     (*_, last) = room_env.net["bakery"].context.database.read(room_service.load_room, bytes.fromhex(room))[1].order
     stored = room_env.net["bakery"].context.database.read(lambda tables: tables.goal_rooms.get_entry(last.entry_id))
     room_env.net["solar"].context.write(lambda tables: tables.goal_rooms.add_entry(bytes.fromhex(room), stored, 0))
     room_env.net.offline.add("bakery")
-    room_env.perform("solar", room, "say", {"text": CANARY})
+    room_env.perform("solar", room, "comment", {"text": CANARY})
     assert not room_env.has_text_on_disk("heat", CANARY)
     room_env.converge()
     assert set(get_chat(room_env, "bakery", room)) == {"Heat is too dear", CANARY}
@@ -325,8 +325,8 @@ def test_removal_applies_before_its_parents_arrive(room_env: RoomEnvironment) ->
 def test_outbox_drains_after_leaving(room_env: RoomEnvironment) -> None:
     room = room_env.open_room("bakery", "solar", "heat")
     room_env.post.is_lost = lambda source, target: source == "heat"
-    room_env.perform("heat", room, "say", {"text": "I have no time"})
-    room_env.perform("heat", room, "leave", {"why": "no time"})
+    room_env.perform("heat", room, "comment", {"text": "I have no time"})
+    room_env.perform("heat", room, "leave", {"reason": "no time"})
     room_env.post.is_lost = lambda source, target: source == "heat" and target == "bakery"
     room_env.converge()
     assert [room_env.count_undelivered(name) for name in ("bakery", "solar", "heat")] == [0, 0, 0]
@@ -360,12 +360,12 @@ def test_entry_quota_is_per_member(room_env: RoomEnvironment, monkeypatch: pytes
     room = room_env.open_room("bakery", "solar", "heat")
     monkeypatch.setattr(room_service, "MAX_MEMBER_ENTRIES", 8)
     for number in range(8):
-        room_env.perform("solar", room, "say", {"text": f"Buy {number}!"})
+        room_env.perform("solar", room, "comment", {"text": f"Buy {number}!"})
     with pytest.raises(InvalidInputError, match="reached its quota"):
-        room_env.perform("solar", room, "say", {"text": "Buy more!"})
+        room_env.perform("solar", room, "comment", {"text": "Buy more!"})
     extra = sign_raw_entry(room_env, "solar", room, "Buy more!", get_tips(room_env, "solar", room))
     assert "reached their quota" in send_entries(room_env, "solar", "bakery", room, extra)
-    room_env.perform("heat", room, "say", {"text": "Please stop"})
+    room_env.perform("heat", room, "comment", {"text": "Please stop"})
     assert get_chat(room_env, "bakery", room)[-1] == "Please stop"
 
 
@@ -374,10 +374,10 @@ def test_quota_counts_changes_as_well_as_entries(room_env: RoomEnvironment, monk
     room = room_env.open_room("bakery", "solar")
     monkeypatch.setattr(room_service, "MAX_MEMBER_CHANGES", 20)
     room_env.perform(
-        "solar", room, "scenario", {"name": "Panels", "table": "\n".join(f"row {n} = {n}" for n in range(20))}
+        "solar", room, "save_scenario", {"name": "Panels", "table": "\n".join(f"row {n} = {n}" for n in range(20))}
     )
     with pytest.raises(InvalidInputError, match="reached its quota"):
-        room_env.perform("solar", room, "say", {"text": "One more"})
+        room_env.perform("solar", room, "comment", {"text": "One more"})
     extra = sign_raw_entry(room_env, "solar", room, "One more", get_tips(room_env, "solar", room))
     assert "reached their quota" in send_entries(room_env, "solar", "bakery", room, extra)
     monkeypatch.setattr(admission, "MAX_ROOM_CHANGES", 20)
@@ -397,7 +397,7 @@ def test_single_batch_cannot_exceed_the_member_quota(
     assert "reached their quota" in send_entries(room_env, "solar", "bakery", room, *batch)
     send_entries(room_env, "solar", "bakery", room, *batch[:20])
     assert len(get_chat(room_env, "bakery", room)) == 20
-    room_env.perform("heat", room, "say", {"text": "There is room for others"})
+    room_env.perform("heat", room, "comment", {"text": "There is room for others"})
     assert "There is room for others" in get_chat(room_env, "bakery", room)
 
 
@@ -406,7 +406,7 @@ def test_entries_with_old_parents_are_rate_limited(room_env: RoomEnvironment, mo
     room = room_env.open_room("bakery", "solar", "heat")
     old = get_tips(room_env, "solar", room)
     for number in range(10):
-        room_env.perform("bakery", room, "say", {"text": f"Word {number}"})
+        room_env.perform("bakery", room, "comment", {"text": f"Word {number}"})
     monkeypatch.setattr(admission, "MAX_WORK_PER_HOUR", 60)
     monkeypatch.setattr(admission, "_work_by_member", {})
     errors = [
@@ -415,7 +415,7 @@ def test_entries_with_old_parents_are_rate_limited(room_env: RoomEnvironment, mo
     ]
     assert errors[0] == ""
     assert "too many entries with old parents" in errors[-1]
-    room_env.perform("heat", room, "say", {"text": "I go on"})
+    room_env.perform("heat", room, "comment", {"text": "I go on"})
     assert "I go on" in get_chat(room_env, "bakery", room)
     room_env.net.clock.tick(61)
     room_env.converge()
@@ -482,10 +482,10 @@ def test_room_without_an_invitation_is_deleted(room_env: RoomEnvironment) -> Non
 
 def test_concurrent_offline_edits_are_both_shown(room_env: RoomEnvironment) -> None:
     room = room_env.open_room("bakery", "solar", "heat")
-    room_env.perform("bakery", room, "task", {"title": "Measure the roof"})
+    room_env.perform("bakery", room, "save_task", {"title": "Measure the roof"})
     room_env.net.offline |= {"solar", "heat"}
-    room_env.perform("solar", room, "task", {"key": "Measure", "title": "Measure the roof by drone"})
-    room_env.perform("heat", room, "task", {"key": "Measure", "title": "Measure the roof by hand"})
+    room_env.perform("solar", room, "save_task", {"key": "Measure", "title": "Measure the roof by drone"})
+    room_env.perform("heat", room, "save_task", {"key": "Measure", "title": "Measure the roof by hand"})
     room_env.converge()
     tasks = [room_env.get_buyer_view(name, room)["tasks"] for name in ("bakery", "solar", "heat")]
     assert tasks[0] == tasks[1] == tasks[2]
@@ -518,7 +518,7 @@ def test_responses_to_entry_requests_are_rate_limited(
         room_env.post.execute("solar", request_entries)
     thread_id = room_handlers.derive_thread_id(room_id, bakery, core.member_id, core.env.now_ms())
     assert len(core.database.read(lambda tables: tables.messages.list_thread(thread_id))) == 5
-    room_env.perform("bakery", room, "say", {"text": "What is new goes out all the same"})
+    room_env.perform("bakery", room, "comment", {"text": "What is new goes out all the same"})
     assert len(get_chat(room_env, "solar", room)) == 1
 
 

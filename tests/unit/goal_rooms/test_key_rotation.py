@@ -26,7 +26,7 @@ def test_entry_signed_with_rotated_key_is_rejected(room_env: RoomEnvironment) ->
     room = room_env.open_room("bakery", "solar")
     room_env.net.clock.tick(61)
     stolen = sign_raw_entry(room_env, "solar", room, "Pay to this account", get_tips(room_env, "solar", room))
-    room_env.perform("solar", room, "say", {"text": "I wrote this myself"})
+    room_env.perform("solar", room, "comment", {"text": "I wrote this myself"})
     room_env.converge()
     assert get_announced_epochs(room_env, "bakery", room, "solar") == [], "the key has not been rotated yet"
     room_env.net.run_operation("solar", rpc(RotateKey))
@@ -35,8 +35,8 @@ def test_entry_signed_with_rotated_key_is_rejected(room_env: RoomEnvironment) ->
     assert get_announced_epochs(room_env, "bakery", room, "solar") == [1]
     send_entries(room_env, "solar", "bakery", room, stolen)
     assert get_chat(room_env, "bakery", room) == ["I wrote this myself"]
-    assert "has replaced" in room_env.view_room("bakery", room)["refused"][0]["why"]
-    room_env.perform("solar", room, "say", {"text": "I am still here"})
+    assert "has replaced" in room_env.view_room("bakery", room)["rejected_changes"][0]["reason"]
+    room_env.perform("solar", room, "comment", {"text": "I am still here"})
     room_env.converge()
     assert get_chat(room_env, "bakery", room)[-1] == "I am still here"
     assert len(get_announced_epochs(room_env, "bakery", room, "solar")) == 1, "the rotation is announced once"

@@ -22,31 +22,33 @@ from tests.unit.goal_rooms.test_handlers import get_tips, send_entries
 
 def test_goal_life_cycle_from_proposal_to_closing(room_env: RoomEnvironment) -> None:
     room = room_env.open_room("bakery", "solar", "heat", goal=GOAL)
-    assert room_env.view_room("solar", room)["waits_for"] == ["sign"]
+    assert room_env.view_room("solar", room)["pending_actions"] == ["sign"]
     assert room_env.view_room("bakery", room)["terms"] is None, "the sellers have not signed yet"
     room_env.perform("solar", room, "agree")
     room_env.perform("heat", room, "agree")
     view = room_env.view_room("heat", room)
     assert view["terms"]["goal"] == "Halve the energy bill"
-    assert [item["who"] for item in view["terms"]["signed"]] == ["bakery", "solar", "heat"]
+    assert [item["name"] for item in view["terms"]["signatures"]] == ["bakery", "solar", "heat"]
 
     room_env.perform(
-        "solar", room, "scenario", {"name": "Panels", "table": "panels = 20 | 25 | 30\nyield = panels * 90"}
+        "solar", room, "save_scenario", {"name": "Panels", "table": "panels = 20 | 25 | 30\nyield = panels * 90"}
     )
     assert room_env.view_room("bakery", room)["scenarios"][0]["rows"][1]["likely"] == "2250"
-    room_env.perform("bakery", room, "choose", {"key": "Panels", "why": "pays back soonest"})
-    room_env.perform("solar", room, "promise", {"text": "Ready before Easter", "who": "heat", "due": "2027-03-20"})
-    assert room_env.view_room("heat", room)["waits_for"] == ["promise"]
-    room_env.perform("heat", room, "take", {"key": "Ready"})
-    room_env.perform("heat", room, "task", {"title": "Mount the panels", "who": "heat", "due": "2027-02-01"})
-    room_env.perform("bakery", room, "reading", {"value": "4.100,0", "on": "2027-02-28"})
-    room_env.perform("bakery", room, "close", {"result": "partly", "why": "winter was long"})
+    room_env.perform("bakery", room, "choose_scenario", {"key": "Panels", "reason": "pays back soonest"})
+    room_env.perform(
+        "solar", room, "save_commitment", {"text": "Ready before Easter", "assignee": "heat", "due": "2027-03-20"}
+    )
+    assert room_env.view_room("heat", room)["pending_actions"] == ["commitment"]
+    room_env.perform("heat", room, "answer_commitment", {"key": "Ready"})
+    room_env.perform("heat", room, "save_task", {"title": "Mount the panels", "assignee": "heat", "due": "2027-02-01"})
+    room_env.perform("bakery", room, "add_reading", {"value": "4.100,0", "date": "2027-02-28"})
+    room_env.perform("bakery", room, "close", {"result": "partly", "reason": "winter was long"})
     for name in ("bakery", "solar", "heat"):
         view = room_env.view_room(name, room)
-        assert view["closing"]["result"] == "partly"
-        assert view["measures"][0]["now"] == "4100"
-        assert view["promises"][0]["taken"] == "yes"
-        assert not view["refused"]
+        assert view["outcome"]["result"] == "partly"
+        assert view["metrics"][0]["current"] == "4100"
+        assert view["commitments"][0]["response"] == "accepted"
+        assert not view["rejected_changes"]
     assert (
         room_env.get_entry_ids("bakery", room)
         == room_env.get_entry_ids("solar", room)
@@ -58,19 +60,21 @@ def test_goal_life_cycle_from_proposal_to_closing(room_env: RoomEnvironment) -> 
 def test_non_signing_participant_cannot_block_a_proposal(room_env: RoomEnvironment) -> None:
     room = room_env.open_room("bakery", "solar", goal=GOAL)
     room_env.invite("bakery", room, member="expert", role="expert")
-    room_env.perform("expert", room, "decline", {"why": "I would do it otherwise"})
-    assert room_env.view_room("solar", room)["waits_for"] == ["sign"]
+    room_env.perform("expert", room, "decline", {"reason": "I would do it otherwise"})
+    assert room_env.view_room("solar", room)["pending_actions"] == ["sign"]
     room_env.perform("solar", room, "agree")
     assert room_env.view_room("bakery", room)["terms"]["goal"] == "Halve the energy bill"
 
 
 def test_removed_sellers_decline_no_longer_blocks_a_proposal(room_env: RoomEnvironment) -> None:
     room = room_env.open_room("bakery", "solar", "heat", goal=GOAL)
-    room_env.perform("heat", room, "decline", {"why": "Too early"})
-    assert room_env.view_room("solar", room)["waits_for"] == []
-    assert room_env.view_room("solar", room)["declined"][0]["declined"] == [{"who": "heat", "why": "Too early"}]
-    room_env.perform("bakery", room, "remove", {"who": "heat"})
-    assert room_env.view_room("solar", room)["waits_for"] == ["sign"]
+    room_env.perform("heat", room, "decline", {"reason": "Too early"})
+    assert room_env.view_room("solar", room)["pending_actions"] == []
+    assert room_env.view_room("solar", room)["declined_proposals"][0]["declines"] == [
+        {"name": "heat", "reason": "Too early"}
+    ]
+    room_env.perform("bakery", room, "remove_participant", {"participant": "heat"})
+    assert room_env.view_room("solar", room)["pending_actions"] == ["sign"]
 
 
 def test_duplicate_participant_names_are_disambiguated(
@@ -85,7 +89,7 @@ def test_duplicate_participant_names_are_disambiguated(
     )
     room = room_env.open_room("bakery", "solar")
     room_env.invite("bakery", room, member=heat.hex(), role="seller")
-    names = [participant["name"] for participant in room_env.view_room("solar", room)["people"]]
+    names = [participant["name"] for participant in room_env.view_room("solar", room)["participants"]]
     assert names == ["bakery", "solar", f"Bakery ({heat.hex()[:6]})"]
 
 
@@ -99,7 +103,7 @@ def test_room_cannot_be_deleted_while_hosted_guests_use_it(room_env: RoomEnviron
     room_env.perform("bakery", room, "leave")
     with pytest.raises(InvalidInputError, match="Greta"):
         room_env.post.execute("bakery", room_operations.delete_room, room=room)
-    room_env.perform("bakery", room, "close", {"result": "reached", "why": "It is dry"}, seat=1)
+    room_env.perform("bakery", room, "close", {"result": "reached", "reason": "It is dry"}, seat=1)
     room_env.post.execute("bakery", room_operations.delete_room, room=room)
     assert room_env.get_entry_ids("bakery", room) == set()
 
@@ -107,17 +111,17 @@ def test_room_cannot_be_deleted_while_hosted_guests_use_it(room_env: RoomEnviron
 def test_guest_without_chat_history_does_not_see_concurrent_chat(room_env: RoomEnvironment) -> None:
     room = room_env.open_room("bakery", "solar")
     room_env.net.offline.add("solar")
-    invited = room_env.invite("bakery", room, guest="Rosa", role="expert", without_talk=True)
-    room_env.perform("solar", room, "say", {"text": "Between us"})
+    invited = room_env.invite("bakery", room, guest="Rosa", role="expert", hide_chat_history=True)
+    room_env.perform("solar", room, "comment", {"text": "Between us"})
     room_env.converge()
-    room_env.perform("solar", room, "say", {"text": "Welcome, Rosa"})
-    room_env.perform("bakery", room, "say", {"text": "I am Rosa"}, seat=invited["seat"])
-    assert [item["text"] for item in room_env.view_room("bakery", room)["talk"]] == [
+    room_env.perform("solar", room, "comment", {"text": "Welcome, Rosa"})
+    room_env.perform("bakery", room, "comment", {"text": "I am Rosa"}, seat=invited["seat"])
+    assert [item["text"] for item in room_env.view_room("bakery", room)["messages"]] == [
         "Between us",
         "Welcome, Rosa",
         "I am Rosa",
     ]
-    chat = room_env.view_room("bakery", room, seat=invited["seat"])["talk"]
+    chat = room_env.view_room("bakery", room, seat=invited["seat"])["messages"]
     assert [item["text"] for item in chat] == ["Welcome, Rosa", "I am Rosa"]
 
 
@@ -149,7 +153,9 @@ def test_excess_formulas_do_not_make_the_room_unreadable(
     monkeypatch.setattr(scenarios, "MAX_ROOM_FORMULA_CHARS", 50)
     room = room_env.open_room("bakery", "solar")
     for name in ("First", "Second"):
-        room_env.perform("solar", room, "scenario", {"name": name, "table": f"price = 20\ncost = {'price + ' * 3}1"})
+        room_env.perform(
+            "solar", room, "save_scenario", {"name": name, "table": f"price = 20\ncost = {'price + ' * 3}1"}
+        )
     rows = [[row["likely"] for row in item["rows"]] for item in room_env.view_room("bakery", room)["scenarios"]]
     assert rows == [["20", "61"], ["20", None]]
 
@@ -178,7 +184,7 @@ def test_undecodable_payload_does_not_block_the_room(room_env: RoomEnvironment) 
         seed=core.keys.signing_seed,
     )
     assert send_entries(room_env, "solar", "bakery", room, DecodedRoomEntry(signed_entry, payload)) == ""
-    room_env.perform("bakery", room, "say", {"text": "I have read it"})
+    room_env.perform("bakery", room, "comment", {"text": "I have read it"})
     room_env.converge()
-    assert [message["text"] for message in room_env.view_room("heat", room)["talk"]] == ["I have read it"]
-    assert room_env.view_room("heat", room)["refused"][0]["who"] == "solar"
+    assert [message["text"] for message in room_env.view_room("heat", room)["messages"]] == ["I have read it"]
+    assert room_env.view_room("heat", room)["rejected_changes"][0]["author"] == "solar"

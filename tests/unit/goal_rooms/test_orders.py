@@ -61,13 +61,13 @@ def ship_order(house: RoomEnvironment, order: str) -> None:
 
 def test_attached_order_status_updates_automatically(room_env: RoomEnvironment) -> None:
     room = room_env.open_room("bakery", "solar", "heat")
-    room_env.perform("bakery", room, "task", {"title": "Mount the panels"})
+    room_env.perform("bakery", room, "save_task", {"title": "Mount the panels"})
     order = place_order(room_env)
     number = room_env.net.run_operation("bakery", order_operations.show_order, order=order)["number"]
     attach_order(room_env, "bakery", room, number, task="Mount")
     (attached,) = room_env.view_room("heat", room)["orders"]
     assert (attached["title"], attached["number"], attached["status"]) == ("Solar panel", number, "accepted")
-    assert (attached["who"], attached["owner"], attached["total"]["text"]) == ("", "solar", "400.00 EUR")
+    assert (attached["assignee"], attached["seller"], attached["total"]["text"]) == ("", "solar", "400.00 EUR")
     assert attached["task"] == room_env.view_room("heat", room)["tasks"][0]["key"]
 
     ship_order(room_env, order)
@@ -84,7 +84,7 @@ def test_order_reference_overwritten_by_others_is_not_followed(room_env: RoomEnv
     room = room_env.open_room("bakery", "solar")
     order, other = place_order(room_env), place_order(room_env)
     key = attach_order(room_env, "bakery", room, order)["orders"][0]["key"]
-    change = {"do": "put", "what": "order", "key": bytes.fromhex(key), "set": {"thread": bytes.fromhex(other)}}
+    change = {"type": "upsert", "kind": "order", "key": bytes.fromhex(key), "set": {"thread": bytes.fromhex(other)}}
     room_env.write_changes("solar", room, change)
     ship_order(room_env, other)
     before = room_env.get_entry_ids("bakery", room)
@@ -97,7 +97,7 @@ def test_closed_room_gets_no_order_updates(room_env: RoomEnvironment) -> None:
     room = room_env.open_room("bakery", "solar")
     order = place_order(room_env)
     attach_order(room_env, "bakery", room, order)
-    room_env.perform("bakery", room, "close", {"result": "reached", "why": "it shines"})
+    room_env.perform("bakery", room, "close", {"result": "reached", "reason": "it shines"})
     before = room_env.get_entry_ids("bakery", room)
     ship_order(room_env, order)
     room_env.post.run_maintenance()
@@ -110,7 +110,7 @@ def test_order_is_attached_once_and_can_be_moved(room_env: RoomEnvironment) -> N
     attach_order(room_env, "bakery", room, order)
     with pytest.raises(InvalidInputError, match="already"):
         attach_order(room_env, "bakery", room, order)
-    room_env.perform("solar", room, "task", {"title": "Deliver"})
+    room_env.perform("solar", room, "save_task", {"title": "Deliver"})
     assert len(attach_order(room_env, "solar", room, order, task="Deliver")["orders"]) == 1
     assert room_env.view_room("bakery", room)["tasks"][0]["orders"]
 
@@ -133,7 +133,7 @@ def test_checkout_link_attaches_all_its_orders(room_env: RoomEnvironment) -> Non
     arguments = {"access_token": "L" * 28, "drafts": shares, "customer": {"name": "Bea"}, "destination": {}}
     room_env.post.execute("bakery", checkout.check_out, **arguments, seat=0)
     attach_order(room_env, "bakery", room, f"https://bakery.test/order/{'L' * 28}")
-    assert [item["owner"] for item in room_env.view_room("heat", room)["orders"]] == ["solar", "heat"]
+    assert [item["seller"] for item in room_env.view_room("heat", room)["orders"]] == ["solar", "heat"]
 
 
 def test_guest_can_attach_only_their_own_orders(room_env: RoomEnvironment) -> None:
@@ -143,19 +143,19 @@ def test_guest_can_attach_only_their_own_orders(room_env: RoomEnvironment) -> No
     room_env.post.execute(
         "bakery", checkout.check_out, access_token="G" * 28, drafts=shares, customer={"name": "Gil"}, destination={}
     )
-    room_env.perform("bakery", room, "order", {"order": "G" * 28}, seat=1)
+    room_env.perform("bakery", room, "link_order", {"order": "G" * 28}, seat=1)
     assert len(room_env.view_room("solar", room)["orders"]) == 1
     with pytest.raises(NotFoundError):
-        room_env.perform("bakery", room, "order", {"order": place_order(room_env)}, seat=1)
+        room_env.perform("bakery", room, "link_order", {"order": place_order(room_env)}, seat=1)
     with pytest.raises(NotFoundError):
-        room_env.perform("bakery", room, "order", {"order": "G" * 28})
+        room_env.perform("bakery", room, "link_order", {"order": "G" * 28})
 
 
 def test_task_supplies_form_one_shopping_list(room_env: RoomEnvironment) -> None:
     room = room_env.open_room("bakery", "solar")
     for title, supplies in (("Mount", "2 panels\n\n20 screws"), ("Paint", "1 l paint"), ("Done", "glue")):
-        room_env.perform("bakery", room, "task", {"title": title, "needs": supplies})
-    room_env.perform("bakery", room, "task", {"key": "Done", "state": "done"})
+        room_env.perform("bakery", room, "save_task", {"title": title, "supplies": supplies})
+    room_env.perform("bakery", room, "save_task", {"key": "Done", "status": "done"})
     result = room_env.net.run_operation("solar", orders.get_room_shopping_list, room=room)
     assert result["lines"] == ["2 panels", "20 screws", "1 l paint"]
     assert shopping_models.decode_list_link(result["path"].removeprefix("/list#")).text == result["text"]
@@ -163,5 +163,5 @@ def test_task_supplies_form_one_shopping_list(room_env: RoomEnvironment) -> None
     assert room_env.net.run_operation("bakery", orders.get_room_shopping_list, room=room)["lines"] == ["1 l paint"], (
         "the other supplies are already ordered"
     )
-    room_env.perform("bakery", room, "task", {"key": "Paint", "state": "dropped"})
+    room_env.perform("bakery", room, "save_task", {"key": "Paint", "status": "canceled"})
     assert room_env.net.run_operation("bakery", orders.get_room_shopping_list, room=room)["path"] == ""

@@ -15,18 +15,21 @@ def test_metric_parsing_ignores_extra_whitespace() -> None:
     (metric,) = room_parsing.parse_metrics(
         [f"Energy{spaces}[kWh] :{spaces}5'200 ->{spaces}2600{spaces}by 2027-06-30{spaces}(off the meter)"]
     )
-    by_ms = metric.pop("by_ms")
-    assert metric == {"name": "Energy", "unit": "kWh", "from": "5200", "to": "2600", "how": "off the meter"}
+    by_ms = metric.pop("due_ms")
+    assert metric == {"name": "Energy", "unit": "kWh", "baseline": "5200", "target": "2600", "method": "off the meter"}
     assert by_ms == 1_814_313_600_000
 
 
 @pytest.mark.parametrize(
     ("text", "expected"),
     [
-        ("Returns: 12% -> 3%", {"unit": "%", "from": "12", "to": "3"}),
-        ("Returns: 5 min → 2 min by 2027-01-01", {"unit": "min", "from": "5", "to": "2", "by_ms": 1_798_761_600_000}),
-        ("Returns [°C]: −18 -> -20", {"unit": "°C", "from": "-18", "to": "-20"}),
-        ("Returns: 7", {"to": "7"}),
+        ("Returns: 12% -> 3%", {"unit": "%", "baseline": "12", "target": "3"}),
+        (
+            "Returns: 5 min → 2 min by 2027-01-01",
+            {"unit": "min", "baseline": "5", "target": "2", "due_ms": 1_798_761_600_000},
+        ),
+        ("Returns [°C]: −18 -> -20", {"unit": "°C", "baseline": "-18", "target": "-20"}),
+        ("Returns: 7", {"target": "7"}),
     ],
 )
 def test_common_metric_notations_are_parsed(text: str, expected: dict[str, Any]) -> None:
@@ -48,17 +51,19 @@ def test_currency_may_precede_or_follow_the_amount(text: str, expected: str) -> 
 
 
 def test_json_field_values_are_normalized() -> None:
-    names = ("title", "milestone", "needs", "after", "measures", "due")
-    fields = {"title": 7, "milestone": True, "needs": ["25 panels", "cable"], "after": ["Roof"], "due": None}
+    names = ("title", "milestone", "supplies", "depends_on", "metrics", "due")
+    fields = {"title": 7, "milestone": True, "supplies": ["25 panels", "cable"], "depends_on": ["Roof"], "due": None}
     assert room_parsing.normalize_input("task", names, fields) == {
         "title": "7",
         "milestone": "yes",
-        "needs": "25 panels\ncable",
-        "after": ["Roof"],
+        "supplies": "25 panels\ncable",
+        "depends_on": ["Roof"],
         "due": "",
     }
     assert (
-        room_parsing.normalize_input("propose", names, {"measures": [{"name": "Gas", "to": 3}]})["measures"][0]["to"]
+        room_parsing.normalize_input("propose", names, {"metrics": [{"name": "Gas", "target": 3}]})["metrics"][0][
+            "target"
+        ]
         == "3"
     )
 
@@ -67,24 +72,29 @@ def test_json_field_values_are_normalized() -> None:
     "fields",
     [
         *(None, ["title"], {"titel": "Roof"}, {"title": ["Roof"]}, {"title": {"text": "Roof"}}, {"title": "\ud800"}),
-        *({"after": [["Roof"]]}, {"measures": [{"names": "Gas"}]}, {"measures": [{"name": []}]}, {"title": 10**5000}),
+        *(
+            {"depends_on": [["Roof"]]},
+            {"metrics": [{"names": "Gas"}]},
+            {"metrics": [{"name": []}]},
+            {"title": 10**5000},
+        ),
     ],
 )
 def test_malformed_fields_give_a_short_error(fields: Any) -> None:
     with pytest.raises(InvalidInputError) as error:
-        room_parsing.normalize_input("task", ("title", "after", "measures"), fields)
+        room_parsing.normalize_input("task", ("title", "depends_on", "metrics"), fields)
     assert str(error.value).endswith(".")
     assert len(str(error.value)) < 200
 
 
 def test_booleans_accept_only_known_words() -> None:
-    assert [room_parsing.get_bool({"taken": value}, "taken") for value in ("Yes", "1", "no", "", "off")] == [
+    assert [room_parsing.get_bool({"response": value}, "response") for value in ("Yes", "1", "no", "", "off")] == [
         True,
         True,
         *[False] * 3,
     ]
     with pytest.raises(InvalidInputError, match="yes or no, not 'nein'"):
-        room_parsing.get_bool({"taken": "nein"}, "taken")
+        room_parsing.get_bool({"response": "nein"}, "response")
 
 
 def test_number_may_be_followed_by_its_unit() -> None:

@@ -19,7 +19,7 @@ DAY_MS = 24 * 3600 * 1000
 
 
 def date_in_days(house: RoomEnvironment, days: int) -> str:
-    """Return the date `days` from now in input format."""
+    """Return the date `notice_days` from now in input format."""
     return format_date(house.net["bakery"].context.env.now_ms() + days * DAY_MS)
 
 
@@ -31,8 +31,8 @@ def advance_days(house: RoomEnvironment, days: int) -> None:
 def create_room_with_renewal(house: RoomEnvironment, **fields: Any) -> str:
     """Return a room whose goal is reached and in which solar has recorded an expiring contract."""
     room = house.open_room("bakery", "solar")
-    house.perform("bakery", room, "close", {"result": "reached", "why": "It works"})
-    house.perform("solar", room, "renewal", {"title": "Care of the panels", "who": "solar", **fields})
+    house.perform("bakery", room, "close", {"result": "reached", "reason": "It works"})
+    house.perform("solar", room, "save_renewal", {"title": "Care of the panels", "assignee": "solar", **fields})
     return room
 
 
@@ -43,28 +43,30 @@ def get_unseen_notifications(house: RoomEnvironment, name: str, room: str) -> li
 
 
 def test_buyer_is_reminded_even_after_the_goal_is_closed(room_env: RoomEnvironment) -> None:
-    room = create_room_with_renewal(room_env, ends=date_in_days(room_env, 60), days="20")
-    assert room_env.view_room("bakery", room)["waits_for"] == []
+    room = create_room_with_renewal(room_env, expires=date_in_days(room_env, 60), notice_days="20")
+    assert room_env.view_room("bakery", room)["pending_actions"] == []
     advance_days(room_env, 38)
-    assert "ends" not in get_unseen_notifications(room_env, "bakery", room)
+    assert "expiring" not in get_unseen_notifications(room_env, "bakery", room)
     advance_days(room_env, 3)
-    assert "ends" in get_unseen_notifications(room_env, "bakery", room)
-    assert "ends" not in get_unseen_notifications(room_env, "solar", room), "only the buyer decides on a renewal"
+    assert "expiring" in get_unseen_notifications(room_env, "bakery", room)
+    assert "expiring" not in get_unseen_notifications(room_env, "solar", room), "only the buyer decides on a renewal"
     view = room_env.view_room("bakery", room)
-    assert (view["waits_for"], view["renewals"][0]["is_asked"]) == (["renewal"], True)
+    assert (view["pending_actions"], view["renewals"][0]["is_decision_due"]) == (["renewal"], True)
     with pytest.raises(InvalidInputError, match="only the buyer"):
-        room_env.perform("solar", room, "renew", {"key": "Care", "answer": "end"})
+        room_env.perform("solar", room, "decide_renewal", {"key": "Care", "decision": "expire"})
     with pytest.raises(InvalidInputError, match="new expiry date after"):
         room_env.perform(
-            "bakery", room, "renew", {"key": "Care", "answer": "renew", "until": date_in_days(room_env, 1)}
+            "bakery", room, "decide_renewal", {"key": "Care", "decision": "renew", "expires": date_in_days(room_env, 1)}
         )
-    room_env.perform("bakery", room, "renew", {"key": "Care", "answer": "renew", "until": date_in_days(room_env, 100)})
+    room_env.perform(
+        "bakery", room, "decide_renewal", {"key": "Care", "decision": "renew", "expires": date_in_days(room_env, 100)}
+    )
     view = room_env.view_room("solar", room)
-    assert (view["waits_for"], view["renewals"][0]["answer"]) == ([], None)
-    assert format_date(view["renewals"][0]["ends_ms"]) == date_in_days(room_env, 100)
+    assert (view["pending_actions"], view["renewals"][0]["decision"]) == ([], None)
+    assert format_date(view["renewals"][0]["expires_ms"]) == date_in_days(room_env, 100)
     room_env.net.run_operation("bakery", lambda tables, core: mark_seen(tables, room))
     advance_days(room_env, 81)
-    assert "ends" in get_unseen_notifications(room_env, "bakery", room), (
+    assert "expiring" in get_unseen_notifications(room_env, "bakery", room), (
         "the buyer is reminded again before the new expiry date"
     )
 
@@ -76,23 +78,31 @@ def mark_seen(tables: Transaction, room: str) -> Any:
 
 
 def test_renewal_can_become_the_next_goal(room_env: RoomEnvironment) -> None:
-    room = create_room_with_renewal(room_env, ends=date_in_days(room_env, 10))
-    assert room_env.view_room("bakery", room)["waits_for"] == ["renewal"], "the reminder starts 30 days before expiry"
-    room_env.perform("bakery", room, "renew", {"key": "Care", "answer": "next", "why": "We want more of it"})
+    room = create_room_with_renewal(room_env, expires=date_in_days(room_env, 10))
+    assert room_env.view_room("bakery", room)["pending_actions"] == ["renewal"], (
+        "the reminder starts 30 days before expiry"
+    )
+    room_env.perform(
+        "bakery", room, "decide_renewal", {"key": "Care", "decision": "next_goal", "reason": "We want more of it"}
+    )
     view = room_env.view_room("solar", room)
-    assert (view["title"], view["state"], view["renewals"][0]["answer"]) == ("Care of the panels", "open", "next")
-    room_env.perform("solar", room, "renewal", {"title": "Warranty", "ends": date_in_days(room_env, 5)})
-    room_env.perform("bakery", room, "renew", {"key": "Warranty", "answer": "next"})
+    assert (view["title"], view["status"], view["renewals"][0]["decision"]) == (
+        "Care of the panels",
+        "open",
+        "next_goal",
+    )
+    room_env.perform("solar", room, "save_renewal", {"title": "Warranty", "expires": date_in_days(room_env, 5)})
+    room_env.perform("bakery", room, "decide_renewal", {"key": "Warranty", "decision": "next_goal"})
     assert room_env.view_room("solar", room)["title"] == "Care of the panels", "an open goal is not replaced"
 
 
 def test_declined_renewal_is_raised_again_only_if_its_date_changes(room_env: RoomEnvironment) -> None:
-    room = create_room_with_renewal(room_env, ends=date_in_days(room_env, 10))
-    room_env.perform("bakery", room, "renew", {"key": "Care", "answer": "end", "why": "Too dear"})
-    assert room_env.view_room("bakery", room)["renewals"][0]["answer"] == "end"
+    room = create_room_with_renewal(room_env, expires=date_in_days(room_env, 10))
+    room_env.perform("bakery", room, "decide_renewal", {"key": "Care", "decision": "expire", "reason": "Too dear"})
+    assert room_env.view_room("bakery", room)["renewals"][0]["decision"] == "expire"
     assert "Too dear" in room_env.net.run_operation("bakery", export.export_room, room=room)["text"]
-    room_env.perform("solar", room, "renewal", {"key": "Care", "ends": date_in_days(room_env, 12)})
-    assert room_env.view_room("bakery", room)["waits_for"] == ["renewal"]
+    room_env.perform("solar", room, "save_renewal", {"key": "Care", "expires": date_in_days(room_env, 12)})
+    assert room_env.view_room("bakery", room)["pending_actions"] == ["renewal"]
 
 
 def test_invalid_renewal_input_is_rejected(room_env: RoomEnvironment) -> None:
@@ -100,23 +110,23 @@ def test_invalid_renewal_input_is_rejected(room_env: RoomEnvironment) -> None:
     for fields, message in (
         ({}, "Enter what expires"),
         ({"title": "License"}, "Enter the expiry date"),
-        ({"title": "License", "ends": "2028-01-01", "days": "400"}, "whole number of days up to 366"),
+        ({"title": "License", "expires": "2028-01-01", "notice_days": "400"}, "whole number of days up to 366"),
     ):
         with pytest.raises(InvalidInputError, match=message):
-            room_env.perform("bakery", room, "renewal", fields)
-    room_env.perform("bakery", room, "renewal", {"title": "License", "ends": "2028-01-01"})
-    with pytest.raises(InvalidInputError, match="renew, next or end"):
-        room_env.perform("bakery", room, "renew", {"key": "License", "answer": "perhaps"})
+            room_env.perform("bakery", room, "save_renewal", fields)
+    room_env.perform("bakery", room, "save_renewal", {"title": "License", "expires": "2028-01-01"})
+    with pytest.raises(InvalidInputError, match="renew, next_goal or expire"):
+        room_env.perform("bakery", room, "decide_renewal", {"key": "License", "decision": "perhaps"})
     room_env.write_changes(
-        "bakery", room, {"do": "put", "what": "renewal", "key": bytes(8), "set": {"title": "Warranty"}}
+        "bakery", room, {"type": "upsert", "kind": "renewal", "key": bytes(8), "set": {"title": "Warranty"}}
     )
-    assert not room_env.view_room("bakery", room)["renewals"][1]["is_asked"]
+    assert not room_env.view_room("bakery", room)["renewals"][1]["is_decision_due"]
     with pytest.raises(InvalidInputError, match="Set the expiry date first"):
-        room_env.perform("bakery", room, "renew", {"key": "Warranty", "answer": "end"})
+        room_env.perform("bakery", room, "decide_renewal", {"key": "Warranty", "decision": "expire"})
 
 
 def test_calendar_reminder_uses_the_notice_period(room_env: RoomEnvironment) -> None:
-    room = create_room_with_renewal(room_env, ends=date_in_days(room_env, 60), days="20")
+    room = create_room_with_renewal(room_env, expires=date_in_days(room_env, 60), notice_days="20")
     for name, reminds in (("bakery", True), ("solar", False)):
         text = room_env.net.run_operation(name, calendar.export_room_calendar, room=room)["calendar"]
         assert "SUMMARY:Care of the panels" in text
@@ -126,14 +136,17 @@ def test_calendar_reminder_uses_the_notice_period(room_env: RoomEnvironment) -> 
 def test_assignee_is_reminded_a_day_before_the_due_date(room_env: RoomEnvironment) -> None:
     room = room_env.open_room("bakery", "solar")
     room_env.perform(
-        "bakery", room, "task", {"title": "Mount the panels", "who": "solar", "due": date_in_days(room_env, 3)}
+        "bakery",
+        room,
+        "save_task",
+        {"title": "Mount the panels", "assignee": "solar", "due": date_in_days(room_env, 3)},
     )
     core = room_env.net["solar"].context
     core.config = replace(core.config, webhook_url="http://127.0.0.1:9/")
     advance_days(room_env, 1)
     assert "due" not in get_unseen_notifications(room_env, "solar", room)
     advance_days(room_env, 1)
-    room_env.perform("bakery", room, "say", {"text": "Tomorrow!"})
+    room_env.perform("bakery", room, "comment", {"text": "Tomorrow!"})
     advance_days(room_env, 1)
     assert get_unseen_notifications(room_env, "solar", room).count("due") == 1
     notifications = core.database.read(orders.get_due_notifications, core, "http://solar", DeliveryChannel.WEBHOOK)
@@ -143,7 +156,10 @@ def test_assignee_is_reminded_a_day_before_the_due_date(room_env: RoomEnvironmen
 def test_no_reminders_after_leaving(room_env: RoomEnvironment) -> None:
     room = room_env.open_room("bakery", "solar")
     room_env.perform(
-        "bakery", room, "task", {"title": "Mount the panels", "who": "solar", "due": date_in_days(room_env, 3)}
+        "bakery",
+        room,
+        "save_task",
+        {"title": "Mount the panels", "assignee": "solar", "due": date_in_days(room_env, 3)},
     )
     room_env.perform("solar", room, "leave")
     due_rooms = room_env.net["solar"].context.database.read(lambda tables: tables.goal_rooms.list_due_reminders(2**53))

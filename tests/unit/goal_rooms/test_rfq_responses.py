@@ -78,11 +78,16 @@ def test_responses_are_carried_into_one_room(room_env: RoomEnvironment) -> None:
     )
     for name in ("bakery", "solar", "heat"):
         view = room_env.view_room(name, room)
-        assert {(item["name"], item["role"]) for item in view["people"]} >= {("solar", "seller"), ("heat", "seller")}
+        assert {(item["name"], item["role"]) for item in view["participants"]} >= {
+            ("solar", "seller"),
+            ("heat", "seller"),
+        }
         assert [(item["author"], item["text"]) for item in view["offers"]] == [("solar", "Panels on your roof")]
-        assert view["offers"][0]["goods"][0]["sku"] == "panel-400"
-        assert [(item["who"], item["text"]) for item in view["talk"]] == [("heat", "Let us look at the goal first!")]
-        assert not view["refused"]
+        assert view["offers"][0]["listings"][0]["sku"] == "panel-400"
+        assert [(item["author"], item["text"]) for item in view["messages"]] == [
+            ("heat", "Let us look at the goal first!")
+        ]
+        assert not view["rejected_changes"]
     assert {
         item["room"] for item in room_env.net.run_operation("bakery", rfq_responses.list_rfq_responses)["answers"]
     } == {room}
@@ -95,7 +100,7 @@ def test_response_after_room_is_closed_starts_a_new_room(room_env: RoomEnvironme
     publish_rfq(room_env)
     send_response(room_env, "solar", "First")
     first = room_env.post.execute("bakery", rfq_responses.open_room_from_responses, answers=["solar"])["room"]
-    room_env.perform("bakery", first, "close", {"result": "reached", "why": "it was easy"})
+    room_env.perform("bakery", first, "close", {"result": "reached", "reason": "it was easy"})
     room_env.net.clock.tick(5)
     send_response(room_env, "solar", "Second")
     assert room_env.net.run_operation("bakery", rfq_responses.list_rfq_responses)["answers"][0]["room"] is None
@@ -116,7 +121,7 @@ def test_help_is_requested_and_offered(room_env: RoomEnvironment) -> None:
     }
     send_response(room_env, "expert", "On Monday", wish="someone", kind="help")
     view = room_env.post.execute("bakery", rfq_responses.open_room_from_responses, answers=["expert"])
-    assert (view["talk"], [item["role"] for item in view["people"]]) == ([], ["buyer", "expert"])
+    assert (view["messages"], [item["role"] for item in view["participants"]]) == ([], ["buyer", "expert"])
     with pytest.raises(InvalidInputError, match="is offering this help"):
         send_response(room_env, "solar", member="expert", wish="connecting")
 
@@ -126,11 +131,14 @@ def test_members_are_invited_to_one_room_or_separate_rooms(room_env: RoomEnviron
     (room,) = room_env.post.execute(
         "bakery", rfq_responses.send_private_rfq, members=["solar", "heat", "solar"], title="Energy", goal=goal
     )["rooms"]
-    assert len(room_env.view_room("heat", room["room"])["people"]) == 3
+    assert len(room_env.view_room("heat", room["room"])["participants"]) == 3
     rooms = room_env.post.execute(
         "bakery", rfq_responses.send_private_rfq, members=["solar", "heat"], title="Water", apart=True
     )["rooms"]
-    assert [[item["name"] for item in room["people"]] for room in rooms] == [["bakery", "solar"], ["bakery", "heat"]]
+    assert [[item["name"] for item in room["participants"]] for room in rooms] == [
+        ["bakery", "solar"],
+        ["bakery", "heat"],
+    ]
     assert len(room_env.net.run_operation("solar", room_operations.list_rooms)["rooms"]) == 2
     with pytest.raises(InvalidInputError, match="Choose at least one member"):
         room_env.net.run_operation("bakery", rfq_responses.send_private_rfq, members=[], title="Energy")
@@ -143,7 +151,7 @@ def test_requester_is_notified_of_responses(room_env: RoomEnvironment) -> None:
     send_response(room_env, "solar")
     send_response(room_env, "solar", "We can, and cheaper.")
     (notification,) = core.database.read(orders.get_due_notifications, core, "http://bakery", DeliveryChannel.WEBHOOK)
-    assert (notification.body["kind"], notification.body["step"]) == ("wanted", "answered")
+    assert (notification.body["kind"], notification.body["step"]) == ("rfq", "responded")
     assert notification.body["text"].endswith("http://bakery/admin/rfqs")
     assert "cheaper" not in str(notification.body), "notifications pass through third parties"
     core.database.write(lambda tables: tables.rfq_responses.delete_before(2**53))
@@ -229,7 +237,7 @@ def test_response_must_have_a_single_recipient(room_env: RoomEnvironment) -> Non
     thread_id = rfq_response.derive_response_thread_id(bakery[:-1], core.member_id, key)
 
     def write(tables: Transaction) -> None:
-        body = {"wanted": key, "kind": "offer", "text": "x"}
+        body = {"rfq": key, "kind": "offer", "text": "x"}
         MessageBox(tables, core).send(rfq_response.RFQ_RESPONSE_KIND, body, thread_id=thread_id, to=[bakery, heat])
 
     with pytest.raises(ProtocolError) as error:
@@ -253,7 +261,7 @@ def test_deferred_response_is_posted_to_the_room_exactly_once(
     core = room_env.net["solar"].context
     (given,) = core.database.read(lambda tables: tables.rfq_responses.list_all())
     core.write(lambda tables: tables.rfq_responses.set_room(given.thread_id, None))
-    room_env.perform("bakery", room, "say", {"text": "Hello"})
+    room_env.perform("bakery", room, "comment", {"text": "Hello"})
     assert len(room_env.view_room("bakery", room)["offers"]) == 1, (
         "the offer is not repeated after the database loses track of it"
     )

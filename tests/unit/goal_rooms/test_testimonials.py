@@ -66,20 +66,20 @@ def create_closed_room(house: RoomEnvironment, result: str = "reached") -> str:
     """Return a closed room in which solar helped bakery for three hours."""
     room = house.open_room("bakery", "solar", goal=GOAL)
     house.perform("solar", room, "agree")
-    house.perform("solar", room, "hours", {"hours": "2"})
-    house.perform("bakery", room, "hours", {"hours": "1", "who": "solar"})
-    house.perform("bakery", room, "hours", {"hours": "8", "who": "bakery"})
-    house.perform("bakery", room, "reading", {"value": "3000", "on": "2027-03-01"})
-    house.perform("bakery", room, "reading", {"value": "2500", "on": "2027-04-01"})
-    house.perform("bakery", room, "reading", {"value": "4000", "on": "2027-02-01"})
-    house.perform("bakery", room, "close", {"result": result, "why": "it worked"})
+    house.perform("solar", room, "log_hours", {"hours": "2"})
+    house.perform("bakery", room, "log_hours", {"hours": "1", "assignee": "solar"})
+    house.perform("bakery", room, "log_hours", {"hours": "8", "assignee": "bakery"})
+    house.perform("bakery", room, "add_reading", {"value": "3000", "date": "2027-03-01"})
+    house.perform("bakery", room, "add_reading", {"value": "2500", "date": "2027-04-01"})
+    house.perform("bakery", room, "add_reading", {"value": "4000", "date": "2027-02-01"})
+    house.perform("bakery", room, "close", {"result": result, "reason": "it worked"})
     return room
 
 
 def test_testimonial_is_public_only_once_the_seller_publishes_it(room_env: RoomEnvironment) -> None:
     room = create_closed_room(room_env)
     given = room_env.post.execute(
-        "bakery", testimonial_operations.write_testimonial, room=room, who="solar", text="Quick and clean"
+        "bakery", testimonial_operations.write_testimonial, room=room, participant="solar", text="Quick and clean"
     )
     key = given["reference"]["key"]
     assert read_testimonials(room_env.net, "heat", "solar") == []
@@ -95,8 +95,8 @@ def test_testimonial_is_public_only_once_the_seller_publishes_it(room_env: RoomE
         180,
     )
     assert (testimonial["goal"], testimonial["text"]) == ("Halve the energy bill", "Quick and clean")
-    energy = {"name": "Energy", "unit": "kWh a month", "was": "5200", "aim": "2600", "reached": "2500"}
-    assert testimonial["measures"] == [energy]
+    energy = {"name": "Energy", "unit": "kWh a month", "baseline": "5200", "target": "2600", "actual": "2500"}
+    assert testimonial["metrics"] == [energy]
     by_name = room_env.net.run_operation("heat", testimonial_operations.list_testimonials, member="solar")
     assert (by_name["name"], by_name["help_minutes"], by_name["references"]) == ("solar", 180, [testimonial])
     room_env.net.run_operation("solar", testimonial_operations.hide_testimonial, key=key)
@@ -107,11 +107,13 @@ def test_testimonial_is_public_only_once_the_seller_publishes_it(room_env: RoomE
 
 def test_newer_testimonial_for_the_same_goal_replaces_the_older(room_env: RoomEnvironment) -> None:
     room = create_closed_room(room_env)
-    room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, who="solar", text="Quikc")
+    room_env.post.execute(
+        "bakery", testimonial_operations.write_testimonial, room=room, participant="solar", text="Quikc"
+    )
     room_env.net.run_operation("solar", testimonial_operations.publish_testimonial, room=room)
     room_env.net.clock.tick()
     room_env.post.execute(
-        "bakery", testimonial_operations.write_testimonial, room=room, who="solar", text="Quick", hours="2.5"
+        "bakery", testimonial_operations.write_testimonial, room=room, participant="solar", text="Quick", hours="2.5"
     )
     room_env.net.run_operation("solar", testimonial_operations.publish_testimonial, room=room)
     assert [
@@ -122,42 +124,42 @@ def test_newer_testimonial_for_the_same_goal_replaces_the_older(room_env: RoomEn
 
 def test_hours_are_counted_per_goal(room_env: RoomEnvironment) -> None:
     room = create_closed_room(room_env)
-    room_env.perform("bakery", room, "next", {"title": "Heat from the oven"})
-    room_env.perform("solar", room, "hours", {"hours": "1"})
-    first = room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, who="solar")[
+    room_env.perform("bakery", room, "next_goal", {"title": "Heat from the oven"})
+    room_env.perform("solar", room, "log_hours", {"hours": "1"})
+    first = room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, participant="solar")[
         "reference"
     ]
-    room_env.perform("bakery", room, "close", {"result": "partly", "why": "summer came"})
-    second = room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, who="solar")[
+    room_env.perform("bakery", room, "close", {"result": "partly", "reason": "summer came"})
+    second = room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, participant="solar")[
         "reference"
     ]
     assert (first["goal"], first["minutes"], first["result"]) == ("Halve the energy bill", 180, "reached")
     assert (second["goal"], second["minutes"], second["result"]) == ("Heat from the oven", 60, "partly")
-    assert second["measures"] == []
+    assert second["metrics"] == []
 
 
 def test_invalid_author_subject_or_text_is_rejected(room_env: RoomEnvironment) -> None:
-    room = room_env.open_room("bakery", "solar", goal={**GOAL, "goal": "é" * 400, "measures": []})
+    room = room_env.open_room("bakery", "solar", goal={**GOAL, "goal": "é" * 400, "metrics": []})
     room_env.post.execute("bakery", room_operations.invite_participant, room=room, guest="Gil", role="expert")
     for name, subject, message in (
         ("bakery", "solar", "Close the goal with"),
         ("solar", "bakery", "Only the buyer"),
     ):
         with pytest.raises(InvalidInputError, match=message):
-            room_env.post.execute(name, testimonial_operations.write_testimonial, room=room, who=subject)
+            room_env.post.execute(name, testimonial_operations.write_testimonial, room=room, participant=subject)
     room_env.perform("solar", room, "agree")
-    room_env.perform("bakery", room, "close", {"result": "reached", "why": "it worked"})
+    room_env.perform("bakery", room, "close", {"result": "reached", "reason": "it worked"})
     with pytest.raises(InvalidInputError, match="is a guest"):
-        room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, who="Gil")
+        room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, participant="Gil")
     with pytest.raises(NotFoundError, match=r"No participant is named 'bakery'\. Participants: solar, Gil"):
-        room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, who="bakery")
+        room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, participant="bakery")
     with pytest.raises(InvalidInputError, match="could not be saved: 'text'"):
         room_env.post.execute(
-            "bakery", testimonial_operations.write_testimonial, room=room, who="solar", text="x" * 2001
+            "bakery", testimonial_operations.write_testimonial, room=room, participant="solar", text="x" * 2001
         )
-    goal = room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, who="sol")["reference"][
-        "goal"
-    ]
+    goal = room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, participant="sol")[
+        "reference"
+    ]["goal"]
     assert (goal[-1], len(goal.encode()) <= 500) == ("…", True)
 
 
@@ -172,10 +174,12 @@ def test_guest_can_write_testimonials_except_for_their_host(room_env: RoomEnviro
     )
     room = view["room"]
     room_env.post.execute("bakery", room_operations.invite_participant, room=room, member="bakery", seat=1)
-    room_env.perform("bakery", room, "close", {"result": "reached", "why": "good bread"}, seat=1)
+    room_env.perform("bakery", room, "close", {"result": "reached", "reason": "good bread"}, seat=1)
     with pytest.raises(InvalidInputError, match="they run the site that hosts you"):
-        room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, who="bakery", seat=1)
-    room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, who="solar", seat=1)
+        room_env.post.execute(
+            "bakery", testimonial_operations.write_testimonial, room=room, participant="bakery", seat=1
+        )
+    room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, participant="solar", seat=1)
     room_env.net.run_operation("solar", testimonial_operations.publish_testimonial, room=room)
     (testimonial,) = read_testimonials(room_env.net, "heat", "solar")
     assert (testimonial["buyer_name"], testimonial["is_guest"], testimonial["goal"]) == ("bakery", True, "Bread")
@@ -208,9 +212,9 @@ def send_raw_testimonial(house: RoomEnvironment, room: str, testimonial: SignedT
     def write_change(tables: Transaction, core: NodeContext) -> tuple[None, PostCommit]:
         box = MessageBox(tables, core)
         change = {
-            "do": ChangeKind.TESTIMONIAL,
-            "who": make_party_id(house.net["solar"].member_id),
-            "reference": testimonial.signed.to_bytes(),
+            "type": ChangeKind.TESTIMONIAL,
+            "party": make_party_id(house.net["solar"].member_id),
+            "testimonial": testimonial.signed.to_bytes(),
         }
         room_service.append_entry(box, room_service.resolve_room(tables, core, room), change)
         return None, box.post_commit
@@ -237,7 +241,7 @@ def test_published_testimonials_are_limited(room_env: RoomEnvironment, monkeypat
     monkeypatch.setattr(testimonials, "MAX_TESTIMONIALS", 1)
     publish_raw_records(room_env.net, "solar", make_testimonial_record(sign_testimonial(room_env.net, "heat", "solar")))
     room = create_closed_room(room_env)
-    room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, who="solar")
+    room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, participant="solar")
     with pytest.raises(InvalidInputError, match="Hide one first"):
         room_env.net.run_operation("solar", testimonial_operations.publish_testimonial, room=room)
 
@@ -275,7 +279,7 @@ def test_former_members_testimonials_are_hidden(room_env: RoomEnvironment) -> No
 
 def test_published_testimonial_survives_room_deletion(room_env: RoomEnvironment) -> None:
     room = create_closed_room(room_env)
-    key = room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, who="solar")[
+    key = room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, participant="solar")[
         "reference"
     ]["key"]
     room_env.net.run_operation("solar", testimonial_operations.publish_testimonial, key=key)
@@ -287,7 +291,7 @@ def test_published_testimonial_survives_room_deletion(room_env: RoomEnvironment)
 def test_unpublished_testimonial_survives_room_deletion(room_env: RoomEnvironment) -> None:
     room = create_closed_room(room_env)
     room_env.post.execute(
-        "bakery", testimonial_operations.write_testimonial, room=room, who="solar", text="Quick and clean"
+        "bakery", testimonial_operations.write_testimonial, room=room, participant="solar", text="Quick and clean"
     )
     send_raw_testimonial(room_env, room, sign_testimonial(room_env.net, "bakery", "heat"))
     room_env.net.run_operation("solar", room_operations.delete_room, room=room)

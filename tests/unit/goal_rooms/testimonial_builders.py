@@ -15,15 +15,15 @@ from tests.support.members import InMemoryCoop
 def sign_testimonial(
     net: InMemoryCoop, buyer: str, about: str, *, by: str = "", seat: int = 0, **fields: Any
 ) -> SignedTestimonial:
-    """Sign a testimonial. `by` names a member who signs in place of the buyer."""
+    """Sign a testimonial. `due` names a member who signs in place of the buyer."""
     body = {
         "buyer": make_party_id(net[buyer].member_id, seat),
         "epoch": 0,
-        "about": net[about].member_id,
+        "subject": net[about].member_id,
         "goal": "Halve the energy bill",
         "result": "reached",
         "text": "Quick and clean",
-        "measures": [],
+        "metrics": [],
         "minutes": 0,
         "at_ms": net.clock.now_us // 1_000,
         **fields,

@@ -57,7 +57,7 @@ class RoomReplica:
         return state
 
     def write_entry(
-        self, author: bytes, *edits: Mapping[str, Any], is_talk: bool | None = None, epoch: int = 0
+        self, author: bytes, *edits: Mapping[str, Any], is_chat: bool | None = None, epoch: int = 0
     ) -> RoomEntry:
         """Write an entry that causally follows all entries in this replica."""
         ordering = self.causal_order
@@ -69,21 +69,21 @@ class RoomReplica:
             epoch=epoch,
             parents=ordering.tips,
             at_ms=START_MS + len(self.entries) * 60_000,
-            is_chat=changes.is_chat_only([dict(room_entry) for room_entry in edits]) if is_talk is None else is_talk,
+            is_chat=changes.is_chat_only([dict(room_entry) for room_entry in edits]) if is_chat is None else is_chat,
             coop_id=COOP,
             seed=derive_bytes(author[:20].hex()),
         )
         self.add_entry(room_entry, payload)
         return room_entry
 
-    def apply_change(self, author: bytes, do: str, **fields: Any) -> RejectionReason | None:
+    def apply_change(self, author: bytes, change_type: str, **fields: Any) -> RejectionReason | None:
         """Make one change. Return the rejection reason, or None if it was applied."""
-        return self.get_rejections(self.write_entry(author, {"do": do, **fields}))[0]
+        return self.get_rejections(self.write_entry(author, {"type": change_type, **fields}))[0]
 
-    def put_item(self, author: bytes, what: str, number: int = 0, **fields: Any) -> RejectionReason | None:
+    def put_item(self, author: bytes, kind: str, number: int = 0, **fields: Any) -> RejectionReason | None:
         """Update the item with this number. *add* and *drop* are passed as they are; other arguments set fields."""
-        lists = {name: fields.pop(name) for name in ("add", "drop") if name in fields}
-        return self.apply_change(author, "put", what=what, key=item_key(number), set=fields, **lists)
+        lists = {name: fields.pop(name) for name in ("add", "remove") if name in fields}
+        return self.apply_change(author, "upsert", kind=kind, key=item_key(number), set=fields, **lists)
 
     def get_rejections(self, room_entry: RoomEntry) -> list[RejectionReason | None]:
         """Return the rejection reason, or None, for each change in an entry."""
@@ -97,9 +97,12 @@ class RoomReplica:
 def make_room(*invited: tuple[bytes, str]) -> RoomReplica:
     """Return a room created by the buyer, with the given participants invited."""
     replica = RoomReplica()
-    assert replica.apply_change(BUYER, "begin", title="Halve the energy bill", name="Anna's bakery") is None
+    assert replica.apply_change(BUYER, "create", title="Halve the energy bill", name="Anna's bakery") is None
     for party, role in invited:
-        assert replica.apply_change(BUYER, "invite", who=party, name=role.title(), role=role, past="all") is None
+        assert (
+            replica.apply_change(BUYER, "invite", party=party, name=role.title(), role=role, history_access="all")
+            is None
+        )
     return replica
 
 

@@ -120,7 +120,7 @@ def decode_and_verify_envelope(data: bytes) -> Any:
 
 ENTRY = test_entry.make_entry()
 TESTIMONIAL = test_testimonial.make_testimonial(
-    AUTHOR, about=make_member(2).member_id, buyer=messages_module.make_party_id(AUTHOR.member_id)
+    AUTHOR, subject=make_member(2).member_id, buyer=messages_module.make_party_id(AUTHOR.member_id)
 )
 
 
@@ -171,7 +171,7 @@ SIGNED = [
         entry.encode_payload(test_entry.COMMENTS, test_entry.SALT),
         lambda data: entry.decode_payload(ENTRY, data),
     ),
-    DecoderCase("reference", TESTIMONIAL.signed.to_bytes(), decode_and_verify_testimonial),
+    DecoderCase("testimonial", TESTIMONIAL.signed.to_bytes(), decode_and_verify_testimonial),
 ]
 UNSIGNED = [
     DecoderCase(type(decoded).__name__, messages.encode_wire_message(decoded), messages.decode_wire_message)

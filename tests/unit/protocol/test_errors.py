@@ -220,7 +220,7 @@ def check_next_event(side: OrderSide, step: str, *, accepted: bool = False, **fi
 def trigger_circular_dependency() -> None:
     """Raise the rejection of a task that depends on itself."""
     replica = make_room()
-    replica.put_item(room_harness.BUYER, TASK, title="Measure", add={"after": [room_harness.item_key(0)]})
+    replica.put_item(room_harness.BUYER, TASK, title="Measure", add={"depends_on": [room_harness.item_key(0)]})
     last = replica.room.history[-1]
     assert last.reason is not None
     raise ProtocolError(last.reason, last.detail)

@@ -106,7 +106,7 @@ async def populated_coop(net: InMemoryCoop) -> AsyncIterator[PopulatedCoop]:
         )
         await node.publish(
             make_testimonial_record(
-                sign_testimonial(net, "bert", "anna", measures=[["Screws", "kg", "1", "2", None]], minutes=90)
+                sign_testimonial(net, "bert", "anna", metrics=[["Screws", "kg", "1", "2", None]], minutes=90)
             )
         )
         await node.perform(
@@ -126,26 +126,26 @@ async def populated_coop(net: InMemoryCoop) -> AsyncIterator[PopulatedCoop]:
 
 async def _open_room(node: RunningNode) -> str:
     """Open a guest's goal room with one item of each kind and return its access token."""
-    goal = {"goal": "Build a shed", "budget": "900 EUR", "measures": ["Area [m2]: 0 -> 12 by 2031-06-30 (a rule)"]}
+    goal = {"goal": "Build a shed", "budget": "900 EUR", "metrics": ["Area [m2]: 0 -> 12 by 2031-06-30 (a rule)"]}
     request = {"name": "Gil", "title": "Shed", "invite": [], "goal": goal}
     opened = await node.perform(goal_rooms.operations.open_room_as_guest, **request)
     room = {"room": opened["room"], "seat": 1}
     for action, fields in (
-        ("say", {"text": "Hello"}),
-        ("scenario", {"name": "Wood", "table": "planks = 20\ncost = planks * 9\nodd = other"}),
-        ("choose", {"key": "Wood", "why": "nicer"}),
-        ("task", {"title": "Buy planks", "needs": "20 planks", "due": "2031-05-01", "who": "Gil"}),
-        ("task", {"title": "Build", "after": "Buy", "evidence": "a photo"}),
-        ("order", {"order": ORDER_TOKEN, "task": "Buy"}),
-        ("promise", {"text": "Dry wood", "who": "Gil"}),
-        ("take", {"key": "Dry"}),
-        ("reading", {"value": "4"}),
-        ("issue", {"text": "It leaks"}),
-        ("hours", {"hours": "2"}),
-        ("offer", {"text": "A saw", "goods": "H-1", "price": "5 EUR"}),
-        ("close", {"result": "partly", "why": "rain"}),
-        ("next", {"title": "A roof"}),
+        ("comment", {"text": "Hello"}),
+        ("save_scenario", {"name": "Wood", "table": "planks = 20\ncost = planks * 9\nodd = other"}),
+        ("choose_scenario", {"key": "Wood", "reason": "nicer"}),
+        ("save_task", {"title": "Buy planks", "supplies": "20 planks", "due": "2031-05-01", "assignee": "Gil"}),
+        ("save_task", {"title": "Build", "depends_on": "Buy", "evidence": "a photo"}),
+        ("link_order", {"order": ORDER_TOKEN, "task": "Buy"}),
+        ("save_commitment", {"text": "Dry wood", "assignee": "Gil"}),
+        ("answer_commitment", {"key": "Dry"}),
+        ("add_reading", {"value": "4"}),
+        ("save_issue", {"text": "It leaks"}),
+        ("log_hours", {"hours": "2"}),
+        ("add_offer", {"text": "A saw", "skus": "H-1", "price": "5 EUR"}),
+        ("close", {"result": "partly", "reason": "rain"}),
+        ("next_goal", {"title": "A roof"}),
         ("propose", goal),
     ):
-        await node.perform(goal_rooms.operations.perform_room_action, **room, act=action, data=fields)
+        await node.perform(goal_rooms.operations.perform_room_action, **room, action=action, data=fields)
     return str(opened["link"])

@@ -65,7 +65,7 @@ async def test_log_contains_no_personal_data(tmp_path: Path, monkeypatch: pytest
         await guest.add_to_cart((members["The Mill"], "w1", 2))
         order_response = await guest.post("/cart/send", hidden_fields(await guest.page("/cart/send")) | CUSTOMER)
         order = str(order_response.headers["Location"]).partition("?")[0]
-        goal_response = await guest.post("/goal", GOAL_FORM | {"ask": members["Corner Shop"]})
+        goal_response = await guest.post("/goal", GOAL_FORM | {"invite": members["Corner Shop"]})
         room = str(goal_response.headers["Location"]).partition("?")[0]
         token = await new_login_token(node)
         assert (await submit_login(node, passphrase=PASSPHRASE)).status != 303

@@ -37,11 +37,11 @@ const TESTIMONIAL_FIELDS = mapOf({
   v: integer(1, 1),
   buyer: binary(MEMBER_ID_BYTES + 1),
   epoch: integer(0, MAX_EPOCH),
-  about: binary(MEMBER_ID_BYTES),
+  subject: binary(MEMBER_ID_BYTES),
   goal: text(1, 500),
   result: oneOf("reached", "partly", "not_reached"),
   text: multilineText(0, 2000),
-  measures: array(
+  metrics: array(
     0,
     32,
     tupleOf(text(1, 120), text(0, 40), nullable(validateDecimal), validateDecimal, nullable(validateDecimal)),
@@ -57,7 +57,7 @@ function decodeTestimonial(data) {
   if (value instanceof Map) checkVersion(value.get("v"));
   const fields = TESTIMONIAL_FIELDS(value);
   const buyerId = fields.buyer.subarray(0, MEMBER_ID_BYTES);
-  ensure(toHex(buyerId) !== toHex(fields.about), "not_a_party", "buyer and subject are the same member");
+  ensure(toHex(buyerId) !== toHex(fields.subject), "not_a_party", "buyer and subject are the same member");
   const isGuest = fields.buyer[MEMBER_ID_BYTES] !== 0;
   return { ...fields, buyerId, isGuest, key: toHex(id).slice(0, KEY_CHARS), body, signature };
 }
@@ -85,7 +85,7 @@ export async function verifyTestimonialProof(data, { coopId = null, expected = n
   const { testimonial } = details;
   await runCheck("integrity", () => {
     const isExpected =
-      expected === null || (expected.key === testimonial.key && expected.member === toHex(testimonial.about));
+      expected === null || (expected.key === testimonial.key && expected.member === toHex(testimonial.subject));
     ensure(isExpected, "unasked", "proof is for another testimonial");
   });
   if (await runCheck("coop", async () => ({ state: await verifyStateProof(stateProof, details.coopId) }))) {
@@ -95,7 +95,7 @@ export async function verifyTestimonialProof(data, { coopId = null, expected = n
         details.state.getIdentity(testimonial.buyerId),
       ];
       ensure(member !== null && identity !== null, "unknown_author");
-      const signingInput = buildSigningInput("reference", details.coopId, testimonial.body);
+      const signingInput = buildSigningInput("testimonial", details.coopId, testimonial.body);
       await verifySignature(getKeyForEpoch(identity, testimonial.epoch), testimonial.signature, signingInput);
       return { member };
     });

@@ -38,13 +38,13 @@ function formatMetric([name, unit, baseline, target, reached]) {
   return isolateText(`${name}: ${baseline === null ? "" : `${baseline} → `}${current} ${unit}`.trim());
 }
 
-function summarizeTestimonial({ goal, result, about, text, measures, minutes }) {
+function summarizeTestimonial({ goal, result, subject, text, metrics, minutes }) {
   const help = minutes ? [`${(minutes / 60).toLocaleString("en", { maximumFractionDigits: 1 })} h of help`] : [];
   return {
     title: isolateText(goal),
     price: RESULT_LABELS[result],
-    seller: `About member ${shortenMemberId(about)}`,
-    stock: [...(text ? [isolateText(text)] : []), ...measures.map(formatMetric), ...help].join(" · "),
+    seller: `About member ${shortenMemberId(subject)}`,
+    stock: [...(text ? [isolateText(text)] : []), ...metrics.map(formatMetric), ...help].join(" · "),
   };
 }
 

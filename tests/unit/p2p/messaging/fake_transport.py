@@ -37,7 +37,7 @@ class FakeTransport:
             for name in names or tuple(self.net.members):
                 self.net.run_operation(name, _publish_contact, [f"http://{name}.test"])
 
-    def execute(self, name: str, action: Callable[..., tuple[Any, PostCommit]], **arguments: Any) -> Any:
+    def execute(self, name: str, action: Callable[..., tuple[Any, PostCommit]], /, **arguments: Any) -> Any:
         """Run an operation on one node, then deliver all resulting messages."""
         result = self.net.run_operation(name, action, **arguments)
         self.deliver_all()

@@ -26,7 +26,7 @@ def build_entries(parent_lists: list[list[int]]) -> list[RoomEntry]:
             ancestor = replica.entries[missing.pop()]
             partial.add_entry(ancestor, None)
             missing += ancestor.parents
-        entries.append(partial.write_entry(SELLER, {"do": "say", "text": str(number)}))
+        entries.append(partial.write_entry(SELLER, {"type": "comment", "text": str(number)}))
         replica.add_entry(entries[-1], None)
     return entries
 
@@ -54,7 +54,7 @@ def test_concurrent_entries_are_ordered_by_id() -> None:
     replica = make_room((SELLER, "seller"))
     remote = copy_replica(replica)
     for item in (replica, remote):
-        item.apply_change(BUYER if item is replica else SELLER, "say", text="Hello")
+        item.apply_change(BUYER if item is replica else SELLER, "comment", text="Hello")
     sync_replicas(replica, remote)
     last_two = replica.causal_order.order[-2:]
     assert [item.entry_id for item in last_two] == sorted(item.entry_id for item in last_two)
@@ -65,15 +65,15 @@ def test_entry_with_shorter_history_comes_first_regardless_of_time() -> None:
     replica = make_room((SELLER, "seller"))
     remote = copy_replica(replica)
     for _ in range(3):
-        replica.apply_change(BUYER, "say", text="And then")
-    late = remote.write_entry(SELLER, {"do": "say", "text": "Hello"})
+        replica.apply_change(BUYER, "comment", text="And then")
+    late = remote.write_entry(SELLER, {"type": "comment", "text": "Hello"})
     replica.merge(remote)
     assert late in replica.causal_order.order[2:4]
 
 
 def test_entry_is_deferred_until_its_parents_arrive() -> None:
     replica = make_room((SELLER, "seller"))
-    first, second, third = *replica.entries.values(), replica.write_entry(SELLER, {"do": "say", "text": "Hello"})
+    first, second, third = *replica.entries.values(), replica.write_entry(SELLER, {"type": "comment", "text": "Hello"})
     gap = build_causal_order([third, first])
     assert gap.order == (first,)
     assert gap.missing == {second.entry_id}

@@ -18,7 +18,7 @@ from tests.unit.protocol.builders import COOP, OTHER_COOP, derive_bytes, make_me
 
 ANNA = make_member(1)
 SALT = derive_bytes("salt")[:16]
-COMMENTS = [{"do": "say", "text": "Good morning"}]
+COMMENTS = [{"type": "comment", "text": "Good morning"}]
 
 
 def make_entry(payload: bytes = b"", **overrides: Any) -> RoomEntry:
@@ -42,10 +42,10 @@ def make_entry_bytes(**overrides: Any) -> bytes:
         "room": None,
         "author": make_party_id(ANNA.member_id),
         "epoch": 0,
-        "after": [],
+        "parents": [],
         "at_ms": 1,
-        "talk": False,
-        "words": bytes(32),
+        "is_chat": False,
+        "payload_hash": bytes(32),
     }
     return signing.sign_object(entry.ROOM_ENTRY_KIND, COOP, encode({**value, **overrides}), ANNA.seed).to_bytes()
 
@@ -70,12 +70,12 @@ def test_parents_are_sorted() -> None:
         ({"more": 1}, RejectionReason.WRONG_SHAPE),
         ({"author": bytes(20)}, RejectionReason.WRONG_SHAPE),
         ({"room": bytes(16)}, RejectionReason.WRONG_SHAPE),
-        ({"after": [bytes(32)]}, RejectionReason.WRONG_SHAPE),
-        ({"room": bytes(16), "after": [bytes(32)] * 2}, RejectionReason.NOT_CANONICAL),
-        ({"room": bytes(16), "after": [b"\1" * 32, bytes(32)]}, RejectionReason.NOT_CANONICAL),
-        ({"room": bytes(16), "after": [bytes([index]) * 32 for index in range(65)]}, RejectionReason.OUT_OF_RANGE),
+        ({"parents": [bytes(32)]}, RejectionReason.WRONG_SHAPE),
+        ({"room": bytes(16), "parents": [bytes(32)] * 2}, RejectionReason.NOT_CANONICAL),
+        ({"room": bytes(16), "parents": [b"\1" * 32, bytes(32)]}, RejectionReason.NOT_CANONICAL),
+        ({"room": bytes(16), "parents": [bytes([index]) * 32 for index in range(65)]}, RejectionReason.OUT_OF_RANGE),
         ({"at_ms": 2**53 + 1}, RejectionReason.OUT_OF_RANGE),
-        ({"talk": 1}, RejectionReason.WRONG_SHAPE),
+        ({"is_chat": 1}, RejectionReason.WRONG_SHAPE),
     ],
 )
 def test_malformed_entry_is_rejected(overrides: dict[str, Any], reason: RejectionReason) -> None:

@@ -64,9 +64,9 @@ def test_incremental_reduce_matches_full_reduce(steps: list[Any]) -> None:
 def test_entry_not_ordered_last_requires_full_reduce() -> None:
     replica = make_full_room()
     offline = copy_replica(replica)
-    replica.apply_change(BUYER, "say", text="One")
-    replica.apply_change(BUYER, "say", text="Two")
-    offline.apply_change(SELLER, "say", text="Meanwhile")
+    replica.apply_change(BUYER, "comment", text="One")
+    replica.apply_change(BUYER, "comment", text="Two")
+    offline.apply_change(SELLER, "comment", text="Meanwhile")
     merged = copy_replica(replica)
     merged.merge(offline)
     assert reduce_incrementally(replica, merged) is None
@@ -75,8 +75,8 @@ def test_entry_not_ordered_last_requires_full_reduce() -> None:
 def test_missing_parent_requires_full_reduce() -> None:
     replica = make_full_room()
     before = copy_replica(replica)
-    first = replica.write_entry(BUYER, {"do": "say", "text": "One"})
-    second = replica.write_entry(BUYER, {"do": "say", "text": "Two"})
+    first = replica.write_entry(BUYER, {"type": "comment", "text": "One"})
+    second = replica.write_entry(BUYER, {"type": "comment", "text": "Two"})
     gap = copy_replica(before)
     gap.add_entry(second, replica.payloads[second.entry_id])
     assert reduce_incrementally(before, gap) is None
@@ -87,8 +87,8 @@ def test_concurrent_removal_requires_full_reduce() -> None:
     replica = make_full_room()
     offline = copy_replica(replica)
     replica.put_item(SELLER, "task", title="Slipped in")
-    offline.apply_change(EXPERT, "say", text="Meanwhile")
-    offline.apply_change(BUYER, "remove", who=SELLER, why="")
+    offline.apply_change(EXPERT, "comment", text="Meanwhile")
+    offline.apply_change(BUYER, "remove", party=SELLER, reason="")
     merged = copy_replica(replica)
     merged.merge(offline)
     before = copy_replica(merged)
@@ -107,7 +107,7 @@ def test_old_key_is_superseded_in_incremental_reduce() -> None:
     replica = make_full_room()
     for number in (1, 2, 1):
         before = copy_replica(replica)
-        replica.write_entry(SELLER, {"do": "say", "text": "Hello"}, epoch=number * EPOCHS_PER_KEY)
+        replica.write_entry(SELLER, {"type": "comment", "text": "Hello"}, epoch=number * EPOCHS_PER_KEY)
         assert reduce_incrementally(before, replica)
     assert replica.room.history[-1].reason is RejectionReason.SUPERSEDED
 
@@ -116,7 +116,7 @@ def test_agreeing_to_terms_does_not_mutate_previous_room() -> None:
     replica = make_room((SELLER, "seller"))
     for terms in (HALF_TERMS, THIRD_TERMS):
         before = copy_replica(replica)
-        proposed = replica.write_entry(BUYER, {"do": "propose", "terms": terms})
+        proposed = replica.write_entry(BUYER, {"type": "propose", "terms": terms})
         assert reduce_incrementally(before, replica)
     before = copy_replica(replica)
     replica.apply_change(SELLER, "agree", proposal=proposed.entry_id)

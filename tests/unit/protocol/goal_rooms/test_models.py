@@ -10,7 +10,7 @@ from tests.unit.protocol.room_harness import BUYER, EXPERT, OTHER, SELLER, START
 def test_participants_are_present_until_they_leave() -> None:
     replica = make_room((SELLER, "seller"), (EXPERT, "expert"))
     assert replica.room.signers == [BUYER, SELLER]
-    replica.apply_change(SELLER, "leave", why="Too far")
+    replica.apply_change(SELLER, "leave", reason="Too far")
     room = replica.room
     assert (room.get_active_participant(SELLER), room.get_active_participant(OTHER), room.signers) == (
         None,
@@ -33,10 +33,10 @@ def test_items_are_listed_until_removed() -> None:
     for number, title in enumerate(("Measure", "Insulate", "Measure again")):
         replica.put_item(BUYER, TASK, number, title=title)
     replica.put_item(BUYER, SCENARIO, 9, name="Heat pump")
-    replica.put_item(BUYER, TASK, 1, gone=True)
+    replica.put_item(BUYER, TASK, 1, deleted=True)
     assert [item.get("title") for item in replica.room.iter_items(TASK)] == ["Measure", "Measure again"]
     assert not replica.get_item(1).is_visible
-    replica.put_item(BUYER, TASK, 1, gone=False)
+    replica.put_item(BUYER, TASK, 1, deleted=False)
     assert [item.key for item in replica.room.iter_items(TASK)] == [item_key(0), item_key(1), item_key(2)]
 
 
@@ -46,7 +46,7 @@ def test_unset_field_has_no_value() -> None:
     assert (
         replica.get_item().get("text"),
         replica.get_item().get("text", ""),
-        replica.get_item().get_list("after"),
+        replica.get_item().get_list("depends_on"),
     ) == (None, "", ())
 
 
@@ -61,6 +61,6 @@ def test_table_lists_non_empty_rows_in_insertion_order() -> None:
 def test_lists_keep_insertion_order() -> None:
     replica = make_room((SELLER, "seller"))
     goods = [[derive_bytes(name)[:20], name] for name in ("pump", "pipe")]
-    replica.put_item(SELLER, OFFER, text="All of it", add={"goods": goods[:1]})
-    replica.put_item(SELLER, OFFER, add={"goods": goods})
-    assert replica.get_item().get_list("goods") == tuple(map(tuple, goods))
+    replica.put_item(SELLER, OFFER, text="All of it", add={"listings": goods[:1]})
+    replica.put_item(SELLER, OFFER, add={"listings": goods})
+    assert replica.get_item().get_list("listings") == tuple(map(tuple, goods))

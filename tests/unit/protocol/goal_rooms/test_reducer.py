@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.goal_rooms import causal_order, entry
 from coopnode.protocol.goal_rooms import reducer as room_reducer
-from coopnode.protocol.goal_rooms.changes import ISSUE, PROMISE, RENEWAL, SCENARIO, TASK
+from coopnode.protocol.goal_rooms.changes import COMMITMENT, ISSUE, RENEWAL, SCENARIO, TASK
 from coopnode.protocol.goal_rooms.models import GoalRoom
 from coopnode.protocol.limits import MAX_DEPENDENCIES_PER_MEMBER
 from coopnode.protocol.messaging.messages import make_party_id
@@ -30,8 +30,8 @@ from tests.unit.protocol.room_harness import (
 )
 
 PARTICIPANTS = (BUYER, SELLER, EXPERT, OTHER)
-HALF_TERMS: dict[str, Any] = {"goal": "Half the bill", "measures": []}
-THIRD_TERMS: dict[str, Any] = {"goal": "A third of it", "measures": []}
+HALF_TERMS: dict[str, Any] = {"goal": "Half the bill", "metrics": []}
+THIRD_TERMS: dict[str, Any] = {"goal": "A third of it", "metrics": []}
 
 
 def make_full_room() -> RoomReplica:
@@ -51,40 +51,46 @@ def get_proposal_ids(replica: RoomReplica) -> list[bytes]:
 
 
 CHANGE_FACTORIES: tuple[Callable[[RoomReplica, int, int], dict[str, Any]], ...] = (
-    lambda replica, a, b: {"do": "put", "what": TASK, "key": item_key(a), "set": {"title": f"Task {b}"}},
+    lambda replica, a, b: {"type": "upsert", "kind": TASK, "key": item_key(a), "set": {"title": f"Task {b}"}},
     lambda replica, a, b: {
-        "do": "put",
-        "what": TASK,
+        "type": "upsert",
+        "kind": TASK,
         "key": item_key(a),
         "set": {"title": "First"},
-        "add": {"after": [item_key(b)]},
+        "add": {"depends_on": [item_key(b)]},
     },
-    lambda replica, a, b: {"do": "put", "what": TASK, "key": item_key(a), "drop": {"after": [item_key(b)]}},
+    lambda replica, a, b: {"type": "upsert", "kind": TASK, "key": item_key(a), "remove": {"depends_on": [item_key(b)]}},
     lambda replica, a, b: {
-        "do": "put",
-        "what": PROMISE,
+        "type": "upsert",
+        "kind": COMMITMENT,
         "key": item_key(a + 4),
-        "set": {"text": f"Pump {b}", "who": PARTICIPANTS[b]},
+        "set": {"text": f"Pump {b}", "assignee": PARTICIPANTS[b]},
     },
     lambda replica, a, b: {
-        "do": "put",
-        "what": PROMISE,
+        "type": "upsert",
+        "kind": COMMITMENT,
         "key": item_key(a + 4),
-        "set": {"taken": ("yes", "no")[b % 2]},
+        "set": {"response": ("accepted", "declined")[b % 2]},
     },
-    lambda replica, a, b: {"do": "invite", "who": PARTICIPANTS[a], "name": "Someone", "role": "seller", "past": "all"},
-    lambda replica, a, b: {"do": "remove", "who": PARTICIPANTS[a], "why": ""},
-    lambda replica, a, b: {"do": "leave", "why": ""},
-    lambda replica, a, b: {"do": "propose", "terms": (HALF_TERMS, THIRD_TERMS)[b % 2]},
-    lambda replica, a, b: {"do": "agree", "proposal": get_proposal_ids(replica)[a % len(get_proposal_ids(replica))]},
     lambda replica, a, b: {
-        "do": "decline",
+        "type": "invite",
+        "party": PARTICIPANTS[a],
+        "name": "Someone",
+        "role": "seller",
+        "history_access": "all",
+    },
+    lambda replica, a, b: {"type": "remove", "party": PARTICIPANTS[a], "reason": ""},
+    lambda replica, a, b: {"type": "leave", "reason": ""},
+    lambda replica, a, b: {"type": "propose", "terms": (HALF_TERMS, THIRD_TERMS)[b % 2]},
+    lambda replica, a, b: {"type": "agree", "proposal": get_proposal_ids(replica)[a % len(get_proposal_ids(replica))]},
+    lambda replica, a, b: {
+        "type": "decline",
         "proposal": get_proposal_ids(replica)[a % len(get_proposal_ids(replica))],
-        "why": "No",
+        "reason": "No",
     },
-    lambda replica, a, b: {"do": "close", "result": "reached", "why": "Done"},
-    lambda replica, a, b: {"do": "go_on", "title": f"Goal {b}"},
-    lambda replica, a, b: {"do": "say", "text": "Hello"},
+    lambda replica, a, b: {"type": "close", "result": "reached", "reason": "Done"},
+    lambda replica, a, b: {"type": "next_goal", "title": f"Goal {b}"},
+    lambda replica, a, b: {"type": "comment", "text": "Hello"},
 )
 SMALL_INTS = st.integers(0, 3)
 STEPS = st.lists(
@@ -113,25 +119,25 @@ def test_replicas_converge_after_exchanging_entries(steps: list[Any], rng: Any) 
 def assert_no_task_cycle(room: GoalRoom) -> None:
     """Assert that no task depends on itself."""
     for item in room.items.values():
-        pending, seen = list(item.get_list("after")), set()
+        pending, seen = list(item.get_list("depends_on")), set()
         while pending:
             other = pending.pop()
             assert other != item.key
             if other not in seen and other in room.items:
                 seen.add(other)
-                pending += room.items[other].get_list("after")
+                pending += room.items[other].get_list("depends_on")
 
 
 def test_equivocation_shows_up_as_conflicting_edit() -> None:
     replica = make_full_room()
-    replica.put_item(BUYER, PROMISE, text="Ten pumps", who=SELLER)
+    replica.put_item(BUYER, COMMITMENT, text="Ten pumps", assignee=SELLER)
     to_buyer, to_expert = copy_replica(replica), copy_replica(replica)
-    to_buyer.put_item(SELLER, PROMISE, taken="yes")
-    to_expert.put_item(SELLER, PROMISE, taken="no")
+    to_buyer.put_item(SELLER, COMMITMENT, response="accepted")
+    to_expert.put_item(SELLER, COMMITMENT, response="declined")
     sync_replicas(to_buyer, to_expert)
     assert to_buyer.room == to_expert.room
-    taken = to_buyer.get_item().fields["taken"]
-    assert {taken.current.value, *(edit.value for edit in taken.conflicts)} == {"yes", "no"}
+    taken = to_buyer.get_item().fields["response"]
+    assert {taken.current.value, *(edit.value for edit in taken.conflicts)} == {"accepted", "declined"}
     assert [edit.author for edit in taken.writes] == [SELLER] * 2
     assert len(to_buyer.causal_order.tips) == 2
 
@@ -154,7 +160,7 @@ def test_room_does_not_exist_without_first_entry() -> None:
 
 def test_withheld_comment_affects_nothing_else() -> None:
     replica = make_full_room()
-    comment_entry = replica.write_entry(SELLER, {"do": "say", "text": "Psst"})
+    comment_entry = replica.write_entry(SELLER, {"type": "comment", "text": "Psst"})
     replica.put_item(SELLER, TASK, title="Measure")
     complete = replica.room
     del replica.payloads[comment_entry.entry_id]
@@ -168,7 +174,7 @@ def test_change_flagged_as_comment_is_rejected() -> None:
     """Otherwise participants who cannot read comments would see a different room."""
     replica = make_full_room()
     mislabeled = replica.write_entry(
-        SELLER, {"do": "put", "what": TASK, "key": item_key(0), "set": {"title": "Psst"}}, is_talk=True
+        SELLER, {"type": "upsert", "kind": TASK, "key": item_key(0), "set": {"title": "Psst"}}, is_chat=True
     )
     assert replica.get_rejections(mislabeled) == [RejectionReason.WRONG_SHAPE]
     assert not replica.room.items
@@ -176,17 +182,22 @@ def test_change_flagged_as_comment_is_rejected() -> None:
 
 def test_payload_not_matching_signed_hash_is_rejected() -> None:
     replica = make_full_room()
-    written = replica.write_entry(SELLER, {"do": "say", "text": "Yes"})
-    replica.payloads[written.entry_id] = entry.encode_payload([{"do": "say", "text": "No"}], bytes(16))
+    written = replica.write_entry(SELLER, {"type": "comment", "text": "Yes"})
+    replica.payloads[written.entry_id] = entry.encode_payload([{"type": "comment", "text": "No"}], bytes(16))
     assert replica.get_rejections(written) == [RejectionReason.PROOF_MISMATCH]
     assert not replica.room.chat
 
 
 def test_changes_in_an_entry_are_applied_independently() -> None:
     replica = make_full_room()
-    comment = {"do": "say", "text": "Hello"}
+    comment = {"type": "comment", "text": "Hello"}
     written = replica.write_entry(
-        SELLER, comment, {"do": "dance"}, {"do": "say"}, {"do": "close", "result": "x", "why": "y"}, comment
+        SELLER,
+        comment,
+        {"type": "dance"},
+        {"type": "comment"},
+        {"type": "close", "result": "x", "reason": "y"},
+        comment,
     )
     assert replica.get_rejections(written) == [
         None,
@@ -200,17 +211,19 @@ def test_changes_in_an_entry_are_applied_independently() -> None:
 
 def test_room_without_initial_begin_change_has_no_participants() -> None:
     replica = RoomReplica()
-    assert replica.apply_change(BUYER, "say", text="Hello") is None
-    assert replica.apply_change(BUYER, "begin", title="Late", name="Anna") is RejectionReason.NOT_A_PARTY
+    assert replica.apply_change(BUYER, "comment", text="Hello") is None
+    assert replica.apply_change(BUYER, "create", title="Late", name="Anna") is RejectionReason.NOT_A_PARTY
     assert not replica.room.participants
 
 
 def test_room_can_begin_only_once() -> None:
     replica = make_full_room()
-    assert replica.apply_change(BUYER, "begin", title="Again", name="Anna") is RejectionReason.WRONG_TURN
+    assert replica.apply_change(BUYER, "create", title="Again", name="Anna") is RejectionReason.WRONG_TURN
     assert replica.room.title == "Halve the energy bill"
     twice = RoomReplica()
-    written = twice.write_entry(BUYER, *[{"do": "begin", "title": title, "name": "Anna"} for title in ("One", "Two")])
+    written = twice.write_entry(
+        BUYER, *[{"type": "create", "title": title, "name": "Anna"} for title in ("One", "Two")]
+    )
     assert (twice.get_rejections(written), twice.room.title) == ([None, RejectionReason.WRONG_TURN], "One")
 
 
@@ -219,39 +232,41 @@ def test_room_can_begin_only_once() -> None:
 
 def test_non_participant_changes_are_rejected() -> None:
     replica = make_full_room()
-    assert replica.apply_change(OTHER, "say", text="Buy mine") is RejectionReason.NOT_A_PARTY
+    assert replica.apply_change(OTHER, "comment", text="Buy mine") is RejectionReason.NOT_A_PARTY
     assert not replica.room.chat
 
 
 def test_entry_concurrent_with_own_invitation_is_rejected() -> None:
     replica = make_full_room()
     offline = copy_replica(replica)
-    early = offline.write_entry(OTHER, {"do": "say", "text": "Hello"})
-    replica.apply_change(BUYER, "invite", who=OTHER, name="Other", role="expert", past="all")
+    early = offline.write_entry(OTHER, {"type": "comment", "text": "Hello"})
+    replica.apply_change(BUYER, "invite", party=OTHER, name="Other", role="expert", history_access="all")
     replica.merge(offline)
     assert replica.get_rejections(early) == [RejectionReason.NOT_A_PARTY]
-    assert replica.apply_change(OTHER, "say", text="Hello") is None
+    assert replica.apply_change(OTHER, "comment", text="Hello") is None
 
 
 @pytest.mark.parametrize("is_removed", [True, False])
 def test_departed_participant_cannot_write_on_older_parents(is_removed: bool) -> None:
     replica = make_full_room()
-    assert replica.apply_change(SELLER, "say", text="Before") is None
+    assert replica.apply_change(SELLER, "comment", text="Before") is None
     offline = copy_replica(replica)
     if is_removed:
-        assert replica.apply_change(BUYER, "remove", who=SELLER, why="No answer") is None
+        assert replica.apply_change(BUYER, "remove", party=SELLER, reason="No answer") is None
     else:
-        assert replica.apply_change(SELLER, "leave", why="No time") is None
-    late = [offline.write_entry(SELLER, {"do": "say", "text": "And I say"}) for _ in range(5)]
+        assert replica.apply_change(SELLER, "leave", reason="No time") is None
+    late = [offline.write_entry(SELLER, {"type": "comment", "text": "And I say"}) for _ in range(5)]
     replica.merge(offline)
     assert [replica.get_rejections(item) for item in late] == [[RejectionReason.NOT_A_PARTY]] * 5
-    assert replica.apply_change(SELLER, "say", text="Once more") is RejectionReason.NOT_A_PARTY
+    assert replica.apply_change(SELLER, "comment", text="Once more") is RejectionReason.NOT_A_PARTY
     assert [item.text for item in replica.room.chat] == ["Before"]
 
     # After a new invitation, new entries count but those written in between do not.
-    assert replica.apply_change(BUYER, "invite", who=SELLER, name="Seller", role="seller", past="all") is None
-    assert replica.apply_change(SELLER, "say", text="After") is None
-    late.append(offline.write_entry(SELLER, {"do": "say", "text": "And I say"}))
+    assert (
+        replica.apply_change(BUYER, "invite", party=SELLER, name="Seller", role="seller", history_access="all") is None
+    )
+    assert replica.apply_change(SELLER, "comment", text="After") is None
+    late.append(offline.write_entry(SELLER, {"type": "comment", "text": "And I say"}))
     replica.merge(offline)
     assert replica.get_rejections(late[-1]) == [RejectionReason.NOT_A_PARTY]
     assert [item.text for item in replica.room.chat] == ["Before", "After"]
@@ -260,19 +275,19 @@ def test_departed_participant_cannot_write_on_older_parents(is_removed: bool) ->
 def test_participant_can_return_after_concurrent_leave_and_removal() -> None:
     replica = make_full_room()
     offline = copy_replica(replica)
-    offline.apply_change(SELLER, "leave", why="")
-    replica.apply_change(BUYER, "remove", who=SELLER, why="")
-    replica.apply_change(BUYER, "invite", who=SELLER, name="Seller", role="seller", past="all")
+    offline.apply_change(SELLER, "leave", reason="")
+    replica.apply_change(BUYER, "remove", party=SELLER, reason="")
+    replica.apply_change(BUYER, "invite", party=SELLER, name="Seller", role="seller", history_access="all")
     sync_replicas(replica, offline)
-    assert replica.apply_change(SELLER, "say", text="Here again") is None
+    assert replica.apply_change(SELLER, "comment", text="Here again") is None
 
 
 def test_invalid_removal_excludes_nobody() -> None:
     replica = make_full_room()
     offline = copy_replica(replica)
-    assert replica.apply_change(BUYER, "remove", who=SELLER) is RejectionReason.WRONG_SHAPE
-    assert replica.apply_change(EXPERT, "remove", who=SELLER, why="Too loud") is RejectionReason.NOT_ENTITLED
-    late = offline.write_entry(SELLER, {"do": "say", "text": "Hello"})
+    assert replica.apply_change(BUYER, "remove", party=SELLER) is RejectionReason.WRONG_SHAPE
+    assert replica.apply_change(EXPERT, "remove", party=SELLER, reason="Too loud") is RejectionReason.NOT_ENTITLED
+    late = offline.write_entry(SELLER, {"type": "comment", "text": "Hello"})
     replica.merge(offline)
     assert replica.get_rejections(late) == [None]
 
@@ -280,53 +295,53 @@ def test_invalid_removal_excludes_nobody() -> None:
 def test_buyer_cannot_leave_or_be_removed() -> None:
     replica = make_full_room()
     offline = copy_replica(replica)
-    assert replica.apply_change(BUYER, "leave", why="") is RejectionReason.WRONG_TURN
-    assert replica.apply_change(BUYER, "remove", who=BUYER, why="") is RejectionReason.WRONG_TURN
-    late = offline.write_entry(BUYER, {"do": "say", "text": "From my other machine"})
+    assert replica.apply_change(BUYER, "leave", reason="") is RejectionReason.WRONG_TURN
+    assert replica.apply_change(BUYER, "remove", party=BUYER, reason="") is RejectionReason.WRONG_TURN
+    late = offline.write_entry(BUYER, {"type": "comment", "text": "From my other machine"})
     replica.merge(offline)
     assert replica.get_rejections(late) == [None]
-    assert replica.apply_change(BUYER, "say", text="Still here") is None
+    assert replica.apply_change(BUYER, "comment", text="Still here") is None
 
 
 def test_cannot_invite_participant_or_remove_non_participant() -> None:
     replica = make_full_room()
-    again = {"name": "Again", "role": "expert", "past": "all"}
-    assert replica.apply_change(BUYER, "invite", who=SELLER, **again) is RejectionReason.WRONG_TURN
-    assert replica.apply_change(BUYER, "invite", who=BUYER, **again) is RejectionReason.WRONG_TURN
-    assert replica.apply_change(BUYER, "remove", who=OTHER, why="") is RejectionReason.WRONG_TURN
+    again = {"name": "Again", "role": "expert", "history_access": "all"}
+    assert replica.apply_change(BUYER, "invite", party=SELLER, **again) is RejectionReason.WRONG_TURN
+    assert replica.apply_change(BUYER, "invite", party=BUYER, **again) is RejectionReason.WRONG_TURN
+    assert replica.apply_change(BUYER, "remove", party=OTHER, reason="") is RejectionReason.WRONG_TURN
 
 
-INVITE_FIELDS = {"who": OTHER, "name": "Other", "role": "expert", "past": "all"}
+INVITE_FIELDS = {"party": OTHER, "name": "Other", "role": "expert", "history_access": "all"}
 
 
 @pytest.mark.parametrize(
-    ("do", "fields"),
+    ("change_type", "fields"),
     [
         ("invite", INVITE_FIELDS),
-        ("remove", {"who": EXPERT, "why": ""}),
-        ("close", {"result": "reached", "why": "Done"}),
-        ("go_on", {"title": "Next"}),
-        ("vouch", {"who": SELLER, "reference": bytes(65)}),
-        ("put", {"what": SCENARIO, "key": item_key(1), "set": {"name": "Pump", "chosen": True}}),
+        ("remove", {"party": EXPERT, "reason": ""}),
+        ("close", {"result": "reached", "reason": "Done"}),
+        ("next_goal", {"title": "Next"}),
+        ("testimonial", {"party": SELLER, "testimonial": bytes(65)}),
+        ("upsert", {"kind": SCENARIO, "key": item_key(1), "set": {"name": "Pump", "chosen": True}}),
     ],
 )
-def test_buyer_only_changes_are_rejected_for_others(do: str, fields: dict[str, Any]) -> None:
+def test_buyer_only_changes_are_rejected_for_others(change_type: str, fields: dict[str, Any]) -> None:
     replica = make_full_room()
     before = replica.room
-    assert replica.apply_change(SELLER, do, **fields) is RejectionReason.NOT_ENTITLED
+    assert replica.apply_change(SELLER, change_type, **fields) is RejectionReason.NOT_ENTITLED
     after = replica.room
     assert (after.participants, after.items, after.outcome, after.testimonials) == (before.participants, {}, None, {})
-    if do == "go_on":
-        replica.apply_change(BUYER, "close", result="reached", why="Done")
-    assert replica.apply_change(BUYER, do, **fields) is None
+    if change_type == "next_goal":
+        replica.apply_change(BUYER, "close", result="reached", reason="Done")
+    assert replica.apply_change(BUYER, change_type, **fields) is None
 
 
 def test_testimonial_must_be_for_current_or_former_participant() -> None:
     replica = make_full_room()
-    replica.apply_change(SELLER, "leave", why="")
-    assert replica.apply_change(BUYER, "vouch", who=OTHER, reference=bytes(65)) is RejectionReason.NOT_A_PARTY
+    replica.apply_change(SELLER, "leave", reason="")
+    assert replica.apply_change(BUYER, "testimonial", party=OTHER, testimonial=bytes(65)) is RejectionReason.NOT_A_PARTY
     for number in (65, 66):
-        assert replica.apply_change(BUYER, "vouch", who=SELLER, reference=bytes(number)) is None
+        assert replica.apply_change(BUYER, "testimonial", party=SELLER, testimonial=bytes(number)) is None
     assert replica.room.testimonials == {SELLER: [bytes(65), bytes(66)]}
 
 
@@ -334,7 +349,7 @@ def test_testimonial_must_be_for_current_or_former_participant() -> None:
 
 
 def propose_terms(replica: RoomReplica, author: bytes, terms: dict[str, Any] = HALF_TERMS) -> bytes:
-    written = replica.write_entry(author, {"do": "propose", "terms": terms, "why": "So"})
+    written = replica.write_entry(author, {"type": "propose", "terms": terms, "reason": "So"})
     assert replica.get_rejections(written) == [None]
     return written.entry_id
 
@@ -352,7 +367,7 @@ def test_terms_are_adopted_when_buyer_and_all_sellers_agree() -> None:
     assert get_adopted_terms(replica) == HALF_TERMS
     assert list(replica.room.proposals[proposal].agreed) == [BUYER, SELLER, OTHER]
     assert replica.apply_change(EXPERT, "agree", proposal=proposal) is RejectionReason.NOT_ENTITLED
-    assert replica.apply_change(SELLER, "decline", proposal=proposal, why="After all") is RejectionReason.WRONG_TURN
+    assert replica.apply_change(SELLER, "decline", proposal=proposal, reason="After all") is RejectionReason.WRONG_TURN
 
 
 def test_participant_agrees_to_one_proposal_at_a_time() -> None:
@@ -371,7 +386,7 @@ def test_participant_agrees_to_one_proposal_at_a_time() -> None:
 def test_declining_withdraws_agreement_and_can_be_reversed() -> None:
     replica = make_full_room()
     proposal = propose_terms(replica, SELLER)
-    assert replica.apply_change(SELLER, "decline", proposal=proposal, why="I was wrong") is None
+    assert replica.apply_change(SELLER, "decline", proposal=proposal, reason="I was wrong") is None
     assert replica.apply_change(BUYER, "agree", proposal=proposal) is None
     assert get_adopted_terms(replica) is None
     assert replica.room.proposals[proposal].declined == {SELLER: "I was wrong"}
@@ -384,19 +399,22 @@ def test_unseen_proposal_cannot_be_agreed_or_declined() -> None:
     offline = copy_replica(replica)
     proposal = propose_terms(replica, BUYER)
     concurrent = [
-        offline.write_entry(SELLER, {"do": "agree", "proposal": proposal}),
-        offline.write_entry(SELLER, {"do": "decline", "proposal": proposal, "why": "No"}),
+        offline.write_entry(SELLER, {"type": "agree", "proposal": proposal}),
+        offline.write_entry(SELLER, {"type": "decline", "proposal": proposal, "reason": "No"}),
     ]
     replica.merge(offline)
     assert [replica.get_rejections(written) for written in concurrent] == [[RejectionReason.WRONG_QUOTE]] * 2
-    for do, why in (("agree", {}), ("decline", {"why": "No"})):
-        assert replica.apply_change(SELLER, do, proposal=derive_bytes("nothing"), **why) is RejectionReason.WRONG_QUOTE
+    for change_type, reason in (("agree", {}), ("decline", {"reason": "No"})):
+        assert (
+            replica.apply_change(SELLER, change_type, proposal=derive_bytes("nothing"), **reason)
+            is RejectionReason.WRONG_QUOTE
+        )
 
 
 def test_entry_contains_at_most_one_proposal() -> None:
     replica = make_full_room()
     written = replica.write_entry(
-        BUYER, {"do": "propose", "terms": HALF_TERMS}, {"do": "propose", "terms": THIRD_TERMS}
+        BUYER, {"type": "propose", "terms": HALF_TERMS}, {"type": "propose", "terms": THIRD_TERMS}
     )
     assert replica.get_rejections(written) == [None, RejectionReason.TOO_MUCH]
     assert replica.room.proposals[written.entry_id].terms == HALF_TERMS
@@ -406,9 +424,9 @@ def test_terms_are_adopted_when_last_missing_signer_leaves() -> None:
     replica = make_room((SELLER, "seller"), (OTHER, "seller"))
     replica.apply_change(SELLER, "agree", proposal=propose_terms(replica, BUYER))
     assert get_adopted_terms(replica) is None
-    replica.apply_change(OTHER, "leave", why="")
+    replica.apply_change(OTHER, "leave", reason="")
     assert get_adopted_terms(replica) == HALF_TERMS
-    replica.apply_change(BUYER, "invite", who=OTHER, name="Other", role="seller", past="all")
+    replica.apply_change(BUYER, "invite", party=OTHER, name="Other", role="seller", history_access="all")
     assert get_adopted_terms(replica) == HALF_TERMS
 
 
@@ -418,9 +436,9 @@ def test_proposal_for_earlier_goal_is_not_adopted_for_next_goal() -> None:
     for seller in (SELLER, OTHER):
         replica.apply_change(seller, "agree", proposal=signed)
     replica.apply_change(SELLER, "agree", proposal=propose_terms(replica, BUYER, THIRD_TERMS))
-    replica.apply_change(BUYER, "close", result="reached", why="Done")
-    replica.apply_change(BUYER, "go_on", title="The other half")
-    replica.apply_change(BUYER, "remove", who=OTHER, why="")
+    replica.apply_change(BUYER, "close", result="reached", reason="Done")
+    replica.apply_change(BUYER, "next_goal", title="The other half")
+    replica.apply_change(BUYER, "remove", party=OTHER, reason="")
     assert get_adopted_terms(replica) is None
     assert replica.room.proposals[signed].agreed.keys() == {BUYER, SELLER, OTHER}
 
@@ -433,12 +451,12 @@ def test_closed_room_rejects_changes_from_those_who_saw_it_close() -> None:
     proposal = propose_terms(replica, SELLER)
     replica.put_item(SELLER, TASK, title="Measure")
     offline = copy_replica(replica)
-    assert replica.apply_change(BUYER, "close", result="partly", why="A cold winter") is None
+    assert replica.apply_change(BUYER, "close", result="partly", reason="A cold winter") is None
     assert replica.put_item(SELLER, TASK, title="Measure again") is RejectionReason.WRONG_TURN
     assert replica.apply_change(SELLER, "propose", terms=THIRD_TERMS) is RejectionReason.WRONG_TURN
     assert replica.apply_change(BUYER, "agree", proposal=proposal) is RejectionReason.WRONG_TURN
-    assert replica.apply_change(BUYER, "close", result="reached", why="Or so") is RejectionReason.WRONG_TURN
-    assert replica.apply_change(SELLER, "say", text="Good luck") is None
+    assert replica.apply_change(BUYER, "close", result="reached", reason="Or so") is RejectionReason.WRONG_TURN
+    assert replica.apply_change(SELLER, "comment", text="Good luck") is None
     assert replica.apply_change(BUYER, "invite", **INVITE_FIELDS) is None
 
     # A change concurrent with the closing still applies.
@@ -450,14 +468,14 @@ def test_closed_room_rejects_changes_from_those_who_saw_it_close() -> None:
 
 def test_next_goal_keeps_participants_items_and_previous_result() -> None:
     replica = make_full_room()
-    assert replica.apply_change(BUYER, "go_on", title="Too early") is RejectionReason.WRONG_TURN
+    assert replica.apply_change(BUYER, "next_goal", title="Too early") is RejectionReason.WRONG_TURN
     replica.apply_change(SELLER, "agree", proposal=propose_terms(replica, BUYER))
     replica.put_item(SELLER, TASK, title="Measure")
-    replica.apply_change(BUYER, "close", result="reached", why="Done")
+    replica.apply_change(BUYER, "close", result="reached", reason="Done")
     closing = replica.room.outcome
     assert closing is not None
     assert (closing.result, closing.title, closing.terms) == ("reached", "Halve the energy bill", HALF_TERMS)
-    assert replica.apply_change(BUYER, "go_on", title="The other half") is None
+    assert replica.apply_change(BUYER, "next_goal", title="The other half") is None
     room = replica.room
     assert (room.title, room.outcome, room.adopted_proposal, room.past_outcomes) == (
         "The other half",
@@ -465,8 +483,8 @@ def test_next_goal_keeps_participants_items_and_previous_result() -> None:
         None,
         [closing],
     )
-    assert replica.put_item(SELLER, TASK, state="done") is None
-    assert replica.apply_change(BUYER, "close", result="not_reached", why="No money") is None
+    assert replica.put_item(SELLER, TASK, status="done") is None
+    assert replica.apply_change(BUYER, "close", result="not_reached", reason="No money") is None
     assert replica.room.outcome is not None
     assert replica.room.outcome.terms is None
 
@@ -476,16 +494,16 @@ def test_next_goal_keeps_participants_items_and_previous_result() -> None:
 
 def test_last_concurrent_edit_wins_and_conflict_shows_until_overwritten() -> None:
     replica = make_full_room()
-    replica.put_item(BUYER, TASK, title="Measure", state="open")
+    replica.put_item(BUYER, TASK, title="Measure", status="open")
     offline = copy_replica(replica)
     replica.put_item(BUYER, TASK, title="Measure the flat")
-    offline.put_item(SELLER, TASK, title="Measure the house", state="doing")
+    offline.put_item(SELLER, TASK, title="Measure the house", status="in_progress")
     sync_replicas(replica, offline)
-    title, state = (replica.get_item().fields[name] for name in ("title", "state"))
+    title, state = (replica.get_item().fields[name] for name in ("title", "status"))
     last = replica.causal_order.order[-1]
     assert title.current.entry_id == last.entry_id
     assert {title.current.value, title.conflicts[0].value} == {"Measure the flat", "Measure the house"}
-    assert (state.current.value, state.conflicts) == ("doing", ())
+    assert (state.current.value, state.conflicts) == ("in_progress", ())
     replica.put_item(EXPERT, TASK, title="Measure both")
     title = replica.get_item().fields["title"]
     assert (title.current.value, title.conflicts) == ("Measure both", ())
@@ -497,9 +515,9 @@ def test_identical_concurrent_edits_do_not_conflict() -> None:
     replica.put_item(BUYER, TASK, title="Measure")
     offline = copy_replica(replica)
     for node, author in ((replica, BUYER), (offline, SELLER)):
-        node.put_item(author, TASK, state="done")
+        node.put_item(author, TASK, status="done")
     sync_replicas(replica, offline)
-    assert (len(replica.get_item().fields["state"].writes), replica.get_item().fields["state"].conflicts) == (2, ())
+    assert (len(replica.get_item().fields["status"].writes), replica.get_item().fields["status"].conflicts) == (2, ())
 
 
 def test_conflict_remains_until_an_edit_has_seen_it() -> None:
@@ -533,60 +551,65 @@ def test_add_wins_over_concurrent_drop(lines: int) -> None:
     replica.put_item(BUYER, TASK, title="Measure", add=link)
     offline = copy_replica(replica)
     for node in (replica, offline)[lines:][:1]:
-        node.apply_change(BUYER if node is replica else SELLER, "say", text="This comes first")
-    replica.put_item(BUYER, TASK, drop=link)
+        node.apply_change(BUYER if node is replica else SELLER, "comment", text="This comes first")
+    replica.put_item(BUYER, TASK, remove=link)
     assert replica.get_item().get_list("evidence") == ()
     offline.put_item(SELLER, TASK, add=link)
     sync_replicas(replica, offline)
     assert replica.get_item().get_list("evidence") == ("https://meter.example",)
-    assert replica.put_item(BUYER, TASK, drop=link) is None
-    assert replica.put_item(BUYER, TASK, drop=link) is None
+    assert replica.put_item(BUYER, TASK, remove=link) is None
+    assert replica.put_item(BUYER, TASK, remove=link) is None
     assert replica.get_item().get_list("evidence") == ()
 
 
 def test_add_wins_over_drop_in_same_change() -> None:
     replica = make_full_room()
     link = {"evidence": ["https://meter.example"]}
-    replica.put_item(BUYER, TASK, title="Measure", add=link, drop=link)
-    replica.put_item(BUYER, TASK, add=link, drop=link)
+    replica.put_item(BUYER, TASK, title="Measure", add=link, remove=link)
+    replica.put_item(BUYER, TASK, add=link, remove=link)
     assert replica.get_item().get_list("evidence") == ("https://meter.example",)
 
 
 def test_new_item_needs_a_title_and_cannot_change_kind() -> None:
     replica = make_full_room()
-    assert replica.put_item(BUYER, TASK, state="done") is RejectionReason.WRONG_SHAPE
+    assert replica.put_item(BUYER, TASK, status="done") is RejectionReason.WRONG_SHAPE
     assert replica.put_item(BUYER, TASK, title="Measure") is None
     assert replica.put_item(BUYER, ISSUE, text="It leaks") is RejectionReason.WRONG_SHAPE
     assert [item.kind for item in replica.room.items.values()] == [TASK]
 
 
-@pytest.mark.parametrize("changed", [{"text": "Twelve pumps"}, {"due_ms": 2}, {"who": OTHER}])
-def test_changed_promise_needs_new_answer_from_assignee(changed: dict[str, Any]) -> None:
+@pytest.mark.parametrize("changed", [{"text": "Twelve pumps"}, {"due_ms": 2}, {"assignee": OTHER}])
+def test_changed_commitment_needs_new_answer_from_assignee(changed: dict[str, Any]) -> None:
     replica = make_room((SELLER, "seller"), (OTHER, "seller"))
-    replica.put_item(BUYER, PROMISE, text="Ten pumps", who=SELLER, due_ms=1)
+    replica.put_item(BUYER, COMMITMENT, text="Ten pumps", assignee=SELLER, due_ms=1)
     assert not replica.get_item().is_answered
     for other in (BUYER, OTHER):
-        assert replica.put_item(other, PROMISE, taken="yes") is RejectionReason.NOT_ENTITLED
-    assert replica.put_item(SELLER, PROMISE, taken="yes") is None
+        assert replica.put_item(other, COMMITMENT, response="accepted") is RejectionReason.NOT_ENTITLED
+    assert replica.put_item(SELLER, COMMITMENT, response="accepted") is None
     assert replica.get_item().is_answered
-    replica.put_item(SELLER, PROMISE, why="In stock")
+    replica.put_item(SELLER, COMMITMENT, reason="In stock")
     assert replica.get_item().is_answered
     offline = copy_replica(replica)
-    replica.put_item(BUYER, PROMISE, **changed)
+    replica.put_item(BUYER, COMMITMENT, **changed)
     assert not replica.get_item().is_answered
-    offline.put_item(SELLER, PROMISE, taken="no")
+    offline.put_item(SELLER, COMMITMENT, response="declined")
     replica.merge(offline)
     assert not replica.get_item().is_answered
-    assert replica.put_item(changed.get("who", SELLER), PROMISE, taken="yes") is None
+    assert replica.put_item(changed.get("assignee", SELLER), COMMITMENT, response="accepted") is None
     assert replica.get_item().is_answered
 
 
 def test_self_assigned_promise_must_be_assigned_before_accepting() -> None:
     replica = make_full_room()
-    base_change = {"do": "put", "what": PROMISE, "key": item_key(0)}
-    assert replica.put_item(SELLER, PROMISE, text="Ten pumps", who=SELLER, taken="yes") is RejectionReason.NOT_ENTITLED
+    base_change = {"type": "upsert", "kind": COMMITMENT, "key": item_key(0)}
+    assert (
+        replica.put_item(SELLER, COMMITMENT, text="Ten pumps", assignee=SELLER, response="accepted")
+        is RejectionReason.NOT_ENTITLED
+    )
     written = replica.write_entry(
-        SELLER, {**base_change, "set": {"text": "Ten pumps", "who": SELLER}}, {**base_change, "set": {"taken": "yes"}}
+        SELLER,
+        {**base_change, "set": {"text": "Ten pumps", "assignee": SELLER}},
+        {**base_change, "set": {"response": "accepted"}},
     )
     assert replica.get_rejections(written) == [None, None]
     assert replica.get_item().is_answered
@@ -596,7 +619,7 @@ def test_self_assigned_promise_must_be_assigned_before_accepting() -> None:
 
 
 def depends_on(*numbers: int) -> dict[str, Any]:
-    return {"after": [item_key(number) for number in numbers]}
+    return {"depends_on": [item_key(number) for number in numbers]}
 
 
 def test_circular_task_dependency_is_rejected() -> None:
@@ -607,9 +630,9 @@ def test_circular_task_dependency_is_rejected() -> None:
     assert replica.put_item(BUYER, TASK, 1, title="1", add=depends_on(3, 2)) is RejectionReason.CIRCULAR
     assert item_key(1) not in replica.room.items, "a rejected change must not be partly applied"
     assert replica.put_item(BUYER, TASK, 1, title="1", add=depends_on(3)) is None
-    assert replica.put_item(BUYER, TASK, 0, gone=True) is None
+    assert replica.put_item(BUYER, TASK, 0, deleted=True) is None
     assert replica.put_item(BUYER, TASK, 1, add=depends_on(2)) is RejectionReason.CIRCULAR
-    assert replica.put_item(BUYER, TASK, 0, drop=depends_on(1)) is None
+    assert replica.put_item(BUYER, TASK, 0, remove=depends_on(1)) is None
     assert replica.put_item(BUYER, TASK, 1, add=depends_on(2, 0)) is None
 
 
@@ -618,24 +641,24 @@ def test_later_half_of_concurrent_cycle_is_rejected() -> None:
     for number in range(2):
         replica.put_item(BUYER, TASK, number, title=str(number))
     offline = copy_replica(replica)
-    assert replica.put_item(BUYER, TASK, 0, add=depends_on(1), state="doing") is None
-    assert offline.put_item(SELLER, TASK, 1, add=depends_on(0), state="doing") is None
+    assert replica.put_item(BUYER, TASK, 0, add=depends_on(1), status="in_progress") is None
+    assert offline.put_item(SELLER, TASK, 1, add=depends_on(0), status="in_progress") is None
     sync_replicas(replica, offline)
     assert replica.room == offline.room
     assert [line.reason for line in replica.room.history[-2:]] == [None, RejectionReason.CIRCULAR]
-    assert sorted(len(replica.get_item(number).get_list("after")) for number in range(2)) == [0, 1]
-    assert [replica.get_item(number).get("state") for number in range(2)].count("doing") == 1
+    assert sorted(len(replica.get_item(number).get_list("depends_on")) for number in range(2)) == [0, 1]
+    assert [replica.get_item(number).get("status") for number in range(2)].count("in_progress") == 1
 
 
 def test_renewal_is_editable_after_closing_and_decided_by_buyer() -> None:
     replica = make_full_room()
-    replica.apply_change(BUYER, "close", result="reached", why="Done")
-    assert replica.put_item(SELLER, RENEWAL, title="Care of the pump", ends_ms=9) is None
-    for fields in ({"answer": "end"}, {"for_ms": 9}):
+    replica.apply_change(BUYER, "close", result="reached", reason="Done")
+    assert replica.put_item(SELLER, RENEWAL, title="Care of the pump", expires_ms=9) is None
+    for fields in ({"decision": "expire"}, {"decided_for_ms": 9}):
         assert replica.put_item(SELLER, RENEWAL, **fields) is RejectionReason.NOT_ENTITLED
-    assert replica.put_item(BUYER, RENEWAL, answer="end", for_ms=9) is None
+    assert replica.put_item(BUYER, RENEWAL, decision="expire", decided_for_ms=9) is None
     assert replica.put_item(BUYER, TASK, 1, title="Measure") is RejectionReason.WRONG_TURN
-    assert replica.get_item().get("answer") == "end"
+    assert replica.get_item().get("decision") == "expire"
 
 
 def test_cycle_check_handles_many_paths_to_one_task() -> None:
@@ -653,7 +676,7 @@ def test_dependency_links_are_limited_per_member() -> None:
     ]
     assert len(links) == MAX_DEPENDENCIES_PER_MEMBER
     changes = [
-        {"do": "put", "what": TASK, "key": item_key(task), "set": {"title": "Measure"}, "add": depends_on(*before)}
+        {"type": "upsert", "kind": TASK, "key": item_key(task), "set": {"title": "Measure"}, "add": depends_on(*before)}
         for task in range(1, 150)
         if (before := [earlier for dependent, earlier in links if dependent == task])
     ]
@@ -661,7 +684,7 @@ def test_dependency_links_are_limited_per_member() -> None:
         assert set(replica.get_rejections(replica.write_entry(SELLER, *changes[first : first + 50]))) == {None}
     assert replica.put_item(SELLER, TASK, 1, add=depends_on(200)) is RejectionReason.TOO_MUCH
     assert replica.put_item(SELLER, TASK, 1, add=depends_on(0)) is None, "an existing link does not count again"
-    assert replica.put_item(SELLER, TASK, 1, drop=depends_on(0)) is None
+    assert replica.put_item(SELLER, TASK, 1, remove=depends_on(0)) is None
     assert replica.put_item(SELLER, TASK, 1, add=depends_on(0)) is RejectionReason.TOO_MUCH, (
         "dropping a link does not restore the allowance"
     )
@@ -673,9 +696,9 @@ def test_dependency_links_are_limited_per_member() -> None:
 
 def test_room_holds_at_most_64_participants() -> None:
     replica = make_room()
-    guests = [{**INVITE_FIELDS, "do": "invite", "who": make_guest(number)} for number in range(64)]
+    guests = [{**INVITE_FIELDS, "type": "invite", "party": make_guest(number)} for number in range(64)]
     assert replica.get_rejections(replica.write_entry(BUYER, *guests)) == [None] * 63 + [RejectionReason.TOO_MUCH]
-    replica.apply_change(BUYER, "remove", who=make_guest(0), why="")
+    replica.apply_change(BUYER, "remove", party=make_guest(0), reason="")
     assert replica.apply_change(BUYER, "invite", **INVITE_FIELDS) is None
 
 
@@ -683,13 +706,15 @@ def test_room_admits_at_most_500_participants_in_total() -> None:
     replica = make_room()
     for first in range(1, 500, 25):
         participants = [make_guest(number) for number in range(first, min(first + 25, 500))]
-        invitations = [{**INVITE_FIELDS, "do": "invite", "who": participant} for participant in participants]
+        invitations = [{**INVITE_FIELDS, "type": "invite", "party": participant} for participant in participants]
         assert set(replica.get_rejections(replica.write_entry(BUYER, *invitations))) == {None}
-        replica.write_entry(BUYER, *[{"do": "remove", "who": participant, "why": ""} for participant in participants])
+        replica.write_entry(
+            BUYER, *[{"type": "remove", "party": participant, "reason": ""} for participant in participants]
+        )
     assert (
-        replica.apply_change(BUYER, "invite", **{**INVITE_FIELDS, "who": make_guest(500)}) is RejectionReason.TOO_MUCH
+        replica.apply_change(BUYER, "invite", **{**INVITE_FIELDS, "party": make_guest(500)}) is RejectionReason.TOO_MUCH
     )
-    assert replica.apply_change(BUYER, "invite", **{**INVITE_FIELDS, "who": make_guest(7)}) is None, (
+    assert replica.apply_change(BUYER, "invite", **{**INVITE_FIELDS, "party": make_guest(7)}) is None, (
         "a former participant can return"
     )
 
@@ -700,12 +725,12 @@ def test_items_are_limited_to_2000_per_member() -> None:
         replica.write_entry(
             SELLER,
             *[
-                {"do": "put", "what": TASK, "key": item_key(number), "set": {"title": "Measure"}}
+                {"type": "upsert", "kind": TASK, "key": item_key(number), "set": {"title": "Measure"}}
                 for number in range(first, first + 50)
             ],
         )
     assert replica.put_item(SELLER, TASK, 2_000, title="One more") is RejectionReason.TOO_MUCH
-    assert replica.put_item(SELLER, TASK, 1_999, state="done") is None
+    assert replica.put_item(SELLER, TASK, 1_999, status="done") is None
     assert len(replica.room.items) == 2_000
     assert replica.put_item(BUYER, TASK, 2_000, title="Go on") is None
 

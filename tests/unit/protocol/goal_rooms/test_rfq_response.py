@@ -11,7 +11,7 @@ from coopnode.protocol.goal_rooms import rfq_response
 from tests.unit.protocol.builders import raises_rejection
 
 ANNA, BERT = b"a" * 20, b"b" * 20
-BODY: dict[str, Any] = {"wanted": "rye", "kind": "offer", "text": "200 kg\nby Friday", "goods": ["rye-25"]}
+BODY: dict[str, Any] = {"rfq": "rye", "kind": "offer", "text": "200 kg\nby Friday", "skus": ["rye-25"]}
 
 
 def test_thread_id_is_unique_per_requester_responder_and_rfq() -> None:
@@ -26,7 +26,7 @@ def test_thread_id_is_unique_per_requester_responder_and_rfq() -> None:
         )
         == 3
     )
-    for body in (BODY, {**BODY, "later": 1}, {name: BODY[name] for name in ("wanted", "kind", "text")}):
+    for body in (BODY, {**BODY, "later": 1}, {name: BODY[name] for name in ("rfq", "kind", "text")}):
         rfq_response.validate_response(body, thread_id, requester_id=ANNA, responder_id=BERT)
     with raises_rejection(RejectionReason.OUT_OF_RANGE):
         rfq_response.validate_response(BODY, thread_id, requester_id=BERT, responder_id=ANNA)
@@ -38,10 +38,10 @@ def test_thread_id_is_unique_per_requester_responder_and_rfq() -> None:
         ({"kind": "gift"}, RejectionReason.OUT_OF_RANGE),
         ({"text": ""}, RejectionReason.OUT_OF_RANGE),
         ({"text": "x" * 8_001}, RejectionReason.OUT_OF_RANGE),
-        ({"goods": []}, RejectionReason.OUT_OF_RANGE),
-        ({"goods": ["x"] * 65}, RejectionReason.OUT_OF_RANGE),
-        ({"goods": "rye-25"}, RejectionReason.WRONG_SHAPE),
-        ({"wanted": 1}, RejectionReason.WRONG_SHAPE),
+        ({"skus": []}, RejectionReason.OUT_OF_RANGE),
+        ({"skus": ["x"] * 65}, RejectionReason.OUT_OF_RANGE),
+        ({"skus": "rye-25"}, RejectionReason.WRONG_SHAPE),
+        ({"rfq": 1}, RejectionReason.WRONG_SHAPE),
     ],
 )
 def test_invalid_response_is_rejected(overrides: dict[str, Any], reason: RejectionReason) -> None:

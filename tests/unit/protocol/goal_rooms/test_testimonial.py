@@ -21,11 +21,11 @@ ANNA, BERT = make_member(4), make_member(1)
 FIELDS: dict[str, Any] = {
     "buyer": make_party_id(ANNA.member_id),
     "epoch": 0,
-    "about": BERT.member_id,
+    "subject": BERT.member_id,
     "goal": "Half the energy bill",
     "result": "reached",
     "text": "Bert has stayed\nuntil it worked.",
-    "measures": [["Electricity", "kWh", "900", "450", "430.5"], ["Noise", "", None, "30", None]],
+    "metrics": [["Electricity", "kWh", "900", "450", "430.5"], ["Noise", "", None, "30", None]],
     "minutes": 600,
     "at_ms": 1,
 }
@@ -62,8 +62,8 @@ def test_member_cannot_endorse_itself_even_through_a_guest(seat: int) -> None:
         ({"v": 2, "goal": 1}, RejectionReason.WRONG_VERSION),
         ({"more": 1}, RejectionReason.WRONG_SHAPE),
         ({"result": "perhaps"}, RejectionReason.OUT_OF_RANGE),
-        ({"measures": [["Electricity", "kWh", "900"]]}, RejectionReason.WRONG_SHAPE),
-        ({"measures": [["Electricity", "kWh", "much", "450", None]]}, RejectionReason.WRONG_SHAPE),
+        ({"metrics": [["Electricity", "kWh", "900"]]}, RejectionReason.WRONG_SHAPE),
+        ({"metrics": [["Electricity", "kWh", "much", "450", None]]}, RejectionReason.WRONG_SHAPE),
     ],
 )
 def test_malformed_testimonial_is_rejected(changes: dict[str, Any], reason: RejectionReason) -> None:

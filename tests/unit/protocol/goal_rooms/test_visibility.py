@@ -8,7 +8,7 @@ from coopnode.protocol.goal_rooms.visibility import EntryVisibility
 from coopnode.protocol.messaging.messages import get_party_member_id, make_party_id
 from tests.unit.protocol.room_harness import BUYER, EXPERT, OTHER, SELLER, RoomReplica, copy_replica, make_room
 
-COMMENT = {"do": "say", "text": "Not for everybody"}
+COMMENT = {"type": "comment", "text": "Not for everybody"}
 
 
 def get_visibility(replica: RoomReplica, reader: bytes, written: RoomEntry) -> EntryVisibility:
@@ -21,14 +21,19 @@ def get_entries_to_forward(replica: RoomReplica, sender: bytes, recipient: bytes
     )
 
 
-def invite_expert(replica: RoomReplica, who: bytes, past: str) -> None:
-    assert replica.apply_change(BUYER, "invite", who=who, name="Newcomer", role="expert", past=past) is None
+def invite_expert(replica: RoomReplica, party: bytes, history_access: str) -> None:
+    assert (
+        replica.apply_change(
+            BUYER, "invite", party=party, name="Newcomer", role="expert", history_access=history_access
+        )
+        is None
+    )
 
 
 def test_participants_can_read_all_entries() -> None:
     replica = make_room((SELLER, "seller"))
     written = replica.write_entry(BUYER, COMMENT)
-    assert [get_visibility(replica, who, written) for who in (BUYER, SELLER, OTHER)] == [
+    assert [get_visibility(replica, party, written) for party in (BUYER, SELLER, OTHER)] == [
         EntryVisibility.FULL,
         EntryVisibility.FULL,
         EntryVisibility.NONE,
@@ -40,10 +45,10 @@ def test_earlier_comments_can_be_hidden_from_new_participant() -> None:
     replica = make_room((SELLER, "seller"))
     before, proposal = (
         replica.write_entry(SELLER, COMMENT),
-        replica.write_entry(SELLER, {"do": "propose", "terms": {"goal": "a", "measures": []}}),
+        replica.write_entry(SELLER, {"type": "propose", "terms": {"goal": "a", "metrics": []}}),
     )
     offline = copy_replica(replica)
-    invite_expert(replica, EXPERT, "no_talk")
+    invite_expert(replica, EXPERT, "no_chat")
     invite_expert(replica, OTHER, "all")
     concurrent, after = offline.write_entry(SELLER, COMMENT), replica.write_entry(SELLER, COMMENT)
     replica.merge(offline)
@@ -56,7 +61,7 @@ def test_earlier_comments_can_be_hidden_from_new_participant() -> None:
 def test_member_can_read_what_any_of_its_participants_can() -> None:
     replica = make_room((SELLER, "seller"))
     before = replica.write_entry(SELLER, COMMENT)
-    invite_expert(replica, EXPERT, "no_talk")
+    invite_expert(replica, EXPERT, "no_chat")
     assert get_visibility(replica, EXPERT, before) is EntryVisibility.HEADER_ONLY
     invite_expert(replica, make_party_id(get_party_member_id(EXPERT), 1), "all")
     assert get_visibility(replica, EXPERT, before) is EntryVisibility.FULL
@@ -65,7 +70,7 @@ def test_member_can_read_what_any_of_its_participants_can() -> None:
 def test_removed_participant_sees_removal_but_nothing_later() -> None:
     replica = make_room((SELLER, "seller"), (EXPERT, "expert"))
     before = replica.write_entry(BUYER, COMMENT)
-    removal = replica.write_entry(BUYER, {"do": "remove", "who": SELLER, "why": "No answer"})
+    removal = replica.write_entry(BUYER, {"type": "remove", "party": SELLER, "reason": "No answer"})
     later = replica.write_entry(BUYER, COMMENT)
     own = replica.write_entry(SELLER, COMMENT)
     assert [get_visibility(replica, SELLER, written) for written in (before, removal, later, own)] == [
@@ -78,7 +83,7 @@ def test_removed_participant_sees_removal_but_nothing_later() -> None:
 def test_authors_forward_own_entries_and_inviter_forwards_history() -> None:
     replica = make_room((SELLER, "seller"))
     by_seller = replica.write_entry(SELLER, COMMENT)
-    invite_expert(replica, EXPERT, "no_talk")
+    invite_expert(replica, EXPERT, "no_chat")
     later = replica.write_entry(SELLER, COMMENT)
     everything = list(replica.causal_order.order)
     assert get_entries_to_forward(replica, BUYER, EXPERT) == everything[:-1]

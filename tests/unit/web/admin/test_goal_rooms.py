@@ -49,8 +49,8 @@ async def bakery(node: RunningNode) -> AdminSession:
     return await log_in_admin(node)
 
 
-async def submit_action(member: AdminSession, room: str, act: str, **fields: str) -> None:
-    response = await member.post_form(f"{ROOMS}/{room}", act=act, **fields)
+async def submit_action(member: AdminSession, room: str, action: str, **fields: str) -> None:
+    response = await member.post_form(f"{ROOMS}/{room}", action=action, **fields)
     assert response.status == 303, parse_page(response, response.status).text
 
 
@@ -60,17 +60,26 @@ async def room_detail(node: RunningNode, room: str, seat: int = 0) -> Any:
 
 async def test_every_action_has_a_form(room_coop: RoomEnvironment, room: str, bakery: AdminSession) -> None:
     room_coop.perform("solar", room, "agree")
-    await submit_action(bakery, room, "scenario", name="Panels", table="price = 8 | 10 | 13\r\nsaving = price * 12")
-    await submit_action(bakery, room, "choose", key="Panels", why="soonest")
     await submit_action(
-        bakery, room, "task", title="Mount them", who="solar", due="2027-03-01", milestone="1", needs="25 panels"
+        bakery, room, "save_scenario", name="Panels", table="price = 8 | 10 | 13\r\nsaving = price * 12"
     )
-    await submit_action(bakery, room, "promise", text="Ready before Easter", who="bakery")
-    await submit_action(bakery, room, "take", key="Ready")
-    await submit_action(bakery, room, "reading", value="4100", on="2027-02-01")
-    await submit_action(bakery, room, "issue", text="One panel is broken", who="solar")
-    await submit_action(bakery, room, "hours", hours="1.5", text="planning")
-    await submit_action(bakery, room, "say", text="It goes well.")
+    await submit_action(bakery, room, "choose_scenario", key="Panels", reason="soonest")
+    await submit_action(
+        bakery,
+        room,
+        "save_task",
+        title="Mount them",
+        assignee="solar",
+        due="2027-03-01",
+        milestone="1",
+        supplies="25 panels",
+    )
+    await submit_action(bakery, room, "save_commitment", text="Ready before Easter", assignee="bakery")
+    await submit_action(bakery, room, "answer_commitment", key="Ready")
+    await submit_action(bakery, room, "add_reading", value="4100", date="2027-02-01")
+    await submit_action(bakery, room, "save_issue", text="One panel is broken", assignee="solar")
+    await submit_action(bakery, room, "log_hours", hours="1.5", text="planning")
+    await submit_action(bakery, room, "comment", text="It goes well.")
     page = parse_page(await bakery.get(f"{ROOMS}/{room}"))
     for expected in (
         *("5,200", "4,100", "Approved by bakery, solar", "saving 120 96 … 156", "Mount them", "accepted"),
@@ -78,18 +87,20 @@ async def test_every_action_has_a_form(room_coop: RoomEnvironment, room: str, ba
     ):
         assert expected in page.text, expected
     assert "Withdraw" in page.text
-    await submit_action(bakery, room, "drop", key=(await room_detail(bakery.node, room))["hours"][0]["key"])
+    await submit_action(
+        bakery, room, "remove_item", key=(await room_detail(bakery.node, room))["time_entries"][0]["key"]
+    )
     assert "1.5 hours in total" not in parse_page(await bakery.get(f"{ROOMS}/{room}")).text
-    await submit_action(bakery, room, "close", result="partly", why="winter was long")
+    await submit_action(bakery, room, "close", result="partly", reason="winter was long")
     assert "Goal partly achieved" in parse_page(await bakery.get(f"{ROOMS}/{room}")).text
-    await submit_action(bakery, room, "next", title="The other half")
+    await submit_action(bakery, room, "next_goal", title="The other half")
     assert (await room_detail(bakery.node, room))["title"] == "The other half"
 
 
 async def test_invalid_form_shows_error_and_keeps_input(room: str, bakery: AdminSession) -> None:
     note = "a long thought"
     page = parse_page(
-        await bakery.post_form(f"{ROOMS}/{room}", act="scenario", name="Heat", table="no line", text=note), 400
+        await bakery.post_form(f"{ROOMS}/{room}", action="save_scenario", name="Heat", table="no line", text=note), 400
     )
     assert "is not a valid row" in page.text
     assert note in page.text
@@ -98,11 +109,18 @@ async def test_invalid_form_shows_error_and_keeps_input(room: str, bakery: Admin
 
 async def test_new_room_has_invitees_and_metrics(node: RunningNode, bakery: AdminSession) -> None:
     solar = (await member_ids(node))["solar"]
-    fields = {"goal": "Warm water", "name0": "Gas", "from0": "9", "to0": "3", "by0": "2027-12-31", "ask": solar}
+    fields = {
+        "goal": "Warm water",
+        "name0": "Gas",
+        "baseline0": "9",
+        "target0": "3",
+        "due0": "2027-12-31",
+        "invite": solar,
+    }
     response = await bakery.post_form(ROOMS, **fields)
     detail = await room_detail(node, response.headers["Location"].rpartition("/")[2])
-    assert (detail["title"], [entry["name"] for entry in detail["people"]]) == ("Warm water", ["bakery", "solar"])
-    assert detail["proposals"][0]["measures"][0]["to"] == "3"
+    assert (detail["title"], [entry["name"] for entry in detail["participants"]]) == ("Warm water", ["bakery", "solar"])
+    assert detail["proposals"][0]["metrics"][0]["target"] == "3"
     text = parse_page(await bakery.get(ROOMS)).text
     assert "Warm water" in text
     assert "Enter a short title" in parse_page(await bakery.post_form(ROOMS), 400).text
@@ -111,7 +129,7 @@ async def test_new_room_has_invitees_and_metrics(node: RunningNode, bakery: Admi
 async def test_dashboard_shows_unread_messages_until_viewed(
     room_coop: RoomEnvironment, room: str, bakery: AdminSession
 ) -> None:
-    room_coop.perform("solar", room, "say", {"text": "Hello"})
+    room_coop.perform("solar", room, "comment", {"text": "Hello"})
     assert "new messages" in parse_page(await bakery.get("/admin")).text
     await bakery.get(f"{ROOMS}/{room}")
     assert "new messages" not in parse_page(await bakery.get("/admin")).text
@@ -121,13 +139,13 @@ async def test_goal_change_shows_only_the_differences(
     room_coop: RoomEnvironment, room: str, bakery: AdminSession
 ) -> None:
     room_coop.perform("solar", room, "agree")
-    room_coop.perform("solar", room, "propose", {**GOAL, "budget": "9000 EUR", "measures": ["Gas: 9 -> 3"]})
+    room_coop.perform("solar", room, "propose", {**GOAL, "budget": "9000 EUR", "metrics": ["Gas: 9 -> 3"]})
     text = parse_page(await bakery.get(f"{ROOMS}/{room}")).text
     changes = text[text.index("Your next steps") : text.index("Goal and metrics")]
     for expected in ("€9,000", "Gas", "Metrics removed: Energy", "All other approved terms stay the same"):
         assert expected in changes
     assert "The oven" not in changes
-    await submit_action(bakery, room, "decline", why="Gas is gone")
+    await submit_action(bakery, room, "decline", reason="Gas is gone")
     assert "bakery declined" in parse_page(await bakery.get(f"{ROOMS}/{room}")).text
 
 
@@ -139,14 +157,16 @@ async def test_hostile_content_does_not_break_the_page(
         room_coop.perform(
             "solar",
             room,
-            "scenario",
+            "save_scenario",
             {"name": name, "table": extreme_table.replace("0 - much", f"0 - much * {len(name)}")},
         )
-    room_coop.perform("solar", room, "offer", {"text": "<script>", "goods": "a/b?c\nd"})
-    room_coop.perform("solar", room, "propose", {"goal": "=", "measures": ["a: 1 -> 1 by 9999-12-31", "b: 0"]})
+    room_coop.perform("solar", room, "add_offer", {"text": "<script>", "skus": "a/b?c\nd"})
+    room_coop.perform("solar", room, "propose", {"goal": "=", "metrics": ["a: 1 -> 1 by 9999-12-31", "b: 0"]})
     room_coop.perform("bakery", room, "agree")
     for name in ("a", "b"):
-        room_coop.perform("solar", room, "reading", {"measure": name, "value": "-999999999999999", "on": "1970-01-02"})
+        room_coop.perform(
+            "solar", room, "add_reading", {"metric": name, "value": "-999999999999999", "date": "1970-01-02"}
+        )
     response = await bakery.get(f"{ROOMS}/{room}")
     assert "Division by zero." in parse_page(response).text
     for bad in ("<b>x", "<i>Less", "<script>"):
@@ -157,10 +177,10 @@ async def test_large_room_page_is_truncated(
     room_coop: RoomEnvironment, room: str, bakery: AdminSession, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(goal_room_forms, "MAX_ITEMS_SHOWN", 2)
-    room_coop.perform("solar", room, "task", {"title": "Mount the panels", "who": "bakery"})
+    room_coop.perform("solar", room, "save_task", {"title": "Mount the panels", "assignee": "bakery"})
     for number in range(4):
         room_coop.net.clock.tick(1)
-        room_coop.perform("solar", room, "task", {"title": f"Junk {number}"})
+        room_coop.perform("solar", room, "save_task", {"title": f"Junk {number}"})
     text = parse_page(await bakery.get(f"{ROOMS}/{room}")).text
     assert "3 more items from this room are only available in" in text
     assert [title in text for title in ("Mount the panels", "Junk 0", "Junk 2", "Junk 3")] == [True, False, False, True]
@@ -176,13 +196,15 @@ async def test_guest_link_grants_access_and_can_be_reset(room: str, bakery: Admi
     response = await gil.get(link[0])
     assert (response.headers["Cache-Control"], response.headers["X-Robots-Tag"]) == ("no-store", "noindex")
     assert "Halve the energy bill" in parse_page(response).text
-    assert (await gil.post(link[0], {"act": "say", "text": "Here I am"})).headers["Location"] == f"{link[0]}#talk"
-    assert (await room_detail(node, room))["talk"][0]["who"] == "Gil"
+    assert (await gil.post(link[0], {"action": "comment", "text": "Here I am"})).headers[
+        "Location"
+    ] == f"{link[0]}#messages"
+    assert (await room_detail(node, room))["messages"][0]["author"] == "Gil"
     assert (
         "only the buyer"
-        in parse_page(await gil.post(link[0], {"act": "close", "result": "reached", "why": "!"}), 400).text
+        in parse_page(await gil.post(link[0], {"action": "close", "result": "reached", "reason": "!"}), 400).text
     )
-    assert (await gil.post(link[0], {"act": "say", "text": "!"}, Origin="http://other.test")).status == 403
+    assert (await gil.post(link[0], {"action": "comment", "text": "!"}, Origin="http://other.test")).status == 403
     assert "Private link for" not in parse_page(await gil.get(f"{link[0]}?link=1")).text, (
         "the guest already has the link"
     )
@@ -194,7 +216,7 @@ async def test_guest_link_grants_access_and_can_be_reset(room: str, bakery: Admi
 
 async def test_room_can_be_deleted_after_closing(room_coop: RoomEnvironment, room: str, bakery: AdminSession) -> None:
     assert "Leave or close the room" in parse_page(await bakery.post_form(f"{ROOMS}/{room}/forget"), 400).text
-    await submit_action(bakery, room, "close", result="reached", why="it is")
+    await submit_action(bakery, room, "close", result="reached", reason="it is")
     assert (await bakery.post_form(f"{ROOMS}/{room}/forget")).headers["Location"] == f"{ROOMS}?done=gone"
     assert (await bakery.get(f"{ROOMS}/{room}")).status == 404
 
@@ -203,8 +225,8 @@ async def test_guest_opens_a_goal_room(node: RunningNode, bakery: AdminSession) 
     guest, solar = GuestBrowser(node), (await member_ids(node))["solar"]
     page = await guest.page("/goal")
     assert "bakery stores and sends your messages on your behalf" in page.text
-    fields = {"problem": "My shop is cold", "goal": "20 degrees in winter", "name": "Gil", "ask": solar}
-    assert "Select between 1 and 8 members" in parse_page(await guest.post("/goal", fields | {"ask": ""}), 400).text
+    fields = {"problem": "My shop is cold", "goal": "20 degrees in winter", "name": "Gil", "invite": solar}
+    assert "Select between 1 and 8 members" in parse_page(await guest.post("/goal", fields | {"invite": ""}), 400).text
     room_path = (await guest.post("/goal", fields)).headers["Location"]
     text = (await guest.page(room_path)).text
     for expected in (
@@ -223,49 +245,56 @@ async def test_guest_opens_a_goal_room(node: RunningNode, bakery: AdminSession) 
 async def test_operator_resets_a_lost_guest_link(node: RunningNode, bakery: AdminSession) -> None:
     """The node's operator is not a participant in that room."""
     guest, solar = GuestBrowser(node), (await member_ids(node))["solar"]
-    room_path = (await guest.post("/goal", {"goal": "Warm", "name": "Gil", "ask": solar})).headers["Location"]
+    room_path = (await guest.post("/goal", {"goal": "Warm", "name": "Gil", "invite": solar})).headers["Location"]
     page = await guest.get(room_path)
     assert "Save your link to this page" in parse_page(page).text
     assert "<svg" in page.text
     assert (
         "not a valid email address"
-        in parse_page(await guest.post(room_path, {"act": "email", "email": "gil"}), 400).text
+        in parse_page(await guest.post(room_path, {"action": "set_email", "email": "gil"}), 400).text
     )
-    assert (await guest.post(room_path, {"act": "email", "email": "gil@a.test"})).headers[
+    assert (await guest.post(room_path, {"action": "set_email", "email": "gil@a.test"})).headers[
         "Location"
-    ] == f"{room_path}#keep"
+    ] == f"{room_path}#save-link"
     assert "emails sent to gil@a.test" in (await guest.page(room_path)).text
     assert "Your guests" in parse_page(await bakery.get(ROOMS)).text
     (entry,) = (await node.perform(guests.list_guests))["guests"]
-    response = await bakery.post_form(f"{ROOMS}/{entry['room']}/link", **{"from": "list", "guest": "Gil"})
+    response = await bakery.post_form(f"{ROOMS}/{entry['room']}/link", source="list", guest="Gil")
     text = parse_page(await bakery.get(response.headers["Location"])).text
     again = re.search(r"/room/[\w-]{28}", text)
     assert again
     assert ((await guest.get(room_path)).status, (await guest.get(again[0])).status) == (404, 200)
-    assert (
-        "No guest" in parse_page(await bakery.post_form(f"{ROOMS}/{entry['room']}/link", **{"from": "list"}), 400).text
-    )
+    assert "No guest" in parse_page(await bakery.post_form(f"{ROOMS}/{entry['room']}/link", source="list"), 400).text
 
 
 async def test_task_dependencies_survive_edits_in_a_long_plan(room: str, bakery: AdminSession) -> None:
     for number in range(22):
-        await submit_action(bakery, room, "task", title=f"Step {number:02}")
+        await submit_action(bakery, room, "save_task", title=f"Step {number:02}")
     last = [entry["key"] for entry in (await room_detail(bakery.node, room))["tasks"]][-1]
-    await submit_action(bakery, room, "task", key=last, after="\nStep 00\nStep 01")
+    await submit_action(bakery, room, "save_task", key=last, depends_on="\nStep 00\nStep 01")
     page = (await bakery.get(f"{ROOMS}/{room}")).text
-    assert page.count('name="after" value="') < 100, "the page must not list every task under every other"
-    form = page[page.index(f'id="task{last}"') :]
-    previous = re.search(r'name="was-after" value="([^"]*)"', form)
+    assert page.count('name="depends_on" value="') < 100, "the page must not list every task under every other"
+    form = page[page.index(f'id="save_task{last}"') :]
+    previous = re.search(r'name="original-depends_on" value="([^"]*)"', form)
     assert previous
     assert len(previous[1].split()) == 2
     await submit_action(
-        bakery, room, "task", key=last, title="The end", **{"was-after": previous[1], "after": f"\n{previous[1]}\n"}
+        bakery,
+        room,
+        "save_task",
+        key=last,
+        title="The end",
+        **{"original-depends_on": previous[1], "depends_on": f"\n{previous[1]}\n"},
     )
     await submit_action(
-        bakery, room, "task", key=last, **{"was-after": previous[1], "after": f"\n{previous[1]}\nStep 02"}
+        bakery,
+        room,
+        "save_task",
+        key=last,
+        **{"original-depends_on": previous[1], "depends_on": f"\n{previous[1]}\nStep 02"},
     )
     task = (await room_detail(bakery.node, room))["tasks"][-1]
-    assert (task["title"], [entry["title"] for entry in task["after"]]) == (
+    assert (task["title"], [entry["title"] for entry in task["depends_on"]]) == (
         "The end",
         ["Step 00", "Step 01", "Step 02"],
     )
@@ -273,8 +302,8 @@ async def test_task_dependencies_survive_edits_in_a_long_plan(room: str, bakery:
 
 async def test_guest_actions_are_rate_limited(node: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
     guest, solar = GuestBrowser(node), (await member_ids(node))["solar"]
-    room_path = (await guest.post("/goal", {"goal": "Warm", "name": "Gil", "ask": solar})).headers["Location"]
-    fields = {"act": "say", "text": "Again!"}
+    room_path = (await guest.post("/goal", {"goal": "Warm", "name": "Gil", "invite": solar})).headers["Location"]
+    fields = {"action": "comment", "text": "Again!"}
     frozen_env = replace(node.node.context.env, monotonic_ms=lambda: 0)
     monkeypatch.setattr(node.node.context, "env", frozen_env)
     assert {(await guest.post(room_path, fields)).status for _ in range(checkout.MAX_ROOM_ACTIONS_PER_MINUTE)} == {303}
@@ -285,7 +314,7 @@ async def test_guest_actions_are_rate_limited(node: RunningNode, monkeypatch: py
 
 async def test_guest_goals_respect_the_hourly_setting(node: RunningNode) -> None:
     guest, solar = GuestBrowser(node), (await member_ids(node))["solar"]
-    fields = {"goal": "Warm", "name": "Gil", "ask": solar}
+    fields = {"goal": "Warm", "name": "Gil", "invite": solar}
     core = node.node.context
     core.config = replace(core.config, guests_an_hour=1)
     assert (await guest.post("/goal", fields)).status == 303
@@ -296,68 +325,89 @@ async def test_guest_goals_respect_the_hourly_setting(node: RunningNode) -> None
 
 
 async def test_conflicting_edit_is_shown_and_resolved(room_coop: RoomEnvironment, room: str) -> None:
-    room_coop.perform("bakery", room, "task", {"title": "Roof"})
+    room_coop.perform("bakery", room, "save_task", {"title": "Roof"})
     (task,) = room_coop.view_room("bakery", room)["tasks"]
     room_coop.net.run_operation(
         "bakery",
         room_operations.perform_room_action,
         room=room,
-        act="task",
+        action="save_task",
         data={"key": task["key"], "title": "Flat roof"},
     )
-    room_coop.perform("solar", room, "task", {"key": task["key"], "title": "Steep roof"})
+    room_coop.perform("solar", room, "save_task", {"key": task["key"], "title": "Steep roof"})
     (task,) = room_coop.view_room("bakery", room)["tasks"]
-    (other,) = task["beside"]
+    (other,) = task["conflicts"]
     async with serve_member(room_coop.net, "bakery") as node:
         member = await log_in_admin(node)
-        assert f"{other['who']} made a conflicting edit" in parse_page(await member.get(f"{ROOMS}/{room}")).text
-        fields = {"key": task["key"], "field": "title", "whose": other["who"]}
-        await submit_action(member, room, "settle", **fields)
+        assert f"{other['author']} made a conflicting edit" in parse_page(await member.get(f"{ROOMS}/{room}")).text
+        fields = {"key": task["key"], "field": "title", "author": other["author"]}
+        await submit_action(member, room, "resolve_conflict", **fields)
         (resolved,) = (await room_detail(node, room))["tasks"]
-        assert (resolved["title"], resolved["beside"]) == (other["value"], [])
+        assert (resolved["title"], resolved["conflicts"]) == (other["value"], [])
         assert (
             "already been resolved"
-            in parse_page(await member.post_form(f"{ROOMS}/{room}", act="settle", **fields), 400).text
+            in parse_page(await member.post_form(f"{ROOMS}/{room}", action="resolve_conflict", **fields), 400).text
         )
 
 
 async def test_editing_one_field_keeps_concurrent_changes(room: str, bakery: AdminSession) -> None:
     """Another participant edits the items while the form is open."""
     table = "price = 8\nsaving = 3"
-    await submit_action(bakery, room, "task", title="Roof", text="The old one")
-    await submit_action(bakery, room, "scenario", name="Panels", table=table)
+    await submit_action(bakery, room, "save_task", title="Roof", text="The old one")
+    await submit_action(bakery, room, "save_scenario", name="Panels", table=table)
     detail = await room_detail(bakery.node, room)
     task, scenario = detail["tasks"][0]["key"], detail["scenarios"][0]["key"]
     page = parse_page(await bakery.get(f"{ROOMS}/{room}"))
-    assert ("input", {"type": "hidden", "name": "was-title", "value": "Roof"}) in page.tags
+    assert ("input", {"type": "hidden", "name": "original-title", "value": "Roof"}) in page.tags
     for action, fields in (
-        ("task", {"key": task, "title": "Flat roof", "who": "solar"}),
-        ("scenario", {"key": scenario, "rows": ["price = 9"]}),
+        ("save_task", {"key": task, "title": "Flat roof", "assignee": "solar"}),
+        ("save_scenario", {"key": scenario, "rows": ["price = 9"]}),
     ):
-        await bakery.node.perform(room_operations.perform_room_action, room=room, act=action, data=fields)
-    task_before = {"was-title": "Roof", "was-text": "The old one", "was-who": "", "was-state": "open", "was-due": ""}
+        await bakery.node.perform(room_operations.perform_room_action, room=room, action=action, data=fields)
+    task_before = {
+        "original-title": "Roof",
+        "original-text": "The old one",
+        "original-assignee": "",
+        "original-status": "open",
+        "original-due": "",
+    }
     await submit_action(
-        bakery, room, "task", key=task, title="Roof", text="The old one", who="", due="", state="doing", **task_before
+        bakery,
+        room,
+        "save_task",
+        key=task,
+        title="Roof",
+        text="The old one",
+        assignee="",
+        due="",
+        status="in_progress",
+        **task_before,
     )
-    scenario_before = {"was-name": "Panels", "was-table": table, "was-text": ""}
+    scenario_before = {"original-name": "Panels", "original-table": table, "original-text": ""}
     changed = table.replace("3", "4").replace("\n", "\r\n")
     await submit_action(
-        bakery, room, "scenario", key=scenario, name="Panels", table=changed, text="", **scenario_before
+        bakery, room, "save_scenario", key=scenario, name="Panels", table=changed, text="", **scenario_before
     )
     detail = await room_detail(bakery.node, room)
-    assert [detail["tasks"][0][name] for name in ("title", "who", "state")] == ["Flat roof", "solar", "doing"]
-    assert [row["said"] for row in detail["scenarios"][0]["rows"]] == ["9", "4"]
+    assert [detail["tasks"][0][name] for name in ("title", "assignee", "status")] == [
+        "Flat roof",
+        "solar",
+        "in_progress",
+    ]
+    assert [row["source"] for row in detail["scenarios"][0]["rows"]] == ["9", "4"]
 
 
 async def test_expiring_item_can_be_renewed(room: str, bakery: AdminSession) -> None:
-    await submit_action(bakery, room, "close", result="reached", why="it is")
-    await submit_action(bakery, room, "renewal", title="Care of the panels", ends="2027-01-20", days="30")
+    await submit_action(bakery, room, "close", result="reached", reason="it is")
+    await submit_action(
+        bakery, room, "save_renewal", title="Care of the panels", expires="2027-01-20", notice_days="30"
+    )
     assert "expires on" in parse_page(await bakery.get(f"{ROOMS}/{room}")).text
     assert "Decide on renewal" in parse_page(await bakery.get(ROOMS)).text
     key = (await room_detail(bakery.node, room))["renewals"][0]["key"]
-    await submit_action(bakery, room, "renew", key=key, answer="renew", until="2031-01-20")
+    await submit_action(bakery, room, "decide_renewal", key=key, decision="renew", expires="2031-01-20")
     assert "expires on" not in parse_page(await bakery.get(f"{ROOMS}/{room}")).text
-    await submit_action(bakery, room, "renew", key=key, answer="next")
+    await submit_action(bakery, room, "decide_renewal", key=key, decision="next_goal")
     assert (await room_detail(bakery.node, room))["title"] == "Care of the panels"
 
 
@@ -365,32 +415,38 @@ async def test_buyer_previews_and_writes_a_testimonial(
     room_coop: RoomEnvironment, room: str, bakery: AdminSession
 ) -> None:
     room_coop.perform("solar", room, "agree")
-    await submit_action(bakery, room, "reading", value="2500")
+    await submit_action(bakery, room, "add_reading", value="2500")
     assert "Testimonials" not in parse_page(await bakery.get(f"{ROOMS}/{room}")).text
-    await submit_action(bakery, room, "close", result="reached", why="it is")
+    await submit_action(bakery, room, "close", result="reached", reason="it is")
     before = parse_page(await bakery.get(f"{ROOMS}/{room}")).text
     for expected in ("This is how it will look on the profile of solar", "5,200 → 2,500"):
         assert expected in before
     solar = f"{(await member_ids(bakery.node))['solar']}00"
     assert (
         "is not a number"
-        in parse_page(await bakery.post_form(f"{ROOMS}/{room}", act="vouch", key=solar, hours="x"), 400).text
+        in parse_page(
+            await bakery.post_form(f"{ROOMS}/{room}", action="write_testimonial", key=solar, hours="x"), 400
+        ).text
     )
-    await submit_action(bakery, room, "vouch", key=solar, text="They came when it snowed.", hours="2")
+    await submit_action(bakery, room, "write_testimonial", key=solar, text="They came when it snowed.", hours="2")
     assert "They came when it snowed." in parse_page(await bakery.get(f"{ROOMS}/{room}")).text
 
 
 async def test_seller_publishes_a_received_testimonial(room_coop: RoomEnvironment, room: str) -> None:
-    room_coop.perform("bakery", room, "close", {"result": "partly", "why": "so it is"})
+    room_coop.perform("bakery", room, "close", {"result": "partly", "reason": "so it is"})
     room_coop.post.execute(
-        "bakery", testimonial_operations.write_testimonial, room=room, who="solar", text="They came when it snowed."
+        "bakery",
+        testimonial_operations.write_testimonial,
+        room=room,
+        participant="solar",
+        text="They came when it snowed.",
     )
     async with serve_member(room_coop.net, "solar") as node:
         member = await log_in_admin(node)
         text = parse_page(await member.get(f"{ROOMS}/{room}")).text
         assert "The buyer's testimonial about you" in text
         (testimonial,) = (await node.perform(testimonial_operations.list_testimonials))["references"]
-        await submit_action(member, room, "publish", key=testimonial["key"])
+        await submit_action(member, room, "publish_testimonial", key=testimonial["key"])
         assert "Published on" in parse_page(await member.get(f"{ROOMS}/{room}")).text
         assert "They came when it snowed." in (await GuestBrowser(node).page(f"/members/{testimonial['member']}")).text
 
@@ -398,14 +454,16 @@ async def test_seller_publishes_a_received_testimonial(room_coop: RoomEnvironmen
 async def test_orders_can_be_linked_to_tasks(room_coop: RoomEnvironment, room: str, bakery: AdminSession) -> None:
     set_up_seller(room_coop, "solar")
     order, other = place_order(room_coop), place_order(room_coop)
-    await submit_action(bakery, room, "task", title="Mount them", needs="25 panels")
-    await submit_action(bakery, room, "task", title="Clean them", needs="1 brush")
+    await submit_action(bakery, room, "save_task", title="Mount them", supplies="25 panels")
+    await submit_action(bakery, room, "save_task", title="Clean them", supplies="1 brush")
     page = parse_page(await bakery.get(f"{ROOMS}/{room}")).text
     assert "Find products for this plan" in page
     assert "Select orders" in page
-    assert "Enter an order number" in parse_page(await bakery.post_form(f"{ROOMS}/{room}", act="order"), 400).text
+    assert (
+        "Enter an order number" in parse_page(await bakery.post_form(f"{ROOMS}/{room}", action="link_order"), 400).text
+    )
     task = (await room_detail(bakery.node, room))["tasks"][0]["key"]
-    await submit_action(bakery, room, "order", order=f"{order}\n{other}", task=task)
+    await submit_action(bakery, room, "link_order", order=f"{order}\n{other}", task=task)
     assert [entry["task"] for entry in (await room_detail(bakery.node, room))["orders"]] == [task] * 2
     text = parse_page(await bakery.get(f"{ROOMS}/{room}")).text
     assert "Select orders" not in text
@@ -413,7 +471,7 @@ async def test_orders_can_be_linked_to_tasks(room_coop: RoomEnvironment, room: s
 
 
 async def test_room_export_and_calendar_feed(room: str, bakery: AdminSession) -> None:
-    await submit_action(bakery, room, "task", title="Mount them", due="2031-03-01")
+    await submit_action(bakery, room, "save_task", title="Mount them", due="2031-03-01")
     response = await bakery.get(f"{ROOMS}/{room}/export")
     assert "attachment" in response.headers["Content-Disposition"]
     assert "Mount them" in response.text
@@ -431,22 +489,22 @@ async def test_room_export_and_calendar_feed(room: str, bakery: AdminSession) ->
 @pytest.mark.parametrize(
     ("fields", "expected"),
     [
-        ({"act": "vouch", "key": ""}, "No participant is named"),
-        ({"act": "vouch", "key": "{solar}", "hours": "-1"}, "Enter the number of hours"),
-        ({"act": "vouch", "key": "{solar}", "hours": "9" * 20}, "has too many digits"),
-        ({"act": "vouch", "key": "{solar}", "hours": "1e400"}, "is not a number"),
-        ({"act": "vouch", "key": "{solar}", "text": "x" * 9_000}, "could not be saved"),
-        ({"act": "vouch", "key": "{me}"}, "No participant is named"),
-        ({"act": "publish", "key": ""}, "Testimonial not found"),
-        ({"act": "publish", "key": "zz\x00"}, "Testimonial not found"),
-        ({"act": ""}, "Unknown room action"),
+        ({"action": "write_testimonial", "key": ""}, "No participant is named"),
+        ({"action": "write_testimonial", "key": "{solar}", "hours": "-1"}, "Enter the number of hours"),
+        ({"action": "write_testimonial", "key": "{solar}", "hours": "9" * 20}, "has too many digits"),
+        ({"action": "write_testimonial", "key": "{solar}", "hours": "1e400"}, "is not a number"),
+        ({"action": "write_testimonial", "key": "{solar}", "text": "x" * 9_000}, "could not be saved"),
+        ({"action": "write_testimonial", "key": "{me}"}, "No participant is named"),
+        ({"action": "publish_testimonial", "key": ""}, "Testimonial not found"),
+        ({"action": "publish_testimonial", "key": "zz\x00"}, "Testimonial not found"),
+        ({"action": ""}, "Unknown room action"),
     ],
 )
 async def test_invalid_action_shows_an_error(
     room: str, bakery: AdminSession, fields: dict[str, str], expected: str
 ) -> None:
     members = await member_ids(bakery.node)
-    await submit_action(bakery, room, "close", result="partly", why="so it is")
+    await submit_action(bakery, room, "close", result="partly", reason="so it is")
     typed = {
         name: value.format(solar=f"{members['solar']}00", me=f"{members['bakery']}00") for name, value in fields.items()
     }

@@ -13,7 +13,7 @@ from coopnode import goal_rooms
 from tests.unit.governance.test_calendar import parse_events
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node
 
-GOAL = {"goal": "Halve the energy bill", "measures": ["Energy [kWh]: 5200 -> 2600 by 2031-12-31"]}
+GOAL = {"goal": "Halve the energy bill", "metrics": ["Energy [kWh]: 5200 -> 2600 by 2031-12-31"]}
 ROOM_REQUEST = {"name": "Gil", "title": "Energy", "goal": GOAL, "invite": ["Solar"]}
 
 
@@ -36,13 +36,13 @@ async def test_guest_opens_a_room_and_adds_a_task(node: RunningNode) -> None:
     opened = await post_json(node, "", ROOM_REQUEST)
     link = opened["link"]
     assert opened["page"] == f"{node.url}/room/{link}"
-    assert (opened["role"], [entry["name"] for entry in opened["people"]]) == ("buyer", ["Gil", "Solar"])
+    assert (opened["role"], [entry["name"] for entry in opened["participants"]]) == ("buyer", ["Gil", "Solar"])
     updated = await post_json(
-        node, f"/{link}", {"act": "task", "data": {"title": "Look at the oven", "due": "2031-01-02"}}
+        node, f"/{link}", {"action": "save_task", "data": {"title": "Look at the oven", "due": "2031-01-02"}}
     )
     assert updated["tasks"][0]["title"] == "Look at the oven"
     detail = await node.json(f"/api/v1/rooms/{link}")
-    assert detail["proposals"][0]["measures"][0]["from"] == "5200"
+    assert detail["proposals"][0]["metrics"][0]["baseline"] == "5200"
     assert "link" not in detail
     calendar = await node.get(f"/room/{link}/plan.ics")
     assert calendar.headers["Cache-Control"] == "no-store"
@@ -52,7 +52,7 @@ async def test_guest_opens_a_room_and_adds_a_task(node: RunningNode) -> None:
 async def test_member_calendar_has_a_private_url(node: RunningNode) -> None:
     opened = await node.perform(goal_rooms.operations.open_room, title="Energy")
     task = {"title": "Bake", "due": "2031-01-02"}
-    await node.perform(goal_rooms.operations.perform_room_action, room=opened["room"], act="task", data=task)
+    await node.perform(goal_rooms.operations.perform_room_action, room=opened["room"], action="save_task", data=task)
     path = (await node.perform(goal_rooms.calendar.get_calendar_url))["path"]
     assert "SUMMARY:Bake" in (await node.get(path)).text
     assert (await node.get("/calendar/x.ics")).status == 404
@@ -63,11 +63,11 @@ async def test_member_calendar_has_a_private_url(node: RunningNode) -> None:
     [
         ("", ROOM_REQUEST | {"name": ""}, 400),
         ("", ROOM_REQUEST | {"invite": ["Nobody"]}, 404),
-        ("", ROOM_REQUEST | {"goal": {"goal": "x", "measures": 5}}, 400),
-        ("/none", {"act": "say", "data": {"text": "x"}}, 404),
-        ("/{link}", {"act": "dance"}, 404),
-        ("/{link}", {"act": "say"}, 400),
-        ("/{link}", {"act": "say", "data": {"text": 5}}, 400),
+        ("", ROOM_REQUEST | {"goal": {"goal": "x", "metrics": 5}}, 400),
+        ("/none", {"action": "comment", "data": {"text": "x"}}, 404),
+        ("/{link}", {"action": "dance"}, 404),
+        ("/{link}", {"action": "comment"}, 400),
+        ("/{link}", {"action": "comment", "data": {"text": 5}}, 400),
     ],
 )
 async def test_invalid_request_is_rejected(node: RunningNode, path: str, body: Any, status: int) -> None:

@@ -59,15 +59,15 @@ async def test_member_is_notified_once_per_channel(
 ) -> None:
     configure(room_coop, "solar", webhook_url=inbox.url, **mail_settings(smtp))
     room = room_coop.open_room("bakery", "solar", goal=GOAL)
-    room_coop.perform("bakery", room, "say", {"text": "what is your price?"})
-    room_coop.perform("bakery", room, "say", {"text": "and when?"})
+    room_coop.perform("bakery", room, "comment", {"text": "what is your price?"})
+    room_coop.perform("bakery", room, "comment", {"text": "and when?"})
     async with running_notifier(room_coop, "solar") as node:
         await wait_until(lambda: len(inbox.received) == len(smtp.received) == 2)
         await let_scheduler_run(node)
     assert len(inbox.received) == len(smtp.received) == 2, "unread messages trigger a single notification"
     bodies = [message[0] for message in inbox.received]
     assert [(message["kind"], message["step"], message["room"]) for message in bodies] == [
-        ("room", step, room) for step in ("invited", "said")
+        ("room", step, room) for step in ("invited", "commented")
     ]
     assert f"/admin/rooms/{room}" in smtp.received[0].get_content()
     for text in (*(message["text"] for message in bodies), *(message.as_string() for message in smtp.received)):
@@ -79,7 +79,7 @@ async def test_guest_notification_includes_the_room_link(room_coop: RoomEnvironm
     room = room_coop.open_room("bakery", "solar")
     link = room_coop.invite("bakery", room, guest="Gil", email="gil@example.org")["link"]
     for text in ("Hello", "Are you there?"):
-        room_coop.perform("solar", room, "say", {"text": text})
+        room_coop.perform("solar", room, "comment", {"text": text})
     async with running_notifier(room_coop, "bakery") as node:
         await wait_until(lambda: len([message for message in smtp.received if message["To"] == "gil@example.org"]) == 2)
         await let_scheduler_run(node)
@@ -96,17 +96,17 @@ def test_notifications_resume_after_viewing_and_stop_on_removal(room_coop: RoomE
     configure(room_coop, "bakery", smtp_server="mail.example", email="bea@example.org")
     room = room_coop.open_room("bakery", "solar")
     room_coop.invite("bakery", room, guest="Gil", email="gil@example.org")
-    room_coop.perform("solar", room, "say", {"text": "One"})
+    room_coop.perform("solar", room, "comment", {"text": "One"})
     room_coop.net.run_operation("bakery", room_operations.mark_room_seen, room=room, seat=1)
-    room_coop.perform("solar", room, "say", {"text": "Two"})
+    room_coop.perform("solar", room, "comment", {"text": "Two"})
     to_guest = [message.body["step"] for message in due_notifications(room_coop, "bakery") if message.recipient]
-    assert to_guest == ["invited", "said", "said"]
-    room_coop.perform("bakery", room, "remove", {"who": "Gil"})
-    room_coop.perform("solar", room, "say", {"text": "Three"})
+    assert to_guest == ["invited", "commented", "commented"]
+    room_coop.perform("bakery", room, "remove_participant", {"participant": "Gil"})
+    room_coop.perform("solar", room, "comment", {"text": "Three"})
     assert [message.body["step"] for message in due_notifications(room_coop, "bakery") if message.recipient] == [
         "invited",
-        "said",
-        "said",
+        "commented",
+        "commented",
         "removed",
     ]
 
@@ -115,11 +115,11 @@ def test_deleted_room_sends_no_notifications(room_coop: RoomEnvironment) -> None
     configure(room_coop, "solar", webhook_url="https://x")
     room = room_coop.open_room("bakery", "solar")
     assert len(due_notifications(room_coop, "solar", DeliveryChannel.WEBHOOK)) == 1
-    room_coop.perform("bakery", room, "close", {"result": "reached", "why": "done"})
+    room_coop.perform("bakery", room, "close", {"result": "reached", "reason": "done"})
     room_coop.net.run_operation("solar", room_operations.delete_room, room=room)
     assert due_notifications(room_coop, "solar", DeliveryChannel.WEBHOOK) == []
 
 
-@pytest.mark.parametrize("news", list(RoomNotificationKind))
-def test_every_notification_kind_has_a_message(news: RoomNotificationKind) -> None:
-    assert goal_rooms.describe_update(news).endswith(".")
+@pytest.mark.parametrize("kind", list(RoomNotificationKind))
+def test_every_notification_kind_has_a_message(kind: RoomNotificationKind) -> None:
+    assert goal_rooms.describe_update(kind).endswith(".")

@@ -15,12 +15,12 @@ DAY_MS = goal_rooms.DAY_MS
 
 def make_metric(first: str | None, to: str, *values: str) -> Any:
     """Return a metric with a reading every ten days and a deadline on day 100."""
-    readings = [{"on_ms": 10 * day * DAY_MS, "at_ms": 0, "value": value} for day, value in enumerate(values, 1)]
-    return {"from": first, "to": to, "by_ms": 100 * DAY_MS, "readings": readings}
+    readings = [{"date_ms": 10 * day * DAY_MS, "at_ms": 0, "value": value} for day, value in enumerate(values, 1)]
+    return {"baseline": first, "target": to, "due_ms": 100 * DAY_MS, "readings": readings}
 
 
 @pytest.mark.parametrize(
-    ("first", "to", "values", "far"),
+    ("first", "to", "values", "percent"),
     [
         ("100", "0", ("75", "50"), 50),
         ("0", "10", ("12",), 100),
@@ -29,8 +29,8 @@ def make_metric(first: str | None, to: str, *values: str) -> Any:
         (None, "10", (), None),
     ],
 )
-def test_metric_progress_percentage(first: str | None, to: str, values: tuple[str, ...], far: int | None) -> None:
-    assert goal_rooms.build_progress_chart(make_metric(first, to, *values), 0)["far"] == far
+def test_metric_progress_percentage(first: str | None, to: str, values: tuple[str, ...], percent: int | None) -> None:
+    assert goal_rooms.build_progress_chart(make_metric(first, to, *values), 0)["percent"] == percent
 
 
 def test_plan_and_readings_share_one_scale() -> None:
@@ -47,7 +47,7 @@ def test_scenarios_are_compared_and_charted() -> None:
     assert goal_rooms.format_range(lines[1]["cells"][0]) == "70 … 90"
     (chart,) = goal_rooms.build_scenario_charts(lines)
     assert chart["bars"] == [
-        {"likely": "80", "bar": {"x": 0, "wide": 889}, "range": {"x": 778, "wide": 222}},
+        {"likely": "80", "bar": {"x": 0, "width": 889}, "range": {"x": 778, "width": 222}},
         None,
     ]
 

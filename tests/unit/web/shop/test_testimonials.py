@@ -16,7 +16,7 @@ async def test_published_testimonials_are_public(net: InMemoryCoop) -> None:
     for name in ("anna", "bert"):
         net.run_operation(name, lambda tables, core: (None, core.publish_contact(tables, [])))
     anna = net["anna"].member_id.hex()
-    measures = [
+    metrics = [
         ["Energy", "kWh", "5200.5", "2600", "2500"],
         ["Noise", "dB", None, "30", None],
         ["Ok", "", "1", "2", "2"],
@@ -26,7 +26,7 @@ async def test_published_testimonials_are_public(net: InMemoryCoop) -> None:
         assert "Testimonials" not in plain.text
         await node.publish(
             make_testimonial_record(
-                sign_testimonial(net, "bert", "anna", goal="Save", text=HOSTILE_TEXT, measures=measures, minutes=90)
+                sign_testimonial(net, "bert", "anna", goal="Save", text=HOSTILE_TEXT, metrics=metrics, minutes=90)
             ),
             make_testimonial_record(
                 sign_testimonial(net, "bert", "anna", goal="Bake", result="partly", seat=3, minutes=30)
@@ -49,8 +49,8 @@ async def test_published_testimonials_are_public(net: InMemoryCoop) -> None:
 async def test_member_publishes_and_hides_testimonials(net: InMemoryCoop) -> None:
     scenario = create_environment(net.path / "house", "bakery", "solar")
     room = scenario.open_room("bakery", "solar", goal=GOAL)
-    scenario.perform("bakery", room, "close", {"result": "reached", "why": "it works"})
-    key = scenario.post.execute("bakery", testimonial_operations.write_testimonial, room=room, who="solar")[
+    scenario.perform("bakery", room, "close", {"result": "reached", "reason": "it works"})
+    key = scenario.post.execute("bakery", testimonial_operations.write_testimonial, room=room, participant="solar")[
         "reference"
     ]["key"]
     solar = scenario.net["solar"]

@@ -22,8 +22,8 @@ from tests.unit.protocol.room_harness import (
 
 NEXT_KEY_EPOCH = EPOCHS_PER_KEY
 """The first epoch of the second key."""
-COMMENT = {"do": "say", "text": "Hello"}
-NEW_KEY = {"do": "new_key"}
+COMMENT = {"type": "comment", "text": "Hello"}
+NEW_KEY = {"type": "new_key"}
 
 
 def make_full_room() -> RoomReplica:
@@ -48,10 +48,10 @@ def test_stolen_key_entries_are_superseded_after_key_change() -> None:
     replica = make_full_room()
     thief = copy_replica(replica)
     seen = replica.write_entry(SELLER, COMMENT)
-    stolen = thief.write_entry(SELLER, {"do": "say", "text": "Send the money elsewhere"})
+    stolen = thief.write_entry(SELLER, {"type": "comment", "text": "Send the money elsewhere"})
     replica.write_entry(SELLER, NEW_KEY, epoch=NEXT_KEY_EPOCH)
     replica.merge(thief)
-    more = thief.write_entry(SELLER, {"do": "leave", "why": ""})
+    more = thief.write_entry(SELLER, {"type": "leave", "reason": ""})
     replica.merge(thief)
     assert replica.get_rejections(seen) == [None], "the member's own entries remain valid"
     assert replica.get_rejections(stolen) == replica.get_rejections(more) == [RejectionReason.SUPERSEDED]
@@ -103,7 +103,7 @@ def test_repeated_key_change_keeps_previously_seen_entries() -> None:
     own = replica.write_entry(SELLER, COMMENT)
     replica.write_entry(SELLER, NEW_KEY, epoch=NEXT_KEY_EPOCH)
     thief.write_entry(SELLER, NEW_KEY, epoch=NEXT_KEY_EPOCH)
-    stolen = late.write_entry(SELLER, {"do": "say", "text": "Pay someone else"})
+    stolen = late.write_entry(SELLER, {"type": "comment", "text": "Pay someone else"})
     before = copy_replica(replica)
     replica.merge(thief)
     reduce_incrementally(before, replica)
@@ -128,8 +128,8 @@ def test_new_epoch_without_key_change_excludes_nothing() -> None:
 CHANGES = (
     COMMENT,
     NEW_KEY,
-    {"do": "leave", "why": ""},
-    {"do": "put", "what": "task", "key": item_key(0), "set": {"title": "a"}},
+    {"type": "leave", "reason": ""},
+    {"type": "upsert", "kind": "task", "key": item_key(0), "set": {"title": "a"}},
 )
 
 
@@ -156,9 +156,11 @@ def test_participant_who_left_repeatedly_can_be_reinvited() -> None:
     replica = make_full_room()
     stale_replica = copy_replica(replica)
     for _ in range(3):
-        replica.write_entry(EXPERT, {"do": "leave", "why": ""})
+        replica.write_entry(EXPERT, {"type": "leave", "reason": ""})
     stale_entry = stale_replica.write_entry(EXPERT, COMMENT)
     replica.merge(stale_replica)
     assert replica.get_rejections(stale_entry) == [RejectionReason.NOT_A_PARTY]
-    assert replica.apply_change(BUYER, "invite", who=EXPERT, name="Expert", role="expert", past="all") is None
+    assert (
+        replica.apply_change(BUYER, "invite", party=EXPERT, name="Expert", role="expert", history_access="all") is None
+    )
     assert replica.get_rejections(replica.write_entry(EXPERT, COMMENT)) == [None]

@@ -1,4 +1,4 @@
-"""Exclusion of entries written by non-participants or with a replaced key.
+"""Write authorization: rejects entries by non-participants and entries signed with a replaced key.
 
 A departed participant or the thief of an old key could keep writing on old parents, as if unaware of the change. A
 departure or key rotation therefore also excludes the entries concurrent with it. These events are indexed as bitmasks
@@ -19,8 +19,8 @@ from coopnode.protocol.goal_rooms.models import GoalRoom, RoomChange
 from coopnode.protocol.messaging.messages import get_party_member_id
 
 
-class EntryExclusions:
-    """Index of departures and key rotations, used to check a suffix of the causal order."""
+class EntryAuthorizer:
+    """Checks the authors and keys of entries against an index of departures and key rotations."""
 
     def __init__(self, room: GoalRoom, causal_order: CausalOrder, entries: Sequence[RoomEntry]) -> None:
         """Prepare to check *entries*, which are the whole order or a suffix of it."""
@@ -146,7 +146,7 @@ def _get_changes(payload: Any) -> Sequence[RoomChange]:
 def _get_departing_party(author: bytes, buyer: bytes, change: RoomChange) -> bytes:
     """Return the party that a change removes, or the buyer (who cannot leave) if there is none."""
     if _is_valid_change(ChangeKind.REMOVE, change) and author == buyer:
-        party: bytes = change["who"]
+        party: bytes = change["party"]
         return party
     return author if _is_valid_change(ChangeKind.LEAVE, change) else buyer
 
@@ -154,6 +154,6 @@ def _get_departing_party(author: bytes, buyer: bytes, change: RoomChange) -> byt
 def _is_valid_change(kind: ChangeKind, change: RoomChange) -> bool:
     """Return whether a change is well-formed and of the given kind."""
     try:
-        return change.get("do") == kind and changes.validate_change(change) is kind
+        return change.get("type") == kind and changes.validate_change(change) is kind
     except ProtocolError:
         return False
