@@ -96,7 +96,7 @@ def test_verifier_agrees_on_testimonials(backend: str) -> None:
     chain.commit_block()
     good = make_testimonial(coop_id=chain.coop_id)
     by_guest = make_testimonial(
-        coop_id=chain.coop_id, buyer=make_party_id(ANNA.member_id, 1), text="", minutes=0, measures=[]
+        coop_id=chain.coop_id, buyer=make_party_id(ANNA.member_id, 1), text="", minutes=0, metrics=[]
     )
     examples = [
         (make_proof(chain, good), "yes"),
