@@ -46,7 +46,7 @@ class ChainGenerator:
             actions = [*self._tally_actions(), *self._admit_actions()]
             if half_day % 2 == 0:
                 actions.append(
-                    {"act": "open", "proposal": self.builder.sign_proposal().signed.to_bytes(), "seconds": []}
+                    {"kind": "open", "proposal": self.builder.sign_proposal().signed.to_bytes(), "seconds": []}
                 )
             certificates.append(self.builder.append_block(actions))
         return certificates
@@ -66,7 +66,7 @@ class ChainGenerator:
             fields = {"invitation": invitation.slot, "name": "A member", "log": list(keys.identity_log)}
             application = builder.sign_statement(keys.identity.member_id, statements.APPLICATION, **fields)
             signed = [statement.signed.to_bytes() for statement in (invitation, application)]
-            yield {"act": "admit", "invitation": signed[0], "application": signed[1]}
+            yield {"kind": "admit", "invitation": signed[0], "application": signed[1]}
 
     def _tally_actions(self) -> Iterator[Action]:
         """Tally the polls that are due."""
@@ -84,9 +84,9 @@ class ChainGenerator:
                 voters += 1
         result: list[Any] = [voters, 0, voters > 1, [], [["votes", [], [], [voters, 0]]]]
         return {
-            "act": "count",
+            "kind": "count",
             "poll": poll.poll_id,
-            "moment": poll.count_index,
+            "count_index": poll.count_index,
             "lists": [[teller, bytes(32)] for teller in tellers],
             "ballots": bytes(32),
             "voted": bytes(bits),
@@ -99,7 +99,7 @@ def benchmark_chain_verification(members: int, years: int) -> Iterator[Benchmark
     generator = ChainGenerator(members)
     certificates = generator.generate(years)
     builder = generator.builder
-    params = {"members": members, "years": years, "pages": len(certificates)}
+    params = {"members": members, "years": years, "blocks": len(certificates)}
 
     started = time.process_time()
     membership = core_membership.membership_from_genesis(blocks.verify_genesis(builder.bundle, builder.coop_id))

@@ -110,7 +110,7 @@ class ChainBuilder:
             window_ms=0,
             hidden=False,
             review_ms=0,
-            effect={"what": "resolve"},
+            effect={"kind": "resolve"},
         )
 
     def append_block(self, actions: Sequence[Action]) -> bytes:
@@ -125,11 +125,11 @@ class ChainBuilder:
             **position,
             parent=state.block_id,
             time_ms=self.now_ms,
-            acts=list(actions),
+            actions=list(actions),
             state=next_state.state_hash,
         )
         signers = state.tellers[: quorum_size(len(state.tellers))]
-        finals = [self.sign_statement(teller, FINAL, **position, page=block.statement_id) for teller in signers]
+        finals = [self.sign_statement(teller, FINAL, **position, block=block.statement_id) for teller in signers]
         identities = {**self.membership.identities, **known_identities.get_updated_identities(next_state)}
         self.membership = replace(
             self.membership, roster=replace(next_state, block_id=block.statement_id), identities=identities

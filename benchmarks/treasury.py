@@ -25,7 +25,7 @@ GUEST_SHARE = 0.3
 """Share of sales to guests on the seller's own node."""
 START_MS, YEAR_MS = 1_767_225_600_000, 365 * 86_400_000
 FEE_BP = 200
-POLICY: dict[str, PolicyValue] = {"refund_key": "trade", "reserve_bp": 2_000}
+POLICY: dict[str, PolicyValue] = {"refund_basis": "trade", "reserve_bp": 2_000}
 
 
 def benchmark_treasury(count: int) -> Iterator[BenchmarkResult]:

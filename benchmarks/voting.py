@@ -41,7 +41,7 @@ class PollSimulation:
     """One poll, with two nodes that receive all of its messages."""
 
     def __init__(self, base: Path, members: int) -> None:
-        self.builder = builder = ChainBuilder(members, {"late_ms": 0})
+        self.builder = builder = ChainBuilder(members, {"poll_extension_ms": 0})
         builder.admit_all()
         ids = [identity.member_id for identity in builder.identities]
         self.cost = PollCost()
@@ -94,7 +94,7 @@ class PollSimulation:
         lists = [statement for statement in published if statement.kind == BALLOT_LIST]
         if lists:
             ballot_list = ballot_lists.assemble_ballot_lists(lists, [self.teller_id])[self.teller_id]
-            poll_fields = {"poll": lists[0].fields["poll"], "count_index": lists[0].fields["moment"]}
+            poll_fields = {"poll": lists[0].fields["poll"], "count_index": lists[0].fields["count_index"]}
             parts = ballot_lists.encode_list_parts(ballot_list.ids, [ballot_list], **poll_fields)
             self.deliver(
                 [self.builder.sign_statement(teller, BALLOT_LIST, **part) for teller in others for part in parts], phase
@@ -103,7 +103,7 @@ class PollSimulation:
             position: dict[str, Any] = {name: block.fields[name] for name in ("teller_epoch", "slot")}
             for kind in (ACCEPT, FINAL):
                 votes = [
-                    self.builder.sign_statement(teller, kind, **position, page=block.statement_id) for teller in others
+                    self.builder.sign_statement(teller, kind, **position, block=block.statement_id) for teller in others
                 ]
                 self.deliver(votes[: quorum_size(len(state.tellers)) - 1], phase)
 
@@ -138,7 +138,7 @@ def _classify_statement(statement: SignedStatement) -> str:
     match statement.kind:
         case "ballot":
             return BALLOTS
-        case "seen" | "exhibit":
+        case "ballot_list" | "exhibit":
             return BALLOT_LISTS
         case _:
             return CONSENSUS

@@ -77,7 +77,13 @@ def _build_distributors_preset() -> CharterPreset:
 def _build_fast_preset() -> CharterPreset:
     """Build the preset without notice or waiting periods."""
     rules = {name: VotingRule(0, 1_000, 0, rule.threshold_bp, 0) for name, rule in DEFAULT_RULES.items()}
-    policy: dict[str, PolicyValue] = {"fee_bp": 0, "wait_ms": 0, "late_ms": 0, "settle_ms": 500, "reconvene_ms": 5_000}
+    policy: dict[str, PolicyValue] = {
+        "fee_bp": 0,
+        "wait_ms": 0,
+        "poll_extension_ms": 0,
+        "ballot_grace_ms": 500,
+        "reconvene_ms": 5_000,
+    }
     return CharterPreset("for testing: decisions take seconds; not for real votes", rules, policy)
 
 

@@ -324,7 +324,7 @@ def _admit_message(mailbox: MessageBox, message: DirectMessage) -> None:
     now_ms = context.env.now_ms()
     rfq = shopping_rfqs.find_rfq(tx, CatalogReader(tx, context), context.member_id, message.body["rfq"], now_ms)
     if rfq is None or rfq.is_expired(now_ms) or rfq.kind == shopping_rfqs.HELP_OFFER:
-        raise ProtocolError(RejectionReason.UNASKED, "this request is no longer open")
+        raise ProtocolError(RejectionReason.UNSOLICITED, "this request is no longer open")
     if message.number >= MAX_RESPONSE_REVISIONS:
         raise ProtocolError(RejectionReason.QUOTA, f"a response can be revised at most {MAX_RESPONSE_REVISIONS} times")
     recent = [

@@ -83,7 +83,7 @@ def get_term_end_warning(state: CoopState, now_ms: int) -> str | None:
 
 
 def _is_teller_election(poll: PollState) -> bool:
-    return bool(poll.effect["what"] == "elect" and poll.effect["office"] == effects.TELLERS_OFFICE)
+    return bool(poll.effect["kind"] == "elect" and poll.effect["office"] == effects.TELLERS_OFFICE)
 
 
 def _iter_rekey_proposals(tx: Transaction, context: NodeContext) -> Iterator[SignedStatement]:
@@ -96,7 +96,7 @@ def _iter_rekey_proposals(tx: Transaction, context: NodeContext) -> Iterator[Sig
     for proposal in (*pending, *(poll.proposal for poll in state.polls.values())):
         effect = proposal.fields["effect"]
         if (
-            effect["what"] != "rekey"
+            effect["kind"] != "rekey"
             or effect.get("member") != context.member_id
             or effect.get("statement") in own_key_log
         ):

@@ -138,10 +138,10 @@ def _record_tallies(
 ) -> None:
     for block in certificate.blocks:
         for action in block.actions:
-            if action["act"] != "count":
+            if action["kind"] != "count":
                 continue
             poll = before.roster.polls.get(action["poll"])
-            if (action["poll"], action["moment"]) in ballot_source.available:
+            if (action["poll"], action["count_index"]) in ballot_source.available:
                 report.recounted += 1
             elif poll is not None and poll.is_interim_count:
                 report.early_counts += 1
@@ -186,7 +186,7 @@ class _BallotSource:
             return None
         for ballot in ballots:
             statements.verify_author(ballot, self._membership.coop_id, self._membership.get_identity)
-        self.available.add((action["poll"], action["moment"]))
+        self.available.add((action["poll"], action["count_index"]))
         return ballots
 
 

@@ -70,7 +70,7 @@ def _iter_opened_polls(before: CoopState, after: CoopState) -> Iterator[BlockCha
             proposed = make_phrase(
                 "Poll opened: {title}, proposed by {member}", title=_quote_title(poll), member=proposal.member_id
             )
-            if proposal.fields["effect"]["what"] != "resolve":
+            if proposal.fields["effect"]["kind"] != "resolve":
                 proposed += make_phrase(
                     "; if passed, it {deed}", deed=labels.describe_effect(proposal.fields["effect"])
                 )
@@ -85,7 +85,7 @@ def _iter_opened_polls(before: CoopState, after: CoopState) -> Iterator[BlockCha
 
 def _iter_tallies(block: Block, before: CoopState, after: CoopState) -> Iterator[BlockChange]:
     for action in block.actions:
-        if action["act"] == "count":
+        if action["kind"] == "count":
             poll = before.polls[action["poll"]]
             count = voting.decode_count_result(action["result"])
             turnout = labels.format_turnout(count.voters, len(poll.voters), poll.quorum)
@@ -101,7 +101,7 @@ def _iter_tallies(block: Block, before: CoopState, after: CoopState) -> Iterator
 def _describe_result(poll: PollState, count: CountResult) -> Phrase:
     """Describe a tally. Candidates are kept as member IDs, ignoring the proposer's labels."""
     fields = poll.proposal.fields
-    if fields["effect"]["what"] != "elect":
+    if fields["effect"]["kind"] != "elect":
         return (labels.format_result(count, fields),)
     candidates = fields["effect"]["candidates"]
     placeholders = [f"\0{number}\0" for number in range(len(candidates))]
@@ -150,8 +150,8 @@ def _iter_ended_polls(before: CoopState, after: CoopState) -> Iterator[BlockChan
 
 
 def _iter_policy_changes(before: CoopState, after: CoopState) -> Iterator[BlockChange]:
-    for name, current in after.standing.items():
-        previous = before.standing.get(name)
+    for name, current in after.policy_entries.items():
+        previous = before.policy_entries.get(name)
         if previous is not None and previous.value == current.value:
             continue
         parameter = parameters.PARAMETERS.get(name)
@@ -219,7 +219,7 @@ def _describe_member_change(previous: MemberEntry, entry: MemberEntry) -> Iterat
 
 def _iter_returned_tellers(block: Block) -> Iterator[BlockChange]:
     for action in block.actions:
-        if action["act"] == statements.RETURN:
+        if action["kind"] == statements.RETURN:
             statement = statements.decode_statement(action["statement"])
             text = make_phrase(
                 "{member} has restored their node and is signing blocks again.", member=statement.member_id

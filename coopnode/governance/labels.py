@@ -78,11 +78,11 @@ def get_parameter_label(name: str) -> str:
         "seconders": _("the number of seconds a proposal needs"),
         "attesters": _("the number of attestations a new member needs per criterion"),
         "wait_ms": _("the waiting period before new members can vote"),
-        "late_ms": _("the poll extension after a late change of result"),
+        "poll_extension_ms": _("the poll extension after a late change of result"),
         "dormant_ms": _("the period of inactivity before a member becomes dormant"),
         "teller_seats": _("the number of tellers"),
         "reconvene_ms": _("the time unreachable tellers have to return"),
-        "settle_ms": _("the grace period for ballots after closing"),
+        "ballot_grace_ms": _("the grace period for ballots after closing"),
     }
     return labels.get(name, f"'{name.removeprefix(CRITERION_PREFIX)}'")
 
@@ -154,32 +154,32 @@ def serialize_teller_quorum(tellers: int) -> Json:
 
 def serialize_effect(fields: Mapping[str, Any], get_name: NameResolver) -> Json:
     """Return the kind and description of a proposal's effect."""
-    return {"what": fields["what"], "text": PhraseRenderer(get_name).render(describe_effect(fields))}
+    return {"what": fields["kind"], "text": PhraseRenderer(get_name).render(describe_effect(fields))}
 
 
 def describe_effect(fields: Mapping[str, Any]) -> Phrase:
     """Return a phrase describing a proposal's effect."""
-    kind, member = fields["what"], fields.get("member", b"")
+    kind, member = fields["kind"], fields.get("member", b"")
     match kind:
         case "resolve":
             return make_phrase("adopts a resolution")
-        case "set" if str(fields["name"]).startswith(CRITERION_PREFIX):
+        case "set_parameter" if str(fields["name"]).startswith(CRITERION_PREFIX):
             criterion, question = fields["name"].removeprefix(CRITERION_PREFIX), fields["value"]
             if question:
                 return make_phrase(
                     "requires members to be '{criterion}': {question}", criterion=criterion, question=question
                 )
             return make_phrase("drops '{criterion}'", criterion=criterion)
-        case "set":
+        case "set_parameter":
             name = fields["name"]
             return make_phrase(
                 "sets {name} to {value}",
                 name=get_parameter_label(name),
                 value=format_policy_value(name, fields["value"]),
             )
-        case "number":
+        case "set_by_median":
             return make_phrase("sets {name} to the median of all ballots", name=get_parameter_label(fields["name"]))
-        case "rule":
+        case "set_rule":
             text = serialize_rule(VotingRule(*fields["rule"]))["text"]
             return make_phrase(
                 "changes the rule for '{decision}' decisions: {rule}",
@@ -230,7 +230,7 @@ def with_candidate_names(fields: Mapping[str, Any], get_name: NameResolver) -> M
 
     The proposer's labels could name someone other than the member who would take office.
     """
-    if fields["effect"]["what"] != "elect":
+    if fields["effect"]["kind"] != "elect":
         return fields
     return {**fields, "options": [get_name(member_id) for member_id in fields["effect"]["candidates"]]}
 

@@ -94,7 +94,7 @@ def get_minutes_cache(context: NodeContext) -> MinutesCache:
 def _iter_applicants(block: Block) -> Iterator[tuple[bytes, str]]:
     """Yield (member ID, name) for each member admitted by a block."""
     for action in block.actions:
-        if action["act"] == "admit":
+        if action["kind"] == "admit":
             application = statements.decode_statement(action["application"])
             yield application.member_id, application.fields["name"]
 

@@ -19,12 +19,12 @@ def get_terms(tx: Transaction, membership: CoopMembership, office: str) -> dict[
     terms_by_member: defaultdict[bytes, list[OfficeTerm]] = defaultdict(list)
     for proposal, outcome in list_passed_proposals(tx, membership):
         effect = proposal.fields["effect"]
-        if effect["what"] == "elect" and effect["office"] == office:
+        if effect["kind"] == "elect" and effect["office"] == office:
             for index in outcome.chosen:
                 terms_by_member[effect["candidates"][index]].append(
                     (outcome.time_ms, outcome.time_ms + effect["term_ms"])
                 )
-        elif effect["what"] == "recall" and effect["office"] == office:
+        elif effect["kind"] == "recall" and effect["office"] == office:
             ended = [(start_ms, min(end_ms, outcome.time_ms)) for start_ms, end_ms in terms_by_member[effect["member"]]]
             terms_by_member[effect["member"]] = ended
     for member_id, until_ms in membership.roster.offices.get(office, ()):

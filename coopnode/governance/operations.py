@@ -33,7 +33,7 @@ def create_proposal(
 ) -> tuple[Json, PostCommit]:
     """Create a proposal. `effect` may refer to members by name or ID; omitted fields are derived from it."""
     requested = {
-        "effect": proposal_builder.build_effect(tx, context, effect or {"what": "resolve"}),
+        "effect": proposal_builder.build_effect(tx, context, effect or {"kind": "resolve"}),
         "options": options or [],
         "method": method,
         "seats": seats,
@@ -151,7 +151,7 @@ def serialize_proposal(tx: Transaction, context: NodeContext, proposal: SignedSt
 
 
 def _is_expulsion_of(effect: Json, member_id: bytes) -> bool:
-    return bool(effect["what"] == "expel" and effect["member"] == member_id)
+    return bool(effect["kind"] == "expel" and effect["member"] == member_id)
 
 
 def find_proposal(tx: Transaction, context: NodeContext, text: str) -> SignedStatement:

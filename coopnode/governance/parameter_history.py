@@ -27,8 +27,8 @@ def get_parameter_history(tx: Transaction, membership: CoopMembership, name: str
     for outcome in sorted(passed, key=lambda candidate: (candidate.slot, candidate.time_ms)):
         for data in tx.poll_archive.list_statements(outcome.poll_id, statements.PROPOSAL):
             effect = statements.decode_statement(data).fields["effect"]
-            if effect["what"] in ("set", "number") and effect["name"] == name:
-                value = effect["value"] if effect["what"] == "set" else outcome.chosen[0]
+            if effect["kind"] in ("set_parameter", "set_by_median") and effect["name"] == name:
+                value = effect["value"] if effect["kind"] == "set_parameter" else outcome.chosen[0]
                 history.append(_build_entry(name, value, outcome.slot, outcome.time_ms, outcome.poll_id))
     return history
 

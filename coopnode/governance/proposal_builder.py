@@ -74,25 +74,25 @@ def build_effect(tx: Transaction, context: NodeContext, requested: Json) -> dict
     """Return an effect in protocol form (protocol/spec/voting.md). Raises InvalidInputError or NotFoundError."""
     effect = dict(requested)
     try:
-        if effect["what"] == "rekey" and "member" not in effect:
+        if effect["kind"] == "rekey" and "member" not in effect:
             effect["member"], effect["statement"] = _resolve_key_claim(context, effect["statement"])
         elif "member" in effect:
             effect["member"] = resolve_member(tx, context, effect["member"])
         if "candidates" in effect:
             effect["candidates"] = [_resolve_candidate(tx, context, candidate) for candidate in effect["candidates"]]
-        if effect["what"] == "admit":
+        if effect["kind"] == "admit":
             effect["application"] = _resolve_application(tx, effect["application"])
-        if effect["what"] == "appeal":
+        if effect["kind"] == "appeal":
             effect["poll"] = _find_own_expulsion(context) if "poll" not in effect else bytes.fromhex(effect["poll"])
-        if effect["what"] in ("set", "number"):
+        if effect["kind"] in ("set_parameter", "set_by_median"):
             effect["name"] = _resolve_parameter_name(context, effect["name"])
-        if effect["what"] == "set" and isinstance(effect["value"], str):
+        if effect["kind"] == "set_parameter" and isinstance(effect["value"], str):
             effect["value"] = _parse_parameter_value(effect["name"], effect["value"])
-        if effect["what"] == "set":
+        if effect["kind"] == "set_parameter":
             _check_parameter_range(context, effect["name"], effect["value"])
-        if effect["what"] == "recall":
+        if effect["kind"] == "recall":
             effect.setdefault("office", _find_sole_office(context, effect["member"]))
-        if effect["what"] == "rule" and isinstance(effect["rule"], dict):
+        if effect["kind"] == "set_rule" and isinstance(effect["rule"], dict):
             current_rule = context.require_membership().roster.charter[effect["decision"]]
             effect["rule"] = replace(current_rule, **effect["rule"]).to_row()  # unspecified fields keep their values
         if isinstance(effect.get("statement"), str):
@@ -107,14 +107,16 @@ def build_effect(tx: Transaction, context: NodeContext, requested: Json) -> dict
 def apply_proposal_defaults(tx: Transaction, context: NodeContext, requested: Json) -> Json:
     """Return the proposal's fields, deriving omitted ones from its effect."""
     proposal = dict(requested)
-    effect_kind, fields = proposal["effect"]["what"], proposal["effect"]
+    effect_kind, fields = proposal["effect"]["kind"], proposal["effect"]
     if effect_kind == "elect":
         member_names = MemberNames(CatalogReader(tx, context), context.require_membership().roster)
         proposal["options"] = [_truncate_option(member_names.get_name(candidate)) for candidate in fields["candidates"]]
         proposal["method"] = proposal["method"] or "ranked"
         proposal["seats"] = proposal["seats"] or _default_seats(context, fields)
     if not proposal["method"]:
-        proposal["method"] = "number" if effect_kind == "number" else "approval" if proposal["options"] else "yes_no"
+        proposal["method"] = (
+            "number" if effect_kind == "set_by_median" else "approval" if proposal["options"] else "yes_no"
+        )
     proposal["seats"] = proposal["seats"] or 1
     return proposal
 
@@ -153,7 +155,7 @@ def _find_own_expulsion(context: NodeContext) -> bytes:
     """Return the ID of the passed poll to expel this member that is not yet in force."""
     for poll in context.require_membership().roster.polls.values():
         if (
-            poll.effect["what"] == "expel"
+            poll.effect["kind"] == "expel"
             and poll.effect["member"] == context.member_id
             and poll.enact_at_ms is not None
         ):
@@ -177,7 +179,7 @@ def _find_sole_office(context: NodeContext, member_id: bytes) -> str:
 def _resolve_parameter_name(context: NodeContext, text: str) -> str:
     """Return a policy parameter's full name: `fee_bp` for "fee", `criterion_local` for "local"."""
     normalized = text.strip().lower().replace(" ", "_").replace("-", "_")
-    parameter_names = [*PARAMETERS, *context.require_membership().roster.standing]
+    parameter_names = [*PARAMETERS, *context.require_membership().roster.policy_entries]
     if text in parameter_names:
         return text
     for candidate in (normalized, f"{normalized}_bp", f"{normalized}_ms", CRITERION_PREFIX + normalized):

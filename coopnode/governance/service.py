@@ -28,7 +28,7 @@ class ProposalDraft:
 
     title: str
     text: str = ""
-    effect: dict[str, Any] = field(default_factory=lambda: {"what": "resolve"})
+    effect: dict[str, Any] = field(default_factory=lambda: {"kind": "resolve"})
     method: str = "yes_no"
     options: tuple[str, ...] = ()
     seats: int = 1
@@ -43,7 +43,7 @@ class ProposalDraft:
 def submit_proposal(tx: Transaction, context: NodeContext, draft: ProposalDraft) -> tuple[SignedStatement, PostCommit]:
     """Sign a proposal. Its poll opens with the next block once it has enough seconds."""
     membership = context.require_membership()
-    if draft.effect["what"] != "appeal":
+    if draft.effect["kind"] != "appeal":
         require_voting_rights(context)
     item = context.sign_statement(
         tx,
@@ -117,7 +117,7 @@ def cast_ballot(
     if earlier:
         fields["earlier"] = earlier
     if reason:
-        fields["why"] = reason
+        fields["reason"] = reason
     item = context.sign_statement(tx, statements.BALLOT, fields)
     return statements.decode_statement(item.data), PostCommit(own_items=[item])
 
@@ -156,7 +156,7 @@ def attest_member(
     tx: Transaction, context: NodeContext, subject_id: bytes, criterion: str, until_ms: int, reason: str
 ) -> PostCommit:
     """Attest that a member meets a criterion. An `until_ms` of 0 revokes the attestation."""
-    fields = {"about": subject_id, "criterion": criterion, "until_ms": until_ms, "why": reason}
+    fields = {"about": subject_id, "criterion": criterion, "until_ms": until_ms, "reason": reason}
     return PostCommit(own_items=[context.sign_statement(tx, statements.ATTESTATION, fields)])
 
 
@@ -166,7 +166,7 @@ def leave_coop(tx: Transaction, context: NodeContext, reason: str) -> PostCommit
     if membership.roster.active == (context.member_id,):
         raise NodeError("You are the only active member, so nobody could record your departure. Stop the node instead.")
     return PostCommit(
-        own_items=[context.sign_statement(tx, statements.LEAVE, {"slot": membership.roster.slot, "why": reason})]
+        own_items=[context.sign_statement(tx, statements.LEAVE, {"slot": membership.roster.slot, "reason": reason})]
     )
 
 

@@ -153,7 +153,7 @@ class GovernanceView:
 
     def list_policy(self) -> list[Json]:
         """Return every policy parameter with its bounds and the block that set it."""
-        names = dict.fromkeys([*parameters.PARAMETERS, *sorted(self._state.standing)])
+        names = dict.fromkeys([*parameters.PARAMETERS, *sorted(self._state.policy_entries)])
         return [self._serialize_parameter(name) for name in names]
 
     def list_charter_rules(self) -> list[Json]:
@@ -202,7 +202,7 @@ class GovernanceView:
         return {"member": member_id.hex(), "name": self._names.get_name(member_id)}
 
     def _serialize_parameter(self, name: str) -> Json:
-        parameter, current = parameters.PARAMETERS.get(name), self._state.standing.get(name)
+        parameter, current = parameters.PARAMETERS.get(name), self._state.policy_entries.get(name)
         reach = bounds = None
         if parameter is not None and isinstance(parameter.default, int):
             reach, bounds = (
@@ -297,7 +297,7 @@ class GovernanceView:
             self._serialize_member(ballot.member_id)
             | {
                 "choice": labels.format_choice(ballot.fields["choice"], fields),
-                "why": ballot.fields.get("why", ""),
+                "why": ballot.fields.get("reason", ""),
             }
             for ballot in items
             if ballot.kind == statements.BALLOT

@@ -35,7 +35,7 @@ NAMES_PER_REQUEST = 1_000
 T = TypeVar("T")
 _BLOCKS_RESPONSE_SHAPE: tuple[tuple[str, validation.FieldValidator], ...] = (
     ("more", validation.boolean),
-    ("pages", validation.array(validation.blob(1, MAX_MESSAGE_BYTES), 0, 1_000)),
+    ("blocks", validation.array(validation.blob(1, MAX_MESSAGE_BYTES), 0, 1_000)),
     ("identities", validation.array(validation.blob(65, MAX_STATEMENT_BYTES + 64), 0, 1_000)),
 )
 

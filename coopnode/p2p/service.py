@@ -437,7 +437,7 @@ class GossipService:
         if any(
             result.status is IngestStatus.DEFERRED and result.reason in unknown_author_reasons for result in results
         ):
-            self._spawn(self._try_fetch_blocks(connection), "pages")
+            self._spawn(self._try_fetch_blocks(connection), "blocks")
 
     def _send_newer_head(self, connection: PeerConnection, newer: bytes) -> None:
         """Send our newer head to an author who sent an older one, so that a restored node can recover."""

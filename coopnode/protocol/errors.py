@@ -34,7 +34,7 @@ class RejectionReason(StrEnum):
     NOT_SUCCESSOR = "not_successor"
     EPOCH_NOT_FENCED = "epoch_not_fenced"
     IDENTITY_FROZEN = "identity_frozen"
-    UNSETTLED = "unsettled"
+    NEEDS_VOTE = "needs_vote"
     # Statements
     NOT_MEMBER = "not_member"
     SUPERSEDED = "superseded"
@@ -52,8 +52,8 @@ class RejectionReason(StrEnum):
     FUTURE = "future"
     EQUIVOCATION = "equivocation"
     # Sessions
-    OUT_OF_TURN = "out_of_turn"
-    UNASKED = "unasked"
+    UNEXPECTED_MESSAGE = "unexpected_message"
+    UNSOLICITED = "unsolicited"
     TOO_MANY = "too_many"
     TIMED_OUT = "timed_out"
     SAME_NODE = "same_node"
@@ -61,10 +61,10 @@ class RejectionReason(StrEnum):
     # Blocks and membership
     WRONG_PARENT = "wrong_parent"
     WRONG_SLOT = "wrong_slot"
-    WRONG_SECRETARY = "wrong_secretary"
+    WRONG_LEADER = "wrong_leader"
     WRONG_STATE = "wrong_state"
     WRONG_TIME = "wrong_time"
-    BAD_ACT = "bad_act"
+    BAD_ACTION = "bad_action"
     NOT_ENOUGH_FINALS = "not_enough_finals"
     INVITATION_VOID = "invitation_void"
     CRITERIA_UNMET = "criteria_unmet"
@@ -76,11 +76,11 @@ class RejectionReason(StrEnum):
     WRONG_METHOD = "wrong_method"
     UNKNOWN_EFFECT = "unknown_effect"
     POLL_CLOSED = "poll_closed"
-    BEING_COUNTED = "being_counted"
+    COUNT_IN_PROGRESS = "count_in_progress"
     WRONG_COUNT = "wrong_count"
     # Direct messages
-    NOT_OPENED = "not_opened"
-    NOT_FOR_US = "not_for_us"
+    DECRYPTION_FAILED = "decryption_failed"
+    WRONG_RELAY = "wrong_relay"
     NOT_A_PARTY = "not_a_party"
     # Orders
     UNKNOWN_STEP = "unknown_step"

@@ -178,7 +178,7 @@ def list_approved_spending(tx: Transaction, membership: CoopMembership) -> tuple
     proposals = [
         proposal
         for proposal, _ in offices.list_passed_proposals(tx, membership)
-        if proposal.fields["effect"]["what"] == "spend"
+        if proposal.fields["effect"]["kind"] == "spend"
     ]
     return tuple(
         ApprovedSpending(proposal.statement_id, proposal.fields["title"], effect["amount_minor"], effect["currency"])

@@ -20,7 +20,7 @@ from coopnode.storage import Transaction
 from coopnode.treasury import reports
 from coopnode.treasury.reports import PostedEntry
 
-SPONSOR_PARAMETER = "sponsor_places"
+SPONSOR_PARAMETER = "show_sponsors"
 """The policy parameter that enables sponsorship."""
 
 

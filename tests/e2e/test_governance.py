@@ -54,7 +54,7 @@ def test_governance_survives_crashes_and_partition(network: ProxyNetwork, start_
     assert (len(tellers["tellers"]), tellers["needed"]["quorum"]) == (7, 5)
 
     # Median vote on the fee: with eight values, the lower median wins on every node.
-    poll = open_proposal(shops[0], shops, method="number", effect={"what": "number", "name": "fee_bp"})
+    poll = open_proposal(shops[0], shops, method="number", effect={"kind": "set_by_median", "name": "fee_bp"})
     for fee_bp, shop in enumerate(shops, 1):
         shop.rpc("vote.cast", proposal=poll, choice=10 * fee_bp)
     wait_for_proposal_state(shops, poll, "enacted")
@@ -62,11 +62,11 @@ def test_governance_survives_crashes_and_partition(network: ProxyNetwork, start_
 
     # Delay expulsions to leave time for an appeal.
     rule = [0, 1_000, 0, 7_500, 15_000]
-    pass_proposal(shops, effect={"what": "rule", "decision": "expulsion", "rule": rule})
+    pass_proposal(shops, effect={"kind": "set_rule", "decision": "expulsion", "rule": rule})
     accused, others = shops[7], shops[:7]
-    expulsion = pass_proposal(others, effect={"what": "expel", "member": ids["h"]})
+    expulsion = pass_proposal(others, effect={"kind": "expel", "member": ids["h"]})
     wait_until(lambda: get_proposal_state(accused, expulsion) == "carried", "the accused to see the result")
-    appeal = open_proposal(accused, shops, effect={"what": "appeal", "poll": expulsion})
+    appeal = open_proposal(accused, shops, effect={"kind": "appeal", "poll": expulsion})
     for shop in others:
         shop.rpc("vote.cast", proposal=appeal, choice="yes")
     wait_for_proposal_state(shops, appeal, "enacted")
@@ -77,7 +77,7 @@ def test_governance_survives_crashes_and_partition(network: ProxyNetwork, start_
     teller_names = {entry["name"] for entry in tellers["tellers"]}
     crashed = [shop for shop in shops if shop.home.name in teller_names][-2:]
     survivors = [shop for shop in shops if shop not in crashed]
-    poll = open_proposal(survivors[0], survivors, effect={"what": "set", "name": "fee_bp", "value": 90})
+    poll = open_proposal(survivors[0], survivors, effect={"kind": "set_parameter", "name": "fee_bp", "value": 90})
     for shop in crashed:
         shop.kill()
     for shop in survivors:
@@ -104,7 +104,7 @@ def test_governance_survives_crashes_and_partition(network: ProxyNetwork, start_
         wait_for_proposal_state(shops, poll, "open", "counting", "rejected", "no_quorum")
 
     # Four elected tellers take over.
-    pass_proposal(shops, effect={"what": "set", "name": "teller_seats", "value": 4})
+    pass_proposal(shops, effect={"kind": "set_parameter", "name": "teller_seats", "value": 4})
     candidates = names[:5]
     poll = pass_proposal(
         shops,
@@ -113,7 +113,7 @@ def test_governance_survives_crashes_and_partition(network: ProxyNetwork, start_
         options=candidates,
         seats=4,
         effect={
-            "what": "elect",
+            "kind": "elect",
             "office": "tellers",
             "candidates": [ids[entry] for entry in candidates],
             "term_ms": 10**9,
@@ -122,5 +122,5 @@ def test_governance_survives_crashes_and_partition(network: ProxyNetwork, start_
     wait_for_proposal_state(shops, poll, "enacted")
     elected = shops[3].rpc("coop.tellers")
     assert {entry["name"] for entry in elected["tellers"]} == {"a", "b", "c", "e"}
-    pass_proposal(shops, effect={"what": "set", "name": "fee_bp", "value": 120})
+    pass_proposal(shops, effect={"kind": "set_parameter", "name": "fee_bp", "value": 120})
     assert wait_for_same_state(shops)["policy"]["fee_bp"] == 120

@@ -38,7 +38,7 @@ def pass_proposals(shops: list[ShopProcess], *drafts: dict[str, Any]) -> None:
 
 def policy_change(name: str, value: Any) -> dict[str, Any]:
     """Return a proposal draft that sets a policy parameter."""
-    return {"effect": {"what": "set", "name": name, "value": value}}
+    return {"effect": {"kind": "set_parameter", "name": name, "value": value}}
 
 
 async def buy_in_storefront(page: Page, url: str, *titles: str) -> None:
@@ -106,12 +106,12 @@ async def test_all_nodes_agree_on_fees_and_patronage_refunds(
     wait_until(lambda: list_sales(mill) and list_sales(dairy), "the orders to reach their sellers")
     assert [row["commission"]["amount"]["minor"] for row in (*list_sales(mill), *list_sales(dairy))] == [1_000, 2_000]
 
-    election = {"what": "elect", "office": "treasurer", "candidates": [ids["till"]], "term_ms": 10**9}
+    election = {"kind": "elect", "office": "treasurer", "candidates": [ids["till"]], "term_ms": 10**9}
     pass_proposals(
         shops,
         policy_change("fee_bp", 100),
-        policy_change("sponsor_places", "yes"),
-        policy_change("refund_key", "trade"),
+        policy_change("show_sponsors", "yes"),
+        policy_change("refund_basis", "trade"),
         {"effect": election, "options": ["till"], "method": "ranked", "seats": 1},
     )
     price_limit = {"max_minor": 10_000, "currency": "EUR"}

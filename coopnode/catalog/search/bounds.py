@@ -40,7 +40,7 @@ def estimate_bounds(dictionary: TermDictionary, groups: Sequence[TermGroup], wei
     """Estimate the bounds for a query that requires all terms."""
     terms = [term for group in groups for term in group.terms]
     max_other_score, subject_share, max_matches = (
-        weights.together * SCORE_SCALE if len(terms) > 1 else 0,
+        weights.adjacency * SCORE_SCALE if len(terms) > 1 else 0,
         0.0,
         UNBOUNDED,
     )

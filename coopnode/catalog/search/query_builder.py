@@ -279,7 +279,7 @@ class SearchQueryBuilder:
         self, groups: Sequence[TermGroup], weights: RankingWeights, term_count: int
     ) -> list[Clause]:
         """Return the clauses that boost titles whose subject is a query term."""
-        if not (weights.subject or weights.brief):
+        if not (weights.subject or weights.brevity):
             return []
         forms = (form for group in groups for term in group.terms for form in term.forms)
         queries = [
@@ -291,8 +291,8 @@ class SearchQueryBuilder:
         self, groups: Sequence[TermGroup], weights: RankingWeights, term_count: int
     ) -> Iterable[Clause]:
         """Yield the clauses that boost titles containing adjacent query words in the same order."""
-        if weights.together:
-            score = weights.together * SCORE_SCALE // max(term_count - 1, 1)
+        if weights.adjacency:
+            score = weights.adjacency * SCORE_SCALE // max(term_count - 1, 1)
             query_words = [term.word for group in groups for term in group.terms]
             for pair in dict.fromkeys(pairwise(query_words)):
                 phrase = Query.phrase_query(self.schema, TITLE, list(pair))

@@ -39,11 +39,11 @@ class RankingWeights:
     subject: int
     label: int
     text: int
-    together: int
-    brief: int
-    near: int
+    adjacency: int
+    brevity: int
+    proximity: int
     criterion: int
-    fresh: int
+    freshness: int
 
 
 def get_weights(policy: Mapping[str, parameters.PolicyValue]) -> RankingWeights:
@@ -79,7 +79,7 @@ def score_subject(weights: RankingWeights, percent: int, term_count: int, length
 
 def score_brevity(weights: RankingWeights, percent: int, term_count: int, length: int) -> int:
     """Return the bonus for a short title."""
-    return weights.brief * percent * min(term_count, length) // length
+    return weights.brevity * percent * min(term_count, length) // length
 
 
 def score_distance(weight: int, distance_m: int, within_m: int) -> int:
@@ -96,9 +96,9 @@ def score_seller(
 ) -> tuple[int, int, int]:
     """Return a seller's proximity, criteria and freshness scores."""
     return (
-        0 if distance_m is None else score_distance(weights.near, distance_m, within_m),
+        0 if distance_m is None else score_distance(weights.proximity, distance_m, within_m),
         weights.criterion * SCORE_SCALE * criteria_count,
-        weights.fresh * SCORE_SCALE if age_ms is not None and age_ms < _DAY_MS else 0,
+        weights.freshness * SCORE_SCALE if age_ms is not None and age_ms < _DAY_MS else 0,
     )
 
 
@@ -113,9 +113,9 @@ def explain_seller_score(
     scores = score_seller(weights, criteria_count, age_ms, distance_m, within_m)
     criteria_text = "one criterion" if criteria_count == 1 else f"{criteria_count} criteria"
     texts = (
-        ("rank_near", f"The seller is {(distance_m or 0) / 1000:.1f} km away."),
+        ("rank_proximity", f"The seller is {(distance_m or 0) / 1000:.1f} km away."),
         ("rank_criterion", f"Members attest that the seller meets {criteria_text}."),
-        ("rank_fresh", "The seller confirmed its catalog within the last day."),
+        ("rank_freshness", "The seller confirmed its catalog within the last day."),
     )
     return tuple(ScoreComponent(name, score, text) for score, (name, text) in zip(scores, texts, strict=True) if score)
 
@@ -165,10 +165,12 @@ def explain_score(
         )
         score = score_brevity(weights, percent, term_count, analyzed.length)
         extra_words = analyzed.length - min(term_count, analyzed.length)
-        components.append(ScoreComponent("rank_brief", score, f"The title has {extra_words or 'no'} additional words."))
-    if score := score_proximity(weights.together, terms, analyzed.title_sequence):
         components.append(
-            ScoreComponent("rank_together", score, "Your search words appear next to each other in the title.")
+            ScoreComponent("rank_brevity", score, f"The title has {extra_words or 'no'} additional words.")
+        )
+    if score := score_proximity(weights.adjacency, terms, analyzed.title_sequence):
+        components.append(
+            ScoreComponent("rank_adjacency", score, "Your search words appear next to each other in the title.")
         )
     return tuple(components)
 

@@ -133,13 +133,15 @@ def _build_effect(options: Json) -> Json:
     effects = [effect for effect in _iter_effects(options) if effect is not None]
     if len(effects) > 1:
         raise InvalidInputError("A proposal can have only one effect. Submit a separate proposal for each.")
-    effect = effects[0] if effects else {"what": "resolve"}
-    if options["options"] and effect["what"] == "elect":
+    effect = effects[0] if effects else {"kind": "resolve"}
+    if options["options"] and effect["kind"] == "elect":
         raise InvalidInputError("--option cannot be used in an election: the candidates are the options.")
     for kind, names in DEPENDENT_OPTIONS.items():
         for name in names:
-            if options[name] and effect["what"] != kind:
-                raise InvalidInputError("--{s} requires --{kind}.", s=name.strip("_").removesuffix("s"), kind=kind)
+            if options[name] and effect["kind"] != kind:
+                raise InvalidInputError(
+                    "--{s} requires --{kind}.", s=name.strip("_").removesuffix("s"), kind=kind.removeprefix("set_")
+                )
     return effect
 
 
@@ -148,7 +150,7 @@ DEPENDENT_OPTIONS = {
     "recall": ("office",),
     "spend": ("to",),
     "suspend": ("for_",),
-    "rule": ("notice", "window", "quorum", "threshold", "timelock"),
+    "set_rule": ("notice", "window", "quorum", "threshold", "timelock"),
 }
 """Options that are only valid together with a given effect."""
 
@@ -158,43 +160,43 @@ def _iter_effects(options: Json) -> Iterable[Json | None]:
         name, separator, value = options["set_"].partition("=")
         if not separator or not name.strip():
             raise InvalidInputError("Use --set NAME=VALUE, such as --set fee=1.5%. `coopnode policy` lists the names.")
-        yield {"what": "set", "name": name.strip(), "value": value.strip()}
+        yield {"kind": "set_parameter", "name": name.strip(), "value": value.strip()}
     if options["median"] is not None:
-        yield {"what": "number", "name": options["median"]}
+        yield {"kind": "set_by_median", "name": options["median"]}
     if options["elect"] is not None:
         if not options["candidates"]:
             raise InvalidInputError("An election needs candidates: add --candidate NAME for each.")
         term_ms = governance_parsing.parse_duration(options["term"] or DEFAULT_TERM)
         yield {
-            "what": "elect",
+            "kind": "elect",
             "office": options["elect"],
             "candidates": list(options["candidates"]),
             "term_ms": term_ms,
         }
     if options["recall"] is not None:
-        yield {"what": "recall", "member": options["recall"]} | (
+        yield {"kind": "recall", "member": options["recall"]} | (
             {"office": options["office"]} if options["office"] else {}
         )
     if options["spend"] is not None:
         yield _build_spend_effect(options["spend"], options["to"])
     if options["admit"] is not None:
-        yield {"what": "admit", "application": options["admit"]}
+        yield {"kind": "admit", "application": options["admit"]}
     if options["suspend"] is not None:
         if options["for_"] is None:
             raise InvalidInputError("--suspend requires a duration of up to 180 days, such as --for 30d.")
         yield {
-            "what": "suspend",
+            "kind": "suspend",
             "member": options["suspend"],
             "for_ms": governance_parsing.parse_duration(options["for_"]),
         }
     if options["expel"] is not None:
-        yield {"what": "expel", "member": options["expel"]}
+        yield {"kind": "expel", "member": options["expel"]}
     if options["appeal"]:
-        yield {"what": "appeal"}
+        yield {"kind": "appeal"}
     if options["reinstate"] is not None:
-        yield {"what": "reinstate", "member": options["reinstate"]}
+        yield {"kind": "reinstate", "member": options["reinstate"]}
     if options["rekey"] is not None:
-        yield {"what": "rekey", "statement": options["rekey"]}
+        yield {"kind": "rekey", "statement": options["rekey"]}
     if options["rule"] is not None:
         yield _build_rule_effect(options)
 
@@ -214,7 +216,7 @@ def _build_spend_effect(money: tuple[str, str], recipient: str | None) -> Json:
         amount_minor = parse_price(amount, currency.upper())
     except ParseError as error:
         raise InvalidInputError("Invalid amount: {reason}.", reason=error) from error
-    return {"what": "spend", "amount_minor": amount_minor, "currency": currency.upper(), "to": recipient}
+    return {"kind": "spend", "amount_minor": amount_minor, "currency": currency.upper(), "to": recipient}
 
 
 def _build_rule_effect(options: Json) -> Json:
@@ -233,4 +235,4 @@ def _build_rule_effect(options: Json) -> Json:
         raise InvalidInputError(
             "--rule requires at least one of --notice, --window, --quorum, --threshold or --timelock."
         )
-    return {"what": "rule", "decision": options["rule"], "rule": changes}
+    return {"kind": "set_rule", "decision": options["rule"], "rule": changes}

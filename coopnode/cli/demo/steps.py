@@ -223,7 +223,7 @@ class DemoScenario:
         with self._timed_step(
             f"the fee decided by {len(FEE_BALLOTS_BP)} ballots, final and in effect on all five nodes"
         ):
-            effect = {"what": "number", "name": "fee_bp"}
+            effect = {"kind": "set_by_median", "name": "fee_bp"}
             proposal = self.nodes[-1].call(
                 "vote.propose",
                 title=PROPOSAL_TITLE,

@@ -242,7 +242,7 @@ class ConsensusEngine:
         if vote is not None:
             fields: dict[str, Any] = {"teller_epoch": rounds.base_state.teller_epoch, "slot": vote.slot}
             if vote.kind is not VoteKind.SKIP:
-                fields["page"] = vote.block_id
+                fields["block"] = vote.block_id
             output.statements.append(self.publish_statement(ctx.tx, vote.kind.value, fields))
             return True
         parent, slot = rounds.parent, rounds.simplex.slot
@@ -322,9 +322,9 @@ class ConsensusEngine:
         except ProtocolError:
             return False
         for action in block.actions:
-            if action["act"] == "key" and self._is_key_change_contested(ctx, action):
+            if action["kind"] == "key" and self._is_key_change_contested(ctx, action):
                 return False
-            if action["act"] == "count" and not self.ballot_counter.is_valid_count(ctx, action):
+            if action["kind"] == "count" and not self.ballot_counter.is_valid_count(ctx, action):
                 return False
         return not block.actions or len(rounds.get_unfinalized_blocks(block.parent)) < MAX_UNFINALIZED_BLOCKS
 
@@ -394,7 +394,7 @@ class ConsensusEngine:
     def _confirms_return(self, tx: Transaction, certificate: FinalityCertificate) -> bool:
         """Return whether the certificate contains a statement that this teller signed after its restore."""
         actions = (
-            action for block in certificate.blocks for action in block.actions if action["act"] == statements.RETURN
+            action for block in certificate.blocks for action in block.actions if action["kind"] == statements.RETURN
         )
         announcements = (statements.decode_statement(action["statement"]) for action in actions)
         nonce = tx.meta.get(RECOVERY_NONCE_KEY)

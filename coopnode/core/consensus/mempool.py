@@ -35,7 +35,7 @@ def select_actions(state: CoopState, candidates: Iterable[Action], block_context
             after = actions.apply_actions([action], state, block_context)
         except ProtocolError:
             continue
-        if action["act"] == "attest" and after.attested == state.attested:
+        if action["kind"] == "attest" and after.attested == state.attested:
             continue  # Already included in a block that is not finalized yet.
         state = after
         selected.append(action)
@@ -52,19 +52,19 @@ def iter_candidate_actions(
     yield from _iter_key_actions(ctx)
     for kind in (statements.RETURN, statements.REACTIVATE, statements.LEAVE):
         for statement in ctx.iter_statements(kind.encode(), kind):
-            yield {"act": kind, "statement": statement.signed.to_bytes()}
+            yield {"kind": kind, "statement": statement.signed.to_bytes()}
     for first, second in evidence:
-        yield {"act": "evidence", "first": first.signed.to_bytes(), "second": second.signed.to_bytes()}
+        yield {"kind": "evidence", "first": first.signed.to_bytes(), "second": second.signed.to_bytes()}
     yield from get_count_actions()
     for proposal in ctx.iter_statements(statements.PROPOSAL.encode(), statements.PROPOSAL):
-        yield {"act": "open", "proposal": proposal.signed.to_bytes(), "seconds": _get_valid_seconds(proposal, ctx)}
+        yield {"kind": "open", "proposal": proposal.signed.to_bytes(), "seconds": _get_valid_seconds(proposal, ctx)}
     for application in ctx.iter_statements(statements.APPLICATION.encode(), statements.APPLICATION):
         invitation = ctx.tx.gossip_items.get_by_slot(ItemKind.STATEMENT, application.fields["invitation"])
         if invitation is not None:
-            yield {"act": "admit", "invitation": invitation, "application": application.signed.to_bytes()}
+            yield {"kind": "admit", "invitation": invitation, "application": application.signed.to_bytes()}
     # One action per attestation, so that an expired one does not block the others.
     for statement in ctx.iter_statements(statements.ATTESTATION.encode(), statements.ATTESTATION):
-        yield {"act": "attest", "attestations": [statement.signed.to_bytes()]}
+        yield {"kind": "attest", "attestations": [statement.signed.to_bytes()]}
 
 
 def _iter_key_actions(ctx: ValidationContext) -> Iterator[Action]:
@@ -76,7 +76,7 @@ def _iter_key_actions(ctx: ValidationContext) -> Iterator[Action]:
         ids = [statement.statement_id for statement in identity.log]
         if entry.identity_id in ids:
             log = identity.log[ids.index(entry.identity_id) + 1 :][:8]
-            yield {"act": "key", "member": entry.member_id, "log": [statement.signed.to_bytes() for statement in log]}
+            yield {"kind": "key", "member": entry.member_id, "log": [statement.signed.to_bytes() for statement in log]}
 
 
 def _get_valid_seconds(proposal: SignedStatement, ctx: ValidationContext) -> list[bytes]:

@@ -38,7 +38,7 @@ ARCHIVED_KINDS = (statements.COMMENT, statements.OUTCOME)
 PROPOSAL_DEPENDENT_KINDS = (statements.SECOND, *ARCHIVED_KINDS)
 """Kinds that require a known proposal. They become permanently invalid once it is pruned."""
 TRANSIENT_REASONS = frozenset(
-    {RejectionReason.UNKNOWN_PROPOSAL, RejectionReason.UNKNOWN_AUTHOR, RejectionReason.BEING_COUNTED}
+    {RejectionReason.UNKNOWN_PROPOSAL, RejectionReason.UNKNOWN_AUTHOR, RejectionReason.COUNT_IN_PROGRESS}
 )
 
 
@@ -49,10 +49,10 @@ def archive_polls(ctx: ValidationContext, certificate: FinalityCertificate, get_
     """
     for block in certificate.blocks:
         for action in block.actions:
-            if action["act"] == "open":
+            if action["kind"] == "open":
                 proposal = statements.decode_statement(action["proposal"])
                 ctx.tx.poll_archive.add_statements(proposal.statement_id, [proposal])
-            elif action["act"] == "count":
+            elif action["kind"] == "count":
                 poll = ctx.roster.polls.get(action["poll"])
                 if poll is None or poll.due_ms is None:
                     ctx.tx.poll_archive.add_statements(action["poll"], get_ballots(action) or ())
@@ -70,9 +70,9 @@ def prune_statements(
         for action in block.actions:
             for data in _iter_included_statements(action):
                 items.delete(get_object_id(data))
-            if action["act"] == "open":
+            if action["kind"] == "open":
                 topics.append(get_object_id(action["proposal"]))
-            elif action["act"] == "count":
+            elif action["kind"] == "count":
                 topics.append(action["poll"])
     for topic in topics:
         _prune_invalid(items.list_by_topic(topic), ctx)

@@ -115,7 +115,7 @@ class ConsensusRounds:
         if statement.kind == BLOCK:
             return self._add_proposal(blocks.parse_block(statement))
         vote = ConsensusVote(
-            statement.member_id, VOTE_KINDS[statement.kind], statement.fields["slot"], statement.fields.get("page")
+            statement.member_id, VOTE_KINDS[statement.kind], statement.fields["slot"], statement.fields.get("block")
         )
         self._vote_statements[vote] = statement
         return self.simplex.add_vote(vote)

@@ -118,7 +118,9 @@ class BallotCounter:
                 for teller, ballot_list in ballot_box.lists.items()
                 if not ballot_lists.find_missing_ballots(ballot_list, ballot_box.ballot_refs)
             }
-            versions = {(statement.member_id, statement.fields["whole"]) for statement in ballot_box.list_statements}
+            versions = {
+                (statement.member_id, statement.fields["list_hash"]) for statement in ballot_box.list_statements
+            }
             version_counts = Counter(teller for teller, _ in versions)
             stable_lists = {teller: ballot_list for teller, ballot_list in lists.items() if version_counts[teller] == 1}
             if len(stable_lists) >= needed:
@@ -129,7 +131,7 @@ class BallotCounter:
     def is_valid_count(self, ctx: ValidationContext, action: Action) -> bool:
         """Return whether the lists named by a count action are available, form a quorum and produce it."""
         poll = ctx.roster.polls.get(action["poll"])
-        if poll is None or poll.count_index != action["moment"]:
+        if poll is None or poll.count_index != action["count_index"]:
             return False
         ballot_box = self._load_ballot_box(ctx, poll)
         lists = self._get_named_lists(ballot_box, action)
@@ -181,9 +183,9 @@ class BallotCounter:
             if statement.kind == BALLOT:
                 ballot_box.timely_ids.add(statement.statement_id)
                 self._add_ballot(ctx, poll, ballot_box, statement)
-            elif statement.kind == BALLOT_LIST and statement.fields["moment"] == poll.count_index:
+            elif statement.kind == BALLOT_LIST and statement.fields["count_index"] == poll.count_index:
                 ballot_box.list_statements.append(statement)
-            elif statement.kind == EXHIBIT and statement.fields["moment"] == poll.count_index:
+            elif statement.kind == EXHIBIT and statement.fields["count_index"] == poll.count_index:
                 self._add_exhibit(ctx, poll, ballot_box, statement)
         if len(ballot_box.list_statements) > previous_count:
             ballot_box.lists = ballot_lists.assemble_ballot_lists(ballot_box.list_statements, ctx.roster.tellers)
@@ -213,7 +215,7 @@ class BallotCounter:
     def _publish_list(
         self, ctx: ValidationContext, poll: PollState, ballot_box: BallotBox, bases: Iterable[BallotList]
     ) -> Iterator[GossipItem]:
-        """Publish the list of timely ballots. Later ballots are deferred with reason `being_counted`."""
+        """Publish the list of timely ballots. Later ballots are deferred with reason `count_in_progress`."""
         ids = ballot_lists.select_latest_ballot_ids(
             filter(None, map(ballot_box.ballot_refs.get, sorted(ballot_box.timely_ids)))
         )
@@ -233,7 +235,7 @@ class BallotCounter:
             parts[-1].append(data)
             remaining_bytes -= len(data) + 8
         for part, ballots in enumerate(parts, len(ballot_box.exhibited_ids)):
-            fields = {"poll": poll.poll_id, "moment": poll.count_index, "part": part % 256, "ballots": ballots}
+            fields = {"poll": poll.poll_id, "count_index": poll.count_index, "part": part % 256, "ballots": ballots}
             yield self._publish(ctx.tx, EXHIBIT, fields)
 
     def _get_named_lists(self, ballot_box: BallotBox, action: Action) -> dict[bytes, BallotList] | None:

@@ -42,8 +42,8 @@ DEFERRABLE_REASONS = frozenset(
         RejectionReason.UNKNOWN_PROPOSAL,
         RejectionReason.NOT_MEMBER,
         RejectionReason.IDENTITY_FROZEN,
-        RejectionReason.UNSETTLED,
-        RejectionReason.BEING_COUNTED,
+        RejectionReason.NEEDS_VOTE,
+        RejectionReason.COUNT_IN_PROGRESS,
     }
 )
 

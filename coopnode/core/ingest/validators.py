@@ -142,9 +142,11 @@ def _validate_ballot(ballot: SignedStatement, validation: ValidationContext) -> 
     polls.check_ballot(ballot, poll)
     voting.check_countable(ballot, poll, validation.roster)
     # Use the closing time, not the next tally time: there may be an earlier tally whose block is late.
-    if validation.now_ms > poll.closes_at_ms + parameters.get_int_parameter(validation.roster.policy, "settle_ms"):
+    if validation.now_ms > poll.closes_at_ms + parameters.get_int_parameter(
+        validation.roster.policy, "ballot_grace_ms"
+    ):
         raise ProtocolError(
-            RejectionReason.BEING_COUNTED, "the poll is being tallied; the ballot is deferred in case it continues"
+            RejectionReason.COUNT_IN_PROGRESS, "the poll is being tallied; the ballot is deferred in case it continues"
         )
     return poll.poll_id
 
@@ -152,15 +154,15 @@ def _validate_ballot(ballot: SignedStatement, validation: ValidationContext) -> 
 def get_ballot_list_time_ms(poll: PollState, state: CoopState) -> int:
     """Return when tellers publish their ballot lists: shortly after closing, to allow for ballots in transit."""
     assert poll.due_ms is not None
-    return poll.due_ms + parameters.get_int_parameter(state.policy, "settle_ms")
+    return poll.due_ms + parameters.get_int_parameter(state.policy, "ballot_grace_ms")
 
 
 def _validate_ballot_list(statement: SignedStatement, validation: ValidationContext) -> bytes:
     """Validate a teller's ballot list or an exhibit of ballots from it."""
     poll = validation.roster.require_open_poll(statement.fields["poll"])
-    if statement.fields["moment"] < poll.count_index:
+    if statement.fields["count_index"] < poll.count_index:
         raise ProtocolError(RejectionReason.SUPERSEDED, "this tally is already in the chain")
-    if statement.fields["moment"] > poll.count_index:
+    if statement.fields["count_index"] > poll.count_index:
         raise ProtocolError(RejectionReason.UNKNOWN_PROPOSAL, "the previous tally is not known yet")
     _require_teller(statement, validation.reconvened_state or validation.roster)
     return poll.poll_id

@@ -48,7 +48,7 @@ class ConsensusVoteLimiter:
             is_allowed = can_store_proposal(count, self._accept_votes[statement.statement_id], teller_count)
         else:
             is_allowed = can_store_vote(
-                tx.gossip_items.contains(statement.fields.get("page", statement.statement_id)), count
+                tx.gossip_items.contains(statement.fields.get("block", statement.statement_id)), count
             )
         if not is_allowed:
             raise ProtocolError(RejectionReason.QUOTA, "this teller sent too many messages for one slot")
@@ -59,7 +59,7 @@ class ConsensusVoteLimiter:
             statement = statements.decode_statement(item.data)
             epoch, slot = statement.fields["teller_epoch"], statement.fields["slot"]
             self._counts[statement.member_id, statement.kind, epoch, slot] += 1
-            self._accept_votes[statement.fields.get("page", b"")] += statement.kind == ACCEPT
+            self._accept_votes[statement.fields.get("block", b"")] += statement.kind == ACCEPT
             self._latest_slots[epoch, statement.member_id] = max(
                 slot, self._latest_slots.get((epoch, statement.member_id), 0)
             )

@@ -40,12 +40,13 @@ def ensure_current_key(tx: Transaction, context: NodeContext) -> bytes:
 
 
 def get_private_key(tx: Transaction, context: NodeContext, key_id: bytes) -> bytes:
-    """Return the private key for *key_id*. Raises ProtocolError (not_opened) if it is unavailable."""
+    """Return the private key for *key_id*. Raises ProtocolError (decryption_failed) if it is unavailable."""
     stored_key = tx.relay.get_key(key_id)
     secret = None if stored_key is None else _decrypt_private_key(context, stored_key)
     if secret is None:
         raise ProtocolError(
-            RejectionReason.NOT_OPENED, "the key this message was encrypted with is unavailable; encrypt it again"
+            RejectionReason.DECRYPTION_FAILED,
+            "the key this message was encrypted with is unavailable; encrypt it again",
         )
     return secret
 

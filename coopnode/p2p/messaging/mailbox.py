@@ -243,7 +243,7 @@ class MessageBox:
             # If stored, it would take effect when we write our next message, for example as a hidden cancellation of
             # what we are shipping. If we really lost messages, it is accepted once they are recovered.
             context.publisher.report_data_loss(tx, message.member_id)
-            raise ProtocolError(RejectionReason.UNASKED, "the message replies to an unknown message")
+            raise ProtocolError(RejectionReason.UNSOLICITED, "the message replies to an unknown message")
         if first is None and not membership.roster.is_member(envelope.member_id):
             raise ProtocolError(
                 RejectionReason.NOT_MEMBER, "a former member can continue existing threads but cannot start new ones"

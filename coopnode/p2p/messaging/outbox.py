@@ -97,7 +97,7 @@ def _build_batch(
 def _encrypt_message(
     tx: Transaction, context: NodeContext, entry: OutboxEntry, contact: SignedStatement | None
 ) -> bytes:
-    """Encrypt a message for its recipient. Raises ProtocolError (not_for_us, bad_key)."""
+    """Encrypt a message for its recipient. Raises ProtocolError (wrong_relay, bad_key)."""
     stored = tx.messages.get(entry.message_id)
     assert stored is not None, "every outbox entry has a stored message"
     message = messages.decode_direct_message(stored.data)
@@ -106,7 +106,7 @@ def _encrypt_message(
     else:
         receipt = tx.messages.get_receipt(entry.message_id, entry.member_id)
     if contact is None or "mail_key" not in contact.fields:
-        raise ProtocolError(RejectionReason.NOT_FOR_US, "the recipient's node has not published an encryption key yet")
+        raise ProtocolError(RejectionReason.WRONG_RELAY, "the recipient's node has not published an encryption key yet")
     return envelopes.encrypt_envelope(
         message,
         stored.private,
@@ -136,7 +136,8 @@ def record_delivery_results(
         try:
             if status != RECEIVED:
                 raise ProtocolError(
-                    RejectionReason.NOT_FOR_US, f"rejected by the recipient: {data.decode(errors='replace')} ({status})"
+                    RejectionReason.WRONG_RELAY,
+                    f"rejected by the recipient: {data.decode(errors='replace')} ({status})",
                 )
             if entry.receipt is None:
                 membership = context.require_membership()

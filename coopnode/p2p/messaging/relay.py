@@ -28,11 +28,11 @@ class MessageRelay:
         self._usage_bytes: dict[tuple[str, bytes], int] = {}
 
     def store(self, envelope: MessagePacket) -> None:
-        """Store an envelope for another member. Raises ProtocolError (not_for_us, not_member, quota)."""
+        """Store an envelope for another member. Raises ProtocolError (wrong_relay, not_member, quota)."""
         tx = self._tx
         contact = get_contact(tx, envelope.recipient_id)
         if contact is None or self._context.member_id not in contact.fields["relays"]:
-            raise ProtocolError(RejectionReason.NOT_FOR_US, "this node is not a relay for that member")
+            raise ProtocolError(RejectionReason.WRONG_RELAY, "this node is not a relay for that member")
         if not self._context.require_membership().roster.is_member(envelope.member_id):
             raise ProtocolError(RejectionReason.NOT_MEMBER, "only messages from members are relayed")
         if tx.relay.has_envelope(envelope.packet_id):

@@ -34,8 +34,8 @@ async def catch_up_with_peer(
 ) -> None:
     """Fetch every item we lack from the peer; after set reconciliation, also send what it lacks.
 
-    The cursor advances only after the received items are stored. Raises ProtocolError (unasked) for unrequested items
-    and NoResponseError if the connection closes.
+    The cursor advances only after the received items are stored. Raises ProtocolError (unsolicited) for unrequested
+    items and NoResponseError if the connection closes.
     """
     peer = connection.peer
     assert peer is not None

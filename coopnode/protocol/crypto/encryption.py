@@ -42,7 +42,7 @@ def encrypt_content(content: bytes, message_id: bytes, content_key: bytes) -> by
 
 
 def decrypt_content(ciphertext: bytes, message_id: bytes, content_key: bytes) -> bytes:
-    """Decrypt content. Raises ProtocolError (not_opened)."""
+    """Decrypt content. Raises ProtocolError (decryption_failed)."""
     try:
         return ChaCha20Poly1305(content_key).decrypt(_NONCE, ciphertext, message_id)
     except (InvalidTag, ValueError) as error:
@@ -58,7 +58,7 @@ def wrap_key(content_key: bytes, public_key: bytes, info: bytes) -> bytes:
 
 
 def unwrap_key(wrapped: bytes, private_key: bytes, info: bytes) -> bytes:
-    """Return the content key. Raises ProtocolError (not_opened) if the private key or info does not match."""
+    """Return the content key. Raises ProtocolError (decryption_failed) if the private key or info does not match."""
     try:
         return _SUITE.decrypt(wrapped, X25519PrivateKey.from_private_bytes(private_key), info=info)
     except (InvalidTag, ValueError) as error:
@@ -66,4 +66,4 @@ def unwrap_key(wrapped: bytes, private_key: bytes, info: bytes) -> bytes:
 
 
 def _decryption_error() -> ProtocolError:
-    return ProtocolError(RejectionReason.NOT_OPENED, "the message cannot be decrypted with this key")
+    return ProtocolError(RejectionReason.DECRYPTION_FAILED, "the message cannot be decrypted with this key")

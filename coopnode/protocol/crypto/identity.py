@@ -186,7 +186,7 @@ def decode_identity_statement(data: bytes) -> IdentityStatement:
 def get_signer_priority(statement: IdentityStatement, previous: IdentityStatement) -> int:
     """Return the priority of the statement's signer as a successor of `previous`; 0 is the highest.
 
-    Raises ProtocolError (not_successor, epoch_not_fenced), or unsettled for a wrong sequence number or unauthorized
+    Raises ProtocolError (not_successor, epoch_not_fenced), or needs_vote for a wrong sequence number or unauthorized
     key, which a finalized block may still authorize.
     """
     if statement.prev != previous.statement_id:
@@ -195,7 +195,7 @@ def get_signer_priority(statement: IdentityStatement, previous: IdentityStatemen
         raise ProtocolError(RejectionReason.EPOCH_NOT_FENCED, "a key change must start a later epoch")
     if statement.seq != previous.seq + 1:
         raise ProtocolError(
-            RejectionReason.UNSETTLED,
+            RejectionReason.NEEDS_VOTE,
             "the statement has the wrong sequence number and is only valid if approved by vote",
         )
     if previous.next_hash is not None and hashlib.sha256(statement.signer_key).digest() == previous.next_hash:
@@ -203,7 +203,7 @@ def get_signer_priority(statement: IdentityStatement, previous: IdentityStatemen
     if statement.signer_key in previous.rotation:
         return 1 + previous.rotation.index(statement.signer_key)
     raise ProtocolError(
-        RejectionReason.UNSETTLED, "the signing key is not authorized to change this identity unless approved by vote"
+        RejectionReason.NEEDS_VOTE, "the signing key is not authorized to change this identity unless approved by vote"
     )
 
 

@@ -26,8 +26,8 @@ from coopnode.protocol.limits import MAX_ATTESTED_NON_MEMBERS
 def verify_application(data: bytes, state: CoopState) -> tuple[MemberIdentity, SignedStatement]:
     """Decode and verify an application, and return the applicant's identity with it.
 
-    Raises ProtocolError (unknown_author, identity_frozen), or bad_act for anyone already on the roster. Former members
-    can only be reinstated by vote.
+    Raises ProtocolError (unknown_author, identity_frozen), or bad_action for anyone already on the roster. Former
+    members can only be reinstated by vote.
     """
     application = statements.decode_statement_as(data, APPLICATION)
     identity = resolve_identities(application.fields["log"]).get(application.member_id)
@@ -38,7 +38,7 @@ def verify_application(data: bytes, state: CoopState) -> tuple[MemberIdentity, S
         raise ProtocolError(RejectionReason.IDENTITY_FROZEN, "the applicant's identity has two conflicting key changes")
     statements.verify_statement(application, state.coop_id, identity)
     if application.member_id in state.members:
-        raise ProtocolError(RejectionReason.BAD_ACT, "the applicant is already on the roster")
+        raise ProtocolError(RejectionReason.BAD_ACTION, "the applicant is already on the roster")
     return identity, application
 
 
@@ -85,7 +85,7 @@ def check_attestation(attestation: SignedStatement, state: CoopState) -> None:
     """Validate an attestation against the state, without checking its signature.
 
     Applicants are not in the state, so a member may attest for anyone. The number of non-members is capped to prevent
-    state bloat. Raises ProtocolError (not_entitled, unknown_criterion, bad_act).
+    state bloat. Raises ProtocolError (not_entitled, unknown_criterion, bad_action).
     """
     subject_id = attestation.fields["about"]
     if not state.is_active(attestation.member_id) or attestation.member_id == subject_id:
@@ -97,7 +97,7 @@ def check_attestation(attestation: SignedStatement, state: CoopState) -> None:
     if not attestation.fields["until_ms"]:
         return
     if attestation.fields["until_ms"] <= state.time_ms:
-        raise ProtocolError(RejectionReason.BAD_ACT, "the attestation has expired")
+        raise ProtocolError(RejectionReason.BAD_ACTION, "the attestation has expired")
     if subject_id not in state.members:
         attester_id = attestation.member_id
         attested_ids = {
@@ -107,7 +107,7 @@ def check_attestation(attestation: SignedStatement, state: CoopState) -> None:
         }
         if len(attested_ids - state.members.keys() - {subject_id}) >= MAX_ATTESTED_NON_MEMBERS:
             raise ProtocolError(
-                RejectionReason.BAD_ACT, f"a member can attest for at most {MAX_ATTESTED_NON_MEMBERS} non-members"
+                RejectionReason.BAD_ACTION, f"a member can attest for at most {MAX_ATTESTED_NON_MEMBERS} non-members"
             )
 
 

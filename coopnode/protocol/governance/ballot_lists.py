@@ -96,20 +96,25 @@ def make_ballot_list(ids: Iterable[bytes]) -> BallotList:
 def encode_list_parts(
     ids: Iterable[bytes], bases: Iterable[BallotList] = (), *, poll: bytes, count_index: int
 ) -> list[dict[str, Any]]:
-    """Return the fields of the `seen` statements that publish a list, in signing order.
+    """Return the fields of the `ballot_list` statements that publish a list, in signing order.
 
     A long list is sent as a diff against the closest of `bases` (other tellers' lists for the same count) if that fits
     in one statement.
     """
     ballot_list = make_ballot_list(ids)
-    header = {"poll": poll, "moment": count_index, "whole": ballot_list.list_hash, "count": len(ballot_list.ids)}
+    header = {
+        "poll": poll,
+        "count_index": count_index,
+        "list_hash": ballot_list.list_hash,
+        "count": len(ballot_list.ids),
+    }
     if len(ballot_list.ids) > BALLOT_LIST_PART_IDS:
         own_ids = set(ballot_list.ids)
         changes = ((base.list_hash, own_ids.difference(base.ids), set(base.ids) - own_ids) for base in bases)
         fitting = [diff for diff in changes if len(diff[1]) + len(diff[2]) <= BALLOT_LIST_PART_IDS]
         if fitting:
             base, added, removed = min(fitting, key=lambda diff: (len(diff[1]) + len(diff[2]), diff[0]))
-            change = {"ids": b"".join(sorted(added)), "base": base, "without": b"".join(sorted(removed))}
+            change = {"ids": b"".join(sorted(added)), "base": base, "removed_ids": b"".join(sorted(removed))}
             return [{**header, "part": 0, "parts": 1, **change}]
     starts = range(0, max(len(ballot_list.ids), 1), BALLOT_LIST_PART_IDS)
     return [
@@ -124,7 +129,7 @@ def encode_list_parts(
 
 
 def assemble_ballot_lists(statements: Iterable[SignedStatement], tellers: Collection[bytes]) -> dict[bytes, BallotList]:
-    """Return each teller's latest complete list from the `seen` statements of one count, in any order.
+    """Return each teller's latest complete list from the `ballot_list` statements of one count, in any order.
 
     A teller has no list if parts are missing, the hash does not match or the base is unavailable; it must then
     republish without a base. Statements from non-tellers are ignored.
@@ -147,9 +152,9 @@ def assemble_ballot_lists(statements: Iterable[SignedStatement], tellers: Collec
     while ready := [teller for teller, parts in pending.items() if parts[0].get("base") in ids_by_hash]:
         for teller in ready:
             parts = pending.pop(teller)
-            ids = set(ids_by_hash[parts[0].get("base")]).difference(_split_ids(parts[0].get("without", b"")))
+            ids = set(ids_by_hash[parts[0].get("base")]).difference(_split_ids(parts[0].get("removed_ids", b"")))
             ballot_list = make_ballot_list(ids.union(*(_split_ids(part["ids"]) for part in parts)))
-            if ballot_list.list_hash == parts[0]["whole"] and len(ballot_list.ids) == parts[0]["count"]:
+            if ballot_list.list_hash == parts[0]["list_hash"] and len(ballot_list.ids) == parts[0]["count"]:
                 lists[teller] = ballot_list
                 ids_by_hash[ballot_list.list_hash] = ballot_list.ids
     return lists
@@ -166,7 +171,7 @@ def _get_complete_parts(statements: list[SignedStatement]) -> list[dict[str, Any
     matching = [
         statement.fields
         for statement in statements
-        if all(statement.fields[name] == last[name] for name in ("whole", "count", "parts"))
+        if all(statement.fields[name] == last[name] for name in ("list_hash", "count", "parts"))
     ]
     parts = [part for part in matching if part["part"] < last["parts"]]
     return parts if len(parts) == last["parts"] else []

@@ -27,7 +27,7 @@ def validate_block(block: Block, before: CoopState, base_state: CoopState, block
     """Validate a block against its parent's state `before` and return the resulting state.
 
     `base_state` is the latest finalized state, whose tellers sign. Raises ProtocolError (wrong_slot, wrong_parent,
-    wrong_secretary, wrong_time, bad_act, wrong_state), or for an invalid signature or action.
+    wrong_leader, wrong_time, bad_action, wrong_state), or for an invalid signature or action.
     """
     if block.teller_epoch != base_state.teller_epoch or block.slot <= before.slot:
         raise ProtocolError(
@@ -36,7 +36,7 @@ def validate_block(block: Block, before: CoopState, base_state: CoopState, block
     if block.parent != before.block_id:
         raise ProtocolError(RejectionReason.WRONG_PARENT, "the block names a different parent")
     if block.leader != base_state.get_leader(block.slot):
-        raise ProtocolError(RejectionReason.WRONG_SECRETARY, "the block was not proposed by the leader of its slot")
+        raise ProtocolError(RejectionReason.WRONG_LEADER, "the block was not proposed by the leader of its slot")
     if block.time_ms < before.time_ms:
         raise ProtocolError(RejectionReason.WRONG_TIME, "the block is dated before its parent")
     before.verify_statement(block.statement, block_context.get_identity)
@@ -62,13 +62,13 @@ def execute_block(
 ) -> CoopState:
     """Apply scheduled effects and `actions`. The returned state still has the parent's block ID.
 
-    Raises ProtocolError for an invalid action, or (bad_act) for any action during a teller change.
+    Raises ProtocolError for an invalid action, or (bad_action) for any action during a teller change.
     """
     state = replace(before, slot=slot, time_ms=time_ms, new_identity_statements=())
     if has_teller_change(before, base_state):
         if actions:
             raise ProtocolError(
-                RejectionReason.BAD_ACT, "only empty blocks are allowed until the teller change is finalized"
+                RejectionReason.BAD_ACTION, "only empty blocks are allowed until the teller change is finalized"
             )
         return state
     after = governance_actions.apply_actions(actions, scheduled_effects.begin_block(state), block_context)
@@ -88,7 +88,7 @@ def build_block(
     time_ms: int,
     block_context: BlockContext,
 ) -> dict[str, Any]:
-    """Return the fields of a block proposal, for the leader to sign as a statement of kind `page`.
+    """Return the fields of a block proposal, for the leader to sign as a statement of kind `block`.
 
     The block is never dated before its parent. Raises ProtocolError for an invalid action.
     """
@@ -98,7 +98,7 @@ def build_block(
         "slot": slot,
         "parent": before.block_id,
         "time_ms": time_ms,
-        "acts": list(actions),
+        "actions": list(actions),
         "state": execute_block(before, base_state, slot, time_ms, actions, block_context).state_hash,
     }
 
@@ -164,7 +164,7 @@ def trim_certificate(certificate: FinalityCertificate, state: CoopState) -> Fina
 
 def verify_final_vote(final: SignedStatement, block: Block, base_state: CoopState, block_context: BlockContext) -> None:
     """Verify a final vote for `block`. Raises ProtocolError (wrong_slot, not_entitled) or for a bad signature."""
-    target = (final.fields["teller_epoch"], final.fields["slot"], final.fields["page"])
+    target = (final.fields["teller_epoch"], final.fields["slot"], final.fields["block"])
     if target != (block.teller_epoch, block.slot, block.block_id):
         raise ProtocolError(RejectionReason.WRONG_SLOT, "the final vote is for a different block")
     if final.member_id not in base_state.tellers:

@@ -66,7 +66,7 @@ _BUNDLE: tuple[tuple[str, validation.FieldValidator], ...] = (
     ("identities", validation.array(validation.blob(65, MAX_SIGNED_BYTES), 1, 4 * MAX_FOUNDERS)),
 )
 _CERTIFICATE: tuple[tuple[str, validation.FieldValidator], ...] = (
-    ("pages", validation.array(validation.blob(65, MAX_SIGNED_BYTES), 1, MAX_CERTIFICATE_BLOCKS)),
+    ("blocks", validation.array(validation.blob(65, MAX_SIGNED_BYTES), 1, MAX_CERTIFICATE_BLOCKS)),
     ("finals", validation.array(validation.blob(65, MAX_SIGNED_BYTES), 1, MAX_TELLERS)),
     ("calls", validation.array(validation.blob(65, MAX_SIGNED_BYTES), 0, 10_000)),
 )
@@ -204,7 +204,7 @@ class FinalityCertificate:
 
 
 def parse_block(statement: SignedStatement) -> Block:
-    """Return the block contained in a statement of kind `page`."""
+    """Return the block contained in a statement of kind `block`."""
     fields = statement.fields
     return Block(
         statement,
@@ -212,7 +212,7 @@ def parse_block(statement: SignedStatement) -> Block:
         fields["slot"],
         fields["parent"],
         fields["time_ms"],
-        tuple(fields["acts"]),
+        tuple(fields["actions"]),
         fields["state"],
     )
 

@@ -44,17 +44,17 @@ class EffectDefinition:
 def get_effect_definition(proposal: SignedStatement) -> EffectDefinition:
     """Return the proposal's effect definition. Raises ProtocolError (unknown_effect, wrong_shape, out_of_range)."""
     fields = proposal.fields["effect"]
-    definition = EFFECTS.get(fields["what"])
+    definition = EFFECTS.get(fields["kind"])
     if definition is None:
-        raise ProtocolError(RejectionReason.UNKNOWN_EFFECT, f"unknown effect {fields['what']!a}")
-    validation.check_fields(fields, {"what": validation.text(1, 32), **definition.fields})
+        raise ProtocolError(RejectionReason.UNKNOWN_EFFECT, f"unknown effect {fields['kind']!a}")
+    validation.check_fields(fields, {"kind": validation.text(1, 32), **definition.fields})
     return definition
 
 
 def check_effect(proposal: SignedStatement, state: CoopState) -> str:
     """Check that the proposal could be enacted in this state and return its class of decision.
 
-    Raises ProtocolError (unknown_effect, wrong_method, out_of_range, not_member, not_entitled, bad_act).
+    Raises ProtocolError (unknown_effect, wrong_method, out_of_range, not_member, not_entitled, bad_action).
     """
     definition, fields = get_effect_definition(proposal), proposal.fields["effect"]
     if definition.methods and proposal.fields["method"] not in definition.methods:
@@ -70,7 +70,7 @@ def get_ballot_range(proposal: SignedStatement, state: CoopState) -> tuple[int, 
     """Return the lowest and highest number allowed on a ballot, or (0, 0) for non-numeric polls."""
     if proposal.fields["method"] != MEDIAN:
         return 0, 0
-    if proposal.fields["effect"]["what"] == "number":
+    if proposal.fields["effect"]["kind"] == "set_by_median":
         return parameters.get_allowed_range(state.policy, proposal.fields["effect"]["name"])
     return -(2**53), 2**53
 
@@ -95,7 +95,7 @@ def _check_number(effect: EffectFields, proposal: SignedStatement, state: CoopSt
 
 
 def _check_policy_capacity(name: str, state: CoopState) -> None:
-    if name not in state.standing and len(state.standing) >= MAX_POLICY_PARAMETERS:
+    if name not in state.policy_entries and len(state.policy_entries) >= MAX_POLICY_PARAMETERS:
         raise ProtocolError(
             RejectionReason.OUT_OF_RANGE, f"the policy already has the maximum of {MAX_POLICY_PARAMETERS} parameters"
         )
@@ -106,7 +106,7 @@ def _check_rule(effect: EffectFields, proposal: SignedStatement, state: CoopStat
 
 
 def _set_policy_value(state: CoopState, name: str, value: parameters.PolicyValue) -> CoopState:
-    return replace(state, standing={**state.standing, name: PolicyEntry(value, state.slot, state.time_ms)})
+    return replace(state, policy_entries={**state.policy_entries, name: PolicyEntry(value, state.slot, state.time_ms)})
 
 
 def _enact_set(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
@@ -147,7 +147,7 @@ def _enact_elect(effect: EffectFields, poll: PollState, state: CoopState) -> Coo
 def _check_recall(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
     office, member_id = effect["office"], effect["member"]
     if member_id not in (state.elected if office == TELLERS_OFFICE else dict(state.offices.get(office, ()))):
-        raise ProtocolError(RejectionReason.BAD_ACT, "the member does not hold this office")
+        raise ProtocolError(RejectionReason.BAD_ACTION, "the member does not hold this office")
 
 
 def _enact_recall(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
@@ -173,20 +173,20 @@ def _enact_resolution(effect: EffectFields, poll: PollState, state: CoopState) -
 _OFFICE = validation.text(1, MAX_NAME_BYTES)
 EFFECTS: dict[str, EffectDefinition] = {
     "resolve": EffectDefinition({}, charter.ORDINARY, _enact_resolution, methods=()),
-    "set": EffectDefinition(
+    "set_parameter": EffectDefinition(
         {"name": validation.text(1, 64), "value": validate_policy_value},
         lambda effect: parameters.get_decision_class(effect["name"]),
         _enact_set,
         _check_set,
     ),
-    "number": EffectDefinition(
+    "set_by_median": EffectDefinition(
         {"name": validation.text(1, 64)},
         lambda effect: parameters.get_decision_class(effect["name"]),
         _enact_number,
         _check_number,
         (MEDIAN,),
     ),
-    "rule": EffectDefinition(
+    "set_rule": EffectDefinition(
         {"decision": validation.one_of(*charter.DEFAULT_RULES), "rule": validation.tuple_of(*charter.RULE_FIELDS)},
         charter.CHARTER,
         _enact_rule,

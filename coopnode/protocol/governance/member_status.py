@@ -46,7 +46,7 @@ def enact_admit(effect: EffectFields, poll: PollState, state: CoopState) -> Coop
 
 
 def check_suspend(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
-    """Require a member who is not the only voter. Raises ProtocolError (not_member, bad_act)."""
+    """Require a member who is not the only voter. Raises ProtocolError (not_member, bad_action)."""
     _check_not_last_voter(effect["member"], state)
 
 
@@ -58,7 +58,7 @@ def enact_suspend(effect: EffectFields, poll: PollState, state: CoopState) -> Co
 
 
 def check_expel(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
-    """Require a member who is not the only voter. Raises ProtocolError (not_member, bad_act)."""
+    """Require a member who is not the only voter. Raises ProtocolError (not_member, bad_action)."""
     _check_not_last_voter(effect["member"], state)
 
 
@@ -66,7 +66,7 @@ def _check_not_last_voter(member_id: bytes, state: CoopState) -> None:
     state.require_member(member_id)
     if state.active == (member_id,):
         raise ProtocolError(
-            RejectionReason.BAD_ACT, "the member is the only voter: no further block could be finalized"
+            RejectionReason.BAD_ACTION, "the member is the only voter: no further block could be finalized"
         )
 
 
@@ -79,7 +79,7 @@ def enact_expel(effect: EffectFields, poll: PollState, state: CoopState) -> Coop
 
 def suspend_pending_expulsion(poll: PollState, state: CoopState) -> CoopState:
     """Suspend the target of a passed expulsion until it takes effect, unless they are the only voter."""
-    if poll.effect["what"] != "expel" or poll.enact_at_ms is None:
+    if poll.effect["kind"] != "expel" or poll.enact_at_ms is None:
         return state
     entry = state.members[poll.effect["member"]]
     if not entry.is_current or state.active == (entry.member_id,):
@@ -90,18 +90,18 @@ def suspend_pending_expulsion(poll: PollState, state: CoopState) -> CoopState:
 def get_pending_expulsions(state: CoopState) -> frozenset[bytes]:
     """Return the IDs of members whose expulsion has passed but is not yet in effect."""
     expulsions = [
-        poll for poll in state.polls.values() if poll.effect["what"] == "expel" and poll.enact_at_ms is not None
+        poll for poll in state.polls.values() if poll.effect["kind"] == "expel" and poll.enact_at_ms is not None
     ]
     return frozenset(poll.effect["member"] for poll in expulsions)
 
 
 def check_reinstate(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
-    """Require a suspended, associate or former member with no pending expulsion (else bad_act)."""
+    """Require a suspended, associate or former member with no pending expulsion (else bad_action)."""
     entry = state.members.get(effect["member"])
     if entry is None or (entry.status in (ACTIVE, NEWCOMER, DORMANT) and not entry.suspended_until_ms):
-        raise ProtocolError(RejectionReason.BAD_ACT, "the member does not need to be reinstated")
+        raise ProtocolError(RejectionReason.BAD_ACTION, "the member does not need to be reinstated")
     if entry.member_id in get_pending_expulsions(state):
-        raise ProtocolError(RejectionReason.BAD_ACT, "a passed expulsion can only be lifted by an appeal")
+        raise ProtocolError(RejectionReason.BAD_ACTION, "a passed expulsion can only be lifted by an appeal")
 
 
 def enact_reinstate(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
@@ -122,16 +122,16 @@ def enact_reinstate(effect: EffectFields, poll: PollState, state: CoopState) -> 
 
 
 def check_appeal(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
-    """Require a pending expulsion of the proposer. Raises ProtocolError (bad_act, not_entitled)."""
+    """Require a pending expulsion of the proposer. Raises ProtocolError (bad_action, not_entitled)."""
     poll = state.polls.get(effect["poll"])
-    if poll is None or poll.effect["what"] != "expel" or poll.enact_at_ms is None:
+    if poll is None or poll.effect["kind"] != "expel" or poll.enact_at_ms is None:
         raise ProtocolError(
-            RejectionReason.BAD_ACT, "only an expulsion that has passed but is not yet in effect can be appealed"
+            RejectionReason.BAD_ACTION, "only an expulsion that has passed but is not yet in effect can be appealed"
         )
     if poll.effect["member"] != proposal.member_id:
         raise ProtocolError(RejectionReason.NOT_ENTITLED, "only the member concerned can appeal")
     if any(appeal.proposal.statement_id != proposal.statement_id for appeal in get_open_appeals(poll, state)):
-        raise ProtocolError(RejectionReason.BAD_ACT, "an appeal is already open")
+        raise ProtocolError(RejectionReason.BAD_ACTION, "an appeal is already open")
 
 
 def get_open_appeals(poll: PollState, state: CoopState) -> list[PollState]:
@@ -139,7 +139,7 @@ def get_open_appeals(poll: PollState, state: CoopState) -> list[PollState]:
     return [
         other
         for other in state.polls.values()
-        if other.effect["what"] == "appeal" and other.effect["poll"] == poll.poll_id
+        if other.effect["kind"] == "appeal" and other.effect["poll"] == poll.poll_id
     ]
 
 

@@ -57,11 +57,11 @@ RANKING_PARAMETERS: dict[str, PolicyParameter] = {
         ("rank_subject", 40, "search score when the last query term is the title's subject"),
         ("rank_label", 30, "search score when the terms are in the brand, category or tags"),
         ("rank_text", 10, "search score when the terms are in the description or attributes"),
-        ("rank_together", 20, "search score when the terms are adjacent in the title"),
-        ("rank_brief", 40, "search score when the title contains nothing else"),
-        ("rank_near", 20, "search score when the seller is at the requested location"),
+        ("rank_adjacency", 20, "search score when the terms are adjacent in the title"),
+        ("rank_brevity", 40, "search score when the title contains nothing else"),
+        ("rank_proximity", 20, "search score when the seller is at the requested location"),
         ("rank_criterion", 0, "search score for each criterion the seller is attested for"),
-        ("rank_fresh", 10, "search score when the seller has confirmed their catalog within a day"),
+        ("rank_freshness", 10, "search score when the seller has confirmed their catalog within a day"),
     )
 }
 """Search ranking weights, applied alongside the buyer's preferences. Ties are broken randomly."""
@@ -73,7 +73,7 @@ PARAMETERS: dict[str, PolicyParameter] = {
         "how the cost of a consolidated delivery is split between sellers",
         choices=(allocation.PROPORTIONAL, allocation.SHAPLEY),
     ),
-    "refund_key": PolicyParameter(
+    "refund_basis": PolicyParameter(
         "none",
         "basis for distributing the annual surplus as patronage refunds",
         choices=("none", "sales", "purchases", "trade", "equal"),
@@ -82,7 +82,7 @@ PARAMETERS: dict[str, PolicyParameter] = {
     "reserve_bp": PolicyParameter(
         2_000, "share of the surplus retained in the treasury, in basis points (0.01%)", 0, 10_000, decision=NUMBER
     ),
-    "sponsor_places": PolicyParameter(
+    "show_sponsors": PolicyParameter(
         "no", "whether web pages name donors to the treasury", choices=("no", "yes"), decision=ORDINARY
     ),
     "central_billing": PolicyParameter(
@@ -97,7 +97,7 @@ PARAMETERS: dict[str, PolicyParameter] = {
     "seconders": PolicyParameter(0, "number of seconds required to bring a proposal to a vote", 0, 20),
     "attesters": PolicyParameter(0, "attestations required for each criterion of an applicant (0 for none)", 0, 10),
     "wait_ms": PolicyParameter(30 * DAY_MS, "maximum waiting period before a new member can vote", 0, 366 * DAY_MS),
-    "late_ms": PolicyParameter(
+    "poll_extension_ms": PolicyParameter(
         DAY_MS,
         "a poll is extended once by this period if its result changes within this period before closing",
         0,
@@ -113,7 +113,7 @@ PARAMETERS: dict[str, PolicyParameter] = {
         SECOND_MS,
         90 * DAY_MS,
     ),
-    "settle_ms": PolicyParameter(
+    "ballot_grace_ms": PolicyParameter(
         30 * SECOND_MS, "time after a poll closes for ballots to reach all tellers before they are listed", 0, DAY_MS
     ),
     **RANKING_PARAMETERS,

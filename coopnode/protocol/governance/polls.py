@@ -26,7 +26,7 @@ BASIS_POINTS = 10_000
 class PollResult(StrEnum):
     """How a poll ended."""
 
-    PASSED = "carried"
+    PASSED = "passed"
     """Passed and took effect."""
     REJECTED = "rejected"
     NO_QUORUM = "no_quorum"

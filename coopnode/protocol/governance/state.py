@@ -180,7 +180,7 @@ class CoopState:
     time_ms: int
     teller_epoch: int
     members: MemberRoster
-    standing: Mapping[str, PolicyEntry]
+    policy_entries: Mapping[str, PolicyEntry]
     charter: Mapping[str, VotingRule]
     elected: tuple[bytes, ...] = ()
     """Elected tellers in order of election."""
@@ -223,7 +223,7 @@ class CoopState:
     @cached_property
     def policy(self) -> dict[str, PolicyValue]:
         """Policy values by name."""
-        return {name: entry.value for name, entry in self.standing.items()}
+        return {name: entry.value for name, entry in self.policy_entries.items()}
 
     def is_member(self, member_id: bytes) -> bool:
         """Return whether this is a current member, with or without a vote."""
@@ -369,7 +369,10 @@ _TABLE_ENCODERS: dict[str, Callable[[Any, Any], tuple[bytes, bytes]]] = {
     "members": lambda _, entry: entry.row,
     "polls": lambda _, entry: entry.row,
     "outcomes": lambda _, entry: entry.row,
-    "standing": lambda name, entry: (b"policy/" + name.encode(), encode([entry.value, entry.slot, entry.since_ms])),
+    "policy_entries": lambda name, entry: (
+        b"policy/" + name.encode(),
+        encode([entry.value, entry.slot, entry.since_ms]),
+    ),
     "charter": lambda decision, rule: (b"charter/" + decision.encode(), encode(rule.to_row())),
     "offices": lambda name, holders: (b"office/" + name.encode(), encode([list(entry) for entry in holders])),
     "attested": lambda about, attestations: (
@@ -414,6 +417,6 @@ def create_genesis_state(genesis: CoopGenesis) -> CoopState:
         time_ms=time_ms,
         teller_epoch=0,
         members=members,
-        standing=policy,
+        policy_entries=policy,
         charter=resolve_rules(genesis.charter),
     )

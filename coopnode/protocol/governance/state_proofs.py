@@ -264,7 +264,7 @@ class StateProofVerifier:
         """Raise ProtocolError (not_enough_finals) unless a quorum of `tellers` signed the certificate."""
         last, signers = certificate.blocks[-1], set()
         for final in certificate.finals:
-            if final.fields != {"teller_epoch": last.teller_epoch, "slot": last.slot, "page": last.block_id}:
+            if final.fields != {"teller_epoch": last.teller_epoch, "slot": last.slot, "block": last.block_id}:
                 raise ProtocolError(RejectionReason.WRONG_SLOT, "a final vote is for a different block")
             if final.member_id in tellers and self._is_valid_vote(final):
                 signers.add(final.member_id)

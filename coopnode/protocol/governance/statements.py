@@ -43,9 +43,9 @@ from coopnode.protocol.limits import (
 
 CONTACT, INVITATION, APPLICATION = "contact", "invitation", "application"
 PROPOSAL, SECOND, BALLOT, COMMENT, OUTCOME = "proposal", "second", "ballot", "comment", "outcome"
-BALLOT_LIST, EXHIBIT = "seen", "exhibit"
-ATTESTATION, LEAVE, REACTIVATE = "attestation", "leave", "wake"
-BLOCK, ACCEPT, SKIP, FINAL, RETURN, RECONVENE = "page", "accept", "skip", "final", "return", "reconvene"
+BALLOT_LIST, EXHIBIT = "ballot_list", "exhibit"
+ATTESTATION, LEAVE, REACTIVATE = "attestation", "leave", "reactivate"
+BLOCK, ACCEPT, SKIP, FINAL, RETURN, RECONVENE = "block", "accept", "skip", "final", "return", "reconvene"
 
 _MS = validation.integer(0, 2**53)
 _HASH = validation.binary(32)
@@ -80,8 +80,8 @@ def _validate_choice(value: Any, name: str) -> None:
 
 
 def _validate_effect(value: Any, name: str) -> None:
-    """Validate that an effect has a `what` field. Its other fields are validated in `effects`."""
-    validation.check_fields(value, {"what": validation.text(1, 32)}, allow_extra=True)
+    """Validate that an effect has a `kind` field. Its other fields are validated in `effects`."""
+    validation.check_fields(value, {"kind": validation.text(1, 32)}, allow_extra=True)
 
 
 SLOT_BY_ID = "id"
@@ -134,31 +134,31 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
     BALLOT: StatementSchema(
         {"proposal": _HASH, "choice": _validate_choice},
         slot_fields=("proposal",),
-        optional={"why": validation.text(1, 2000), "earlier": validation.packed_array(32, MAX_EARLIER_BALLOTS)},
+        optional={"reason": validation.text(1, 2000), "earlier": validation.packed_array(32, MAX_EARLIER_BALLOTS)},
     ),
     # The ballots that a teller had received by closing time; see `ballot_lists`.
     BALLOT_LIST: StatementSchema(
         {
             "poll": _HASH,
-            "moment": validation.integer(0, MAX_COUNT_INDEX),
+            "count_index": validation.integer(0, MAX_COUNT_INDEX),
             "part": validation.integer(0, MAX_BALLOT_LIST_PARTS - 1),
             "parts": validation.integer(1, MAX_BALLOT_LIST_PARTS),
-            "whole": _HASH,
+            "list_hash": _HASH,
             "count": validation.integer(0, MAX_BALLOT_LIST_PARTS * BALLOT_LIST_PART_IDS),
             "ids": validation.packed_array(32, BALLOT_LIST_PART_IDS),
         },
-        slot_fields=("poll", "moment", "part"),
-        optional={"base": _HASH, "without": validation.packed_array(32, BALLOT_LIST_PART_IDS)},
+        slot_fields=("poll", "count_index", "part"),
+        optional={"base": _HASH, "removed_ids": validation.packed_array(32, BALLOT_LIST_PART_IDS)},
     ),
     # Listed ballots that other tellers' lists lack.
     EXHIBIT: StatementSchema(
         {
             "poll": _HASH,
-            "moment": validation.integer(0, MAX_COUNT_INDEX),
+            "count_index": validation.integer(0, MAX_COUNT_INDEX),
             "part": validation.integer(0, 255),
             "ballots": validation.array(validation.blob(65, MAX_SIGNED_BYTES), 1, 256),
         },
-        slot_fields=("poll", "moment", "part"),
+        slot_fields=("poll", "count_index", "part"),
     ),
     COMMENT: StatementSchema(
         {
@@ -176,12 +176,12 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
             "about": _MEMBER,
             "criterion": validation.text(1, MAX_CRITERION_BYTES),
             "until_ms": _MS,
-            "why": validation.text(0, 2000),
+            "reason": validation.text(0, 2000),
         },
         slot_fields=("about", "criterion"),
     ),
     # Statements about one's own status name the latest known slot to prevent replay.
-    LEAVE: StatementSchema({"slot": _CHAIN_SLOT, "why": validation.text(0, 2000)}),
+    LEAVE: StatementSchema({"slot": _CHAIN_SLOT, "reason": validation.text(0, 2000)}),
     REACTIVATE: StatementSchema({"slot": _CHAIN_SLOT}),
     INVITATION: StatementSchema(
         {
@@ -209,7 +209,7 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
             "slot": _SLOT,
             "parent": _HASH,
             "time_ms": _MS,
-            "acts": validation.array(
+            "actions": validation.array(
                 lambda value, name: validation.check_fields(value, {}, allow_extra=True), 0, MAX_BLOCK_ACTIONS
             ),
             "state": _HASH,
@@ -217,11 +217,11 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
         slot_fields=(SLOT_BY_ID,),
     ),
     ACCEPT: StatementSchema(
-        {"teller_epoch": _TELLER_EPOCH, "slot": _SLOT, "page": _HASH}, slot_fields=("teller_epoch", "slot", "page")
+        {"teller_epoch": _TELLER_EPOCH, "slot": _SLOT, "block": _HASH}, slot_fields=("teller_epoch", "slot", "block")
     ),
     SKIP: StatementSchema({"teller_epoch": _TELLER_EPOCH, "slot": _SLOT}, slot_fields=("teller_epoch", "slot")),
     FINAL: StatementSchema(
-        {"teller_epoch": _TELLER_EPOCH, "slot": _SLOT, "page": _HASH}, slot_fields=("teller_epoch", "slot", "page")
+        {"teller_epoch": _TELLER_EPOCH, "slot": _SLOT, "block": _HASH}, slot_fields=("teller_epoch", "slot", "block")
     ),
     RETURN: StatementSchema({"slot": _CHAIN_SLOT, "nonce": validation.binary(16)}),
     RECONVENE: StatementSchema({"parent": _HASH, "updated_at_ms": _MS}),

@@ -148,7 +148,7 @@ def encrypt_envelope(
 def decrypt_envelope(envelope: MessagePacket, coop_id: bytes, private_key: bytes) -> tuple[DirectMessage, bytes | None]:
     """Decrypt an envelope and return the unverified message with its private part.
 
-    Raises ProtocolError (not_opened; proof_mismatch for a wrong message ID), or if the message is invalid.
+    Raises ProtocolError (decryption_failed; proof_mismatch for a wrong message ID), or if the message is invalid.
     """
     message_id = envelope.fields["letter"]
     hpke_info = encryption.build_hpke_info(coop_id, envelope.member_id, envelope.recipient_id, message_id)

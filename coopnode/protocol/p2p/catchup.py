@@ -108,7 +108,7 @@ class CatchUpExchange:
         return requests
 
     def receive(self, request: PeerRequest, response: PeerResponse) -> ReceivedItems:
-        """Process a response. Raises ProtocolError (unasked) if the peer misbehaved."""
+        """Process a response. Raises ProtocolError (unsolicited) if the peer misbehaved."""
         self._in_flight -= 1
         self.rounds += not self._in_flight
         if isinstance(response, ChangesResponse):
@@ -134,7 +134,7 @@ class CatchUpExchange:
         }
         requested_ids = list(self._missing_ids)[:MAX_ITEMS]
         if not received_ids <= set(requested_ids):
-            raise ProtocolError(RejectionReason.UNASKED, "received items that were not requested")
+            raise ProtocolError(RejectionReason.UNSOLICITED, "received items that were not requested")
         # An empty response means the items were superseded. Their replacements arrive as later changes.
         for item_id in received_ids or requested_ids:
             del self._missing_ids[item_id]

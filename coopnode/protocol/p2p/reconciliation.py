@@ -123,7 +123,7 @@ class SetReconciler:
     def receive(self, request: ReconcileRequest, response: ReconcileResponse) -> SetDifference:
         """Process a response and return the differences that it reveals.
 
-        Raises ProtocolError (unasked) if the peer misbehaved; the whole response is then discarded.
+        Raises ProtocolError (unsolicited) if the peer misbehaved; the whole response is then discarded.
         """
         requested = [(lower, upper) for lower, upper, mode, _ in _iter_ranges(request.ranges) if mode != SKIP]
         pending: list[tuple[bytes, bytes]] = []
@@ -135,7 +135,7 @@ class SetReconciler:
             while index < len(requested) and requested[index][1] <= lower:
                 index += 1
             if index == len(requested) or lower < requested[index][0] or end > requested[index][1]:
-                raise ProtocolError(RejectionReason.UNASKED, "received a range that was not requested")
+                raise ProtocolError(RejectionReason.UNSOLICITED, "received a range that was not requested")
             local_keys = self._id_set.get_range(lower, end)
             if mode == LISTED:
                 self._process_list(difference, lower, end, payload, local_keys)
@@ -144,7 +144,7 @@ class SetReconciler:
             elif payload != self._id_set.fingerprint(local_keys):
                 pending.append((lower, end))
         if end <= requested[0][0]:
-            raise ProtocolError(RejectionReason.UNASKED, "the response contains none of the requested ranges")
+            raise ProtocolError(RejectionReason.UNSOLICITED, "the response contains none of the requested ranges")
         # The peer may truncate a response; request the remainder again.
         pending.extend((max(lower, end), upper) for lower, upper in requested if upper > end)
         self._pending_ranges.extend(pending)
@@ -184,14 +184,14 @@ class SetReconciler:
         remote = self._parse_remote_ids(lower, upper, payload[0])
         needed = _split_fixed(payload[1], RECON_KEY_BYTES)
         if not set(needed) <= set(local_keys):
-            raise ProtocolError(RejectionReason.UNASKED, "the peer requested a key that was not listed")
+            raise ProtocolError(RejectionReason.UNSOLICITED, "the peer requested a key that was not listed")
         difference.remote_only.extend(item_id for key, item_id in remote.items() if key not in self._id_set.ids)
         difference.local_only.extend(self._id_set.ids[key] for key in needed)
 
     def _parse_remote_ids(self, lower: bytes, upper: bytes, data: bytes) -> dict[bytes, bytes]:
         remote = {self._id_set.compute_key(item_id): item_id for item_id in _split_fixed(data, 32)}
         if not all(lower <= key < upper for key in remote):
-            raise ProtocolError(RejectionReason.UNASKED, "received an ID outside its range")
+            raise ProtocolError(RejectionReason.UNSOLICITED, "received an ID outside its range")
         return remote
 
 

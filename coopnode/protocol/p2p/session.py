@@ -75,7 +75,7 @@ class SessionState(Enum):
     CLOSED = auto()
 
 
-# Messages that may be received in each state. Any other is rejected as out_of_turn.
+# Messages that may be received in each state. Any other is rejected as unexpected_message.
 ALLOWED_MESSAGES: dict[SessionState, tuple[type[WireMessage], ...]] = {
     SessionState.HELLO: (HelloMessage, CloseMessage),
     SessionState.PROOF: (AuthMessage, CloseMessage),
@@ -234,7 +234,8 @@ class PeerSession:
                 self._last_activity_ms = now_ms
             if not isinstance(message, ALLOWED_MESSAGES[self.state]):
                 raise ProtocolError(
-                    RejectionReason.OUT_OF_TURN, f"{type(message).__name__} is not allowed in state {self.state.name}"
+                    RejectionReason.UNEXPECTED_MESSAGE,
+                    f"{type(message).__name__} is not allowed in state {self.state.name}",
                 )
             return self._on_message(message, now_ms)
         except ProtocolError as error:
@@ -392,7 +393,7 @@ class PeerSession:
         request, _ = self._in_flight.get(response.request, (None, 0))
         request_type = self._timed_out.get(response.request) if request is None else type(request)
         if request_type is None or not isinstance(response, messages.RESPONSE_TYPES[request_type]):
-            raise ProtocolError(RejectionReason.UNASKED, "received an unsolicited response")
+            raise ProtocolError(RejectionReason.UNSOLICITED, "received an unsolicited response")
         if request is None:
             del self._timed_out[
                 response.request
@@ -409,7 +410,7 @@ class PeerSession:
         request, _ = self._in_flight.pop(busy.request, (None, 0))
         if request is None:
             if self._timed_out.pop(busy.request, None) is None:
-                raise ProtocolError(RejectionReason.UNASKED, "received a busy message for an unknown request")
+                raise ProtocolError(RejectionReason.UNSOLICITED, "received a busy message for an unknown request")
             return []
         self._send_queued_requests(now_ms)
         return [RequestFailed(request, busy.retry_ms)]

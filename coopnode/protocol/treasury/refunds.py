@@ -14,7 +14,7 @@ from coopnode.protocol.governance.parameters import PolicyValue
 from coopnode.protocol.treasury.accounts import MemberTotals
 from coopnode.protocol.treasury.sales import BP_SCALE
 
-REFUND_BASIS_PARAMETER, RESERVE_PARAMETER = "refund_key", "reserve_bp"
+REFUND_BASIS_PARAMETER, RESERVE_PARAMETER = "refund_basis", "reserve_bp"
 """Policy parameter names."""
 
 

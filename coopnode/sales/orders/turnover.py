@@ -89,7 +89,7 @@ def _to_sale_row(sale: RecognizedSale, thread_id: bytes, own_member_id: bytes) -
 def _get_lowest_fee_bp(tx: Transaction, context: NodeContext, at_ms: int) -> int:
     """Return the lowest fee in force during the 24 hours before *at_ms*."""
     membership, window_start_ms = context.require_membership(), at_ms - sales.DAY_MS
-    current = membership.roster.standing.get(FEE_PARAMETER)
+    current = membership.roster.policy_entries.get(FEE_PARAMETER)
     if current is None or current.since_ms <= window_start_ms:
         return parameters.get_int_parameter(membership.roster.policy, FEE_PARAMETER)
     values = parameter_history.get_parameter_history(tx, membership, FEE_PARAMETER)

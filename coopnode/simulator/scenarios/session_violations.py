@@ -155,7 +155,9 @@ def check_message_before_handshake(harness: ViolationHarness) -> None:
     adversary.send_messages(PushMessage([head.signed.to_bytes()], [], []))
     harness.run_for(1)
     harness.expect(not harness.any_has_head(head), "Items sent before the handshake must not be accepted.")
-    harness.expect_rejection(adversary, RejectionReason.OUT_OF_TURN, "An out-of-order message must close the session.")
+    harness.expect_rejection(
+        adversary, RejectionReason.UNEXPECTED_MESSAGE, "An out-of-order message must close the session."
+    )
 
 
 def check_unsolicited_response(harness: ViolationHarness) -> None:
@@ -163,7 +165,9 @@ def check_unsolicited_response(harness: ViolationHarness) -> None:
     adversary = harness.connect_as_member()
     adversary.send_messages(ChangesResponse(4_000_000_000, bytes(8), 0, True, False, [], [], []))
     harness.run_for(1)
-    harness.expect(adversary.close_reason == RejectionReason.UNASKED, "An unsolicited response must close the session.")
+    harness.expect(
+        adversary.close_reason == RejectionReason.UNSOLICITED, "An unsolicited response must close the session."
+    )
     harness.disconnect(adversary)
     adversary = harness.connect_as_member()
     requests = adversary.get_received(ChangesRequest)
@@ -172,7 +176,7 @@ def check_unsolicited_response(harness: ViolationHarness) -> None:
         adversary.send_messages(ItemsResponse(message.request, [], [], []))
     harness.run_for(1)
     harness.expect(
-        adversary.close_reason == RejectionReason.UNASKED, "A response of the wrong type must close the session."
+        adversary.close_reason == RejectionReason.UNSOLICITED, "A response of the wrong type must close the session."
     )
     harness.disconnect(adversary)
 
@@ -459,7 +463,7 @@ def check_unrequested_items(harness: ViolationHarness) -> None:
         "A node with many items and no cursor must use set reconciliation.",
     )
     harness.expect(bool(adversary.get_received(ItemsRequest)), "Items that only the peer has must be requested.")
-    harness.expect_rejection(adversary, RejectionReason.UNASKED, "Unrequested items must close the session.")
+    harness.expect_rejection(adversary, RejectionReason.UNSOLICITED, "Unrequested items must close the session.")
     harness.expect(not harness.any_has_head(other), "Unrequested items must not be accepted.")
 
 

@@ -100,7 +100,7 @@ class SoakWorkload:
             "window_ms": 0,
             "hidden": False,
             "review_ms": 0,
-            "effect": {"what": "resolve"},
+            "effect": {"kind": "resolve"},
         }
         proposal = self.sign(cluster.nodes[week % len(cluster.nodes)], PROPOSAL, proposal_fields)
         membership, roster = cluster.coop.membership, cluster.coop.membership.roster

@@ -170,7 +170,7 @@ def _parse_ballot(proposal: Json, form: Form) -> Any:
 def _can_appeal(context: NodeContext) -> bool:
     """Return whether this member's expulsion has passed but not yet taken effect."""
     polls = context.require_membership().roster.polls.values()
-    expulsions = [poll for poll in polls if poll.effect["what"] == "expel" and poll.enact_at_ms is not None]
+    expulsions = [poll for poll in polls if poll.effect["kind"] == "expel" and poll.enact_at_ms is not None]
     return any(poll.effect["member"] == context.member_id for poll in expulsions)
 
 

@@ -131,7 +131,7 @@ class ProposalForms:
             ),
             _("Our fee for next year"),
             charter.NUMBER,
-            lambda form: {"effect": {"what": "number", "name": form.get("name", "")}},
+            lambda form: {"effect": {"kind": "set_by_median", "name": form.get("name", "")}},
             (ProposalField("name", _("Number to decide"), choices=_policy_choices(fee + others)),),
         )
 
@@ -143,7 +143,11 @@ class ProposalForms:
             _("Require two seconders for each proposal"),
             "",
             lambda form: {
-                "effect": {"what": "set", "name": form.get("name", ""), "value": form.get("value", "").strip()}
+                "effect": {
+                    "kind": "set_parameter",
+                    "name": form.get("name", ""),
+                    "value": form.get("value", "").strip(),
+                }
             },
             (
                 ProposalField("name", _("Policy"), choices=_policy_choices(self._policies)),
@@ -163,7 +167,7 @@ class ProposalForms:
                     "Enter the amount as a number, such as 500 or 49.90, and its currency."
                 ) from error
             recipient = form.get("to", "").strip()
-            return {"effect": {"what": "spend", "amount_minor": amount_minor, "currency": currency, "to": recipient}}
+            return {"effect": {"kind": "spend", "amount_minor": amount_minor, "currency": currency, "to": recipient}}
 
         return ProposalForm(
             "spend",
@@ -186,7 +190,7 @@ class ProposalForms:
             candidates = _split_lines(form.get("candidates", ""))
             office = form.get("office", "").strip()
             term_ms = governance_parsing.parse_duration(form.get("term", ""))
-            effect = {"what": "elect", "office": office, "candidates": candidates, "term_ms": term_ms}
+            effect = {"kind": "elect", "office": office, "candidates": candidates, "term_ms": term_ms}
             return {"effect": effect, **_parse_voting_method(form, "ranked")}
 
         terms = (("1y", _("one year")), ("2y", _("two years")), ("3y", _("three years")), ("183d", _("six months")))
@@ -210,7 +214,7 @@ class ProposalForms:
 
         def to_arguments(form: Form) -> Json:
             member, _space, office = form.get("holder", "").partition(" ")
-            return {"effect": {"what": "recall", "member": member, "office": office}}
+            return {"effect": {"kind": "recall", "member": member, "office": office}}
 
         return ProposalForm(
             "recall",
@@ -240,7 +244,7 @@ class ProposalForms:
             _("If passed, the applicant becomes a member as soon as voting ends."),
             _("Welcome the new dairy"),
             charter.ADMISSION,
-            lambda form: {"effect": {"what": "admit", "application": form.get("application", "")}},
+            lambda form: {"effect": {"kind": "admit", "application": form.get("application", "")}},
             (ProposalField("application", _("Applicant"), choices=applicants),),
         )
 
@@ -249,7 +253,13 @@ class ProposalForms:
             name = re.sub(r"\W+", "_", tokenizer.fold_text(form.get("criterion", ""))).strip("_")
             if not name:
                 raise InvalidInputError("Enter a short name for the criterion, such as local.")
-            return {"effect": {"what": "set", "name": CRITERION_PREFIX + name, "value": form.get("asked", "").strip()}}
+            return {
+                "effect": {
+                    "kind": "set_parameter",
+                    "name": CRITERION_PREFIX + name,
+                    "value": form.get("asked", "").strip(),
+                }
+            }
 
         return ProposalForm(
             "criterion",
@@ -274,7 +284,7 @@ class ProposalForms:
             charter.SUSPENSION,
             lambda form: {
                 "effect": {
-                    "what": "suspend",
+                    "kind": "suspend",
                     "member": form.get("member", ""),
                     "for_ms": governance_parsing.parse_duration(form.get("time", "")),
                 }
@@ -292,7 +302,7 @@ class ProposalForms:
             _("The member can respond first, and can appeal before the decision takes effect."),
             _("Repeated breaches of our rules"),
             charter.EXPULSION,
-            lambda form: {"effect": {"what": "expel", "member": form.get("member", "")}},
+            lambda form: {"effect": {"kind": "expel", "member": form.get("member", "")}},
             (
                 ProposalField(
                     "member", _("Member"), choices=self._member_choices(ACTIVE, ASSOCIATE, DORMANT, "suspended")
@@ -307,7 +317,7 @@ class ProposalForms:
             _("Ends a suspension, gives an associate member a vote, or readmits a former member."),
             _("Welcome back"),
             charter.ADMISSION,
-            lambda form: {"effect": {"what": "reinstate", "member": form.get("member", "")}},
+            lambda form: {"effect": {"kind": "reinstate", "member": form.get("member", "")}},
             (
                 ProposalField(
                     "member", _("Member"), choices=self._member_choices("suspended", ASSOCIATE, LEFT, EXPELLED)
@@ -326,7 +336,7 @@ class ProposalForms:
             ),
             _("A new key after the fire"),
             charter.ADMISSION,
-            lambda form: {"effect": {"what": "rekey", "statement": form.get("line", "").strip()}},
+            lambda form: {"effect": {"kind": "rekey", "statement": form.get("line", "").strip()}},
             (
                 ProposalField(
                     "line",
@@ -344,7 +354,7 @@ class ProposalForms:
             _("The members have voted to expel you. Ask them to reverse the decision before it takes effect."),
             _("Why I should stay"),
             charter.APPEAL,
-            lambda _form: {"effect": {"what": "appeal"}},
+            lambda _form: {"effect": {"kind": "appeal"}},
             # A select field without options hides the form.
             () if self.can_appeal else (ProposalField("", "", choices=()),),
         )
@@ -366,7 +376,7 @@ class ProposalForms:
                 for name, text in values.items()
                 if name in _PERCENT_FIELDS
             }
-            return {"effect": {"what": "rule", "decision": form.get("decision", ""), "rule": rule}}
+            return {"effect": {"kind": "set_rule", "decision": form.get("decision", ""), "rule": rule}}
 
         unchanged_hint = _("Leave empty to keep the current value")
         duration_hint = _("For example 12h or 7d. {rest}", rest=unchanged_hint)

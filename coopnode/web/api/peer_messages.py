@@ -105,7 +105,7 @@ def _answer_poll(node: NodeRuntime, tx: Transaction, envelope: MessagePacket) ->
     membership = require_coop(node)
     identity = membership.get_identity(envelope.member_id)
     if envelope.kind != FETCH or envelope.recipient_id != node.context.member_id:
-        raise ProtocolError(RejectionReason.NOT_FOR_US, "not a poll addressed to this node")
+        raise ProtocolError(RejectionReason.WRONG_RELAY, "not a poll addressed to this node")
     if identity is None:
         raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "unknown sender")
     messaging_envelopes.verify_packet(envelope, membership.coop_id, identity)

@@ -287,11 +287,11 @@ def format_ranking_reason(name: str) -> str:
         "rank_label": _("match in brand, category or tags"),
         "rank_text": _("match in the description"),
         "rank_subject": _("matches the product type"),
-        "rank_together": _("words appear together"),
-        "rank_brief": _("short title"),
-        "rank_near": _("nearby seller"),
+        "rank_adjacency": _("words appear together"),
+        "rank_brevity": _("short title"),
+        "rank_proximity": _("nearby seller"),
         "rank_criterion": _("verified by members"),
-        "rank_fresh": _("recently updated"),
+        "rank_freshness": _("recently updated"),
     }
     return labels.get(name, name)
 

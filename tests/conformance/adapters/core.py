@@ -350,9 +350,7 @@ def _question_from_input(inputs: VectorInput) -> tally.PollQuestion:
 def op_count(inputs: VectorInput) -> VectorOutput:
     # Round-trip through JSON to turn tuples into lists.
     result: VectorOutput = json.loads(
-        json.dumps(asdict(tally.count_choices(_question_from_input(inputs), inputs["choices"]))).replace(
-            '"passed"', '"carried"'
-        )
+        json.dumps(asdict(tally.count_choices(_question_from_input(inputs), inputs["choices"])))
     )
     return result
 

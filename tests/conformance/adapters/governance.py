@@ -44,7 +44,7 @@ def action_context_from_input(inputs: VectorInput, coop_state: CoopState) -> Blo
 
 
 def state_from_input(inputs: VectorInput) -> CoopState:
-    block = blocks.parse_block(statements.decode_statement_as(unhex(inputs["page"]), statements.BLOCK))
+    block = blocks.parse_block(statements.decode_statement_as(unhex(inputs["block"]), statements.BLOCK))
     genesis = blocks.CoopGenesis(unhex(inputs["coop"]), "", (), 0, {}, {}, b"")
     return snapshot.restore_state(((unhex(key), unhex(value)) for key, value in inputs["rows"]), genesis, block)
 
@@ -70,11 +70,11 @@ def op_standing(inputs: VectorInput) -> VectorOutput:
     return {"holds": parameters.get_int_parameter(policy, name), "reach": reach}
 
 
-def op_acts(inputs: VectorInput) -> VectorOutput:
+def op_actions(inputs: VectorInput) -> VectorOutput:
     before = state_from_input(inputs)
-    action_list = encoding.decode(unhex(inputs["acts"]), 16384)
+    action_list = encoding.decode(unhex(inputs["actions"]), 16384)
     validation.array(lambda value, name: validation.check_fields(value, {}, allow_extra=True), 0, 64)(
-        action_list, "acts"
+        action_list, "actions"
     )
     slot, time_ms = inputs["at"]
     after = block_validation.execute_block(
@@ -95,7 +95,7 @@ def op_runs(inputs: VectorInput) -> VectorOutput:
             action_context = action_context.with_block_identities(coop_state)
     return {
         "slot": coop_state.slot,
-        "page": coop_state.block_id.hex(),
+        "block": coop_state.block_id.hex(),
         "teller_epoch": coop_state.teller_epoch,
         "tellers": [item.hex() for item in coop_state.tellers],
         "state": coop_state.state_hash.hex(),
@@ -104,7 +104,7 @@ def op_runs(inputs: VectorInput) -> VectorOutput:
 
 def op_page_now(inputs: VectorInput) -> VectorOutput:
     block_validation.check_block_time(
-        blocks.parse_block(statements.decode_statement_as(unhex(inputs["page"]), statements.BLOCK)), inputs["now_ms"]
+        blocks.parse_block(statements.decode_statement_as(unhex(inputs["block"]), statements.BLOCK)), inputs["now_ms"]
     )
     return {}
 
@@ -123,17 +123,17 @@ def op_tally(inputs: VectorInput) -> VectorOutput:
     ballots = [statements.decode_statement_as(unhex(item), statements.BALLOT) for item in inputs["ballots"]]
     tally = polls.tally_ballots(coop_state.polls[unhex(inputs["poll"])], ballots)
     return {
-        "count": json.loads(json.dumps(asdict(tally.count)).replace('"passed"', '"carried"')),
+        "count": json.loads(json.dumps(asdict(tally.count))),
         "entitled": tally.eligible_count,
         "quorum": tally.quorum,
         "doubled": tally.equivocator_count,
         "reached": tally.has_quorum,
-        "carried": tally.is_passed,
+        "passed": tally.is_passed,
     }
 
 
 def op_seen_lists(inputs: VectorInput) -> VectorOutput:
-    parts = [statements.decode_statement_as(unhex(item), statements.BALLOT_LIST) for item in inputs["seen"]]
+    parts = [statements.decode_statement_as(unhex(item), statements.BALLOT_LIST) for item in inputs["ballot_list"]]
     lists = ballot_lists.assemble_ballot_lists(parts, list(map(unhex, inputs["tellers"])))
     return {"lists": {teller.hex(): [ballot_id.hex() for ballot_id in item.ids] for teller, item in lists.items()}}
 

@@ -13,7 +13,7 @@ def split_ids(joined: bytes) -> set[bytes]:
 
 
 def op_seen_lists(inputs: VectorInput) -> VectorOutput:
-    all_parts = [parse_statement(unhex(item), "seen") for item in inputs["seen"]]
+    all_parts = [parse_statement(unhex(item), "ballot_list") for item in inputs["ballot_list"]]
     lists: dict[str, list[str]] = {}
     for _ in inputs["tellers"]:  # repeat, because a list's base may come later in the order
         id_sets = [{bytes.fromhex(item) for item in ids} for ids in lists.values()]
@@ -26,15 +26,15 @@ def op_seen_lists(inputs: VectorInput) -> VectorOutput:
             last = all_parts[teller_parts[-1][2]] if teller_parts else {"parts": 0}
             ordered_parts = [parts.get(number, {}) for number in range(last["parts"])]
             if not teller_parts or any(
-                item.get(name) != last[name] for item in ordered_parts for name in ("whole", "count", "parts")
+                item.get(name) != last[name] for item in ordered_parts for name in ("list_hash", "count", "parts")
             ):
                 continue
             base = bases.get(ordered_parts[0]["base"]) if "base" in ordered_parts[0] else set()
             if base is not None:
-                ids = (base - split_ids(ordered_parts[0].get("without", b""))).union(
+                ids = (base - split_ids(ordered_parts[0].get("removed_ids", b""))).union(
                     *(split_ids(item["ids"]) for item in ordered_parts)
                 )
-                if sha256(b"".join(sorted(ids))) == last["whole"] and len(ids) == last["count"]:
+                if sha256(b"".join(sorted(ids))) == last["list_hash"] and len(ids) == last["count"]:
                     lists[teller] = [item.hex() for item in sorted(ids)]
     return {"lists": lists}
 

@@ -28,7 +28,7 @@ ACTION_SCHEMAS: dict[str, dict[str, Validator]] = {
     "attest": {"attestations": array_of(1, 64, SIGNED)},
     "key": {"member": MEMBER, "log": array_of(1, 8, SIGNED)},
     "leave": {"statement": SIGNED},
-    "wake": {"statement": SIGNED},
+    "reactivate": {"statement": SIGNED},
     "return": {"statement": SIGNED},
     "evidence": {"first": SIGNED, "second": SIGNED},
     "open": {"proposal": SIGNED, "seconds": array_of(0, 20, SIGNED)},
@@ -37,14 +37,14 @@ QUORUM_SIZES = {1: 1, 2: 2, 3: 3, 4: 3, 5: 4, 6: 4, 7: 5, 10: 7, 13: 9}
 
 
 def apply_action(state: ReferenceState, action: dict[str, Any]) -> None:
-    name = action.get("act")
-    require(type(name) is str, "bad_act")
+    name = action.get("kind")
+    require(type(name) is str, "bad_action")
     assert name is not None
     if name == "count":
         count_poll(state, action)
         return
-    require(name in ACTION_SCHEMAS, "bad_act")
-    check_fields(action, {"act": one_of(name), **ACTION_SCHEMAS[name]})
+    require(name in ACTION_SCHEMAS, "bad_action")
+    check_fields(action, {"kind": one_of(name), **ACTION_SCHEMAS[name]})
     match name:
         case "admit":
             apply_admit(state, action["invitation"], action["application"])
@@ -62,7 +62,7 @@ def apply_action(state: ReferenceState, action: dict[str, Any]) -> None:
 
 
 def apply_admit(state: ReferenceState, invitation_data: bytes, application_data: bytes) -> None:
-    require(state.get_choice("admission") == "invitation", "bad_act")
+    require(state.get_choice("admission") == "invitation", "bad_action")
     application = state.check_application(application_data)
     invitation = parse_statement(invitation_data, "invitation")
     inviter = state.members.get(invitation["member"])
@@ -81,14 +81,14 @@ def apply_attestation(state: ReferenceState, data: bytes) -> None:
     parsed = parse_statement(data, "attestation")
     require(state.is_active(parsed["member"]) and parsed["member"] != parsed["about"], "not_entitled")
     require(parsed["criterion"] in state.criteria(), "unknown_criterion")
-    require(parsed["until_ms"] == 0 or parsed["until_ms"] > state.time_ms, "bad_act")
+    require(parsed["until_ms"] == 0 or parsed["until_ms"] > state.time_ms, "bad_action")
     others = {
         about
         for (about, _), attesters in state.attested.items()
         if parsed["member"] in attesters and about != parsed["about"]
     }
     if parsed["until_ms"] and parsed["about"] not in state.members:
-        require(sum(subject_id not in state.members for subject_id in others) < 16, "bad_act")
+        require(sum(subject_id not in state.members for subject_id in others) < 16, "bad_action")
     state.verify(parsed)
     authors = state.attested.setdefault((parsed["about"], parsed["criterion"]), {})
     authors.pop(parsed["member"], None)
@@ -114,22 +114,22 @@ def apply_status_change(state: ReferenceState, kind: str, data: bytes) -> None:
     require(state.is_member(member), "not_member")
     state.verify(parsed)
     member_row = state.members[member]
-    require(member_row["since_slot"] <= parsed["slot"] < state.slot, "bad_act")
+    require(member_row["since_slot"] <= parsed["slot"] < state.slot, "bad_action")
     if kind == "leave":
-        require(state.active() != [member], "bad_act")
+        require(state.active() != [member], "bad_action")
         member_row.update(status="left", suspended_ms=0)
-    if kind == "wake":
-        require(member_row["status"] == "dormant", "bad_act")
+    if kind == "reactivate":
+        require(member_row["status"] == "dormant", "bad_action")
         member_row.update(status="active", absent_ms=0)
     member_row["since_slot"] = state.slot
 
 
 def apply_evidence(state: ReferenceState, first_data: bytes, second_data: bytes) -> None:
     first, second = parse_statement(first_data), parse_statement(second_data)
-    require(first["member"] == second["member"] and is_equivocation(first, second), "bad_act")
+    require(first["member"] == second["member"] and is_equivocation(first, second), "bad_action")
     require(state.is_member(first["member"]), "not_member")
     member_row = state.members[first["member"]]
-    require(member_row["fault"] < first["slot"] <= state.slot, "bad_act")
+    require(member_row["fault"] < first["slot"] <= state.slot, "bad_action")
     state.verify(first)
     state.verify(second)
     member_row["fault"] = first["slot"]
@@ -138,13 +138,13 @@ def apply_evidence(state: ReferenceState, first_data: bytes, second_data: bytes)
 
 def is_equivocation(first: dict[str, Any], second: dict[str, Any]) -> bool:
     kinds = tuple(sorted((first["kind"], second["kind"])))
-    if kinds not in (("page", "page"), ("accept", "accept"), ("final", "final"), ("final", "skip")):
+    if kinds not in (("block", "block"), ("accept", "accept"), ("final", "final"), ("final", "skip")):
         return False
     if (first["teller_epoch"], first["slot"]) != (second["teller_epoch"], second["slot"]):
         return False
-    if kinds == ("page", "page"):
+    if kinds == ("block", "block"):
         return bool(first["id"] != second["id"])
-    return kinds == ("final", "skip") or first["page"] != second["page"]
+    return kinds == ("final", "skip") or first["block"] != second["block"]
 
 
 # Scheduled effects
@@ -190,10 +190,10 @@ def validate_block(parent: ReferenceState, epoch_state: ReferenceState, block: d
     tellers = epoch_state.tellers()
     require(block["teller_epoch"] == epoch_state.teller_epoch and block["slot"] > parent.slot, "wrong_slot")
     require(block["parent"] == parent.block_id, "wrong_parent")
-    require(block["member"] == tellers[block["slot"] % len(tellers)], "wrong_secretary")
+    require(block["member"] == tellers[block["slot"] % len(tellers)], "wrong_leader")
     require(block["time_ms"] >= parent.time_ms, "wrong_time")
     parent.verify(block)
-    state = execute_block(parent, epoch_state, block["slot"], block["time_ms"], block["acts"])
+    state = execute_block(parent, epoch_state, block["slot"], block["time_ms"], block["actions"])
     require(state.hash() == block["state"], "wrong_state")
     state.block_id = block["id"]
     return state
@@ -205,7 +205,7 @@ def execute_block(
     state = parent.copy()
     state.slot, state.time_ms = slot, time_ms
     if parent.teller_epoch != epoch_state.teller_epoch:
-        require(not actions, "bad_act")
+        require(not actions, "bad_action")
         return state
     apply_due_effects(state)
     for action in actions:
@@ -219,7 +219,7 @@ def execute_block(
 def apply_certificate(before: ReferenceState, data: bytes) -> ReferenceState:
     value = decode_canonical(data, 2**21)
     tuple_of(array_of(1, 2048, SIGNED), array_of(1, 13, SIGNED), array_of(0, 10000, SIGNED))(value)
-    blocks = [parse_statement(item, "page") for item in value[0]]
+    blocks = [parse_statement(item, "block") for item in value[0]]
     finals = [parse_statement(item, "final") for item in value[1]]
     calls = [parse_statement(item, "reconvene") for item in value[2]]
     call_parent = calls[0]["parent"] if calls else None
@@ -245,7 +245,7 @@ def apply_certificate(before: ReferenceState, data: bytes) -> ReferenceState:
         latest = latest if was_over else state
     tellers, epoch_state.logs = epoch_state.tellers(), state.logs
     for final in finals:
-        named = (final["teller_epoch"], final["slot"], final["page"])
+        named = (final["teller_epoch"], final["slot"], final["block"])
         require(named == (blocks[-1]["teller_epoch"], blocks[-1]["slot"], blocks[-1]["id"]), "wrong_slot")
         require(final["member"] in tellers, "not_entitled")
         epoch_state.verify(final)
@@ -276,10 +276,10 @@ def apply_reconvene(before: ReferenceState, calls: list[dict[str, Any]], time_ms
 # Vector operations
 
 
-def op_acts(inputs: VectorInput) -> VectorOutput:
+def op_actions(inputs: VectorInput) -> VectorOutput:
     """Apply one block to the given state. Return the changed rows and the state hash."""
     before = state_from_input(inputs)
-    actions = decode_canonical(unhex(inputs["acts"]), 16384)
+    actions = decode_canonical(unhex(inputs["actions"]), 16384)
     array_of(0, 64, lambda value: require(type(value) is dict, "wrong_shape"))(actions)
     after = execute_block(before, before, inputs["at"][0], inputs["at"][1], actions)
     old, new = before.rows(), after.rows()
@@ -295,7 +295,7 @@ def op_runs(inputs: VectorInput) -> VectorOutput:
         state = apply_certificate(state, unhex(data))
     return {
         "slot": state.slot,
-        "page": state.block_id.hex(),
+        "block": state.block_id.hex(),
         "teller_epoch": state.teller_epoch,
         "tellers": [item.hex() for item in state.tellers()],
         "state": state.hash().hex(),
@@ -303,5 +303,5 @@ def op_runs(inputs: VectorInput) -> VectorOutput:
 
 
 def op_page_now(inputs: VectorInput) -> VectorOutput:
-    require(parse_statement(unhex(inputs["page"]), "page")["time_ms"] <= inputs["now_ms"] + 300000, "wrong_time")
+    require(parse_statement(unhex(inputs["block"]), "block")["time_ms"] <= inputs["now_ms"] + 300000, "wrong_time")
     return {}

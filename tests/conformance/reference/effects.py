@@ -31,9 +31,9 @@ OFFICE = {"office": text_field(1, 120)}
 # effect kind -> (fields, decision class, allowed methods; empty means any)
 EFFECTS: dict[str, tuple[dict[str, Validator], str, tuple[str, ...]]] = {
     "resolve": ({}, "ordinary", ()),
-    "set": ({"name": text_field(1, 64), "value": check_policy_value}, "", MOTION),
-    "number": ({"name": text_field(1, 64)}, "", ("number",)),
-    "rule": ({"decision": one_of(*DEFAULT_RULES), "rule": RULE}, "charter", MOTION),
+    "set_parameter": ({"name": text_field(1, 64), "value": check_policy_value}, "", MOTION),
+    "set_by_median": ({"name": text_field(1, 64)}, "", ("number",)),
+    "set_rule": ({"decision": one_of(*DEFAULT_RULES), "rule": RULE}, "charter", MOTION),
     "elect": (
         {**OFFICE, "candidates": array_of(1, 32, MEMBER), "term_ms": integer(1000, 3660 * DAY)},
         "election",
@@ -61,27 +61,27 @@ def get_proposal(poll: dict[str, Any]) -> dict[str, Any]:
 def pending_expulsions(state: ReferenceState) -> set[bytes]:
     """Return the members whose expulsion has passed but is not yet in effect."""
     passed = [get_proposal(poll)["effect"] for poll in state.polls.values() if poll["enact"] is not None]
-    return {effect["member"] for effect in passed if effect["what"] == "expel"}
+    return {effect["member"] for effect in passed if effect["kind"] == "expel"}
 
 
 def has_appeal(state: ReferenceState, poll_id: bytes) -> bool:
     effects = [get_proposal(poll)["effect"] for poll in state.polls.values()]
-    return any(effect["what"] == "appeal" and effect["poll"] == poll_id for effect in effects)
+    return any(effect["kind"] == "appeal" and effect["poll"] == poll_id for effect in effects)
 
 
 def check_effect(state: ReferenceState, proposal: dict[str, Any]) -> str:
     """Reject an effect that cannot be applied in this state. Return its decision class."""
     effect = proposal["effect"]
-    kind = effect["what"]
+    kind = effect["kind"]
     require(kind in EFFECTS, "unknown_effect")
     fields, decision, methods = EFFECTS[kind]
-    check_fields(effect, {"what": text_field(1, 32), **fields})
+    check_fields(effect, {"kind": text_field(1, 32), **fields})
     require(not methods or proposal["method"] in methods, "wrong_method")
     member = effect.get("member", b"")
     match kind:
-        case "set" | "number":
+        case "set_parameter" | "set_by_median":
             name = effect["name"]
-            if kind == "number":
+            if kind == "set_by_median":
                 state.allowed_range(name)
             elif name in NUMERIC_PARAMETERS:
                 low, high = state.allowed_range(name)
@@ -96,27 +96,28 @@ def check_effect(state: ReferenceState, proposal: dict[str, Any]) -> str:
             require(any(map(state.is_active, candidates)), "not_member")
         case "recall":
             holders = state.elected if effect["office"] == "tellers" else state.offices.get(effect["office"], {})
-            require(member in holders, "bad_act")
+            require(member in holders, "bad_action")
         case "admit":
             state.check_application(effect["application"])
         case "suspend" | "expel":
             require(state.is_member(member), "not_member")
-            require(state.active() != [member], "bad_act")
+            require(state.active() != [member], "bad_action")
         case "appeal":
-            require(effect["poll"] in state.polls, "bad_act")
+            require(effect["poll"] in state.polls, "bad_action")
             poll = state.polls[effect["poll"]]
             appealed_effect = get_proposal(poll)["effect"]
-            require(appealed_effect["what"] == "expel" and poll["enact"] is not None, "bad_act")
+            require(appealed_effect["kind"] == "expel" and poll["enact"] is not None, "bad_action")
             require(appealed_effect["member"] == proposal["member"], "not_entitled")
             others = {poll_id: other_poll for poll_id, other_poll in state.polls.items() if poll_id != proposal["id"]}
             other_state = state.copy()
             other_state.polls = others
-            require(not has_appeal(other_state, effect["poll"]), "bad_act")
+            require(not has_appeal(other_state, effect["poll"]), "bad_action")
         case "reinstate":
-            require(member in state.members and member not in pending_expulsions(state), "bad_act")
+            require(member in state.members and member not in pending_expulsions(state), "bad_action")
             member_row = state.members[member]
             require(
-                member_row["suspended_ms"] > 0 or member_row["status"] in ("associate", "left", "expelled"), "bad_act"
+                member_row["suspended_ms"] > 0 or member_row["status"] in ("associate", "left", "expelled"),
+                "bad_action",
             )
         case "rekey":
             require(state.is_member(member), "not_member")
@@ -138,19 +139,19 @@ def enact_poll(state: ReferenceState, poll_id: bytes) -> None:
     except RejectionError:
         state.close_poll(poll_id, "void")
         return
-    state.close_poll(poll_id, "carried")
+    state.close_poll(poll_id, "passed")
 
 
 def apply_effect(state: ReferenceState, proposal: dict[str, Any], chosen: list[int]) -> None:
     effect, now = proposal["effect"], state.time_ms
     member_row = state.members.get(effect.get("member", b""), {})
-    match effect["what"]:
-        case "set":
+    match effect["kind"]:
+        case "set_parameter":
             state.policy[effect["name"]] = [effect["value"], state.slot, now]
-        case "number":
+        case "set_by_median":
             low, high = state.allowed_range(effect["name"])
             state.policy[effect["name"]] = [min(max(chosen[0], low), high), state.slot, now]
-        case "rule":
+        case "set_rule":
             state.charter[effect["decision"]] = effect["rule"]
         case "elect":
             elected = [effect["candidates"][candidate] for candidate in chosen]

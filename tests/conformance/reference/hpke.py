@@ -39,7 +39,7 @@ def key_schedule(
     try:
         dh = X25519PrivateKey.from_private_bytes(secret).exchange(X25519PublicKey.from_public_bytes(peer_public_key))
     except ValueError:  # low-order point
-        raise RejectionError("not_opened") from None
+        raise RejectionError("decryption_failed") from None
     shared = labeled_expand(KEM, labeled_extract(KEM, b"", b"eae_prk", dh), b"shared_secret", enc + recipient, 32)
     context = (
         b"\x00" + labeled_extract(SUITE, b"", b"psk_id_hash", b"") + labeled_extract(SUITE, b"", b"info_hash", info)
@@ -61,4 +61,4 @@ def unseal(sealed: bytes, secret: bytes, info: bytes, aad: bytes = b"") -> bytes
     try:
         return ChaCha20Poly1305(key).decrypt(nonce, ciphertext, aad)
     except InvalidTag:
-        raise RejectionError("not_opened") from None
+        raise RejectionError("decryption_failed") from None

@@ -62,10 +62,10 @@ def parse_identity_statement(data: bytes) -> dict[str, Any]:
 def successor_priority(successor: dict[str, Any], predecessor: dict[str, Any]) -> int:
     require(successor["prev"] == predecessor["id"], "not_successor")
     require(successor["epoch"] > predecessor["epoch"], "epoch_not_fenced")
-    require(successor["seq"] == predecessor["seq"] + 1, "unsettled")
+    require(successor["seq"] == predecessor["seq"] + 1, "needs_vote")
     if predecessor["next"] == sha256(successor["by"]):
         return 0
-    require(successor["by"] in predecessor["rotation"], "unsettled")
+    require(successor["by"] in predecessor["rotation"], "needs_vote")
     rotation: list[bytes] = predecessor["rotation"]
     return 1 + rotation.index(successor["by"])
 
@@ -158,7 +158,7 @@ def check_choice(value: Any) -> None:
 
 
 def check_effect_header(value: Any) -> None:
-    check_fields(value, {"what": text_field(1, 32)}, allow_unknown=True)
+    check_fields(value, {"kind": text_field(1, 32)}, allow_unknown=True)
 
 
 # kind -> (required fields, fields that determine the slot)
@@ -177,11 +177,11 @@ STATEMENT_SCHEMAS: dict[str, tuple[dict[str, Validator], list[str]]] = {
         ["invitation"],
     ),
     "attestation": (
-        {"about": MEMBER, "criterion": text_field(1, 54), "until_ms": MS, "why": text_field(0, 2000)},
+        {"about": MEMBER, "criterion": text_field(1, 54), "until_ms": MS, "reason": text_field(0, 2000)},
         ["about", "criterion"],
     ),
-    "leave": ({"slot": CHAIN_SLOT, "why": text_field(0, 2000)}, []),
-    "wake": ({"slot": CHAIN_SLOT}, []),
+    "leave": ({"slot": CHAIN_SLOT, "reason": text_field(0, 2000)}, []),
+    "reactivate": ({"slot": CHAIN_SLOT}, []),
     "proposal": (
         {
             "title": text_field(1, 500),
@@ -198,51 +198,51 @@ STATEMENT_SCHEMAS: dict[str, tuple[dict[str, Validator], list[str]]] = {
     ),
     "second": ({"proposal": KEY}, ["proposal"]),
     "ballot": ({"proposal": KEY, "choice": check_choice}, ["proposal"]),
-    "seen": (
+    "ballot_list": (
         {
             "poll": KEY,
-            "moment": integer(0, 15),
+            "count_index": integer(0, 15),
             "part": integer(0, 127),
             "parts": integer(1, 128),
-            "whole": KEY,
+            "list_hash": KEY,
             "count": integer(0, 64000),
             "ids": packed_array(32, 500),
         },
-        ["poll", "moment", "part"],
+        ["poll", "count_index", "part"],
     ),
     "exhibit": (
         {
             "poll": KEY,
-            "moment": integer(0, 15),
+            "count_index": integer(0, 15),
             "part": integer(0, 255),
             "ballots": array_of(1, 256, binary(65, 16448)),
         },
-        ["poll", "moment", "part"],
+        ["poll", "count_index", "part"],
     ),
     "comment": ({"proposal": KEY, "number": integer(0, 63), "text": LONG_TEXT}, ["proposal", "number"]),
     "outcome": ({"proposal": KEY, "text": LONG_TEXT}, ["proposal"]),
-    "page": (
+    "block": (
         {
             "teller_epoch": TELLER_EPOCH,
             "slot": BLOCK_SLOT,
             "parent": KEY,
             "time_ms": MS,
-            "acts": array_of(0, 64, check_map),
+            "actions": array_of(0, 64, check_map),
             "state": KEY,
         },
         ["id"],
     ),
-    "accept": ({"teller_epoch": TELLER_EPOCH, "slot": BLOCK_SLOT, "page": KEY}, ["teller_epoch", "slot", "page"]),
+    "accept": ({"teller_epoch": TELLER_EPOCH, "slot": BLOCK_SLOT, "block": KEY}, ["teller_epoch", "slot", "block"]),
     "skip": ({"teller_epoch": TELLER_EPOCH, "slot": BLOCK_SLOT}, ["teller_epoch", "slot"]),
-    "final": ({"teller_epoch": TELLER_EPOCH, "slot": BLOCK_SLOT, "page": KEY}, ["teller_epoch", "slot", "page"]),
+    "final": ({"teller_epoch": TELLER_EPOCH, "slot": BLOCK_SLOT, "block": KEY}, ["teller_epoch", "slot", "block"]),
     "return": ({"slot": CHAIN_SLOT, "nonce": binary(16)}, []),
     "reconvene": ({"parent": KEY, "updated_at_ms": MS}, []),
 }
 OPTIONAL_FIELDS: dict[str, dict[str, Validator]] = {
     "contact": {"replica": text_field(1, 16), "mail_key": KEY, "recall_ms": MS},
     "application": {"associate": boolean},
-    "ballot": {"why": text_field(1, 2000), "earlier": packed_array(32, 8)},
-    "seen": {"base": KEY, "without": packed_array(32, 500)},
+    "ballot": {"reason": text_field(1, 2000), "earlier": packed_array(32, 8)},
+    "ballot_list": {"base": KEY, "removed_ids": packed_array(32, 500)},
 }
 
 

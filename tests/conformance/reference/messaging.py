@@ -115,7 +115,7 @@ def decrypt_envelope(
     try:
         decrypted = parse_content(ChaCha20Poly1305(key).decrypt(bytes(12), envelope["box"], envelope["letter"]))
     except InvalidTag:
-        raise RejectionError("not_opened") from None
+        raise RejectionError("decryption_failed") from None
     require(decrypted[0]["id"] == envelope["letter"], "proof_mismatch")
     return decrypted
 

@@ -28,9 +28,9 @@ from tests.conformance.reference.tally import check_question, is_valid_choice, t
 
 NUMBER, NUMBERS = integer(0, 2**53), array_of(0, 128, integer(-(2**53), 2**53))
 COUNT_ACTION: dict[str, Validator] = {
-    "act": word_of("count"),
+    "kind": word_of("count"),
     "poll": KEY,
-    "moment": integer(0, 15),
+    "count_index": integer(0, 15),
     "lists": array_of(1, 13, tuple_of(MEMBER, KEY)),
     "ballots": KEY,
     "voted": binary(0, 16448),
@@ -47,35 +47,46 @@ COUNT_ACTION: dict[str, Validator] = {
 def open_poll(state: ReferenceState, data: bytes, seconds: list[bytes]) -> None:
     proposal = parse_statement(data, "proposal")
     state.verify(proposal)
-    author, is_appeal = proposal["member"], proposal["effect"]["what"] == "appeal"
+    author, is_appeal = proposal["member"], proposal["effect"]["kind"] == "appeal"
     require(len(data) - 64 <= 12288, "too_large")
-    require(proposal["id"] not in state.polls and proposal["id"] not in state.outcomes, "bad_act")
+    require(proposal["id"] not in state.polls and proposal["id"] not in state.outcomes, "bad_action")
     if not is_appeal:
         require(state.is_active(author), "not_entitled")
         authors_polls = [item for item in state.polls.values() if parse_statement(item["proposal"])["member"] == author]
-        require(len(state.polls) < 256 and len(authors_polls) < 16, "bad_act")
+        require(len(state.polls) < 256 and len(authors_polls) < 16, "bad_action")
     decision = check_effect(state, proposal)
     rule = state.charter[decision]
     opens = state.time_ms + rule[0]
     bounds = [0, 0]
     if proposal["method"] == "number":
         bounds = [-(2**53), 2**53]
-        if proposal["effect"]["what"] == "number":
+        if proposal["effect"]["kind"] == "set_by_median":
             bounds = list(state.allowed_range(proposal["effect"]["name"]))
     options = range(len(proposal["options"]))
     lots = sorted(options, key=lambda option: sha256(state.block_id + option.to_bytes(4, "big")))
     values = [
         *(data, decision, rule, state.slot, opens, opens + min(90 * DAY, max(rule[1], proposal["window_ms"]))),
-        *(state.get_number("late_ms"), b"".join(state.active()), lots, bounds, 0, None, False, False, None, []),
+        *(
+            state.get_number("poll_extension_ms"),
+            b"".join(state.active()),
+            lots,
+            bounds,
+            0,
+            None,
+            False,
+            False,
+            None,
+            [],
+        ),
     ]
     poll = dict(zip(POLL_FIELDS, values, strict=True))
     check_question(get_question(poll))
     for second in (parse_statement(item, "second") for item in seconds):
-        require(second["proposal"] == proposal["id"], "bad_act")
+        require(second["proposal"] == proposal["id"], "bad_action")
         require(state.is_active(second["member"]) and second["member"] != author, "not_entitled")
         state.verify(second)
     needed = 0 if is_appeal else min(state.get_number("seconders"), len(state.active()) - 1)
-    require(len({parse_statement(item)["member"] for item in seconds}) >= needed, "bad_act")
+    require(len({parse_statement(item)["member"] for item in seconds}) >= needed, "bad_action")
     state.polls[proposal["id"]] = poll
 
 
@@ -116,16 +127,16 @@ def check_ballot(state: ReferenceState, ballot: dict[str, Any]) -> dict[str, Any
 def is_early_count(poll: dict[str, Any]) -> bool:
     """Return whether the next count is the preliminary one before closing."""
     open_for = poll["closes"] - poll["opens"]
-    return poll["moment"] == 0 and 0 < poll["late"] < open_for and not parse_statement(poll["proposal"])["hidden"]
+    return poll["count_index"] == 0 and 0 < poll["late"] < open_for and not parse_statement(poll["proposal"])["hidden"]
 
 
 def count_poll(state: ReferenceState, action: dict[str, Any]) -> None:
     check_fields(action, COUNT_ACTION)
     poll = state.polls.get(action["poll"])
-    require(poll is not None and poll["enact"] is None and poll["moment"] == action["moment"], "bad_act")
+    require(poll is not None and poll["enact"] is None and poll["count_index"] == action["count_index"], "bad_action")
     assert poll is not None
     now, early = state.time_ms, is_early_count(poll)
-    require(now >= poll["closes"] - (poll["late"] if early else 0), "bad_act")
+    require(now >= poll["closes"] - (poll["late"] if early else 0), "bad_action")
     voters = get_voters(poll)
     bits = "".join(f"{byte:08b}" for byte in action["voted"])
     require(len(action["voted"]) == (len(voters) + 7) // 8 and "1" not in bits[len(voters) :], "wrong_shape")
@@ -135,7 +146,7 @@ def count_poll(state: ReferenceState, action: dict[str, Any]) -> None:
     reached = number >= get_quorum(poll)
     passed = reached and has_result
     before, poll["lead"] = poll["lead"], [reached, passed, chosen, number]
-    poll["moment"] += 1
+    poll["count_index"] += 1
     if early:
         return
     has_changed = before is not None and [reached, passed, chosen] != before[:3]
@@ -151,7 +162,7 @@ def count_poll(state: ReferenceState, action: dict[str, Any]) -> None:
         return
     poll.update(enact=now + poll["rule"][4], chosen=chosen)
     effect = get_proposal(poll)["effect"]
-    if effect["what"] == "expel" and state.is_member(effect["member"]) and state.active() != [effect["member"]]:
+    if effect["kind"] == "expel" and state.is_member(effect["member"]) and state.active() != [effect["member"]]:
         member_row = state.members[effect["member"]]
         member_row["suspended_ms"] = max(member_row["suspended_ms"], poll["enact"])
 
@@ -221,5 +232,5 @@ def op_tally(inputs: VectorInput) -> VectorOutput:
         "quorum": get_quorum(poll),
         "doubled": len(latest) - len(single),
         "reached": reached,
-        "carried": reached and result["carried"],
+        "passed": reached and result["passed"],
     }

@@ -58,20 +58,20 @@ NUMERIC_PARAMETERS: dict[str, tuple[int, int, int, int, str]] = {
     "seconders": (0, 0, 20, 0, "charter"),
     "attesters": (0, 0, 10, 0, "charter"),
     "wait_ms": (30 * DAY, 0, 366 * DAY, 0, "charter"),
-    "late_ms": (DAY, 0, 7 * DAY, 0, "charter"),
+    "poll_extension_ms": (DAY, 0, 7 * DAY, 0, "charter"),
     "dormant_ms": (180 * DAY, 0, 3660 * DAY, 0, "charter"),
     "teller_seats": (7, 4, 13, 0, "charter"),
     "reconvene_ms": (14 * DAY, 1000, 90 * DAY, 0, "charter"),
-    "settle_ms": (30_000, 0, DAY, 0, "charter"),
+    "ballot_grace_ms": (30_000, 0, DAY, 0, "charter"),
     "rank_title": (60, 0, 100, 0, "number"),
     "rank_subject": (40, 0, 100, 0, "number"),
     "rank_label": (30, 0, 100, 0, "number"),
     "rank_text": (10, 0, 100, 0, "number"),
-    "rank_together": (20, 0, 100, 0, "number"),
-    "rank_brief": (40, 0, 100, 0, "number"),
-    "rank_near": (20, 0, 100, 0, "number"),
+    "rank_adjacency": (20, 0, 100, 0, "number"),
+    "rank_brevity": (40, 0, 100, 0, "number"),
+    "rank_proximity": (20, 0, 100, 0, "number"),
     "rank_criterion": (0, 0, 100, 0, "number"),
-    "rank_fresh": (10, 0, 100, 0, "number"),
+    "rank_freshness": (10, 0, 100, 0, "number"),
 }
 QUOTAS = {
     "heads_per_minute": (3000, 6, 6, 60000),
@@ -128,7 +128,20 @@ MEMBER_FIELDS = (
     "fault",
 )
 POLL_FIELDS = (
-    *("proposal", "class", "rule", "slot", "opens", "closes", "late", "voters", "lots", "bounds", "moment", "lead"),
+    *(
+        "proposal",
+        "class",
+        "rule",
+        "slot",
+        "opens",
+        "closes",
+        "late",
+        "voters",
+        "lots",
+        "bounds",
+        "count_index",
+        "lead",
+    ),
     *("extended", "reopened", "enact", "chosen"),
 )
 StateRow = dict[str, Any]
@@ -286,7 +299,7 @@ class ReferenceState:
         identity = scratch.identity(application["member"])
         require(not identity.frozen, "identity_frozen")
         scratch.verify(application)
-        require(application["member"] not in self.members, "bad_act")
+        require(application["member"] not in self.members, "bad_action")
         return {**application, "last": identity.log[-1]}
 
     def admit(self, application: dict[str, Any], sponsor: bytes) -> None:
@@ -385,7 +398,7 @@ def parse_genesis(bundle: bytes, coop: bytes) -> tuple[ReferenceState, str]:
 
 def state_from_input(inputs: VectorInput) -> ReferenceState:
     """Return the state given in a vector: a finalized block and all rows that its state hash covers."""
-    state, block = ReferenceState(unhex(inputs["coop"])), parse_statement(unhex(inputs["page"]), "page")
+    state, block = ReferenceState(unhex(inputs["coop"])), parse_statement(unhex(inputs["block"]), "block")
     state.read_rows(inputs["rows"])
     require(
         summarize_trie([(unhex(key), unhex(value)) for key, value in inputs["rows"]])[2] == block["state"],

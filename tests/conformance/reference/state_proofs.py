@@ -66,14 +66,14 @@ class StateProofVerifier:
     def apply_step(self, data: bytes, proved_rows: list[Any]) -> None:
         value = decode_canonical(data, MAX_BYTES)
         tuple_of(array_of(1, 2048, SIGNED), array_of(1, 13, SIGNED), array_of(0, 10000, SIGNED))(value)
-        blocks = [parse_statement(vote, "page") for vote in value[0]]
+        blocks = [parse_statement(vote, "block") for vote in value[0]]
         finals = [parse_statement(vote, "final") for vote in value[1]]
         block, last = blocks[0], blocks[-1]
         require(self.block is None or block["slot"] >= self.block["slot"], "wrong_slot")
         for before, after in pairwise(blocks):
             require(after["parent"] == before["id"], "wrong_parent")
         named = (last["teller_epoch"], last["slot"], last["id"])
-        require(all((vote["teller_epoch"], vote["slot"], vote["page"]) == named for vote in finals), "wrong_slot")
+        require(all((vote["teller_epoch"], vote["slot"], vote["block"]) == named for vote in finals), "wrong_slot")
         require(self.count_signers(self.tellers, finals) >= QUORUM_SIZES[len(self.tellers)], "not_enough_finals")
         self.proved_rows = {}
         for key, item, levels, leaf in proved_rows:

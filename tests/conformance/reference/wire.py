@@ -151,7 +151,7 @@ def op_session(inputs: VectorInput) -> VectorOutput:
             continue
         entry = parse_message(data)
         allowed = {"hello": (1, 23), "proof": (2, 23), "open": range(10, 28)}[state]
-        require(entry[0] in allowed, "out_of_turn")
+        require(entry[0] in allowed, "unexpected_message")
         if entry[0] == 23:
             state = "closed"
         elif entry[0] == 1:
@@ -171,7 +171,7 @@ def op_session(inputs: VectorInput) -> VectorOutput:
         elif entry[0] == 20:
             sent.append(encode_canonical([21, entry[1]]))
         elif entry[0] in (13, 15, 17, 19, 25, 27):
-            require(waiting.pop(entry[1], None) == entry[0], "unasked")
+            require(waiting.pop(entry[1], None) == entry[0], "unsolicited")
             answered += not inputs.get("late")
     return {"state": state, "sent": [entry.hex() for entry in sent], "answered": answered}
 
@@ -289,7 +289,7 @@ def op_reconcile_ask(inputs: VectorInput) -> VectorOutput:
             end = upper
             if mode == 0:
                 continue
-            require(any(element[0] <= lower and upper <= element[1] for element in request), "unasked")
+            require(any(element[0] <= lower and upper <= element[1] for element in request), "unsolicited")
             ours = within(lower, upper)
             if mode == 1:
                 wanted += [(lower, upper)] if payload != sha256(salt + b"".join(ours))[:16] else []
@@ -299,12 +299,12 @@ def op_reconcile_ask(inputs: VectorInput) -> VectorOutput:
                 sha256(salt + element)[:8]: element
                 for element in (full_ids[offset : offset + 32] for offset in range(0, len(full_ids), 32))
             }
-            require(all(lower <= name < upper for name in theirs), "unasked")
+            require(all(lower <= name < upper for name in theirs), "unsolicited")
             missing |= {item for name, item in theirs.items() if name not in ids}
             needed = [need[offset : offset + 8] for offset in range(0, len(need), 8)]
-            require(all(name in ours for name in needed), "unasked")
+            require(all(name in ours for name in needed), "unsolicited")
             extra |= {ids[name] for name in (needed if mode == 3 else set(ours) - set(theirs))}
-        require(end > request[0][0], "unasked")
+        require(end > request[0][0], "unsolicited")
         wanted += [(max(lower, end), upper) for lower, upper, _, _ in request if upper > end]
         send_request()
     return {"asked": requests, "lacking": sorted_hex(missing), "spare": sorted_hex(extra), "done": not waiting}

@@ -54,8 +54,8 @@ def add_block_vector(
     share_value("town", BASE_STATE.to_inputs()["rows"])
     share_value("page of the town", BASE_STATE.block.hex())
     inputs = book.to_inputs(*people)
-    inputs |= {"at": [book.state.slot + 1, at_ms], "acts": encode(list(acts)).hex()}
-    vectors.append(make_vector(name, what, "acts", expect, **inputs))
+    inputs |= {"at": [book.state.slot + 1, at_ms], "actions": encode(list(acts)).hex()}
+    vectors.append(make_vector(name, what, "actions", expect, **inputs))
 
 
 def make_invitation(by: str = "bert", key: int = 0, **changes: Any) -> bytes:
@@ -71,7 +71,7 @@ def make_application(
 
 
 def make_admit_action(invitation: bytes, application: bytes | None = None) -> ActionFields:
-    return {"act": "admit", "invitation": invitation, "application": application or make_application(invitation)}
+    return {"kind": "admit", "invitation": invitation, "application": application or make_application(invitation)}
 
 
 def build_admission_vectors() -> list[Vector]:
@@ -180,23 +180,25 @@ def build_admission_vectors() -> list[Vector]:
         "bad_signature",
         make_admit_action(good, flip_bit(make_application(good), 0)),
     )
-    add_case("member already", "a founder applies", "bad_act", make_admit_action(good, make_application(good, "cleo")))
+    add_case(
+        "member already", "a founder applies", "bad_action", make_admit_action(good, make_application(good, "cleo"))
+    )
     add_case(
         "expelled before",
         "only a vote can take it in again",
-        "bad_act",
+        "bad_action",
         make_admit_action(good, make_application(good, "ivan")),
     )
-    swapped = {"act": "admit", "invitation": make_application(good), "application": good}
+    swapped = {"kind": "admit", "invitation": make_application(good), "application": good}
     add_case("kinds exchanged", "invitation and application", "unknown_kind", swapped)
     add_case(
         "by vote only",
         "the policy says so",
-        "bad_act",
+        "bad_action",
         make_admit_action(good),
         book=BASE_STATE.with_policy(admission="vote"),
     )
-    add_case("application missing", "required", "wrong_shape", {"act": "admit", "invitation": good})
+    add_case("application missing", "required", "wrong_shape", {"kind": "admit", "invitation": good})
     add_case("with another field", "no others", "wrong_shape", {**make_admit_action(good), "x": 1})
 
     with_criteria = BASE_STATE.with_policy(
@@ -251,7 +253,7 @@ def build_attestation_vectors() -> list[Vector]:
             "about": make_member_id("jane"),
             "criterion": "local",
             "until_ms": AT_MS + DAY_MS,
-            "why": "",
+            "reason": "",
             **changes,
         }
         return COOP.sign_statement("attestation", by, fields, revision=revision)
@@ -260,7 +262,7 @@ def build_attestation_vectors() -> list[Vector]:
         name: str, description: str, expect: str, *attestations: bytes, book: StateFixture = with_criteria
     ) -> None:
         add_block_vector(
-            vectors, name, description, [{"act": "attest", "attestations": list(attestations)}], expect, book=book
+            vectors, name, description, [{"kind": "attest", "attestations": list(attestations)}], expect, book=book
         )
 
     add_case("attested", "of an applicant", "ok", make_attestation())
@@ -285,14 +287,14 @@ def build_attestation_vectors() -> list[Vector]:
     add_case(
         "criterion that a vote has ended", "an empty question", "unknown_criterion", make_attestation(criterion="old")
     )
-    add_case("expired at the page's time", "too late", "bad_act", make_attestation(until_ms=AT_MS))
+    add_case("expired at the page's time", "too late", "bad_action", make_attestation(until_ms=AT_MS))
     strangers = {(make_bytes(f"stranger {number}", 20), "local"): by_anna for number in range(15)}
     crowd = with_criteria.with_changes(attested=strangers)
     add_case("attested of the sixteenth stranger", "the last one", "ok", make_attestation(), book=crowd)
     add_case(
         "attested of the seventeenth stranger",
         "one too many",
-        "bad_act",
+        "bad_action",
         make_attestation(),
         make_attestation(about=make_bytes("x", 20)),
         book=crowd,
@@ -324,12 +326,14 @@ def build_membership_vectors() -> list[Vector]:
     def add_case(
         kind: str, name: str, description: str, expect: str, by: str = "anna", slot: int = 100, **options: Any
     ) -> None:
-        fields: dict[str, dict[str, Any]] = {"leave": {"why": ""}, "return": {"nonce": make_bytes("return", 16)}}
+        fields: dict[str, dict[str, Any]] = {"leave": {"reason": ""}, "return": {"nonce": make_bytes("return", 16)}}
         extra_fields = fields.get(kind, {})
         data = COOP.sign_statement(kind, by, {"slot": slot, **extra_fields})
         if options.pop("forged", False):
             data = flip_bit(data, 0)
-        add_block_vector(vectors, f"{kind}: {name}", description, [{"act": kind, "statement": data}], expect, **options)
+        add_block_vector(
+            vectors, f"{kind}: {name}", description, [{"kind": kind, "statement": data}], expect, **options
+        )
 
     add_case("leave", "a founder", "the line stays", "ok")
     suspended = BASE_STATE.with_changes(
@@ -339,20 +343,23 @@ def build_membership_vectors() -> list[Vector]:
     add_case("leave", "associate", "any member of the co-op", "ok", "emil")
     add_case("leave", "gone before", "does not belong to the co-op", "not_member", "hugo")
     single_voter = StateFixture(VectorCoop(("anna",))).with_changes(make_member_entry("emil", ASSOCIATE))
-    last = {"act": "leave", "statement": single_voter.coop.sign_statement("leave", "anna", {"slot": 100, "why": ""})}
-    add_block_vector(vectors, "leave: the last", "nobody could write pages", [last], "bad_act", book=single_voter)
-    add_case("wake", "dormant", "has a vote again", "ok", "fred")
-    add_case("wake", "active", "is awake", "bad_act")
-    add_case("wake", "newcomer", "is not dormant", "bad_act", "gina")
-    add_case("wake", "said before it fell asleep", "slot 49, asleep since 50", "bad_act", "fred", 49)
-    add_case("wake", "said when it fell asleep", "slot 50", "ok", "fred", 50)
+    last = {
+        "kind": "leave",
+        "statement": single_voter.coop.sign_statement("leave", "anna", {"slot": 100, "reason": ""}),
+    }
+    add_block_vector(vectors, "leave: the last", "nobody could write pages", [last], "bad_action", book=single_voter)
+    add_case("reactivate", "dormant", "has a vote again", "ok", "fred")
+    add_case("reactivate", "active", "is awake", "bad_action")
+    add_case("reactivate", "newcomer", "is not dormant", "bad_action", "gina")
+    add_case("reactivate", "said before it fell asleep", "slot 49, asleep since 50", "bad_action", "fred", 49)
+    add_case("reactivate", "said when it fell asleep", "slot 50", "ok", "fred", 50)
     add_case("return", "a teller", "the page is later than the word", "ok")
-    add_case("return", "names the page itself", "a page to come", "bad_act", slot=101)
+    add_case("return", "names the page itself", "a page to come", "bad_action", slot=101)
     add_case("return", "stranger", "no member", "not_member", "jane")
     add_case("return", "forged", "a bit is another", "bad_signature", forged=True)
     renewed = BASE_STATE.with_changes(replace(BASE_STATE.state.members[make_member_id("anna")], epoch=1))
     add_case("leave", "by an old key", "a thief may have it", "epoch_not_fenced", book=renewed)
-    other = {"act": "wake", "statement": COOP.sign_statement("leave", "fred", {"slot": 100, "why": ""})}
+    other = {"kind": "reactivate", "statement": COOP.sign_statement("leave", "fred", {"slot": 100, "reason": ""})}
     add_block_vector(vectors, "wake: another kind", "a leave", [other], "unknown_kind")
     return vectors
 
@@ -368,7 +375,7 @@ def build_key_change_vectors() -> list[Vector]:
             vectors,
             name,
             description,
-            [{"act": "key", "member": make_member_id(who), "log": list(log)}],
+            [{"kind": "key", "member": make_member_id(who), "log": list(log)}],
             expect,
             **options,
         )
@@ -377,7 +384,7 @@ def build_key_change_vectors() -> list[Vector]:
     add_case("two key changes", "the last is on record", "ok", first_change, second_change)
     add_case("key change without the one before", "a gap", "not_successor", second_change)
     add_case(
-        "key change by a stranger", "only a vote can make it hold", "unsettled", make_key_change("anna", anna, "thief")
+        "key change by a stranger", "only a vote can make it hold", "needs_vote", make_key_change("anna", anna, "thief")
     )
     add_case(
         "key change without a later epoch",
@@ -390,8 +397,8 @@ def build_key_change_vectors() -> list[Vector]:
     add_case("nine key changes", "eight at most", "out_of_range", *[first_change] * 9)
     statement = COOP.sign_statement("return", "anna", {"slot": 100, "nonce": make_bytes("return", 16)}, epoch=1, key=1)
     actions = [
-        {"act": "key", "member": make_member_id("anna"), "log": [first_change]},
-        {"act": "return", "statement": statement},
+        {"kind": "key", "member": make_member_id("anna"), "log": [first_change]},
+        {"kind": "return", "statement": statement},
     ]
     add_block_vector(vectors, "key change, then a word by the new key", "the page brings the key", actions)
     add_block_vector(vectors, "word by the new key before its change", "not known yet", actions[::-1], "bad_signature")
@@ -403,11 +410,11 @@ def build_evidence_vectors() -> list[Vector]:
 
     def make_vote(kind: str, page: str = "one", slot: int = 90, by: str = "bert", teller_epoch: int = 0) -> bytes:
         fields: dict[str, Any] = {"teller_epoch": teller_epoch, "slot": slot}
-        return COOP.sign_statement(kind, by, fields if kind == "skip" else {**fields, "page": make_bytes(page, 32)})
+        return COOP.sign_statement(kind, by, fields if kind == "skip" else {**fields, "block": make_bytes(page, 32)})
 
     def make_block_proposal(time_ms: int, slot: int = 90) -> bytes:
-        fields = {"teller_epoch": 0, "slot": slot, "parent": make_bytes("p", 32), "time_ms": time_ms, "acts": []}
-        return COOP.sign_statement("page", "bert", {**fields, "state": make_bytes("s", 32)})
+        fields = {"teller_epoch": 0, "slot": slot, "parent": make_bytes("p", 32), "time_ms": time_ms, "actions": []}
+        return COOP.sign_statement("block", "bert", {**fields, "state": make_bytes("s", 32)})
 
     def add_case(
         name: str, description: str, expect: str, first_statement: bytes, second_statement: bytes, **options: Any
@@ -416,7 +423,7 @@ def build_evidence_vectors() -> list[Vector]:
             vectors,
             f"evidence: {name}",
             description,
-            [{"act": "evidence", "first": first_statement, "second": second_statement}],
+            [{"kind": "evidence", "first": first_statement, "second": second_statement}],
             expect,
             **options,
         )
@@ -431,16 +438,18 @@ def build_evidence_vectors() -> list[Vector]:
     add_case("two finals", "of one slot", "ok", make_vote("final"), make_vote("final", "two"))
     add_case("skip and final", "a teller that signs final does not skip", "ok", make_vote("skip"), make_vote("final"))
     add_case("final and skip", "in either order", "ok", make_vote("final"), make_vote("skip"))
-    add_case("accept and skip", "honest tellers do so", "bad_act", make_vote("accept"), make_vote("skip"))
+    add_case("accept and skip", "honest tellers do so", "bad_action", make_vote("accept"), make_vote("skip"))
     add_case(
-        "accept and final", "of two pages: another kind", "bad_act", make_vote("accept"), make_vote("final", "two")
+        "accept and final", "of two pages: another kind", "bad_action", make_vote("accept"), make_vote("final", "two")
     )
-    add_case("one accept twice", "no contradiction", "bad_act", accepts[0], accepts[0])
-    add_case("two slots", "no contradiction", "bad_act", make_vote("accept"), make_vote("accept", "two", 91))
+    add_case("one accept twice", "no contradiction", "bad_action", accepts[0], accepts[0])
+    add_case("two slots", "no contradiction", "bad_action", make_vote("accept"), make_vote("accept", "two", 91))
     add_case(
-        "two terms", "no contradiction", "bad_act", make_vote("accept"), make_vote("accept", "two", teller_epoch=1)
+        "two terms", "no contradiction", "bad_action", make_vote("accept"), make_vote("accept", "two", teller_epoch=1)
     )
-    add_case("two tellers", "no contradiction", "bad_act", make_vote("accept"), make_vote("accept", "two", by="cleo"))
+    add_case(
+        "two tellers", "no contradiction", "bad_action", make_vote("accept"), make_vote("accept", "two", by="cleo")
+    )
     add_case(
         "of the page's slot",
         "the latest that there can be",
@@ -451,12 +460,12 @@ def build_evidence_vectors() -> list[Vector]:
     add_case(
         "of a slot to come",
         "it would stand in the way of others",
-        "bad_act",
+        "bad_action",
         make_vote("skip", slot=102),
         make_vote("final", slot=102),
     )
     guilty = BASE_STATE.with_changes(replace(BASE_STATE.state.members[make_member_id("bert")], fault_slot=90))
-    add_case("on record already", "of the same slot", "bad_act", *accepts, book=guilty)
+    add_case("on record already", "of the same slot", "bad_action", *accepts, book=guilty)
     add_case("forged", "the second has another bit", "bad_signature", accepts[0], flip_bit(accepts[1], 0))
     add_case(
         "of one who has left", "no member", "not_member", make_vote("skip", by="hugo"), make_vote("final", by="hugo")
@@ -464,7 +473,7 @@ def build_evidence_vectors() -> list[Vector]:
     add_case(
         "two proposals",
         "no words of a teller",
-        "bad_act",
+        "bad_action",
         *[COOP.sign_statement("second", "bert", {"proposal": make_bytes(label, 32)}) for label in "ab"],
     )
     return vectors
@@ -511,9 +520,9 @@ def build_expiry_vectors() -> list[Vector]:
 
 def build_action_vectors() -> list[Vector]:
     vectors: list[Vector] = []
-    add_block_vector(vectors, "unknown act", "poem", [{"act": "poem"}], "bad_act")
-    add_block_vector(vectors, "act without a name", "no act", [{}], "bad_act")
-    add_block_vector(vectors, "act with a number for a name", "no act", [{"act": 1}], "bad_act")
+    add_block_vector(vectors, "unknown act", "poem", [{"kind": "poem"}], "bad_action")
+    add_block_vector(vectors, "act without a name", "no act", [{}], "bad_action")
+    add_block_vector(vectors, "act with a number for a name", "no act", [{"kind": 1}], "bad_action")
     add_block_vector(vectors, "65 acts", "one too many", [{}] * 65, "out_of_range")
     generators = (
         build_admission_vectors,

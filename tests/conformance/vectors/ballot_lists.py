@@ -21,7 +21,7 @@ NAMES = ("anna", "bert", "cleo")
 
 def build_ballot_list_vectors() -> list[Vector]:
     vectors: list[Vector] = []
-    poll = {"poll": PROPOSAL_ID, "moment": 1}
+    poll = {"poll": PROPOSAL_ID, "count_index": 1}
     a, b, c = NAMES
 
     def join_ids(*numbers: int) -> bytes:
@@ -33,22 +33,22 @@ def build_ballot_list_vectors() -> list[Vector]:
             **poll,
             "part": 0,
             "parts": 1,
-            "whole": list_hash,
+            "list_hash": list_hash,
             "count": len(numbers),
             "ids": join_ids(*numbers),
             **changes,
         }
-        return make_statement("seen", by, fields, revision=revision)
+        return make_statement("ballot_list", by, fields, revision=revision)
 
     def add_lists(name: str, description: str, *parts: bytes) -> None:
         tellers = [make_member_id(teller) for teller in NAMES]
         vectors.append(
-            make_vector(name, description, "seen_lists", seen=to_hex_list(parts), tellers=to_hex_list(tellers))
+            make_vector(name, description, "seen_lists", ballot_list=to_hex_list(parts), tellers=to_hex_list(tellers))
         )
 
     one_two = hashlib.sha256(join_ids(1, 2)).digest()
     halves: list[dict[str, Any]] = [{"part": number, "parts": 2, "ids": join_ids(number + 1)} for number in (0, 1)]
-    delta: dict[str, Any] = {"base": one_two, "ids": join_ids(3), "without": join_ids(1)}
+    delta: dict[str, Any] = {"base": one_two, "ids": join_ids(3), "removed_ids": join_ids(1)}
     add_lists("a list", "in one part", make_part(a, (1, 2)))
     add_lists("no ballots", "SHA-256 of nothing", make_part(a, ()))
     add_lists("two parts", "the later first", *(make_part(a, (1, 2), **half) for half in reversed(halves)))
@@ -62,7 +62,9 @@ def build_ballot_list_vectors() -> list[Vector]:
         "differences in a row",
         "c needs b, b needs a",
         *(
-            make_part(c, (2, 4), base=hashlib.sha256(join_ids(2, 3)).digest(), ids=join_ids(4), without=join_ids(3)),
+            make_part(
+                c, (2, 4), base=hashlib.sha256(join_ids(2, 3)).digest(), ids=join_ids(4), removed_ids=join_ids(3)
+            ),
             make_part(b, (2, 3), **delta),
             make_part(a, (1, 2)),
         ),

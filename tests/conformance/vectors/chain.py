@@ -56,7 +56,7 @@ class ChainBuilder:
         slot = slot or self.state.slot + 1
         self.blocks.append(
             self.coop.sign_statement(
-                "page", self.get_leader(slot), self._make_proposal(slot, list(actions)), epoch=epoch, key=epoch
+                "block", self.get_leader(slot), self._make_proposal(slot, list(actions)), epoch=epoch, key=epoch
             )
         )
         block = blocks.parse_block(statements.decode_statement(self.blocks[-1]))
@@ -68,7 +68,7 @@ class ChainBuilder:
         """Add an empty block with overridden fields. No block can follow it."""
         slot = self.state.slot + 1
         fields = {**self._make_proposal(slot, []), **changes}
-        self.blocks.append(self.coop.sign_statement("page", by or self.get_leader(slot), fields, epoch=epoch, key=key))
+        self.blocks.append(self.coop.sign_statement("block", by or self.get_leader(slot), fields, epoch=epoch, key=key))
         return self
 
     def _make_proposal(self, slot: int, actions: list[dict[str, Any]]) -> dict[str, Any]:
@@ -87,7 +87,7 @@ class ChainBuilder:
     def make_final_vote(self, name: str, **changes: Any) -> bytes:
         """Return a member's final vote for the last block."""
         last = encoding.decode_canonical(self.blocks[-1][64:], 16384)
-        fields = {"teller_epoch": last["teller_epoch"], "slot": last["slot"], "page": get_object_id(self.blocks[-1])}
+        fields = {"teller_epoch": last["teller_epoch"], "slot": last["slot"], "block": get_object_id(self.blocks[-1])}
         return self.coop.sign_statement("final", name, {**fields, **changes})
 
     def encode_certificate(self, *finals: bytes) -> bytes:
@@ -163,7 +163,7 @@ def build_genesis_vectors() -> list[Vector]:
     add_charter("no founders", "at least one", "out_of_range", founders=[])
     add_charter("version 2", "not known", "wrong_version", v=2)
     add_charter("version 300", "any other number", "wrong_version", v=300)
-    add_charter("another kind", "genesis", "out_of_range", kind="page")
+    add_charter("another kind", "genesis", "out_of_range", kind="block")
     add_charter("no name", "at least one byte", "out_of_range", name="")
     add_charter("short nonce", "16 bytes", "wrong_shape", nonce=bytes(15))
     add_charter("unknown field", "no others", "wrong_shape", motto="x")
@@ -248,10 +248,10 @@ def build_certificate_vectors() -> list[Vector]:
     )
     add_invalid_case("another teller epoch", "that of the office", "wrong_slot", teller_epoch=1)
     add_invalid_case("another parent", "not the latest page", "wrong_parent", parent=make_bytes("x", 32))
-    add_invalid_case("another secretary", "not that member's turn", "wrong_secretary", new_chain().get_leader(0))
+    add_invalid_case("another secretary", "not that member's turn", "wrong_leader", new_chain().get_leader(0))
     add_invalid_case("before its parent", "time does not fall", "wrong_time", time_ms=FOUNDED_MS - 1)
     add_invalid_case("another state", "not what the acts lead to", "wrong_state", state=make_bytes("x", 32))
-    add_invalid_case("unknown act", "poem", "bad_act", acts=[{"act": "poem"}])
+    add_invalid_case("unknown act", "poem", "bad_action", actions=[{"kind": "poem"}])
     again = new_chain().add_block().add_invalid_block(new_chain().get_leader(1), slot=1)
     add_case("slot twice", "the second page has the slot of the first", [again.encode_certificate()], "wrong_slot")
     forged = new_chain().add_block()
@@ -274,7 +274,7 @@ def build_certificate_vectors() -> list[Vector]:
         "final for another page",
         "they name it",
         "wrong_slot",
-        single_block.make_final_vote("anna", page=make_bytes("x", 32)),
+        single_block.make_final_vote("anna", block=make_bytes("x", 32)),
         *finals,
     )
     add_signed_case(
@@ -290,7 +290,7 @@ def build_certificate_vectors() -> list[Vector]:
     add_signed_case("final of an outsider", "no teller", "not_entitled", *finals, single_block.make_final_vote("dora"))
     add_signed_case("forged final", "a bit is another", "bad_signature", *finals[:2], flip_bit(finals[2], 0))
     accept = SMALL_COOP.sign_statement(
-        "accept", "anna", {"teller_epoch": 0, "slot": 1, "page": get_object_id(single_block.blocks[0])}
+        "accept", "anna", {"teller_epoch": 0, "slot": 1, "block": get_object_id(single_block.blocks[0])}
     )
     add_signed_case("accept for a final", "another kind", "unknown_kind", *finals, accept)
     add_case(
@@ -312,7 +312,7 @@ def build_certificate_vectors() -> list[Vector]:
     )
 
     # A change of tellers ends the epoch.
-    leave_action = {"act": "leave", "statement": SMALL_COOP.sign_statement("leave", "cleo", {"slot": 0, "why": ""})}
+    leave_action = {"kind": "leave", "statement": SMALL_COOP.sign_statement("leave", "cleo", {"slot": 0, "reason": ""})}
     after_leave = new_chain().add_block(leave_action)
     add_case("one leaves", "two tellers are left, in a new term", after_leave.finalize().certificates)
     after_leave = new_chain().add_block(leave_action).add_block()
@@ -324,9 +324,11 @@ def build_certificate_vectors() -> list[Vector]:
     add_case("the next term", "goes on from the slot of the change", after_leave.add_block().finalize().certificates)
     return_statement = SMALL_COOP.sign_statement("return", "anna", {"slot": 0, "nonce": make_bytes("return", 16)})
     with_action = (
-        new_chain().add_block(leave_action).add_invalid_block(acts=[{"act": "return", "statement": return_statement}])
+        new_chain()
+        .add_block(leave_action)
+        .add_invalid_block(actions=[{"kind": "return", "statement": return_statement}])
     )
-    add_case("act behind a change of tellers", "only empty pages", [with_action.encode_certificate()], "bad_act")
+    add_case("act behind a change of tellers", "only empty pages", [with_action.encode_certificate()], "bad_action")
     two_blocks = new_chain().add_block().add_block()
     parts = [new_chain().add_block().encode_certificate(), two_blocks.encode_certificate()]
     add_case("one book, cut otherwise", "the run begins with a page that is here", parts)
@@ -340,7 +342,7 @@ def build_certificate_vectors() -> list[Vector]:
     # Key changes are recorded in the chain itself.
     author = new_chain().get_leader(2)
     changed = make_key_change(author, make_identity(author), f"{author} rotation 1")
-    key = {"act": "key", "member": make_member_id(author), "log": [changed]}
+    key = {"kind": "key", "member": make_member_id(author), "log": [changed]}
     add_case(
         "signed by a new key",
         "the page before has put it on record",
@@ -485,8 +487,17 @@ def build_parameter_vectors() -> list[Vector]:
     def add_case(name: str, description: str, parameter: str, expect: str = "ok", /, **policy: Any) -> None:
         vectors.append(make_vector(name, description, "standing", expect, policy=policy, name=parameter))
 
-    numbers = ("fee_bp", "seconders", "attesters", "wait_ms", "late_ms", "dormant_ms", "teller_seats", "reconvene_ms")
-    for name in (*numbers, "settle_ms", "quota_active_heads_per_minute", "quota_applicant_bytes"):
+    numbers = (
+        "fee_bp",
+        "seconders",
+        "attesters",
+        "wait_ms",
+        "poll_extension_ms",
+        "dormant_ms",
+        "teller_seats",
+        "reconvene_ms",
+    )
+    for name in (*numbers, "ballot_grace_ms", "quota_active_heads_per_minute", "quota_applicant_bytes"):
         add_case(f"{name}, missing", "the default", name)
         add_case(f"{name}, too low", "the lower bound", name, **{name: -1})
         add_case(f"{name}, too high", "the upper bound", name, **{name: 2**53})
@@ -504,7 +515,7 @@ def build_parameter_vectors() -> list[Vector]:
 
 def build_chain_vectors() -> list[Vector]:
     block = SMALL_COOP.sign_statement(
-        "page",
+        "block",
         "anna",
         {**encoding.decode_canonical(ChainBuilder(SMALL_COOP).add_block().blocks[0][64:], 16384), "time_ms": NOW_MS},
     )
@@ -512,9 +523,9 @@ def build_chain_vectors() -> list[Vector]:
         *build_genesis_vectors(),
         *build_certificate_vectors(),
         *build_reconvene_vectors(),
-        make_vector("five minutes ahead", "may be signed", "page_now", page=block.hex(), now_ms=NOW_MS - 300_000),
+        make_vector("five minutes ahead", "may be signed", "page_now", block=block.hex(), now_ms=NOW_MS - 300_000),
         make_vector(
-            "a millisecond more", "may not", "page_now", "wrong_time", page=block.hex(), now_ms=NOW_MS - 300_001
+            "a millisecond more", "may not", "page_now", "wrong_time", block=block.hex(), now_ms=NOW_MS - 300_001
         ),
         *build_parameter_vectors(),
     ]

@@ -107,10 +107,10 @@ class StateFixture:
             "slot": slot,
             "parent": make_bytes("parent", 32),
             "time_ms": time_ms,
-            "acts": [],
+            "actions": [],
             "state": state.state_hash,
         }
-        self.block = coop.sign_statement("page", "anna", fields)
+        self.block = coop.sign_statement("block", "anna", fields)
         self.state = replace(state, slot=slot, time_ms=time_ms, block_id=get_object_id(self.block))
 
     def to_inputs(self, *people: str) -> dict[str, Any]:
@@ -118,7 +118,7 @@ class StateFixture:
         names = dict.fromkeys((*self.coop.names, *people))
         return {
             "coop": self.coop.coop_id.hex(),
-            "page": self.block.hex(),
+            "block": self.block.hex(),
             "rows": [[key.hex(), value.hex()] for key, value in sorted(self.state.rows())],
             "identities": [make_identity(name).hex() for name in names],
         }
@@ -132,7 +132,7 @@ class StateFixture:
 
     def with_policy(self, **values: int | str) -> StateFixture:
         standing = {name: PolicyEntry(value, 7, FOUNDED_MS) for name, value in values.items()}
-        return self.with_changes(standing={**self.state.standing, **standing})
+        return self.with_changes(policy_entries={**self.state.policy_entries, **standing})
 
     def with_polls(self, *polls: PollState) -> StateFixture:
         return self.with_changes(polls={**self.state.polls, **{poll.poll_id: poll for poll in polls}})

@@ -46,13 +46,15 @@ def build_enactment_vectors() -> list[Vector]:
     def add_case(
         name: str, description: str, *polls: PollState, book: StateFixture = BASE_STATE, **options: Any
     ) -> None:
-        add_block_vector(vectors, name, description, options.pop("acts", []), book=book.with_polls(*polls), **options)
+        add_block_vector(
+            vectors, name, description, options.pop("actions", []), book=book.with_polls(*polls), **options
+        )
 
     def make_set_poll(name: str, value: int | str, **options: Any) -> PollState:
-        return make_passed_poll({"what": "set", "name": name, "value": value}, **options)
+        return make_passed_poll({"kind": "set_parameter", "name": name, "value": value}, **options)
 
-    add_case("resolved", "only the outcome is written", make_passed_poll({"what": "resolve"}))
-    add_case("a millisecond too early", "nothing happens", make_passed_poll({"what": "resolve"}, enact_ms=AT_MS + 1))
+    add_case("resolved", "only the outcome is written", make_passed_poll({"kind": "resolve"}))
+    add_case("a millisecond too early", "nothing happens", make_passed_poll({"kind": "resolve"}, enact_ms=AT_MS + 1))
     add_case("fee set", "since this page", make_set_poll("fee_bp", 250))
     add_case(
         "two fees",
@@ -62,17 +64,17 @@ def build_enactment_vectors() -> list[Vector]:
     )
     moved = BASE_STATE.with_policy(fee_bp=400)
     add_case("fee too far by now", "void", make_set_poll("fee_bp", 250), book=moved)
-    median = {"what": "number", "name": "fee_bp"}
+    median = {"kind": "set_by_median", "name": "fee_bp"}
     add_case("fee by median", "what was chosen", make_passed_poll(median, chosen=(170,)))
     add_case(
         "fee by median, too far by now", "as far as one step goes", make_passed_poll(median, chosen=(170,)), book=moved
     )
     rule = [0, 1000, 0, 5000, 0]
-    add_case("rule", "another for recalls", make_passed_poll({"what": "rule", "decision": "recall", "rule": rule}))
+    add_case("rule", "another for recalls", make_passed_poll({"kind": "set_rule", "decision": "recall", "rule": rule}))
     add_case(
         "spent",
         "only the outcome is written",
-        make_passed_poll({"what": "spend", "amount_minor": 1, "currency": "EUR", "to": "X"}),
+        make_passed_poll({"kind": "spend", "amount_minor": 1, "currency": "EUR", "to": "X"}),
     )
 
     ballot: dict[str, Any] = {"method": "approval", "options": ["Anna", "Bert", "Hugo"], "seats": 2}
@@ -124,7 +126,7 @@ def build_enactment_vectors() -> list[Vector]:
     )
 
     application = make_application(make_invitation())
-    admission = make_passed_poll({"what": "admit", "application": application})
+    admission = make_passed_poll({"kind": "admit", "application": application})
     add_case("admitted by vote", "the proposer is the sponsor", admission)
     with_criteria = BASE_STATE.with_policy(attesters=1, criterion_local="Is it near?")
     add_case("admitted by vote, nobody vouches", "void", admission, book=with_criteria)
@@ -144,7 +146,7 @@ def build_enactment_vectors() -> list[Vector]:
     gone = BASE_STATE.with_changes(replace(bert, status="left"))
     add_case("expelled after leaving", "void", expulsion, book=gone)
 
-    appeal = {"what": "appeal", "poll": expulsion.poll_id}
+    appeal = {"kind": "appeal", "poll": expulsion.poll_id}
     waiting = suspended.with_polls(make_passed_poll(make_member_effect("expel", "bert"), enact_ms=AT_MS + 9))
     open_appeal = make_poll(make_proposal(appeal, "bert"), waiting)
     add_case(
@@ -188,12 +190,12 @@ def build_enactment_vectors() -> list[Vector]:
         "new key by vote, then its word",
         "it holds from here on",
         rekey,
-        acts=[{"act": "return", "statement": statement}],
+        actions=[{"kind": "return", "statement": statement}],
     )
     add_case(
         "three at once",
         "by time, then by id",
-        *(make_passed_poll({"what": "resolve"}, revision=revision) for revision in (1, 2, 3)),
+        *(make_passed_poll({"kind": "resolve"}, revision=revision) for revision in (1, 2, 3)),
     )
     assert get_object_id(application)
     return vectors

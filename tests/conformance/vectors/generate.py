@@ -61,12 +61,12 @@ FILES: dict[str, tuple[str, str, Callable[[], list[Vector]]]] = {
         "genesis, finality certificates and reconvening",
         chain.build_chain_vectors,
     ),
-    "acts": ("consensus.md 4 to 6", "actions and scheduled transitions", actions.build_action_vectors),
+    "actions": ("consensus.md 4 to 6", "actions and scheduled transitions", actions.build_action_vectors),
     "invitations": ("identity.md 3.1", "invitation codes", wire.build_invitation_vectors),
     "extracts": ("consensus.md 13", "state proofs", state_proofs.build_state_proof_vectors),
     "openings": ("voting.md 1, 13", "opening polls", proposals.build_proposal_vectors),
     "polls": ("voting.md 2, 3, 11, 12", "ballots, counts and the poll lifecycle", voting.build_voting_vectors),
-    "seen": ("voting.md 11", "ballot lists", ballot_lists.build_ballot_list_vectors),
+    "ballot_lists": ("voting.md 11", "ballot lists", ballot_lists.build_ballot_list_vectors),
     "effects": ("voting.md 13", "effects of passed proposals", enactment.build_enactment_vectors),
     "counts": ("voting.md 4 to 10", "tally methods", counting.build_counting_vectors),
     "letters": ("messaging.md 1, 2, 5", "direct messages and their order", messaging.build_direct_message_vectors),
@@ -81,7 +81,7 @@ FILES: dict[str, tuple[str, str, Callable[[], list[Vector]]]] = {
 }
 
 
-FILES_WITH_SHARED_VALUES = ("minutes", "acts", "openings", "polls", "effects", "orders", "goal_rooms")
+FILES_WITH_SHARED_VALUES = ("minutes", "actions", "openings", "polls", "effects", "orders", "goal_rooms")
 """Files that store repeated values only once."""
 
 

@@ -245,15 +245,21 @@ def build_envelope_vectors() -> list[Vector]:
     other = make_message(number=1)
     add_decrypt("opened", "letter and private part", envelope)
     add_decrypt("opened, no person", "the letter alone", make_envelope_fields(make_message()))
-    add_decrypt("another key", "not that it was sealed with", envelope, "not_opened", secret=make_seed("cleo mail key"))
-    add_decrypt("from another", "bound to its sender", envelope, "not_opened", member=make_member_id("cleo"))
-    add_decrypt("to another", "bound to its recipient", envelope, "not_opened", to=make_member_id("cleo"))
-    add_decrypt("in another co-op", "bound to the co-op", envelope, "not_opened", coop=make_bytes("another co-op", 32))
-    add_decrypt("as another letter", "bound to the letter", {**envelope, "letter": get_object_id(other)}, "not_opened")
-    add_decrypt("box damaged", "one bit", {**envelope, "box": flip_bit(envelope["box"])}, "not_opened")
-    add_decrypt("key damaged", "one bit", {**envelope, "wrapped": flip_bit(envelope["wrapped"])}, "not_opened")
+    add_decrypt(
+        "another key", "not that it was sealed with", envelope, "decryption_failed", secret=make_seed("cleo mail key")
+    )
+    add_decrypt("from another", "bound to its sender", envelope, "decryption_failed", member=make_member_id("cleo"))
+    add_decrypt("to another", "bound to its recipient", envelope, "decryption_failed", to=make_member_id("cleo"))
+    add_decrypt(
+        "in another co-op", "bound to the co-op", envelope, "decryption_failed", coop=make_bytes("another co-op", 32)
+    )
+    add_decrypt(
+        "as another letter", "bound to the letter", {**envelope, "letter": get_object_id(other)}, "decryption_failed"
+    )
+    add_decrypt("box damaged", "one bit", {**envelope, "box": flip_bit(envelope["box"])}, "decryption_failed")
+    add_decrypt("key damaged", "one bit", {**envelope, "wrapped": flip_bit(envelope["wrapped"])}, "decryption_failed")
     zero = bytes(32) + envelope["wrapped"][32:]
-    add_decrypt("point of low order", "zero bytes", {**envelope, "wrapped": zero}, "not_opened")
+    add_decrypt("point of low order", "zero bytes", {**envelope, "wrapped": zero}, "decryption_failed")
     inside = make_envelope_fields(make_message(), letter=get_object_id(other))
     add_decrypt("another letter inside", "not the one that is named", inside, "proof_mismatch")
 
@@ -271,7 +277,7 @@ def build_envelope_vectors() -> list[Vector]:
     receipt = make_mail(
         "receipt", fields_by_kind["receipt"], "bert key 0", member=make_member_id("bert"), to=make_member_id("anna")
     )
-    answers = [["received", receipt], ["kept", b""], ["not_opened", b"The key is not known here."]]
+    answers = [["received", receipt], ["kept", b""], ["decryption_failed", b"The key is not known here."]]
     add_batch("answers", "a verdict on each piece", answers, op="mail_answers")
     add_batch("answer without data", "two items", [["kept"]], "wrong_shape", "mail_answers")
     add_batch("long answer", "1025 bytes", [["failed", bytes(1025)]], "out_of_range", "mail_answers")

@@ -209,7 +209,7 @@ def build_signing_vectors() -> list[Vector]:
         data = sign_object(kind, "anna key 0", {"kind": kind}, coop)
         common: dict[str, Any] = {"kind": kind, "coop": coop.hex(), "public": key.hex(), "max_body": 100}
         vectors.append(make_case(f"{kind}", f"a body signed as {kind}", data=data.hex(), **common))
-        wrong = {**common, "kind": "final" if kind != "final" else "page"}
+        wrong = {**common, "kind": "final" if kind != "final" else "block"}
         vectors.append(
             make_case(f"{kind} as another", "the name is signed too", "bad_signature", data=data.hex(), **wrong)
         )
@@ -328,8 +328,8 @@ def build_identity_vectors() -> list[Vector]:
         make_successor_case("by the paper key", "priority 0", by_paper),
         make_successor_case("by the first rotation key", "priority 1", by_one),
         make_successor_case("by the second rotation key", "priority 2", by_two),
-        make_successor_case("by a stranger", "only a page can give that key a right", stranger, "unsettled"),
-        make_successor_case("seq jumps", "only a page can make it hold", jump, "unsettled"),
+        make_successor_case("by a stranger", "only a page can give that key a right", stranger, "needs_vote"),
+        make_successor_case("seq jumps", "only a page can make it hold", jump, "needs_vote"),
         make_successor_case("another predecessor", "prev names another statement", later, "not_successor"),
         make_successor_case("epoch stays", "a key change must begin a later epoch", unfenced, "epoch_not_fenced"),
         make_log_case("one statement", "a new identity", [start]),
@@ -435,7 +435,7 @@ PROPOSAL: dict[str, Any] = {
     "window_ms": 0,
     "hidden": False,
     "review_ms": 0,
-    "effect": {"what": "set", "name": "fee_bp", "value": 100},
+    "effect": {"kind": "set_parameter", "name": "fee_bp", "value": 100},
 }
 PROPOSAL_ID = bytes.fromhex("f498cd5b5c1d4d92f445961f37e1f0361b234cf4346399c583578e9fee2e7a45")
 """An arbitrary proposal ID. The shape and signature of a statement do not depend on the proposal existing."""
@@ -444,22 +444,22 @@ SIGNED_INVITATION = make_statement("invitation", "bert", INVITATION)
 STATEMENT_FIELDS: dict[str, dict[str, Any]] = {
     "contact": {"name": "Anna's Bread", "endpoints": ["https://anna.example:8443"], "relays": [make_member_id("bert")]},
     "proposal": PROPOSAL,
-    "ballot": {"proposal": PROPOSAL_ID, "choice": "yes", "why": "It is enough."},
+    "ballot": {"proposal": PROPOSAL_ID, "choice": "yes", "reason": "It is enough."},
     "invitation": INVITATION,
     "application": {"invitation": get_slot(SIGNED_INVITATION), "name": "Dora", "log": [make_identity("dora")]},
-    "page": {
+    "block": {
         "teller_epoch": 0,
         "slot": 1,
         "parent": COOP,
         "time_ms": NOW_MS,
-        "acts": [],
+        "actions": [],
         "state": make_bytes("state", 32),
     },
-    "final": {"teller_epoch": 0, "slot": 1, "page": make_bytes("page", 32)},
-    "accept": {"teller_epoch": 0, "slot": 1, "page": make_bytes("page", 32)},
+    "final": {"teller_epoch": 0, "slot": 1, "block": make_bytes("block", 32)},
+    "accept": {"teller_epoch": 0, "slot": 1, "block": make_bytes("block", 32)},
     "skip": {"teller_epoch": 0, "slot": 1},
     "return": {"slot": 0, "nonce": make_bytes("return", 16)},
-    "reconvene": {"parent": make_bytes("page", 32), "updated_at_ms": NOW_MS},
+    "reconvene": {"parent": make_bytes("block", 32), "updated_at_ms": NOW_MS},
     "second": {"proposal": PROPOSAL_ID},
     "comment": {"proposal": PROPOSAL_ID, "number": 0, "text": "Who pays the server then?\nWe should know."},
     "outcome": {"proposal": PROPOSAL_ID, "text": "We look at it again in a year."},
@@ -467,22 +467,22 @@ STATEMENT_FIELDS: dict[str, dict[str, Any]] = {
         "about": make_member_id("dora"),
         "criterion": "local",
         "until_ms": NOW_MS,
-        "why": "I have been there.",
+        "reason": "I have been there.",
     },
-    "leave": {"slot": 0, "why": "I retire."},
-    "wake": {"slot": 0},
-    "seen": {
+    "leave": {"slot": 0, "reason": "I retire."},
+    "reactivate": {"slot": 0},
+    "ballot_list": {
         "poll": PROPOSAL_ID,
-        "moment": 1,
+        "count_index": 1,
         "part": 0,
         "parts": 1,
-        "whole": make_bytes("list", 32),
+        "list_hash": make_bytes("list", 32),
         "count": 1,
         "ids": make_bytes("ballot", 32),
         "base": make_bytes("other list", 32),
-        "without": b"",
+        "removed_ids": b"",
     },
-    "exhibit": {"poll": PROPOSAL_ID, "moment": 1, "part": 0, "ballots": [bytes(65)]},
+    "exhibit": {"poll": PROPOSAL_ID, "count_index": 1, "part": 0, "ballots": [bytes(65)]},
 }
 # kind -> field -> (value, expected verdict)
 FIELD_CASES: dict[str, dict[str, list[tuple[Any, str]]]] = {
@@ -508,9 +508,9 @@ FIELD_CASES: dict[str, dict[str, list[tuple[Any, str]]]] = {
         "effect": [
             ("set", "wrong_shape"),
             ({}, "wrong_shape"),
-            ({"what": 1}, "wrong_shape"),
-            ({"what": ""}, "out_of_range"),
-            ({"what": "a later one", "deep": [[[{}]]]}, "ok"),
+            ({"kind": 1}, "wrong_shape"),
+            ({"kind": ""}, "out_of_range"),
+            ({"kind": "a later one", "deep": [[[{}]]]}, "ok"),
         ],
     },
     "ballot": {
@@ -528,7 +528,7 @@ FIELD_CASES: dict[str, dict[str, list[tuple[Any, str]]]] = {
             (True, "wrong_shape"),
             (None, "wrong_shape"),
         ],
-        "why": [("", "out_of_range"), ("a" * 2001, "out_of_range")],
+        "reason": [("", "out_of_range"), ("a" * 2001, "out_of_range")],
     },
     "invitation": {
         "nonce": [(bytes(15), "wrong_shape")],
@@ -540,23 +540,23 @@ FIELD_CASES: dict[str, dict[str, list[tuple[Any, str]]]] = {
         "name": [("", "out_of_range")],
         "log": [([], "out_of_range"), ([bytes(64)], "out_of_range"), ([bytes(65)] * 240, "ok"), ("a", "wrong_shape")],
     },
-    "page": {
+    "block": {
         "teller_epoch": [(2**48 + 1, "out_of_range")],
         "slot": [(0, "out_of_range"), (2**48 + 1, "out_of_range")],
         "parent": [(bytes(31), "wrong_shape")],
         "time_ms": [(-1, "out_of_range")],
-        "acts": [([{}] * 65, "out_of_range"), ([1], "wrong_shape"), ({}, "wrong_shape")],
+        "actions": [([{}] * 65, "out_of_range"), ([1], "wrong_shape"), ({}, "wrong_shape")],
         "state": [(None, "wrong_shape")],
     },
     "final": {
         "teller_epoch": [(-1, "out_of_range")],
         "slot": [(0, "out_of_range")],
-        "page": [(bytes(20), "wrong_shape")],
+        "block": [(bytes(20), "wrong_shape")],
     },
     "accept": {
         "teller_epoch": [(2**48 + 1, "out_of_range")],
         "slot": [(0, "out_of_range")],
-        "page": [(None, "wrong_shape")],
+        "block": [(None, "wrong_shape")],
     },
     "skip": {"teller_epoch": [("0", "wrong_shape")], "slot": [(0, "out_of_range"), (2**48 + 1, "out_of_range")]},
     "return": {"slot": [(-1, "out_of_range")], "nonce": [(bytes(15), "wrong_shape")]},
@@ -572,31 +572,31 @@ FIELD_CASES: dict[str, dict[str, list[tuple[Any, str]]]] = {
         "about": [(bytes(32), "wrong_shape")],
         "criterion": [("", "out_of_range"), ("a" * 55, "out_of_range"), ("a" * 54, "ok")],
         "until_ms": [(-1, "out_of_range"), (0, "ok")],
-        "why": [("a" * 2001, "out_of_range"), ("a\nb", "out_of_range"), ("", "ok")],
+        "reason": [("a" * 2001, "out_of_range"), ("a\nb", "out_of_range"), ("", "ok")],
     },
-    "leave": {"slot": [(-1, "out_of_range")], "why": [("a" * 2001, "out_of_range"), ("", "ok")]},
-    "wake": {"slot": [(2**48 + 1, "out_of_range")]},
-    "seen": {
+    "leave": {"slot": [(-1, "out_of_range")], "reason": [("a" * 2001, "out_of_range"), ("", "ok")]},
+    "reactivate": {"slot": [(2**48 + 1, "out_of_range")]},
+    "ballot_list": {
         "poll": [(bytes(31), "wrong_shape")],
-        "moment": [(16, "out_of_range"), (15, "ok")],
+        "count_index": [(16, "out_of_range"), (15, "ok")],
         "part": [(-1, "out_of_range"), (128, "out_of_range"), (127, "ok")],
         "parts": [(0, "out_of_range"), (129, "out_of_range"), (128, "ok")],
-        "whole": [(bytes(33), "wrong_shape")],
+        "list_hash": [(bytes(33), "wrong_shape")],
         "count": [(64001, "out_of_range"), (64000, "ok")],
         "ids": [(bytes(33), "wrong_shape"), (bytes(501 * 32), "out_of_range"), (bytes(500 * 32), "ok"), (b"", "ok")],
         "base": [(None, "wrong_shape")],
-        "without": [([], "wrong_shape"), (bytes(501 * 32), "out_of_range")],
+        "removed_ids": [([], "wrong_shape"), (bytes(501 * 32), "out_of_range")],
     },
     "exhibit": {
         "poll": [(bytes(31), "wrong_shape")],
-        "moment": [(16, "out_of_range")],
+        "count_index": [(16, "out_of_range")],
         "part": [(256, "out_of_range"), (255, "ok")],
         "ballots": [([], "out_of_range"), ([bytes(64)], "out_of_range"), ([bytes(65)] * 230, "ok")],
     },
 }
 
 
-OPTIONAL_FIELDS = {("ballot", "why"), ("seen", "base"), ("seen", "without")}
+OPTIONAL_FIELDS = {("ballot", "reason"), ("ballot_list", "base"), ("ballot_list", "removed_ids")}
 
 
 def build_statement_vectors() -> list[Vector]:

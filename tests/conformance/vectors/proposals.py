@@ -34,7 +34,7 @@ from tests.conformance.vectors.coop_builders import (
 )
 
 EffectFields = dict[str, Any]
-RESOLVE: EffectFields = {"what": "resolve"}
+RESOLVE: EffectFields = {"kind": "resolve"}
 YEAR_MS = 366 * DAY_MS
 
 
@@ -44,7 +44,7 @@ def make_proposal(
     fields = {
         "title": "Open on Mondays",
         "text": "",
-        "method": "number" if effect["what"] == "number" else "yes_no",
+        "method": "number" if effect["kind"] == "set_by_median" else "yes_no",
         "options": [],
         "seats": 1,
         "window_ms": 0,
@@ -67,7 +67,7 @@ def make_second(proposal: bytes, by: str) -> bytes:
 
 def make_election_effect(*names: str, office: str = "board", term_ms: int = YEAR_MS) -> EffectFields:
     return {
-        "what": "elect",
+        "kind": "elect",
         "office": office,
         "candidates": [make_member_id(name) for name in names],
         "term_ms": term_ms,
@@ -75,7 +75,7 @@ def make_election_effect(*names: str, office: str = "board", term_ms: int = YEAR
 
 
 def make_member_effect(what: str, name: str, **more: Any) -> EffectFields:
-    return {"what": what, "member": make_member_id(name), **more}
+    return {"kind": what, "member": make_member_id(name), **more}
 
 
 def build_opening_vectors() -> list[Vector]:
@@ -88,7 +88,7 @@ def build_opening_vectors() -> list[Vector]:
             vectors,
             name,
             description,
-            [{"act": "open", "proposal": proposal, "seconds": list(seconds)}],
+            [{"kind": "open", "proposal": proposal, "seconds": list(seconds)}],
             expect,
             book=book,
         )
@@ -121,20 +121,20 @@ def build_opening_vectors() -> list[Vector]:
             make_proposal(by=name),
         )
     with_open_poll = BASE_STATE.with_polls(make_poll(good))
-    add_case("under way", "opened before", "bad_act", good, book=with_open_poll)
+    add_case("under way", "opened before", "bad_action", good, book=with_open_poll)
     ended = with_open_poll.with_changes(**make_rejected_state_fields(with_open_poll, good))
-    add_case("ended", "opened before", "bad_act", good, book=ended)
+    add_case("ended", "opened before", "bad_action", good, book=ended)
     many = BASE_STATE.with_polls(*(make_poll(make_proposal(revision=number)) for number in range(2, 18)))
-    add_case("sixteen under way", "of this member", "bad_act", good, book=many)
+    add_case("sixteen under way", "of this member", "bad_action", good, book=many)
     add_case("sixteen under way of another", "there is room", "ok", make_proposal(by="bert"), book=many)
 
     needs_seconds = BASE_STATE.with_policy(seconders=2)
     add_case("seconded", "by two", "ok", good, make_second(good, "bert"), make_second(good, "cleo"), book=needs_seconds)
-    add_case("one second too few", "two are needed", "bad_act", good, make_second(good, "bert"), book=needs_seconds)
+    add_case("one second too few", "two are needed", "bad_action", good, make_second(good, "bert"), book=needs_seconds)
     add_case(
         "seconded twice",
         "counts once",
-        "bad_act",
+        "bad_action",
         good,
         make_second(good, "bert"),
         make_second(good, "bert"),
@@ -149,7 +149,9 @@ def build_opening_vectors() -> list[Vector]:
         *[make_second(good, number) for number in COOP.names[1:]],
         book=everybody,
     )
-    add_case("second of another proposal", "names it", "bad_act", good, make_second(make_proposal(revision=2), "bert"))
+    add_case(
+        "second of another proposal", "names it", "bad_action", good, make_second(make_proposal(revision=2), "bert")
+    )
     add_case("seconded by its author", "another is needed", "not_entitled", good, make_second(good, "anna"))
     add_case("seconded by an associate", "has no vote", "not_entitled", good, make_second(good, "emil"))
     add_case("forged second", "a bit is another", "bad_signature", good, flip_bit(make_second(good, "bert"), 0))
@@ -185,18 +187,18 @@ def build_effect_vectors() -> list[Vector]:
         **options: Any,
     ) -> None:
         proposal = make_proposal(effect, by, coop=book.coop, **options)
-        action = {"act": "open", "proposal": proposal, "seconds": []}
-        add_block_vector(vectors, f"{effect['what']}: {name}", description, [action], expect, book=book)
+        action = {"kind": "open", "proposal": proposal, "seconds": []}
+        add_block_vector(vectors, f"{effect['kind']}: {name}", description, [action], expect, book=book)
 
     def make_approval_fields(*names: str) -> dict[str, Any]:
         return {"method": "approval", "options": list(names)}
 
-    add_case("unknown", "no such effect", "unknown_effect", {"what": "bless"})
+    add_case("unknown", "no such effect", "unknown_effect", {"kind": "bless"})
     add_case("with another field", "no others", "wrong_shape", {**RESOLVE, "x": 1})
-    add_case("without its field", "required", "wrong_shape", {"what": "expel"})
+    add_case("without its field", "required", "wrong_shape", {"kind": "expel"})
 
     def make_set_effect(name: Any, value: Any) -> EffectFields:
-        return {"what": "set", "name": name, "value": value}
+        return {"kind": "set_parameter", "name": name, "value": value}
 
     add_case("fee", "a step up, in its own class", "ok", make_set_effect("fee_bp", 250))
     add_case("fee beyond a step", "one decision moves it by 100", "out_of_range", make_set_effect("fee_bp", 251))
@@ -213,21 +215,25 @@ def build_effect_vectors() -> list[Vector]:
     add_case("new name in a full policy", "256 at most", "out_of_range", make_set_effect("motto", "x"), book=full)
     add_case("old name in a full policy", "there is room", "ok", make_set_effect("currency", "CHF"), book=full)
 
-    add_case("fee", "bounds one step away", "ok", {"what": "number", "name": "fee_bp"})
-    add_case("currency", "no number", "out_of_range", {"what": "number", "name": "currency"})
+    add_case("fee", "bounds one step away", "ok", {"kind": "set_by_median", "name": "fee_bp"})
+    add_case("currency", "no number", "out_of_range", {"kind": "set_by_median", "name": "currency"})
     add_case(
-        "new name in a full policy", "256 at most", "out_of_range", {"what": "number", "name": "seconders"}, book=full
+        "new name in a full policy",
+        "256 at most",
+        "out_of_range",
+        {"kind": "set_by_median", "name": "seconders"},
+        book=full,
     )
-    add_case("by motion", "a median", "wrong_method", {"what": "number", "name": "fee_bp"}, method="yes_no")
+    add_case("by motion", "a median", "wrong_method", {"kind": "set_by_median", "name": "fee_bp"}, method="yes_no")
 
     rule = [0, 1000, 10000, 10000, 0]
-    add_case("of recall", "in the class of the charter", "ok", {"what": "rule", "decision": "recall", "rule": rule})
-    add_case("unknown class", "there is none", "out_of_range", {"what": "rule", "decision": "war", "rule": rule})
+    add_case("of recall", "in the class of the charter", "ok", {"kind": "set_rule", "decision": "recall", "rule": rule})
+    add_case("unknown class", "there is none", "out_of_range", {"kind": "set_rule", "decision": "war", "rule": rule})
     add_case(
         "beyond its bounds",
         "less than half",
         "out_of_range",
-        {"what": "rule", "decision": "recall", "rule": [0, 1000, 0, 4999, 0]},
+        {"kind": "set_rule", "decision": "recall", "rule": [0, 1000, 0, 4999, 0]},
     )
 
     add_case(
@@ -281,33 +287,33 @@ def build_effect_vectors() -> list[Vector]:
     add_case(
         "of another",
         "does not hold it",
-        "bad_act",
+        "bad_action",
         make_member_effect("recall", "bert", office="board"),
         book=with_offices,
     )
     add_case(
         "of a teller by seniority",
         "is not elected",
-        "bad_act",
+        "bad_action",
         make_member_effect("recall", "anna", office="tellers"),
         book=with_offices,
     )
 
-    spend = {"what": "spend", "amount_minor": 5000, "currency": "EUR", "to": "The printer"}
+    spend = {"kind": "spend", "amount_minor": 5000, "currency": "EUR", "to": "The printer"}
     add_case("50 euros", "in its own class", "ok", spend)
     add_case("nothing", "at least one cent", "out_of_range", {**spend, "amount_minor": 0})
     add_case("currency of two letters", "three bytes", "out_of_range", {**spend, "currency": "EU"})
 
     good = make_application(make_invitation())
-    add_case("an applicant", "right by itself", "ok", {"what": "admit", "application": good})
+    add_case("an applicant", "right by itself", "ok", {"kind": "admit", "application": good})
     add_case(
         "a member",
         "has a line already",
-        "bad_act",
-        {"what": "admit", "application": make_application(make_invitation(), "hugo")},
+        "bad_action",
+        {"kind": "admit", "application": make_application(make_invitation(), "hugo")},
     )
     add_case(
-        "forged application", "a bit is another", "bad_signature", {"what": "admit", "application": flip_bit(good, 0)}
+        "forged application", "a bit is another", "bad_signature", {"kind": "admit", "application": flip_bit(good, 0)}
     )
 
     single_voter = StateFixture(VectorCoop(("anna",))).with_changes(make_member_entry("emil", ASSOCIATE))
@@ -318,7 +324,7 @@ def build_effect_vectors() -> list[Vector]:
         add_case(
             "the only one with a vote",
             "nobody could write pages",
-            "bad_act",
+            "bad_action",
             make_member_effect(kind, "anna", **more),
             book=single_voter,
         )
@@ -326,12 +332,12 @@ def build_effect_vectors() -> list[Vector]:
 
     add_case("who was expelled", "may come back", "ok", make_member_effect("reinstate", "ivan"))
     add_case("an associate", "may get a vote", "ok", make_member_effect("reinstate", "emil"))
-    add_case("who is active", "has everything", "bad_act", make_member_effect("reinstate", "bert"))
-    add_case("a stranger", "no line", "bad_act", make_member_effect("reinstate", "jane"))
+    add_case("who is active", "has everything", "bad_action", make_member_effect("reinstate", "bert"))
+    add_case("a stranger", "no line", "bad_action", make_member_effect("reinstate", "jane"))
 
     expulsion = make_proposal(make_member_effect("expel", "bert"))
     waiting = BASE_STATE.with_polls(mark_passed(make_poll(expulsion), AT_MS + 9))
-    appeal = {"what": "appeal", "poll": get_object_id(expulsion)}
+    appeal = {"kind": "appeal", "poll": get_object_id(expulsion)}
     add_case(
         "in time", "by whom it concerns, without seconds", "ok", appeal, "bert", book=waiting.with_policy(seconders=3)
     )
@@ -339,27 +345,29 @@ def build_effect_vectors() -> list[Vector]:
     add_case(
         "against a vote under way",
         "not carried yet",
-        "bad_act",
+        "bad_action",
         appeal,
         "bert",
         book=BASE_STATE.with_polls(make_poll(expulsion)),
     )
-    add_case("against nothing", "no such poll", "bad_act", appeal, "bert")
+    add_case("against nothing", "no such poll", "bad_action", appeal, "bert")
     fee = make_proposal(make_set_effect("fee_bp", 200))
     add_case(
         "against a fee",
         "only expulsions",
-        "bad_act",
+        "bad_action",
         {**appeal, "poll": get_object_id(fee)},
         "bert",
         book=BASE_STATE.with_polls(mark_passed(make_poll(fee), AT_MS + 9)),
     )
     other = make_poll(make_proposal(appeal, "bert", revision=7), waiting)
-    add_case("a second one", "while the first is under way", "bad_act", appeal, "bert", book=waiting.with_polls(other))
+    add_case(
+        "a second one", "while the first is under way", "bad_action", appeal, "bert", book=waiting.with_polls(other)
+    )
     add_case(
         "who is to be expelled",
         "only an appeal helps",
-        "bad_act",
+        "bad_action",
         make_member_effect("reinstate", "bert"),
         book=waiting,
     )

@@ -53,7 +53,7 @@ class ProvableChain:
         application = {"invitation": get_slot(invitation), "name": name.title(), "log": [make_identity(name)]}
         return self.add_block(
             {
-                "act": "admit",
+                "kind": "admit",
                 "invitation": invitation,
                 "application": self.coop.sign_statement("application", name, application),
             }
@@ -82,8 +82,8 @@ class ProvableChain:
 def build_state_proof_vectors() -> list[Vector]:
     vectors: list[Vector] = []
     five = ProvableChain("anna", "bert", "cleo", "dora", "emil")
-    leave_statement = five.coop.sign_statement("leave", "emil", {"slot": 0, "why": ""})
-    five.add_block().add_block({"act": "leave", "statement": leave_statement}).add_block().add_block()
+    leave_statement = five.coop.sign_statement("leave", "emil", {"slot": 0, "reason": ""})
+    five.add_block().add_block({"kind": "leave", "statement": leave_statement}).add_block().add_block()
     alone = ProvableChain("anna").admit("bert").admit("cleo").admit("dora").admit("emil").add_block()
 
     def add_case(

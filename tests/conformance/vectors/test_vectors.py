@@ -36,8 +36,8 @@ STATEFUL_REASONS = {
     RejectionReason.TOO_MANY: "how many questions this node has not yet answered",
     RejectionReason.TIMED_OUT: "the clock",
     RejectionReason.FORGED: "what this peer has sent before",
-    RejectionReason.BEING_COUNTED: "the clock, while the poll is counted",
-    RejectionReason.NOT_FOR_US: "whose relay this node is",
+    RejectionReason.COUNT_IN_PROGRESS: "the clock, while the poll is counted",
+    RejectionReason.WRONG_RELAY: "whose relay this node is",
 }
 
 

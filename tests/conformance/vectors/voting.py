@@ -141,9 +141,9 @@ def make_count_action(poll: PollState, votes: str, /, **changes: Any) -> dict[st
     is_passed = yes * 10_000 > (yes + no) * threshold or (threshold > 5_000 and yes * 10_000 == (yes + no) * threshold)
     voted = "".join("0" if code == "-" else "1" for code in votes).ljust(8, "0")
     return {
-        "act": "count",
+        "kind": "count",
         "poll": poll.poll_id,
-        "moment": poll.count_index,
+        "count_index": poll.count_index,
         "lists": [[make_member_id("anna"), make_bytes("list", 32)]],
         "ballots": make_bytes("ballots", 32),
         "voted": bytes([int(voted, 2)]),
@@ -173,10 +173,10 @@ def build_result_vectors() -> list[Vector]:
 
     with_interim_count = replace(POLL, count_index=1, last_count=InterimResult(True, True, (), 3))
     add_case("before closing", "kept as the lead", "yyn-", POLL, early_ms)
-    add_case("a millisecond before that", "too early", "yyn-", POLL, early_ms - 1, "bad_act")
+    add_case("a millisecond before that", "too early", "yyn-", POLL, early_ms - 1, "bad_action")
     add_case("before closing, written after it", "the poll is counted again", "yyn-", POLL, close_ms + 9)
-    add_case("carried", "and in force at once, without a timelock", "yyn-", with_interim_count, close_ms)
-    add_case("a millisecond before closing", "too early", "yyn-", with_interim_count, close_ms - 1, "bad_act")
+    add_case("passed", "and in force at once, without a timelock", "yyn-", with_interim_count, close_ms)
+    add_case("a millisecond before closing", "too early", "yyn-", with_interim_count, close_ms - 1, "bad_action")
     add_case("turned", "open for another day", "ynn-", with_interim_count, close_ms + 5)
     extended = replace(
         with_interim_count,
@@ -198,13 +198,13 @@ def build_result_vectors() -> list[Vector]:
     add_case("no quorum again", "it ends", "n---", reopened, close_ms + 9)
     add_case("carried at the second time", "no extension", "yyy-", reopened, close_ms + 9)
     hidden = make_poll(make_proposal(hidden=True, window_ms=7 * DAY_MS))
-    add_case("hidden", "no look before closing", "yyyy", hidden, early_ms, "bad_act")
+    add_case("hidden", "no look before closing", "yyyy", hidden, early_ms, "bad_action")
     add_case("hidden, at closing", "the only count", "yyyy", hidden, close_ms)
     add_case("no look before closing", "the policy has none", "yyyy", replace(POLL, extension_ms=0), close_ms)
     short = replace(POLL, opens_at_ms=early_ms)
     add_case("open for no longer than a look", "none before closing", "yyyy", short, close_ms)
 
-    fee = replace(make_poll(make_proposal({"what": "set", "name": "fee_bp", "value": 250})), extension_ms=0)
+    fee = replace(make_poll(make_proposal({"kind": "set_parameter", "name": "fee_bp", "value": 250})), extension_ms=0)
     add_case("carried, with a timelock", "waits a week", "yyyy", fee, fee.closes_at_ms)
     expulsion = replace(make_poll(make_proposal(make_member_effect("expel", "bert"))), extension_ms=0)
     add_case("expulsion carried", "suspended until then", "yyyn", expulsion, expulsion.closes_at_ms)
@@ -225,9 +225,11 @@ def build_result_vectors() -> list[Vector]:
     never = gone.with_policy(dormant_ms=0)
     add_case("absent where nobody falls asleep", "the policy says never", "yy-y", extended, end_ms, book=never)
 
-    add_case("another moment", "the next one counts", "yyyy", with_interim_count, close_ms, "bad_act", moment=0)
-    add_case("another poll", "not known", "yyyy", with_interim_count, close_ms, "bad_act", poll=make_bytes("x", 32))
-    add_case("carried already", "no count is due", "yyyy", mark_passed(with_interim_count, end_ms), close_ms, "bad_act")
+    add_case("another moment", "the next one counts", "yyyy", with_interim_count, close_ms, "bad_action", count_index=0)
+    add_case("another poll", "not known", "yyyy", with_interim_count, close_ms, "bad_action", poll=make_bytes("x", 32))
+    add_case(
+        "carried already", "no count is due", "yyyy", mark_passed(with_interim_count, end_ms), close_ms, "bad_action"
+    )
     add_case(
         "two bytes of bits", "one bit a voter", "yyyy", with_interim_count, close_ms, "wrong_shape", voted=b"\xf0\0"
     )
@@ -249,7 +251,7 @@ def build_result_vectors() -> list[Vector]:
     add_invalid_result("option 2 chosen", "0 or 1", board, 0, True, [2])
     both = make_poll(make_proposal(method="approval", options=["red", "green"], seats=2, hidden=True))
     add_invalid_result("one chosen twice", "for two seats", both, 0, True, [1, 1])
-    number = make_poll(make_proposal({"what": "number", "name": "fee_bp"}, hidden=True))
+    number = make_poll(make_proposal({"kind": "set_by_median", "name": "fee_bp"}, hidden=True))
     add_invalid_result("number beyond its bounds", "no ballot can name it", number, 0, True, [251])
     return vectors
 

@@ -248,24 +248,24 @@ def build_reconciliation_vectors() -> list[Vector]:
         "cut within a range", "the rest of it is asked again", [[0, 5]], [encode_response([b"\x80", 0, None])]
     )
     add_initiator_case(
-        "not asked", "two ranges in one row", initiator, [encode_response([b"", 1, bytes(16)])], "unasked"
+        "not asked", "two ranges in one row", initiator, [encode_response([b"", 1, bytes(16)])], "unsolicited"
     )
     add_initiator_case(
         "answers nothing",
         "ends where it should begin",
         initiator,
         [answers[0], encode_response([b"\x00", 0, None])],
-        "unasked",
+        "unsolicited",
     )
     add_initiator_case(
         "id out of its range",
         "another range's",
         [[0, 5]],
         [encode_response([b"\x00", 2, expand_ids([[7, 8]])[0]], [b"", 0, None])],
-        "unasked",
+        "unsolicited",
     )
     add_initiator_case(
-        "needs what is not here", "not listed", [[0, 5]], [encode_response([b"", 3, [b"", bytes(8)]])], "unasked"
+        "needs what is not here", "not listed", [[0, 5]], [encode_response([b"", 3, [b"", bytes(8)]])], "unsolicited"
     )
     return vectors
 
@@ -407,16 +407,16 @@ def build_session_vectors() -> list[Vector]:
         [make_hello("bert", log=[flip_bit(bert, 0)])],
         "bad_signature",
     )
-    add_case("proof before hello", "hello comes first", [dialer_proof], "out_of_turn")
-    add_case("ping before hello", "hello comes first", [ping], "out_of_turn")
-    add_case("hello twice", "once a session", [make_hello("bert"), make_hello("bert")], "out_of_turn")
-    add_case("ping before proof", "not yet open", [make_hello("bert"), ping], "out_of_turn")
-    add_case("proof twice", "once a session", [make_hello("bert"), dialer_proof, dialer_proof], "out_of_turn")
+    add_case("proof before hello", "hello comes first", [dialer_proof], "unexpected_message")
+    add_case("ping before hello", "hello comes first", [ping], "unexpected_message")
+    add_case("hello twice", "once a session", [make_hello("bert"), make_hello("bert")], "unexpected_message")
+    add_case("ping before proof", "not yet open", [make_hello("bert"), ping], "unexpected_message")
+    add_case("proof twice", "once a session", [make_hello("bert"), dialer_proof, dialer_proof], "unexpected_message")
     add_case(
         "answer without question",
         "nobody asked",
         [make_hello("bert"), dialer_proof, encode([19, 1, False, [], []])],
-        "unasked",
+        "unsolicited",
     )
     asks = to_hex_list([encode([18, 1, 7]), encode([14, 2, make_member_id("bert"), 0, 0, 1])])
     blocks, ops = encode([19, 1, False, [], []]), encode([15, 2, None, []])
@@ -425,16 +425,20 @@ def build_session_vectors() -> list[Vector]:
         add_case(name, description, [make_hello("bert"), dialer_proof, *answers], expect, asks=asks, **more)
 
     add_response_case("answers", "in any order", [ops, blocks])
-    add_response_case("answer twice", "it counts once", [blocks, blocks], "unasked")
-    add_response_case("answer of another kind", "pages for operations", [encode([19, 2, False, [], []])], "unasked")
-    add_response_case("answer to question 3", "nobody asked it", [encode([19, 3, False, [], []])], "unasked")
+    add_response_case("answer twice", "it counts once", [blocks, blocks], "unsolicited")
+    add_response_case("answer of another kind", "pages for operations", [encode([19, 2, False, [], []])], "unsolicited")
+    add_response_case("answer to question 3", "nobody asked it", [encode([19, 3, False, [], []])], "unsolicited")
     add_response_case("late answers", "to questions given up: ignored", [ops, blocks, ping], late=True)
-    add_response_case("late answer twice", "it is ignored once", [blocks, blocks], "unasked", late=True)
+    add_response_case("late answer twice", "it is ignored once", [blocks, blocks], "unsolicited", late=True)
     add_response_case(
-        "late answer of another kind", "pages for operations", [encode([19, 2, False, [], []])], "unasked", late=True
+        "late answer of another kind",
+        "pages for operations",
+        [encode([19, 2, False, [], []])],
+        "unsolicited",
+        late=True,
     )
     add_response_case(
-        "late answer to question 3", "nobody asked it", [encode([19, 3, False, [], []])], "unasked", late=True
+        "late answer to question 3", "nobody asked it", [encode([19, 3, False, [], []])], "unsolicited", late=True
     )
     add_case("unknown message", "number 99", [make_hello("bert"), dialer_proof, encode([99])], "unknown_kind")
     return vectors

@@ -36,7 +36,7 @@ const decodeIdentityLog = async (log) =>
   Promise.all(log.map((item) => identity.decodeIdentityStatement(parseBytes(item))));
 const parsePairs = (rows) => rows.map(([key, value]) => [parseBytes(key), parseBytes(value)]);
 
-const SUPPORTED_KINDS = /kind.(page|final|reconvene)/s;
+const SUPPORTED_KINDS = /kind.(block|final|reconvene)/s;
 
 const OPERATIONS = {
   decode: (input) => ({ value: toNotation(encoding.decode(parseBytes(input.data), input.max_bytes)) }),

@@ -21,7 +21,7 @@ class WorkKind(StrEnum):
     To add a kind, extend `HonestMember.step` (when it may be proposed) and `ConsensusOracle._append` (its checks).
     """
 
-    ACTION = "act"
+    ACTION = "kind"
     TELLERS = "tellers"
     """A change of tellers, which makes the block the last of its epoch."""
     RETURN = "return"

@@ -275,7 +275,7 @@ MUTANTS: tuple[Mutant, ...] = (
         (
             "accept unsolicited responses",
             "gossip 3",
-            'raise ProtocolError(RejectionReason.UNASKED, "received an unsolicited response")',
+            'raise ProtocolError(RejectionReason.UNSOLICITED, "received an unsolicited response")',
             "return []",
             REQUIRED,
             "rude",
@@ -514,7 +514,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "let any key change an identity",
             "identity 1.2",
             "raise ProtocolError(\n"
-            '        RejectionReason.UNSETTLED, "the signing key is not authorized to change this '
+            '        RejectionReason.NEEDS_VOTE, "the signing key is not authorized to change this '
             'identity unless approved by vote"\n'
             "    )",
             "return 9",

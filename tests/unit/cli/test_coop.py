@@ -52,7 +52,7 @@ def test_admission_by_vote_with_attestations(net: InMemoryCoop, members: dict[st
     assert anna.run_ok("coop", "applications") == "0 applications.\n"
     assert "Unknown criterion" in anna.run_failing("coop", "attest", "bert", "local")
     for name, value in (("criterion_local", "Is it near?"), ("attesters", 1), ("admission", "vote")):
-        run_poll(net, YES, effect={"what": "set", "name": name, "value": value})
+        run_poll(net, YES, effect={"kind": "set_parameter", "name": name, "value": value})
     submit_application(net, "dora")
     output = anna.run_ok("coop", "applications")
     assert "dora" in output
@@ -107,8 +107,8 @@ def test_reactivate_and_reconvene(net: InMemoryCoop, members: dict[str, NetworkC
 
 def test_policy_shows_values_and_history(net: InMemoryCoop, members: dict[str, NetworkCliRunner]) -> None:
     anna = members["anna"]
-    run_poll(net, YES, effect={"what": "set", "name": "fee_bp", "value": 80})
-    run_poll(net, YES, effect={"what": "set", "name": "fee_bp", "value": 150})
+    run_poll(net, YES, effect={"kind": "set_parameter", "name": "fee_bp", "value": 80})
+    run_poll(net, YES, effect={"kind": "set_parameter", "name": "fee_bp", "value": 150})
     output = anna.run_ok("policy")
     assert "fee_bp" in output
     assert "quota_" not in output

@@ -31,7 +31,7 @@ NAMES = ("anna", "bert", "carl")
 @pytest.fixture
 def coop_net(net: InMemoryCoop) -> InMemoryCoop:
     net.create_coop(*NAMES)
-    run_poll(net, {"anna": 40}, title="Fee", method="number", effect={"what": "number", "name": "fee_bp"})
+    run_poll(net, {"anna": 40}, title="Fee", method="number", effect={"kind": "set_by_median", "name": "fee_bp"})
     return net
 
 

@@ -34,7 +34,7 @@ def test_teller_can_propose_block_with_own_key_rotation(net: InMemoryCoop) -> No
         data = net["anna"].context.database.read(lambda tables: tables.blocks.list_after(0, 99))[-1]
         (block,) = blocks.decode_certificate(data).blocks
         assert block.leader == net[leader].member_id
-        assert [action["act"] for action in block.actions] == ["key"]
+        assert [action["kind"] for action in block.actions] == ["key"]
     for name in THREE:
         net.stop(name)
         net.start(name)
@@ -59,7 +59,7 @@ def test_vote_resolves_key_fork_after_unrecorded_rotation(net: InMemoryCoop) -> 
     assert net["bert"].context.require_membership().roster.members[anna.member_id].identity_id == get_object_id(
         changes[0]
     )
-    effect = {"what": "rekey", "member": anna.member_id.hex(), "statement": changes[2].hex()}
+    effect = {"kind": "rekey", "member": anna.member_id.hex(), "statement": changes[2].hex()}
     run_poll(net, {"bert": "yes", "carl": "yes", "dora": "yes"}, "bert", effect=effect)
     assert net["anna"].phase is PublisherPhase.HALTED, "anna's node does not have these keys"
     for name in ("bert", "carl"):
@@ -77,7 +77,7 @@ def test_vote_resolves_key_fork_after_unrecorded_rotation(net: InMemoryCoop) -> 
 def test_startup_resumes_from_state_snapshot(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(membership, "SNAPSHOT_INTERVAL_SLOTS", 3)
     net.create_coop(*FOUR)
-    run_poll(net, {"anna": "yes"}, effect={"what": "set", "name": "fee_bp", "value": 50})
+    run_poll(net, {"anna": "yes"}, effect={"kind": "set_parameter", "name": "fee_bp", "value": 50})
     verified: list[FinalityCertificate] = []
     check_run = block_validation.verify_certificate
 

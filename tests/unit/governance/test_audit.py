@@ -68,7 +68,7 @@ def test_late_joiner_accepts_tallies_as_signed(three_members: InMemoryCoop) -> N
 
 
 def test_preliminary_tally_is_recomputed_unless_ballots_changed(three_members: InMemoryCoop) -> None:
-    run_poll(three_members, YES, effect={"what": "set", "name": "late_ms", "value": 5_000})
+    run_poll(three_members, YES, effect={"kind": "set_parameter", "name": "poll_extension_ms", "value": 5_000})
     for later, early in ({"carl": "yes"}, 0), ({"carl": "yes", "anna": "no"}, 1):
         poll = open_poll(three_members, window_ms=10_000)
         cast_ballots(three_members, poll, anna="yes", bert="yes")

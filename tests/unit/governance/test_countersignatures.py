@@ -27,7 +27,7 @@ YEAR = "2027"
 
 
 def elect_treasurer(net: InMemoryCoop, name: str) -> None:
-    effect = {"what": "elect", "office": "treasurer", "candidates": [name], "term_ms": 30 * DAY_MS}
+    effect = {"kind": "elect", "office": "treasurer", "candidates": [name], "term_ms": 30 * DAY_MS}
     run_poll(net, dict.fromkeys(FIVE, name), effect=effect)
 
 
@@ -40,7 +40,7 @@ def coop(net: InMemoryCoop) -> InMemoryCoop:
     elect_treasurer(net, "cara")
     for amount in ("5", "7"):
         net.run_operation("cara", rpc(RecordJournalEntry), kind="contribution", amount=amount, name="Mill")
-    run_poll(net, dict.fromkeys(FIVE, "yes"), effect={"what": "recall", "office": "treasurer", "member": "cara"})
+    run_poll(net, dict.fromkeys(FIVE, "yes"), effect={"kind": "recall", "office": "treasurer", "member": "cara"})
     elect_treasurer(net, "bert")
     return net
 

@@ -40,7 +40,7 @@ def test_candidates_are_shown_by_own_name_not_proposers_label(net: InMemoryCoop)
         "window_ms": 5_000,
         "hidden": False,
         "review_ms": 0,
-        "effect": {"what": "elect", "office": "board", "candidates": ids, "term_ms": 10**10},
+        "effect": {"kind": "elect", "office": "board", "candidates": ids, "term_ms": 10**10},
     }
     net.submit_items(
         "anna", None, ItemKind.STATEMENT, sign_statement(net["dora"], statements.PROPOSAL, revision=5, **fields)
@@ -66,7 +66,7 @@ def test_members_are_warned_before_teller_term_ends(net: InMemoryCoop, monkeypat
     net.create_coop(*NINE)
     publish_names(net)
     latest = max(NINE, key=lambda name: net[name].member_id)
-    effect = {"what": "elect", "office": "tellers", "candidates": [latest], "term_ms": 40 * DAY_MS}
+    effect = {"kind": "elect", "office": "tellers", "candidates": [latest], "term_ms": 40 * DAY_MS}
     run_poll(net, dict.fromkeys(NINE, latest), effect=effect)
     view = net.run_operation("anna", member_operations.show_tellers)
     assert [teller["name"] for teller in view["tellers"] if teller["elected"]] == [latest]

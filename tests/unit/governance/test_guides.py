@@ -22,7 +22,7 @@ from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 from tests.support.voting import run_poll
 
-ELECT_EDITOR: dict[str, Any] = {"what": "elect", "office": "editor", "candidates": ["anna"], "term_ms": 30 * DAY_MS}
+ELECT_EDITOR: dict[str, Any] = {"kind": "elect", "office": "editor", "candidates": ["anna"], "term_ms": 30 * DAY_MS}
 
 
 def appoint_editors(net: InMemoryCoop, *names: str, until_ms: int = 2**50) -> None:
@@ -143,7 +143,7 @@ def test_recalled_editor_cannot_write_but_guides_remain(net: InMemoryCoop) -> No
     run_poll(net, dict.fromkeys(voters, "anna"), effect=ELECT_EDITOR)
     write_guide(net, "anna", "As elected.")
     assert read_guide_texts(net) == ["As elected."] * 3
-    recall = {"what": "recall", "office": "editor", "member": "anna"}
+    recall = {"kind": "recall", "office": "editor", "member": "anna"}
     run_poll(net, dict.fromkeys(voters, "yes"), effect=recall)
     with pytest.raises(NodeError, match="Only an editor"):
         write_guide(net, "anna", "After it.")
@@ -170,7 +170,7 @@ def test_former_editor_cannot_backdate_a_guide(net: InMemoryCoop) -> None:
     run_poll(net, dict.fromkeys(voters, "anna"), effect=ELECT_EDITOR)
     write_guide(net, "anna", "As elected.")
     in_term_ms = net.clock.now_us // 1_000
-    recall = {"what": "recall", "office": "editor", "member": "anna"}
+    recall = {"kind": "recall", "office": "editor", "member": "anna"}
     run_poll(net, dict.fromkeys(voters, "yes"), effect=recall)
     run_poll(net, dict.fromkeys(voters, "bert"), effect={**ELECT_EDITOR, "candidates": ["bert"]})
 

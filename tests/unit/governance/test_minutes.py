@@ -56,7 +56,7 @@ def test_minutes_record_poll_from_opening_to_effect(four_members: InMemoryCoop) 
     poll = run_poll(
         four_members,
         {"anna": "yes", "bert": "yes", "carl": "no"},
-        effect={"what": "set", "name": "fee_bp", "value": 80},
+        effect={"kind": "set_parameter", "name": "fee_bp", "value": 80},
     )
     opened, counted = read_minutes(four_members)[-2:]
     assert get_entry_texts([opened, counted]) == [
@@ -74,10 +74,10 @@ def test_minutes_record_poll_from_opening_to_effect(four_members: InMemoryCoop) 
 
 def test_minutes_record_suspension_and_expulsion_by_name(four_members: InMemoryCoop) -> None:
     dora = four_members["dora"].member_id.hex()
-    run_poll(four_members, YES, effect={"what": "suspend", "member": dora, "for_ms": 20_000})
+    run_poll(four_members, YES, effect={"kind": "suspend", "member": dora, "for_ms": 20_000})
     assert "dora is suspended until then." in get_entry_texts(read_minutes(four_members)[-1:])
     advance_time(four_members, 20)
-    run_poll(four_members, YES, effect={"what": "expel", "member": dora})
+    run_poll(four_members, YES, effect={"kind": "expel", "member": dora})
     texts = get_entry_texts(read_minutes(four_members))
     assert texts[-4:] == [
         "'Open on Mondays?': 4 yes, 0 no. 4 of 4 voted; quorum of 1 reached. Passed.",
@@ -89,7 +89,9 @@ def test_minutes_record_suspension_and_expulsion_by_name(four_members: InMemoryC
 
 
 def test_minutes_record_missed_quorum(four_members: InMemoryCoop) -> None:
-    run_poll(four_members, YES, effect={"what": "rule", "decision": "ordinary", "rule": [0, 1_000, 7_500, 5_000, 0]})
+    run_poll(
+        four_members, YES, effect={"kind": "set_rule", "decision": "ordinary", "rule": [0, 1_000, 7_500, 5_000, 0]}
+    )
     poll = open_poll(four_members, window_ms=20_000)
     cast_ballots(four_members, poll, anna="yes")
     advance_time(four_members, 22)
@@ -135,7 +137,7 @@ def test_minutes_record_election_result(four_members: InMemoryCoop) -> None:
         method="ranked",
         options=list(FOUR[:3]),
         seats=2,
-        effect={"what": "elect", "office": "board", "candidates": candidates, "term_ms": 20_000},
+        effect={"kind": "elect", "office": "board", "candidates": candidates, "term_ms": 20_000},
     )
     cast_ballots(four_members, poll, anna=[1, 0], bert=[1, 0], carl=[0, 1], dora="abstain")
     advance_time(four_members)

@@ -70,7 +70,7 @@ def test_ballots_in_transit_count_during_grace_period(five_members: InMemoryCoop
     five_members.clock.tick(1 / 60)
     late = sign_ballot(five_members, "emil", poll, "yes", 5)
     outcome = five_members.submit_items("cora", None, ItemKind.STATEMENT, late)[0]
-    assert (outcome.status, outcome.reason) == (IngestStatus.DEFERRED, RejectionReason.BEING_COUNTED)
+    assert (outcome.status, outcome.reason) == (IngestStatus.DEFERRED, RejectionReason.COUNT_IN_PROGRESS)
     advance_time(five_members)
     assert get_poll(five_members, poll)["tally"]["voters"] == 2
 
@@ -80,7 +80,7 @@ def test_conflicting_ballots_are_void_until_superseded(five_members: InMemoryCoo
     poll = open_poll(five_members, window_ms=60_000)
     cast_ballots(five_members, poll, anna="yes")
     for choice in (first, "no" if first == "yes" else "yes"):
-        data = sign_ballot(five_members, "bert", poll, choice, 2**60, why=choice)
+        data = sign_ballot(five_members, "bert", poll, choice, 2**60, reason=choice)
         assert five_members.submit_items("cora", None, ItemKind.STATEMENT, data)[0].status is IngestStatus.ACCEPTED
     assert (get_vote_counts(five_members, poll), get_poll(five_members, poll)["tally"]["doubled"]) == ((1, 0, 0), 1)
     assert len({member.frontier for member in five_members.members.values()}) == 1
@@ -123,7 +123,7 @@ def test_offline_node_reaches_same_tally_after_sync(five_members: InMemoryCoop) 
 
 def test_quorum_and_threshold_are_fixed_when_poll_opens(five_members: InMemoryCoop) -> None:
     yes = dict.fromkeys(FIVE, "yes")
-    rule = {"what": "rule", "decision": "ordinary"}
+    rule = {"kind": "set_rule", "decision": "ordinary"}
     run_poll(five_members, yes, effect={**rule, "rule": [0, 1_000, 6_000, 6_667, 0]})
     strict = open_poll(five_members, window_ms=20_000)
     run_poll(five_members, yes, effect={**rule, "rule": [0, 1_000, 0, 5_000, 0]})
@@ -139,7 +139,7 @@ def test_invalid_proposal_or_ballot_gives_clear_error(five_members: InMemoryCoop
     with pytest.raises(
         InvalidInputError, match="one decision can set the fee on members' sales to between 0 % and 1 %"
     ):
-        open_poll(five_members, effect={"what": "set", "name": "fee_bp", "value": 500})
+        open_poll(five_members, effect={"kind": "set_parameter", "name": "fee_bp", "value": 500})
     with pytest.raises(InvalidInputError, match="Invalid proposal"):
         open_poll(five_members, title="")
     with pytest.raises(NotFoundError, match="No proposal ID starts with 'abc'"):

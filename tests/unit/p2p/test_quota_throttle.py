@@ -151,7 +151,7 @@ def make_proposal(author: MemberNode, number: int) -> bytes:
         window_ms=0,
         hidden=False,
         review_ms=0,
-        effect={"what": "resolve"},
+        effect={"kind": "resolve"},
     )
 
 

@@ -229,7 +229,7 @@ async def test_response_of_wrong_type_closes_session(node_and_peer: tuple[LiveNo
 
     async with connect_peer(core, anna, lie) as peer:
         await wait_until(lambda: peer.closed is not None, "for the disconnect")
-        assert peer.bye_reason == "unasked"
+        assert peer.bye_reason == "unsolicited"
     await assert_still_syncs(anna, core)
 
 
@@ -632,7 +632,7 @@ async def test_reconciliation_sends_items_only_the_requester_has(
     await wait_for_convergence(anna, bert)
 
 
-@pytest.mark.parametrize("lie", ["equal", "unasked", "endless"])
+@pytest.mark.parametrize("lie", ["equal", "unsolicited", "endless"])
 async def test_false_reconciliation_responses_are_harmless(
     cluster: LiveCluster, node_and_peer: tuple[LiveNode, NodeContext], monkeypatch: pytest.MonkeyPatch, lie: str
 ) -> None:
@@ -653,9 +653,9 @@ async def test_false_reconciliation_responses_are_harmless(
         return honest_responder(core)(message)
 
     async with connect_peer(core, anna, reply) as peer:
-        if lie == "unasked":
+        if lie == "unsolicited":
             await wait_until(lambda: peer.closed is not None, "for the disconnect")
-            assert peer.bye_reason == "unasked"
+            assert peer.bye_reason == "unsolicited"
         elif lie == "endless":
             await wait_until(
                 lambda: [request for request in requests if isinstance(request, ChangesRequest)],

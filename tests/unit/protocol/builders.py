@@ -274,8 +274,8 @@ class CoopHarness:
         """Validate a block as a teller does and return the resulting state."""
         return block_validation.validate_block(block, parent_state or self.state, self.state, self.action_context)
 
-    def sign_final(self, block: Block, teller: MemberSigner, **changes: Any) -> SignedStatement:
-        fields = {"teller_epoch": block.teller_epoch, "slot": block.slot, "page": block.block_id, **changes}
+    def sign_final(self, block: Block, teller: MemberSigner, /, **changes: Any) -> SignedStatement:
+        fields = {"teller_epoch": block.teller_epoch, "slot": block.slot, "block": block.block_id, **changes}
         return self.sign_statement(teller, statements.FINAL, **fields)
 
     def make_certificate(
@@ -333,7 +333,7 @@ class CoopHarness:
             self.members.append(newcomer)
         invitation = invitation or self.make_invitation()
         application = self.make_application(newcomer, invitation, **changes)
-        return {"act": "admit", "invitation": to_wire(invitation), "application": to_wire(application)}
+        return {"kind": "admit", "invitation": to_wire(invitation), "application": to_wire(application)}
 
     def admit(self, *newcomers: MemberSigner) -> CoopState:
         """Commit a block that admits *newcomers*."""
@@ -355,7 +355,7 @@ class CoopHarness:
             "hidden": False,
             "review_ms": 0,
         }
-        effect = {"what": what} | {name: value for name, value in overrides.items() if name not in fields}
+        effect = {"kind": what} | {name: value for name, value in overrides.items() if name not in fields}
         fields |= {name: value for name, value in overrides.items() if name in fields}
         return self.sign_statement(proposer or self.first_active_member, statements.PROPOSAL, effect=effect, **fields)
 
@@ -364,7 +364,7 @@ class CoopHarness:
         seconds = [
             self.sign_statement(seconder, statements.SECOND, proposal=proposal.statement_id) for seconder in seconders
         ]
-        return {"act": "open", "proposal": to_wire(proposal), "seconds": list(map(to_wire, seconds))}
+        return {"kind": "open", "proposal": to_wire(proposal), "seconds": list(map(to_wire, seconds))}
 
     def open_poll(self, what: str = "resolve", *, proposer: MemberSigner | None = None, **overrides: Any) -> PollState:
         """Commit a block that opens a poll."""

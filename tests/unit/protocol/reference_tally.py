@@ -19,9 +19,9 @@ def tally(question: Json, choices: list[Any]) -> Json:
     ballots = [choice for choice in choices if choice != "abstain"]
     result: Json = {"voters": len(choices), "abstain": len(choices) - len(ballots)}
     if not ballots:
-        return {**result, "carried": False, "chosen": [], "rounds": []}
+        return {**result, "passed": False, "chosen": [], "rounds": []}
     passed, chosen, rounds = METHODS[question["method"]](question, ballots)
-    return {**result, "carried": passed, "chosen": chosen, "rounds": [list(round_) for round_ in rounds]}
+    return {**result, "passed": passed, "chosen": chosen, "rounds": [list(round_) for round_ in rounds]}
 
 
 def tally_yes_no(question: Json, ballots: list[str]) -> Any:

@@ -166,7 +166,7 @@ def check_motion_ballot(choice: str = "yes") -> None:
 
 
 def write_count(voters: int = 2) -> None:
-    harness = make_coop(1, late_ms=0)
+    harness = make_coop(1, poll_extension_ms=0)
     poll = harness.open_poll()
     harness.now_ms = poll.closes_at_ms
     action = harness.make_count_action(poll, harness.make_ballots(poll, "y"))
@@ -179,7 +179,7 @@ def trigger_wrong_leader() -> None:
     harness.validate_block(harness.make_block(signer=other))
 
 
-def trigger_unsettled() -> None:
+def trigger_needs_vote() -> None:
     scenario = IdentityScenario("A1 -> A2(stranger)").statements
     identity.get_signer_priority(scenario["A2"], scenario["A1"])
 
@@ -247,7 +247,7 @@ TRIGGERS: dict[RejectionReason, Callable[[], object]] = {
     RejectionReason.NOT_SUCCESSOR: trigger_not_successor,
     RejectionReason.EPOCH_NOT_FENCED: trigger_epoch_not_fenced,
     RejectionReason.IDENTITY_FROZEN: trigger_frozen_identity,
-    RejectionReason.UNSETTLED: trigger_unsettled,
+    RejectionReason.NEEDS_VOTE: trigger_needs_vote,
     RejectionReason.NOT_MEMBER: lambda: make_coop(1).open_poll("expel", member=bytes(20)),
     RejectionReason.SUPERSEDED: trigger_superseded,
     RejectionReason.RECORD_KEY: lambda: records.check_collection(""),
@@ -258,16 +258,16 @@ TRIGGERS: dict[RejectionReason, Callable[[], object]] = {
     RejectionReason.STALE: lambda: head.check_head_supersedes(make_head(1), make_head(2)),
     RejectionReason.FUTURE: lambda: head.check_not_future(make_head(10**12), 0),
     RejectionReason.EQUIVOCATION: trigger_equivocation,
-    RejectionReason.OUT_OF_TURN: lambda: deliver_to_listener(PingMessage(1), opened=False),
-    RejectionReason.UNASKED: lambda: deliver_to_listener(BlocksResponse(9, False, [], [])),
+    RejectionReason.UNEXPECTED_MESSAGE: lambda: deliver_to_listener(PingMessage(1), opened=False),
+    RejectionReason.UNSOLICITED: lambda: deliver_to_listener(BlocksResponse(9, False, [], [])),
     RejectionReason.TIMED_OUT: trigger_handshake_timeout,
     RejectionReason.SAME_NODE: trigger_same_node,
     RejectionReason.WRONG_PARENT: lambda: validate_block_with(parent=bytes(32)),
     RejectionReason.WRONG_SLOT: lambda: validate_block_with(teller_epoch=2),
-    RejectionReason.WRONG_SECRETARY: trigger_wrong_leader,
+    RejectionReason.WRONG_LEADER: trigger_wrong_leader,
     RejectionReason.WRONG_STATE: lambda: validate_block_with(state=bytes(32)),
     RejectionReason.WRONG_TIME: lambda: validate_block_with(time_ms=GENESIS_MS - 1),
-    RejectionReason.BAD_ACT: lambda: validate_block_with(acts=[{"act": "expel"}]),
+    RejectionReason.BAD_ACTION: lambda: validate_block_with(actions=[{"kind": "expel"}]),
     RejectionReason.NOT_ENOUGH_FINALS: trigger_not_enough_finals,
     RejectionReason.INVITATION_VOID: trigger_invitation_void,
     RejectionReason.CRITERIA_UNMET: lambda: admit_with_attestation(attesters=2),
@@ -276,10 +276,10 @@ TRIGGERS: dict[RejectionReason, Callable[[], object]] = {
     RejectionReason.POLL_CLOSED: trigger_poll_closed,
     RejectionReason.NOT_ENTITLED: trigger_not_entitled,
     RejectionReason.WRONG_CHOICE: lambda: check_motion_ballot("perhaps"),
-    RejectionReason.WRONG_METHOD: lambda: make_coop(1).open_poll("number", name="fee_bp"),
+    RejectionReason.WRONG_METHOD: lambda: make_coop(1).open_poll("set_by_median", name="fee_bp"),
     RejectionReason.UNKNOWN_EFFECT: lambda: make_coop(1).open_poll("abolish"),
     RejectionReason.WRONG_COUNT: write_count,
-    RejectionReason.NOT_OPENED: lambda: encryption.unwrap_key(
+    RejectionReason.DECRYPTION_FAILED: lambda: encryption.unwrap_key(
         bytes(encryption.WRAPPED_BYTES), derive_bytes("mail key"), b""
     ),
     RejectionReason.NOT_A_PARTY: lambda: order_reducer.reduce_order([make_message_to_two_sellers()]),
@@ -299,9 +299,9 @@ NODE_ONLY_REASONS = {
         RejectionReason.DELTA_MISMATCH,
         RejectionReason.TOO_MANY,
         RejectionReason.FORGED,
-        RejectionReason.BEING_COUNTED,
+        RejectionReason.COUNT_IN_PROGRESS,
     ),
-    RejectionReason.NOT_FOR_US,
+    RejectionReason.WRONG_RELAY,
 }
 """Reasons that depend on storage, connections or ballot intake, which the protocol package cannot know about."""
 

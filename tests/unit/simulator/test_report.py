@@ -69,7 +69,7 @@ VIOLATIONS: list[tuple[str, object, str]] = [
     ("health.older_accepted", 1, "older head"),
     ("health.own_untold", 1, "not pushed to all peers"),
     ("health.twins", 1, "falsely reported as duplicates"),
-    ("health.faults", {"unasked": 2}, "2 for unasked"),
+    ("health.faults", {"unsolicited": 2}, "2 for unasked"),
     ("health.longest_queue", 20_001, "A queue grew"),
     ("health.max_parked", 2_001, "deferred 2001"),
     ("links.most", 60, "has 60 connections"),

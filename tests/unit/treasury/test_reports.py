@@ -78,7 +78,7 @@ def set_policy(net: InMemoryCoop, name: str, value: PolicyValue, since_ms: int =
     """Set a policy parameter without holding a vote."""
     for shop in net.members.values():
         roster = shop.context.require_membership().roster
-        roster.standing[name] = PolicyEntry(value, 0, since_ms)  # type: ignore[index]
+        roster.policy_entries[name] = PolicyEntry(value, 0, since_ms)  # type: ignore[index]
         roster.__dict__.pop("policy", None)
 
 
@@ -217,7 +217,7 @@ def test_patronage_refunds_match_on_all_nodes_and_add_up(transport: FakeTranspor
     buy_flour(transport, "cara", 1)
     publish_all_accounts(transport)
     appoint_treasurer(net, "cara")
-    set_policy(net, "refund_key", "trade")
+    set_policy(net, "refund_basis", "trade")
     net.run_operation("cara", rpc(RecordJournalEntry), kind="contribution", amount="100.01")
     net.run_operation("cara", rpc(RecordJournalEntry), kind="expense", amount="10", name="Hall")
     year = str(sales.to_month(net.clock.now_us // 1_000) // 100)

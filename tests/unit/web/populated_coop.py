@@ -26,7 +26,7 @@ from tests.unit.web.harness import MemberNode, RunningNode, listing_record, runn
 MEMBER_NAMES = ("anna", "bert", "carl", "dora")
 ORDER_TOKEN = "cart-of-a-guest-of-anna-AA"
 """Access token of a guest's order."""
-FEE_EFFECT = {"what": "number", "name": "fee_bp"}
+FEE_EFFECT = {"kind": "set_by_median", "name": "fee_bp"}
 ALL_LISTING_FIELDS = {
     "brand": "Forge",
     "text": "Steel",

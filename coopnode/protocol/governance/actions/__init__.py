@@ -26,20 +26,20 @@ ACTION_HANDLERS: dict[str, Callable[[Action, CoopState, BlockContext], CoopState
     "leave": members.apply_leave,
     "open": voting.apply_open_poll,
     "return": members.apply_teller_return,
-    "wake": members.apply_reactivate,
+    "reactivate": members.apply_reactivate,
 }
 
 
 def apply_actions(actions: Iterable[Action], state: CoopState, block_context: BlockContext) -> CoopState:
     """Apply `actions` in order and return the new state.
 
-    `state` must have the block's slot and time, with scheduled effects already applied. Raises ProtocolError (bad_act)
-    for an unknown or inapplicable action, and propagates errors from its statements.
+    `state` must have the block's slot and time, with scheduled effects already applied. Raises ProtocolError
+    (bad_action) for an unknown or inapplicable action, and propagates errors from its statements.
     """
     for action in actions:
-        name = action.get("act")
+        name = action.get("kind")
         handler = ACTION_HANDLERS.get(name) if isinstance(name, str) else None
         if handler is None:
-            raise ProtocolError(RejectionReason.BAD_ACT, f"unknown action {str(name)[:40]!a}")
+            raise ProtocolError(RejectionReason.BAD_ACTION, f"unknown action {str(name)[:40]!a}")
         state = scheduled_effects.apply_due_effects(handler(action, state, block_context.with_block_identities(state)))
     return state

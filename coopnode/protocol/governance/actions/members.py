@@ -34,7 +34,7 @@ _SIGNED = validation.blob(65, MAX_SIGNED_BYTES)
 
 
 def _action_fields(name: str, **extra_fields: validation.FieldValidator) -> dict[str, validation.FieldValidator]:
-    return {"act": validation.one_of(name), **extra_fields}
+    return {"kind": validation.one_of(name), **extra_fields}
 
 
 _ADMIT = _action_fields("admit", invitation=_SIGNED, application=_SIGNED)
@@ -47,12 +47,12 @@ _SELF_STATEMENT_FIELDS = {name: _action_fields(name, statement=_SIGNED) for name
 def apply_admit(action: Action, state: CoopState, block_context: BlockContext) -> CoopState:
     """Admit an applicant on the invitation of an active member.
 
-    Raises ProtocolError (bad_act if the co-op admits by vote, invitation_void, criteria_unmet) or if the application is
-    invalid.
+    Raises ProtocolError (bad_action if the co-op admits by vote, invitation_void, criteria_unmet) or if the application
+    is invalid.
     """
     validation.check_fields(action, _ADMIT)
     if parameters.get_choice_parameter(state.policy, "admission") != "invitation":
-        raise ProtocolError(RejectionReason.BAD_ACT, "this co-op admits members by vote")
+        raise ProtocolError(RejectionReason.BAD_ACTION, "this co-op admits members by vote")
     newcomer, application = admission.verify_application(action["application"], state)
     invitation = admission.check_invitation(action["invitation"], application, state, block_context.get_identity)
     return admission.record_invitation_use(
@@ -91,21 +91,21 @@ def apply_key_change(action: Action, state: CoopState, block_context: BlockConte
 
 
 def apply_leave(action: Action, state: CoopState, block_context: BlockContext) -> CoopState:
-    """Remove a member at their request. Raises ProtocolError (not_member; bad_act for the last voter)."""
+    """Remove a member at their request. Raises ProtocolError (not_member; bad_action for the last voter)."""
     statement = _verify_self_statement(action, LEAVE, state, block_context)
     if state.active == (statement.member_id,):
-        raise ProtocolError(RejectionReason.BAD_ACT, "the last active member cannot leave: no teller would remain")
+        raise ProtocolError(RejectionReason.BAD_ACTION, "the last active member cannot leave: no teller would remain")
     entry = state.require_member(statement.member_id)
     updated = replace(entry, status=LEFT, suspended_until_ms=0, since_slot=state.slot)
     return state.with_member(updated)
 
 
 def apply_reactivate(action: Action, state: CoopState, block_context: BlockContext) -> CoopState:
-    """Restore a dormant member's vote. Raises ProtocolError (bad_act) if they are not dormant."""
+    """Restore a dormant member's vote. Raises ProtocolError (bad_action) if they are not dormant."""
     statement = _verify_self_statement(action, REACTIVATE, state, block_context)
     entry = state.require_member(statement.member_id)
     if entry.status != DORMANT:
-        raise ProtocolError(RejectionReason.BAD_ACT, "the member is not dormant")
+        raise ProtocolError(RejectionReason.BAD_ACTION, "the member is not dormant")
     return state.with_member(replace(entry, status=ACTIVE, absent_since_ms=0, since_slot=state.slot))
 
 
@@ -119,7 +119,7 @@ def _verify_self_statement(action: Action, kind: str, state: CoopState, block_co
     """Decode and verify a member's statement about their own status.
 
     To prevent replay, it must name a past slot no earlier than the member's last status change. Raises ProtocolError
-    (not_member, bad_act).
+    (not_member, bad_action).
     """
     validation.check_fields(action, _SELF_STATEMENT_FIELDS[kind])
     statement = statements.decode_statement_as(action["statement"], kind)
@@ -127,7 +127,7 @@ def _verify_self_statement(action: Action, kind: str, state: CoopState, block_co
     state.verify_statement(statement, block_context.get_identity)
     if not entry.since_slot <= statement.fields["slot"] < state.slot:
         raise ProtocolError(
-            RejectionReason.BAD_ACT,
+            RejectionReason.BAD_ACTION,
             "the statement names a slot before the member's last status change or in the future",
         )
     return statement
@@ -136,18 +136,18 @@ def _verify_self_statement(action: Action, kind: str, state: CoopState, block_co
 def apply_evidence(action: Action, state: CoopState, block_context: BlockContext) -> CoopState:
     """Record a teller's equivocation. They lose their seat and priority until elected again.
 
-    Raises ProtocolError for an invalid signature, or (bad_act) if the statements do not conflict or are not newer than
-    the recorded evidence.
+    Raises ProtocolError for an invalid signature, or (bad_action) if the statements do not conflict or are not newer
+    than the recorded evidence.
     """
     validation.check_fields(action, _EVIDENCE)
     first, second = (statements.decode_statement(action[name]) for name in ("first", "second"))
     if first.member_id != second.member_id or not is_equivocation(first, second):
-        raise ProtocolError(RejectionReason.BAD_ACT, "the two statements do not conflict")
+        raise ProtocolError(RejectionReason.BAD_ACTION, "the two statements do not conflict")
     entry = state.require_member(first.member_id)
     # Evidence for a future slot would block all other evidence until that slot.
     if not entry.fault_slot < first.fields["slot"] <= state.slot:
         raise ProtocolError(
-            RejectionReason.BAD_ACT, "the evidence is for a future slot or is not newer than the recorded evidence"
+            RejectionReason.BAD_ACTION, "the evidence is for a future slot or is not newer than the recorded evidence"
         )
     for statement in (first, second):
         state.verify_statement(statement, block_context.get_identity)
@@ -167,4 +167,4 @@ def is_equivocation(first: SignedStatement, second: SignedStatement) -> bool:
         return False
     if first.kind == BLOCK:
         return first.statement_id != second.statement_id
-    return first.kind != SKIP and first.fields["page"] != second.fields["page"]
+    return first.kind != SKIP and first.fields["block"] != second.fields["block"]

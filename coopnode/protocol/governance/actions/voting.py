@@ -33,19 +33,19 @@ from coopnode.protocol.limits import (
 )
 
 _OPEN: dict[str, validation.FieldValidator] = {
-    "act": validation.one_of("open"),
+    "kind": validation.one_of("open"),
     "proposal": validation.blob(65, MAX_SIGNED_BYTES),
     "seconds": validation.array(validation.blob(65, MAX_SIGNED_BYTES), 0, 20),
 }
 _NUMBER = validation.integer(0, 2**53)
 _NUMBERS = validation.array(validation.integer(-(2**53), 2**53), 0, 4 * MAX_OPTIONS)
 _COUNT: dict[str, validation.FieldValidator] = {
-    "act": validation.one_of("count"),
+    "kind": validation.one_of("count"),
     "poll": validation.binary(32),
-    "moment": validation.integer(0, MAX_COUNT_INDEX),
+    "count_index": validation.integer(0, MAX_COUNT_INDEX),
     # The ballot lists used for the count. Each teller checks them before accepting the block.
     "lists": validation.array(
-        validation.tuple_of(("teller", validation.binary(MEMBER_ID_BYTES)), ("whole", validation.binary(32))),
+        validation.tuple_of(("teller", validation.binary(MEMBER_ID_BYTES)), ("list_hash", validation.binary(32))),
         1,
         MAX_TELLERS,
     ),
@@ -54,13 +54,13 @@ _COUNT: dict[str, validation.FieldValidator] = {
     "result": validation.tuple_of(
         ("voters", _NUMBER),
         ("abstain", _NUMBER),
-        ("carried", validation.boolean),
+        ("passed", validation.boolean),
         ("chosen", validation.array(validation.integer(-(2**53), 2**53), 0, MAX_OPTIONS)),
         (
             "rounds",
             validation.array(
                 validation.tuple_of(
-                    ("what", validation.text(0, 32)), ("who", _NUMBERS), ("chosen", _NUMBERS), ("figures", _NUMBERS)
+                    ("kind", validation.text(0, 32)), ("options", _NUMBERS), ("chosen", _NUMBERS), ("totals", _NUMBERS)
                 ),
                 0,
                 4 * MAX_OPTIONS,
@@ -71,7 +71,7 @@ _COUNT: dict[str, validation.FieldValidator] = {
 
 
 def apply_open_poll(action: dict[str, Any], state: CoopState, block_context: BlockContext) -> CoopState:
-    """Open a poll. Raises ProtocolError as `create_poll` does, or (bad_act) for too few seconds."""
+    """Open a poll. Raises ProtocolError as `create_poll` does, or (bad_action) for too few seconds."""
     validation.check_fields(action, _OPEN)
     proposal = statements.decode_statement_as(action["proposal"], PROPOSAL)
     state.verify_statement(proposal, block_context.get_identity)
@@ -79,19 +79,19 @@ def apply_open_poll(action: dict[str, Any], state: CoopState, block_context: Blo
     seconders = set()
     for second in (statements.decode_statement_as(data, SECOND) for data in action["seconds"]):
         if second.fields["proposal"] != proposal.statement_id:
-            raise ProtocolError(RejectionReason.BAD_ACT, "a second refers to a different proposal")
+            raise ProtocolError(RejectionReason.BAD_ACTION, "a second refers to a different proposal")
         if not state.is_active(second.member_id) or second.member_id == proposal.member_id:
             raise ProtocolError(RejectionReason.NOT_ENTITLED, "only another active member can second a proposal")
         state.verify_statement(second, block_context.get_identity)
         seconders.add(second.member_id)
     if len(seconders) < count_required_seconds(proposal, state):
-        raise ProtocolError(RejectionReason.BAD_ACT, "the proposal does not have enough seconds")
+        raise ProtocolError(RejectionReason.BAD_ACTION, "the proposal does not have enough seconds")
     return state.with_poll(poll)
 
 
 def count_required_seconds(proposal: SignedStatement, state: CoopState) -> int:
     """Return the number of seconds required, capped at the other active members. Appeals need none."""
-    if proposal.fields["effect"]["what"] == "appeal":
+    if proposal.fields["effect"]["kind"] == "appeal":
         return 0
     return min(parameters.get_int_parameter(state.policy, "seconders"), len(state.active) - 1)
 
@@ -100,14 +100,14 @@ def create_poll(proposal: SignedStatement, state: CoopState) -> PollState:
     """Return the poll that a block with the time of `state` would open for the proposal.
 
     Appeals are exempt from the voting-right check and the poll limits, because the appellant has no other recourse.
-    Raises ProtocolError (too_large; not_entitled; bad_act if already opened or over the limits), or if the effect or
+    Raises ProtocolError (too_large; not_entitled; bad_action if already opened or over the limits), or if the effect or
     method is invalid.
     """
     if len(proposal.signed.body) > MAX_PROPOSAL_BYTES:
         raise ProtocolError(RejectionReason.TOO_LARGE, f"the proposal exceeds {MAX_PROPOSAL_BYTES} bytes")
     if proposal.statement_id in state.polls or proposal.statement_id in state.outcomes:
-        raise ProtocolError(RejectionReason.BAD_ACT, "a poll was already opened for this proposal")
-    if proposal.fields["effect"]["what"] != "appeal":
+        raise ProtocolError(RejectionReason.BAD_ACTION, "a poll was already opened for this proposal")
+    if proposal.fields["effect"]["kind"] != "appeal":
         _check_can_propose(proposal.member_id, state)
     decision = effects.check_effect(proposal, state)
     rule = state.charter[decision]
@@ -121,7 +121,7 @@ def create_poll(proposal: SignedStatement, state: CoopState) -> PollState:
         slot=state.slot,
         opens_at_ms=opens_ms,
         closes_at_ms=opens_ms + window_ms,
-        extension_ms=parameters.get_int_parameter(state.policy, "late_ms"),
+        extension_ms=parameters.get_int_parameter(state.policy, "poll_extension_ms"),
         voters=state.active,
         tie_break_order=polls.draw_tie_break_order(state.block_id, len(proposal.fields["options"])),
         low=low,
@@ -138,7 +138,7 @@ def _check_can_propose(proposer: bytes, state: CoopState) -> None:
     own_poll_count = sum(poll.proposal.member_id == proposer for poll in state.polls.values())
     if len(state.polls) >= MAX_OPEN_POLLS or own_poll_count >= MAX_POLLS_PER_MEMBER:
         raise ProtocolError(
-            RejectionReason.BAD_ACT,
+            RejectionReason.BAD_ACTION,
             f"too many open polls: the limit is {MAX_OPEN_POLLS} in total and {MAX_POLLS_PER_MEMBER} per member",
         )
 
@@ -146,15 +146,15 @@ def _check_can_propose(proposer: bytes, state: CoopState) -> None:
 def apply_count(action: dict[str, Any], state: CoopState, block_context: BlockContext) -> CoopState:
     """Record an official count and its consequences.
 
-    Raises ProtocolError (bad_act if this count is not due; wrong_count if the ballots disagree), or if a ballot is
+    Raises ProtocolError (bad_action if this count is not due; wrong_count if the ballots disagree), or if a ballot is
     invalid.
     """
     validation.check_fields(action, _COUNT)
     poll = state.polls.get(action["poll"])
-    if poll is None or poll.due_ms is None or poll.count_index != action["moment"]:
-        raise ProtocolError(RejectionReason.BAD_ACT, "no such count is due")
+    if poll is None or poll.due_ms is None or poll.count_index != action["count_index"]:
+        raise ProtocolError(RejectionReason.BAD_ACTION, "no such count is due")
     if state.time_ms < poll.due_ms:
-        raise ProtocolError(RejectionReason.BAD_ACT, "the poll is not due to be counted yet")
+        raise ProtocolError(RejectionReason.BAD_ACTION, "the poll is not due to be counted yet")
     voters = decode_voter_bitmap(action["voted"], poll)
     result = decode_count_result(action["result"])
     if result.voters != len(voters):
@@ -182,9 +182,9 @@ def build_count_action(
         if voter in voters:
             bits[index // 8] |= 0x80 >> index % 8
     return {
-        "act": "count",
+        "kind": "count",
         "poll": poll.poll_id,
-        "moment": poll.count_index,
+        "count_index": poll.count_index,
         "lists": [list(entry) for entry in sorted(lists)],
         "ballots": ballot_lists.hash_ballots(map(ballot_lists.make_ballot_ref, ballots)),
         "voted": bytes(bits),
@@ -202,9 +202,9 @@ def encode_count_result(result: CountResult) -> list[Any]:
 
 def decode_count_result(row: list[Any]) -> CountResult:
     """Return the count result from its block representation. The shape must be validated first."""
-    voters, abstain, carried, chosen, rounds = row
+    voters, abstain, passed, chosen, rounds = row
     return CountResult(
-        voters, abstain, carried, tuple(chosen), tuple((kind, *map(tuple, lists)) for kind, *lists in rounds)
+        voters, abstain, passed, tuple(chosen), tuple((kind, *map(tuple, lists)) for kind, *lists in rounds)
     )
 
 

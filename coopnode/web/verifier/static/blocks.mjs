@@ -156,15 +156,15 @@ export function getQuorumSize(tellerCount) {
 
 const validateSlot = integer(1, MAX_EPOCH);
 const STATEMENT_SCHEMAS = {
-  page: {
+  block: {
     teller_epoch: integer(0, MAX_EPOCH),
     slot: validateSlot,
     parent: binary(32),
     time_ms: integer(0, MAX_MS),
-    acts: array(0, 64, (action) => (ensure(action instanceof Map, "wrong_shape"), action)),
+    actions: array(0, 64, (action) => (ensure(action instanceof Map, "wrong_shape"), action)),
     state: binary(32),
   },
-  final: { teller_epoch: integer(0, MAX_EPOCH), slot: validateSlot, page: binary(32) },
+  final: { teller_epoch: integer(0, MAX_EPOCH), slot: validateSlot, block: binary(32) },
   reconvene: { parent: binary(32), updated_at_ms: integer(0, MAX_MS) },
 };
 const HEADER_FIELDS = {
@@ -196,7 +196,7 @@ const CERTIFICATE_ROW = tupleOf(array(1, 64, SIGNED_BYTES), array(1, 13, SIGNED_
 export function decodeCertificate(data) {
   const [blocks, finals, calls] = CERTIFICATE_ROW(decode(data, MAX_MESSAGE_BYTES));
   return {
-    blocks: blocks.map((encoded) => decodeStatement(encoded, "page")),
+    blocks: blocks.map((encoded) => decodeStatement(encoded, "block")),
     finals: finals.map((encoded) => decodeStatement(encoded, "final")),
     calls: calls.map((encoded) => decodeStatement(encoded, "reconvene")),
   };

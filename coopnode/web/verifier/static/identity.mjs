@@ -50,10 +50,10 @@ export async function decodeIdentityStatement(data) {
 export function getSignerPriority(successor, previous) {
   ensure(successor.prev !== null && bytesEqual(successor.prev, previous.id), "not_successor");
   ensure(successor.epoch > previous.epoch, "epoch_not_fenced");
-  ensure(successor.seq === previous.seq + 1, "unsettled");
+  ensure(successor.seq === previous.seq + 1, "needs_vote");
   if (previous.next !== null && bytesEqual(previous.next, sha256(successor.by))) return 0;
   const index = previous.rotation.findIndex((key) => bytesEqual(key, successor.by));
-  ensure(index >= 0, "unsettled");
+  ensure(index >= 0, "needs_vote");
   return index + 1;
 }
 

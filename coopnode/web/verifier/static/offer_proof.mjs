@@ -34,7 +34,7 @@ function extractOfferRecords(rows, expected) {
   ensure(isSameListing && isPublic, "proof_mismatch", "the records do not belong together");
   const isExpected =
     expected === null || (bytesEqual(key, makeListingKey(expected.sku)) && toHex(head.memberId) === expected.member);
-  ensure(isExpected, "unasked", "proof is for another listing");
+  ensure(isExpected, "unsolicited", "proof is for another listing");
   const [listingFields, stockFields, profileFields] = [listing, stock, profile].map((row) =>
     row?.value ? decodeRecordOrNull(row) : null,
   );

@@ -19,7 +19,7 @@ const FAILURE_MESSAGES = {
   },
   integrity: {
     proof_mismatch: "The price, description or stock differs from what the seller signed.",
-    unasked: "The proof is for a different product.",
+    unsolicited: "The proof is for a different product.",
   },
   coop: {
     wrong_coop: "The proof does not match the co-op ID you entered.",
@@ -33,7 +33,7 @@ const FAILURE_MESSAGES = {
     bad_signature: "The signature does not belong to the seller.",
     epoch_not_fenced: "The signature does not belong to the seller.",
     identity_frozen: DISPUTED_KEY_MESSAGE,
-    unsettled: DISPUTED_KEY_MESSAGE,
+    needs_vote: DISPUTED_KEY_MESSAGE,
     unknown_author: "The signature cannot be checked because the proof omits the seller's key.",
   },
   freshness: {

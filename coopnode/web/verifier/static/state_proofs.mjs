@@ -132,7 +132,7 @@ export class StateProofVerifier {
       .slice(1)
       .forEach((block, index) => ensure(bytesEqual(block.parent, certificate.blocks[index].id), "wrong_parent"));
     const isForLast = (final) =>
-      final.teller_epoch === last.teller_epoch && final.slot === last.slot && bytesEqual(final.page, last.id);
+      final.teller_epoch === last.teller_epoch && final.slot === last.slot && bytesEqual(final.block, last.id);
     ensure(certificate.finals.every(isForLast), "wrong_slot", "finalize vote for another block");
     await this.requireQuorum(this.tellers, certificate.finals);
 

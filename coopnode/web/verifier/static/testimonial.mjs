@@ -86,7 +86,7 @@ export async function verifyTestimonialProof(data, { coopId = null, expected = n
   await runCheck("integrity", () => {
     const isExpected =
       expected === null || (expected.key === testimonial.key && expected.member === toHex(testimonial.subject));
-    ensure(isExpected, "unasked", "proof is for another testimonial");
+    ensure(isExpected, "unsolicited", "proof is for another testimonial");
   });
   if (await runCheck("coop", async () => ({ state: await verifyStateProof(stateProof, details.coopId) }))) {
     await runCheck("signature", async () => {

@@ -360,7 +360,7 @@ def test_arbitrary_query_never_causes_engine_error(shops: SearchHarness, data: s
             "attributes": st.lists(st.tuples(WORDS, WORDS), max_size=2).map(tuple),
             "criteria": st.lists(WORDS, max_size=2).map(tuple),
             "seller": st.none() | st.binary(max_size=20),
-            "near": st.none() | st.builds(SearchLocation, st.integers(-(2**40), 2**40), st.integers(), NUMBERS),
+            "proximity": st.none() | st.builds(SearchLocation, st.integers(-(2**40), 2**40), st.integers(), NUMBERS),
             "measure": st.none() | st.sampled_from(BaseUnit),
             "sort": st.sampled_from(SearchSort),
             "grouping": st.sampled_from(ProductGrouping),
@@ -487,7 +487,7 @@ def test_explanation_sums_to_score(shops: SearchHarness, typed: str) -> None:
             make_member_id("bert").hex(): SellerSignals(40_000, 10**9),
         },
         weights=RankingWeights(
-            title=61, subject=37, label=31, text=13, together=19, brief=41, near=23, criterion=7, fresh=11
+            title=61, subject=37, label=31, text=13, adjacency=19, brevity=41, proximity=23, criterion=7, freshness=11
         ),
     )
     shops.add_listings(
@@ -501,11 +501,11 @@ def test_explanation_sums_to_score(shops: SearchHarness, typed: str) -> None:
 
 
 def test_search_works_with_custom_ranking_weights(shops: SearchHarness) -> None:
-    shops.add_listings("cora", {"near": {"title": "Ball", "text": "Nothing else"}, "far": "Ball"})
+    shops.add_listings("cora", {"proximity": {"title": "Ball", "text": "Nothing else"}, "far": "Ball"})
     zero_weights = dict.fromkeys(
-        ("title", "subject", "label", "text", "together", "brief", "near", "criterion", "fresh"), 0
+        ("title", "subject", "label", "text", "adjacency", "brevity", "proximity", "criterion", "freshness"), 0
     )
-    for winner, weights in (("bolt", {"label": 5}), ("nut", {"brief": 5})):
+    for winner, weights in (("bolt", {"label": 5}), ("nut", {"brevity": 5})):
         shops.update_context(weights=RankingWeights(**{**zero_weights, **weights}))
         shops.listings.clear()
         assert shops.search_skus("bolts nut hexagon" if winner == "bolt" else "hexagon")[0] in {"bolt", "nut"}

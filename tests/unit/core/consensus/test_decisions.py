@@ -56,7 +56,7 @@ def get_parameter_versions(net: InMemoryCoop, value: str) -> set[tuple[object, i
     """Return the distinct (value, slot) pairs that online nodes have for a policy parameter."""
     return {
         (parameter.value, parameter.slot)
-        for parameter in (get_coop_state(net, name).standing[value] for name in net.get_online_names())
+        for parameter in (get_coop_state(net, name).policy_entries[value] for name in net.get_online_names())
     }
 
 
@@ -64,9 +64,9 @@ def get_parameter_versions(net: InMemoryCoop, value: str) -> set[tuple[object, i
 
 
 def test_median_fee_takes_effect_everywhere_after_timelock(five_members: InMemoryCoop) -> None:
-    run_poll(five_members, YES, effect={"what": "rule", "decision": "number", "rule": [0, 1_000, 0, 5_000, 10_000]})
+    run_poll(five_members, YES, effect={"kind": "set_rule", "decision": "number", "rule": [0, 1_000, 0, 5_000, 10_000]})
     fees = dict(zip(FIVE, (10, 80, 50, 100, 40), strict=True))
-    poll = run_poll(five_members, fees, method="number", effect={"what": "number", "name": "fee_bp"})
+    poll = run_poll(five_members, fees, method="number", effect={"kind": "set_by_median", "name": "fee_bp"})
     assert get_poll(five_members, poll)["state"] == "carried"
     assert {value for value, _ in get_parameter_versions(five_members, "fee_bp")} == {0}
     five_members.offline = {"emil"}
@@ -128,14 +128,16 @@ def test_node_with_old_key_halts(five_members: InMemoryCoop) -> None:
 
 
 def test_successful_appeal_voids_pending_expulsion(five_members: InMemoryCoop) -> None:
-    run_poll(five_members, YES, effect={"what": "rule", "decision": "expulsion", "rule": [0, 1_000, 0, 7_500, 20_000]})
+    run_poll(
+        five_members, YES, effect={"kind": "set_rule", "decision": "expulsion", "rule": [0, 1_000, 0, 7_500, 20_000]}
+    )
     emil = five_members["emil"]
     others = {name: "yes" for name in FIVE if name != "emil"}
-    poll = run_poll(five_members, others, effect={"what": "expel", "member": emil.member_id.hex()})
+    poll = run_poll(five_members, others, effect={"kind": "expel", "member": emil.member_id.hex()})
     assert get_statuses(five_members, "emil") == {ACTIVE}
     assert not get_coop_state(five_members).is_active(emil.member_id), "suspended in the meantime"
     appeal = open_poll(
-        five_members, "emil", title="I was ill", window_ms=30_000, effect={"what": "appeal", "poll": poll}
+        five_members, "emil", title="I was ill", window_ms=30_000, effect={"kind": "appeal", "poll": poll}
     )
     cast_ballots(five_members, appeal, **others)
     advance_time(five_members, 25)
@@ -147,11 +149,13 @@ def test_successful_appeal_voids_pending_expulsion(five_members: InMemoryCoop) -
 
 
 def test_expulsion_follows_failed_appeal_and_can_be_reversed(five_members: InMemoryCoop) -> None:
-    run_poll(five_members, YES, effect={"what": "rule", "decision": "expulsion", "rule": [0, 1_000, 0, 7_500, 20_000]})
+    run_poll(
+        five_members, YES, effect={"kind": "set_rule", "decision": "expulsion", "rule": [0, 1_000, 0, 7_500, 20_000]}
+    )
     emil = five_members["emil"].member_id.hex()
     others = {name: "yes" for name in FIVE if name != "emil"}
-    poll = run_poll(five_members, others, effect={"what": "expel", "member": emil})
-    appeal = open_poll(five_members, "emil", title="I was ill", effect={"what": "appeal", "poll": poll})
+    poll = run_poll(five_members, others, effect={"kind": "expel", "member": emil})
+    appeal = open_poll(five_members, "emil", title="I was ill", effect={"kind": "appeal", "poll": poll})
     cast_ballots(five_members, appeal, **dict.fromkeys(others, "no"))
     advance_time(five_members, 20)
     assert [get_poll(five_members, poll_id)["state"] for poll_id in (poll, appeal)] == ["enacted", "rejected"]
@@ -159,7 +163,7 @@ def test_expulsion_follows_failed_appeal_and_can_be_reversed(five_members: InMem
     with pytest.raises(NodeError, match="was expelled"):
         five_members.run_operation("emil", governance_operations.create_proposal, title="Still here")
     five_members.offline = {"emil"}
-    run_poll(five_members, others, effect={"what": "reinstate", "member": emil})
+    run_poll(five_members, others, effect={"kind": "reinstate", "member": emil})
     five_members.offline = set()
     sync_all(five_members)
     assert get_statuses(five_members, "emil") == {ACTIVE}
@@ -179,7 +183,7 @@ def test_leaving_takes_effect_in_next_block(five_members: InMemoryCoop) -> None:
 
 
 def test_inactive_member_is_dormant_until_reactivated(five_members: InMemoryCoop) -> None:
-    run_poll(five_members, YES, effect={"what": "set", "name": "dormant_ms", "value": DAY_MS})
+    run_poll(five_members, YES, effect={"kind": "set_parameter", "name": "dormant_ms", "value": DAY_MS})
     others = {name: "yes" for name in FIVE if name != "emil"}
     run_poll(five_members, others)
     five_members.clock.tick(24 * 60)
@@ -199,12 +203,12 @@ def test_inactive_member_is_dormant_until_reactivated(five_members: InMemoryCoop
 def test_elected_tellers_sign_from_next_block(net: InMemoryCoop) -> None:
     net.create_coop(*NAMES)
     assert len(get_coop_state(net).tellers) == 7
-    run_poll(net, dict.fromkeys(NAMES, "yes"), effect={"what": "set", "name": "teller_seats", "value": 4})
+    run_poll(net, dict.fromkeys(NAMES, "yes"), effect={"kind": "set_parameter", "name": "teller_seats", "value": 4})
     before = set(get_coop_state(net).tellers)
     assert len(before) == 4
     chosen = [name for name in NAMES if net[name].member_id not in before][:4]
     elect = {
-        "what": "elect",
+        "kind": "elect",
         "office": "tellers",
         "candidates": [net[name].member_id.hex() for name in chosen],
         "term_ms": DAY_MS,
@@ -229,7 +233,7 @@ def test_equivocating_teller_is_recorded_and_replaced(net: InMemoryCoop) -> None
     offender = get_member_name(net, state.tellers[3])
     fields: dict[str, Any] = {"teller_epoch": state.teller_epoch, "slot": state.slot + 1}
     skip = sign_statement(net[offender], statements.SKIP, revision=2**60, **fields)
-    final = sign_statement(net[offender], statements.FINAL, revision=2**60, **fields, page=bytes(32))
+    final = sign_statement(net[offender], statements.FINAL, revision=2**60, **fields, block=bytes(32))
     net.submit_items("anna", None, ItemKind.STATEMENT, skip, final)
     advance_time(net, 10)
     entry = get_coop_state(net).members[net[offender].member_id]
@@ -249,7 +253,10 @@ def test_member_offline_for_a_year_catches_up_from_blocks(five_members: InMemory
     others = {name: "yes" for name in FIVE if name != "emil"}
     for month in range(12):
         run_poll(
-            five_members, others, title=f"Month {month}", effect={"what": "set", "name": "fee_bp", "value": 10 + month}
+            five_members,
+            others,
+            title=f"Month {month}",
+            effect={"kind": "set_parameter", "name": "fee_bp", "value": 10 + month},
         )
         five_members.clock.tick(30 * 24 * 60)
     five_members.run_operation("bert", rpc(RotateKey))
@@ -257,7 +264,7 @@ def test_member_offline_for_a_year_catches_up_from_blocks(five_members: InMemory
     five_members.start("emil")
     sync_all(five_members)
     assert get_parameter_versions(five_members, "fee_bp") == {
-        (21, get_coop_state(five_members).standing["fee_bp"].slot)
+        (21, get_coop_state(five_members).policy_entries["fee_bp"].slot)
     }
     assert (five_members["emil"].phase, get_statuses(five_members, "emil")) == (PublisherPhase.READY, {DORMANT})
     five_members.run_operation("emil", rpc(ReactivateMembership))

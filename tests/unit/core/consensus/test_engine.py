@@ -41,7 +41,7 @@ def assert_one_final_per_slot(net: InMemoryCoop) -> None:
     signed: dict[tuple[bytes, int], bytes] = {}
     for final in get_sent_of_kind(net, statements.FINAL):
         key = (final.member_id, final.fields["slot"])
-        assert signed.setdefault(key, final.fields["page"]) == final.fields["page"]
+        assert signed.setdefault(key, final.fields["block"]) == final.fields["block"]
 
 
 def connect_all(net: InMemoryCoop) -> None:
@@ -333,7 +333,7 @@ def test_teller_honors_own_final_received_from_peers(net: InMemoryCoop) -> None:
     anna, bert = net["anna"], net["bert"]
     slot = anna.slot + 1
     rival = b"another page" + bytes(20)
-    own = sign_statement(bert, statements.FINAL, revision=2**60, teller_epoch=1, slot=slot, page=rival)
+    own = sign_statement(bert, statements.FINAL, revision=2**60, teller_epoch=1, slot=slot, block=rival)
     assert bert.ingest(ItemKind.STATEMENT, own)[0].status is IngestStatus.ACCEPTED
     before = len(get_sent_of_kind(net, statements.FINAL))
     submit_application(net, "cora", "anna")
@@ -341,7 +341,7 @@ def test_teller_honors_own_final_received_from_peers(net: InMemoryCoop) -> None:
     bert_finals = [
         final for final in get_sent_of_kind(net, statements.FINAL)[before:] if final.member_id == bert.member_id
     ]
-    assert {final.fields["page"] for final in bert_finals if final.fields["slot"] == slot} == {rival}
+    assert {final.fields["block"] for final in bert_finals if final.fields["slot"] == slot} == {rival}
 
 
 def test_future_dated_block_is_not_signed_early(net: InMemoryCoop) -> None:

@@ -22,7 +22,7 @@ def get_state(net: InMemoryCoop) -> CoopState:
 def pass_motion(net: InMemoryCoop, what: str, **fields: Any) -> None:
     """Pass a motion with the votes of all active members."""
     voters = [name for name in FIVE if get_state(net).is_active(net[name].member_id)]
-    run_poll(net, dict.fromkeys(voters, "yes"), title=what, effect={"what": what, **fields})
+    run_poll(net, dict.fromkeys(voters, "yes"), title=what, effect={"kind": what, **fields})
 
 
 def inject_statement(net: InMemoryCoop, name: str, kind: str, **fields: Any) -> None:
@@ -32,10 +32,10 @@ def inject_statement(net: InMemoryCoop, name: str, kind: str, **fields: Any) -> 
 
 def test_expired_attestation_does_not_block_valid_one(net: InMemoryCoop) -> None:
     net.create_coop(*FIVE)
-    pass_motion(net, "set", name="criterion_local", value="Is it near?")
+    pass_motion(net, "set_parameter", name="criterion_local", value="Is it near?")
     about = net["anna"].member_id
     for by, until_ms in (("bert", 1), ("carl", get_state(net).time_ms + DAY_MS)):
-        inject_statement(net, by, statements.ATTESTATION, about=about, criterion="local", until_ms=until_ms, why="")
+        inject_statement(net, by, statements.ATTESTATION, about=about, criterion="local", until_ms=until_ms, reason="")
     advance_time(net, 2)
     assert [attestation.attester_id for attestation in get_state(net).attested[about, "local"]] == [
         net["carl"].member_id
@@ -45,7 +45,7 @@ def test_expired_attestation_does_not_block_valid_one(net: InMemoryCoop) -> None
 def test_invalid_second_does_not_block_proposal(net: InMemoryCoop) -> None:
     net.create_coop(*FIVE)
     pass_motion(net, "suspend", member=net["eric"].member_id.hex(), for_ms=DAY_MS)
-    pass_motion(net, "set", name="seconders", value=1)
+    pass_motion(net, "set_parameter", name="seconders", value=1)
     poll = net.run_operation("anna", governance_operations.create_proposal, title="A new scale")["id"]
     inject_statement(net, "eric", statements.SECOND, proposal=bytes.fromhex(poll))
     advance_time(net, 1)

@@ -59,7 +59,7 @@ def test_node_offline_during_tally_converges(five_members: InMemoryCoop) -> None
 
 
 def test_passed_poll_looks_the_same_without_its_ballots(five_members: InMemoryCoop) -> None:
-    rule = {"what": "rule", "decision": "ordinary", "rule": [0, 1_000, 0, 5_000, HOUR_MS]}
+    rule = {"kind": "set_rule", "decision": "ordinary", "rule": [0, 1_000, 0, 5_000, HOUR_MS]}
     run_poll(five_members, YES, effect=rule)
     five_members.offline = {"emil"}
     poll = run_poll(five_members, {"anna": "yes", "bert": "no", "cora": "yes"})
@@ -131,7 +131,7 @@ def test_listings_are_hidden_during_suspension(five_members: InMemoryCoop) -> No
     five_members.publish_listings("bert", {"rye": "Rye bread"})
     assert get_visibility(five_members, "bert", "rye") == [True] * 5
     run_poll(
-        five_members, YES, effect={"what": "suspend", "member": five_members["bert"].member_id.hex(), "for_ms": HOUR_MS}
+        five_members, YES, effect={"kind": "suspend", "member": five_members["bert"].member_id.hex(), "for_ms": HOUR_MS}
     )
     assert get_visibility(five_members, "bert", "rye") == [False] * 5
     five_members.clock.tick()
@@ -179,7 +179,7 @@ def test_expelled_members_ballot_and_comments_remain(five_members: InMemoryCoop)
     five_members.run_operation("bert", governance_operations.comment_on_proposal, proposal=poll, text="No!")
     five_members.offline = {"emil"}
     others = {"anna": "yes", "cora": "yes", "dora": "yes"}
-    run_poll(five_members, others, effect={"what": "expel", "member": five_members["bert"].member_id.hex()})
+    run_poll(five_members, others, effect={"kind": "expel", "member": five_members["bert"].member_id.hex()})
     five_members.stop("bert")
     five_members.offline = set()
     sync_all(five_members)
@@ -202,7 +202,7 @@ def admit_newcomer(net: InMemoryCoop, name: str) -> None:
 
 
 def test_newcomer_converges_after_polls_ended(five_members: InMemoryCoop) -> None:
-    for effect in ({"what": "resolve"}, {"what": "expel", "member": five_members["emil"].member_id.hex()}):
+    for effect in ({"kind": "resolve"}, {"kind": "expel", "member": five_members["emil"].member_id.hex()}):
         poll = run_poll(five_members, YES, effect=effect)
         five_members.run_operation("cora", governance_operations.comment_on_proposal, proposal=poll, text="I see.")
     five_members.stop("emil")

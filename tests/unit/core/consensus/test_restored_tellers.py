@@ -127,7 +127,7 @@ def test_node_keeps_syncing_when_block_proposal_fails(net: InMemoryCoop, monkeyp
     poll = open_poll(net, window_ms=HOUR_MS)
 
     def reject(*_: object) -> None:
-        raise ProtocolError(RejectionReason.BAD_ACT, "for a test")
+        raise ProtocolError(RejectionReason.BAD_ACTION, "for a test")
 
     with monkeypatch.context() as broken:
         broken.setattr(block_validation, "build_block", reject)

@@ -69,7 +69,7 @@ class StoredChain(CoopHarness):
     def check(self) -> VerifiedState:
         """Verify a state proof for the latest block as an outsider would."""
         proof = governance_state_proofs.verify_state_proof(self.build_proof(), self.coop_id)
-        assert (proof.slot, proof.get_policy_entry("fee_bp")) == (self.state.slot, self.state.standing["fee_bp"])
+        assert (proof.slot, proof.get_policy_entry("fee_bp")) == (self.state.slot, self.state.policy_entries["fee_bp"])
         return proof
 
     @property
@@ -85,7 +85,7 @@ def create_chain(tmp_path: Path) -> Iterator[Any]:
     stores: list[Database] = []
 
     def create(founders: int, **policy: Any) -> StoredChain:
-        built = make_coop(founders, **{"wait_ms": 0, "late_ms": 0, "dormant_ms": 0, **policy})
+        built = make_coop(founders, **{"wait_ms": 0, "poll_extension_ms": 0, "dormant_ms": 0, **policy})
         stores.append(open_database(tmp_path / f"{len(stores)}.db"))
         initial = membership.membership_from_genesis(built.genesis)
         stores[-1].write(lambda tables: tables.blocks.append(0, built.coop_id, built.genesis.bundle))
@@ -125,8 +125,8 @@ def test_proofs_stay_short_under_member_churn(create_chain: Any) -> None:
         if len(chain.state.active) > 4:
             chain.commit_block(
                 {
-                    "act": "leave",
-                    "statement": to_wire(chain.sign_statement(leaver, LEAVE, slot=chain.state.slot, why="")),
+                    "kind": "leave",
+                    "statement": to_wire(chain.sign_statement(leaver, LEAVE, slot=chain.state.slot, reason="")),
                 }
             )
         chain.check()

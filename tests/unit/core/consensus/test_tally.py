@@ -146,14 +146,14 @@ def test_conflicting_ballots_with_same_revision_are_not_counted(five_members: In
 
 
 def test_ballot_deferred_during_tally_counts_if_poll_reopens(five_members: InMemoryCoop) -> None:
-    rule = {"what": "rule", "decision": "ordinary", "rule": [0, 1_000, 6_000, 5_000, 0]}
+    rule = {"kind": "set_rule", "decision": "ordinary", "rule": [0, 1_000, 6_000, 5_000, 0]}
     run_poll(five_members, YES, effect=rule)
     poll = open_poll(five_members)
     cast_ballots(five_members, poll, anna="yes", bert="yes")
     five_members.clock.tick(3 / 60)
     late = sign_ballot(five_members, "cora", poll, "no", 5)
     outcome = five_members.submit_items("dora", None, ItemKind.STATEMENT, late)[0]
-    assert (outcome.status, outcome.reason) == (IngestStatus.DEFERRED, RejectionReason.BEING_COUNTED)
+    assert (outcome.status, outcome.reason) == (IngestStatus.DEFERRED, RejectionReason.COUNT_IN_PROGRESS)
     advance_time(five_members, 2)
     assert get_poll(five_members, poll)["state"] == "open", "two of five miss the quorum, so the poll reopens"
     assert get_vote_counts(five_members, poll) == (2, 1, 0)
@@ -164,7 +164,9 @@ def test_ballot_deferred_during_tally_counts_if_poll_reopens(five_members: InMem
 
 
 def test_poll_ends_after_missing_quorum_twice(five_members: InMemoryCoop) -> None:
-    run_poll(five_members, YES, effect={"what": "rule", "decision": "ordinary", "rule": [0, 1_000, 6_000, 5_000, 0]})
+    run_poll(
+        five_members, YES, effect={"kind": "set_rule", "decision": "ordinary", "rule": [0, 1_000, 6_000, 5_000, 0]}
+    )
     poll = open_poll(five_members)
     cast_ballots(five_members, poll, anna="yes")
     advance_time(five_members, 4)
@@ -175,7 +177,7 @@ def test_poll_ends_after_missing_quorum_twice(five_members: InMemoryCoop) -> Non
 
 
 def test_late_change_of_result_extends_poll(five_members: InMemoryCoop) -> None:
-    run_poll(five_members, YES, effect={"what": "set", "name": "late_ms", "value": 2_000})
+    run_poll(five_members, YES, effect={"kind": "set_parameter", "name": "poll_extension_ms", "value": 2_000})
     poll = open_poll(five_members, window_ms=6_000)
     cast_ballots(five_members, poll, anna="yes", bert="yes", cora="no")
     advance_time(five_members, 4)

@@ -19,7 +19,12 @@ FIVE = ("anna", "bert", "carl", "dora", "eric")
 def test_late_ballots_count_when_preliminary_tally_was_missed(net: InMemoryCoop) -> None:
     """A preliminary tally is due before closing. Members keep voting until a block records it."""
     net.create_coop(*FIVE)
-    run_poll(net, dict.fromkeys(FIVE, "yes"), title="Late", effect={"what": "set", "name": "late_ms", "value": 5_000})
+    run_poll(
+        net,
+        dict.fromkeys(FIVE, "yes"),
+        title="Late",
+        effect={"kind": "set_parameter", "name": "poll_extension_ms", "value": 5_000},
+    )
     poll = open_poll(net, window_ms=10_000)
     cast_ballots(net, poll, anna="no")
     for name in FIVE[2:]:
@@ -92,7 +97,7 @@ def test_lists_based_on_a_changing_list_are_resent_in_full(net: InMemoryCoop, mo
         own = [
             statement
             for statement in sent_statements.values()
-            if (statement.kind, statement.member_id) == ("seen", net[name].member_id)
+            if (statement.kind, statement.member_id) == ("ballot_list", net[name].member_id)
         ]
         assert ["base" in statement.fields for statement in own[:2]] == [True, False]
         assert not any("base" in statement.fields for statement in own[2:])

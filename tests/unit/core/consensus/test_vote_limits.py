@@ -33,8 +33,8 @@ def test_one_tellers_votes_are_limited_by_slot_and_count(net: InMemoryCoop) -> N
     assert ingest_vote(SKIP, MAX_SLOTS_AHEAD) == (IngestStatus.ACCEPTED, None)
     assert ingest_vote(SKIP, MAX_SLOTS_AHEAD + 1) == (IngestStatus.REJECTED, RejectionReason.QUOTA)
     for number in range(MAX_PROPOSALS_PER_SLOT):
-        assert ingest_vote(ACCEPT, 1, page=bytes([number]) * 32) == (IngestStatus.ACCEPTED, None)
-    assert ingest_vote(ACCEPT, 1, page=bytes([99]) * 32) == (IngestStatus.REJECTED, RejectionReason.QUOTA)
+        assert ingest_vote(ACCEPT, 1, block=bytes([number]) * 32) == (IngestStatus.ACCEPTED, None)
+    assert ingest_vote(ACCEPT, 1, block=bytes([99]) * 32) == (IngestStatus.REJECTED, RejectionReason.QUOTA)
 
 
 def test_consensus_resumes_after_long_disagreement(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -352,10 +352,10 @@ def test_rejected_statements_are_counted_by_reason(pair: tuple[MemberNode, Membe
         "window_ms": 0,
         "hidden": False,
         "review_ms": 0,
-        "effect": {"what": "resolve"},
+        "effect": {"kind": "resolve"},
     }
     good = sign_statement(anna, statements.PROPOSAL, **proposal)
-    final: dict[str, Any] = {"teller_epoch": roster.teller_epoch, "slot": roster.slot, "page": bytes(32)}
+    final: dict[str, Any] = {"teller_epoch": roster.teller_epoch, "slot": roster.slot, "block": bytes(32)}
     cases = [
         (corrupt_signature(sign_contact(anna, "A")), IngestStatus.REJECTED, RejectionReason.BAD_SIGNATURE),
         (
@@ -364,7 +364,7 @@ def test_rejected_statements_are_counted_by_reason(pair: tuple[MemberNode, Membe
             None,
         ),
         (
-            sign_statement(anna, statements.PROPOSAL, **{**proposal, "effect": {"what": "x"}}),
+            sign_statement(anna, statements.PROPOSAL, **{**proposal, "effect": {"kind": "x"}}),
             IngestStatus.REJECTED,
             RejectionReason.UNKNOWN_EFFECT,
         ),

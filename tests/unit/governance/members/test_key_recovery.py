@@ -55,7 +55,7 @@ def start_recovery(
 
 def propose_rekey(net: InMemoryCoop, claim: str) -> str:
     """Propose a new key and return the poll ID."""
-    return open_poll(net, "bert", title="New key for Anna", effect={"what": "rekey", "statement": claim})
+    return open_poll(net, "bert", title="New key for Anna", effect={"kind": "rekey", "statement": claim})
 
 
 def approve_poll(net: InMemoryCoop, poll: str, *voters: str) -> str:

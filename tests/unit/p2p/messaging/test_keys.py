@@ -29,7 +29,7 @@ def test_keys_rotate_monthly_and_outlive_relayed_messages(market: OrderEnvironme
     context.write(keys.ensure_current_key, context)
     with pytest.raises(ProtocolError) as caught:
         context.database.read(keys.get_private_key, context, crypto_keys.compute_key_id(first))
-    assert caught.value.reason is RejectionReason.NOT_OPENED
+    assert caught.value.reason is RejectionReason.DECRYPTION_FAILED
 
 
 def _delete_key(tx: Transaction, key_id: bytes) -> None:

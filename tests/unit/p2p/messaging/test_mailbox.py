@@ -166,7 +166,7 @@ def test_seller_cannot_restart_thread_as_buyer(market: OrderEnvironment) -> None
     assert market.view_order("bert", order)["side"] == "buyer"
 
 
-@pytest.mark.parametrize(("read", "expected"), [(9, RejectionReason.UNASKED), (2, messaging_envelopes.RECEIVED)])
+@pytest.mark.parametrize(("read", "expected"), [(9, RejectionReason.UNSOLICITED), (2, messaging_envelopes.RECEIVED)])
 def test_reply_to_nonexistent_message_is_rejected(market: OrderEnvironment, read: int, expected: str) -> None:
     """Otherwise a buyer could plant a cancellation that takes effect just before the shipment."""
     order = market.buy()

@@ -155,7 +155,7 @@ def test_relay_serves_only_members_that_chose_it(transport: FakeTransport) -> No
     net.connect("dora")
     message = make_message(net["anna"], net["bert"], bytes(16), QUOTE_REQUEST)
     ((result, _),) = transport.receive("dora", [make_envelope(message, net["anna"], net["bert"])])
-    assert result == RejectionReason.NOT_FOR_US
+    assert result == RejectionReason.WRONG_RELAY
 
 
 def test_unfetched_message_expires(transport: FakeTransport) -> None:

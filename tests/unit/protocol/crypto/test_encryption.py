@@ -24,7 +24,7 @@ def test_wrapped_key_unwraps_only_with_recipient_key() -> None:
     wrapped = encryption.wrap_key(CONTENT_KEY, RECIPIENT_PUBLIC_KEY, INFO)
     assert len(wrapped) == encryption.WRAPPED_BYTES
     assert encryption.unwrap_key(wrapped, RECIPIENT_KEY, INFO) == CONTENT_KEY
-    with raises_rejection(RejectionReason.NOT_OPENED):
+    with raises_rejection(RejectionReason.DECRYPTION_FAILED):
         encryption.unwrap_key(wrapped, derive_bytes("another mail key"), INFO)
 
 
@@ -36,7 +36,7 @@ def test_wrapped_key_is_bound_to_coop_parties_and_message() -> None:
     others = [encryption.build_hpke_info(*parts) for parts in contexts if parts != (COOP, ANNA, BERT, MESSAGE_ID)]
     assert len(others) == 15
     for other in others:
-        with raises_rejection(RejectionReason.NOT_OPENED):
+        with raises_rejection(RejectionReason.DECRYPTION_FAILED):
             encryption.unwrap_key(wrapped, RECIPIENT_KEY, other)
 
 
@@ -59,7 +59,7 @@ def test_corrupted_ciphertext_fails_to_decrypt() -> None:
     )
     assert encryption.decrypt_content(ciphertext, MESSAGE_ID, CONTENT_KEY) == b"hello"
     for bad in (bytes(32) + wrapped[32:], wrapped[:-1], wrapped[:10], bytes(80)):
-        with raises_rejection(RejectionReason.NOT_OPENED):
+        with raises_rejection(RejectionReason.DECRYPTION_FAILED):
             encryption.unwrap_key(bad, RECIPIENT_KEY, INFO)
     for candidate, message_id, key in (
         (ciphertext[:-1], MESSAGE_ID, CONTENT_KEY),
@@ -67,7 +67,7 @@ def test_corrupted_ciphertext_fails_to_decrypt() -> None:
         (ciphertext, MESSAGE_ID, MESSAGE_ID),
         (b"", MESSAGE_ID, CONTENT_KEY),
     ):
-        with raises_rejection(RejectionReason.NOT_OPENED):
+        with raises_rejection(RejectionReason.DECRYPTION_FAILED):
             encryption.decrypt_content(candidate, message_id, key)
 
 

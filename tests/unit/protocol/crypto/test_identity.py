@@ -191,8 +191,8 @@ def test_frozen_identity_cannot_sign_past_fork_until_resolved() -> None:
 @pytest.mark.parametrize(
     ("notation", "reason"),
     [
-        ("A1 -> A2(stranger)", RejectionReason.UNSETTLED),
-        ("A1 -> A2(s3)", RejectionReason.UNSETTLED),
+        ("A1 -> A2(stranger)", RejectionReason.NEEDS_VOTE),
+        ("A1 -> A2(s3)", RejectionReason.NEEDS_VOTE),
         ("A1 -> A2(e0)", RejectionReason.EPOCH_NOT_FENCED),
     ],
 )

@@ -28,7 +28,7 @@ def test_newcomer_can_invite_in_the_block_that_admits_them() -> None:
     harness = make_coop(2)
     admission = harness.make_admit_action(APPLICANT)
     leave_action = make_member_action(harness, APPLICANT, "leave")
-    with raises_rejection(RejectionReason.BAD_ACT):  # The statement was signed before the author became a member.
+    with raises_rejection(RejectionReason.BAD_ACTION):  # The statement was signed before the author became a member.
         harness.commit_block(admission, leave_action)
     invited = harness.make_admit_action(make_member(51), harness.make_invitation(APPLICANT))
     with raises_rejection(RejectionReason.INVITATION_VOID):
@@ -114,6 +114,6 @@ def test_recorded_identity_overrides_gossiped_identity(
 def test_unknown_author_stays_unknown_in_endorsed_context() -> None:
     assert BlockContext(lambda _: None).for_finalized_blocks().get_identity(make_member(1).member_id) is None
     harness = make_coop(1)
-    leave = harness.sign_statement(harness.members[0], "leave", slot=0, why="")
+    leave = harness.sign_statement(harness.members[0], "leave", slot=0, reason="")
     with raises_rejection(RejectionReason.UNKNOWN_AUTHOR):
         harness.state.verify_statement(leave, BlockContext(lambda _: None).for_finalized_blocks().get_identity)

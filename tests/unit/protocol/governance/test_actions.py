@@ -31,34 +31,36 @@ from tests.unit.protocol.governance.test_member_actions import (
 )
 
 
-@pytest.mark.parametrize("action", [{}, {"act": 1}, {"act": "crown"}, {"act": "Admit"}])
+@pytest.mark.parametrize("action", [{}, {"kind": 1}, {"kind": "crown"}, {"kind": "Admit"}])
 def test_unknown_action_is_rejected(action: Action) -> None:
-    with raises_rejection(RejectionReason.BAD_ACT):
+    with raises_rejection(RejectionReason.BAD_ACTION):
         make_coop(1).commit_block(action)
 
 
-@pytest.mark.parametrize("name", ["admit", "attest", "count", "evidence", "key", "leave", "open", "return", "wake"])
+@pytest.mark.parametrize(
+    "name", ["admit", "attest", "count", "evidence", "key", "leave", "open", "return", "reactivate"]
+)
 def test_action_with_missing_fields_is_rejected(name: str) -> None:
     with raises_rejection(RejectionReason.WRONG_SHAPE):
-        make_coop(1).commit_block({"act": name})
+        make_coop(1).commit_block({"kind": name})
 
 
 def test_action_sees_effects_of_earlier_actions() -> None:
-    harness = make_coop(2, late_ms=0)
-    poll = harness.open_poll("set", name="admission", value="vote")
+    harness = make_coop(2, poll_extension_ms=0)
+    poll = harness.open_poll("set_parameter", name="admission", value="vote")
     harness.now_ms = poll.closes_at_ms
     harness.commit_block(harness.make_count_action(poll, harness.make_ballots(poll, "yy")))
     harness.advance_clock(days=14)
-    with raises_rejection(RejectionReason.BAD_ACT):
+    with raises_rejection(RejectionReason.BAD_ACTION):
         harness.commit_block(harness.make_admit_action(make_member(50)))  # Admission now requires a vote.
-    harness = make_coop(2, {"charter": [0, 1_000, 0, 5_000, 0]}, late_ms=0)
-    poll = harness.open_poll("set", name="admission", value="vote")
+    harness = make_coop(2, {"charter": [0, 1_000, 0, 5_000, 0]}, poll_extension_ms=0)
+    poll = harness.open_poll("set_parameter", name="admission", value="vote")
     harness.now_ms = poll.closes_at_ms
     count, admission = (
         harness.make_count_action(poll, harness.make_ballots(poll, "yy")),
         harness.make_admit_action(make_member(50)),
     )
-    with raises_rejection(RejectionReason.BAD_ACT):
+    with raises_rejection(RejectionReason.BAD_ACTION):
         harness.commit_block(count, admission)
     assert harness.commit_block(admission, count).is_member(make_member(50).member_id)
 
@@ -107,7 +109,7 @@ def make_election(harness: CoopHarness, by: int, about: int) -> Action:
 
 
 def make_appeal(harness: CoopHarness, by: int, index: int) -> Action:
-    expulsions = [poll for poll in harness.state.polls.values() if poll.effect["what"] == "expel"]
+    expulsions = [poll for poll in harness.state.polls.values() if poll.effect["kind"] == "expel"]
     against = expulsions[index % len(expulsions)] if expulsions else None
     appellant = pick_member(harness, by) if against is None else harness.get_member(against.effect["member"])
     return harness.make_open_action(
@@ -128,7 +130,7 @@ def advance_to_due_poll(harness: CoopHarness, index: int) -> PollState | None:
 def make_count(harness: CoopHarness, index: int, variant: int) -> Action:
     poll = advance_to_due_poll(harness, index // 3)
     if poll is None:
-        return {"act": "count"}
+        return {"kind": "count"}
     choices: list[Any] = ["yes"] if poll.question.method == "yes_no" else [list(range(poll.question.option_count))]
     voter_choices = [
         (*choices, "abstain", "-")[(variant + place * (variant % 3)) % 3] for place in range(len(poll.voters))
@@ -140,7 +142,7 @@ def make_forged_count(harness: CoopHarness, index: int, variant: int) -> Action:
     """Return a count for which no ballots exist."""
     poll = advance_to_due_poll(harness, index)
     if poll is None:
-        return {"act": "count"}
+        return {"kind": "count"}
     action = harness.make_count_action(poll, harness.make_ballots(poll, []))
     bits = bytes([0xFF << (-len(poll.voters)) % 8 & 0xFF]) if len(poll.voters) <= 8 else action["voted"]
     result = [len(poll.voters), variant % 2, variant % 3 > 0, [[], [0], [variant], [0, 0]][index % 4], []]
@@ -151,14 +153,14 @@ ACTION_FACTORIES: list[ActionFactory] = [
     make_admission,
     *[proposal_factory(what) for what in ("expel", "reinstate")],
     proposal_factory("suspend", for_ms=20 * DAY_MS),
-    proposal_factory("set", name="dormant_ms", value=DAY_MS),
-    proposal_factory("set", name="wait_ms", value=0),
+    proposal_factory("set_parameter", name="dormant_ms", value=DAY_MS),
+    proposal_factory("set_parameter", name="wait_ms", value=0),
     make_election,
     make_appeal,
     *[make_count] * 6,
     make_forged_count,
     lambda harness, by, slot: make_member_action(
-        harness, pick_member(harness, by), ("leave", "wake", "return")[slot % 3]
+        harness, pick_member(harness, by), ("leave", "reactivate", "return")[slot % 3]
     ),
     lambda harness, by, about: make_attestation(harness, pick_member(harness, by), pick_member(harness, about)),
     lambda harness, by, _: make_evidence_action(

@@ -124,7 +124,7 @@ INVALID_ADMISSIONS: list[tuple[str, ActionFactory, RejectionReason]] = [
     (
         "applicant is already a member",
         lambda harness: harness.make_admit_action(harness.members[1]),
-        RejectionReason.BAD_ACT,
+        RejectionReason.BAD_ACTION,
     ),
     ("swapped fields", admission_with_swapped_fields, RejectionReason.UNKNOWN_KIND),
     ("extra field", lambda harness: {**harness.make_admit_action(APPLICANT), "more": 1}, RejectionReason.WRONG_SHAPE),
@@ -168,10 +168,10 @@ def test_invitation_use_limit_applies_within_and_across_blocks() -> None:
 def test_existing_or_expelled_member_cannot_be_admitted() -> None:
     harness = make_coop(3)
     twice = harness.make_invitation(uses=2)
-    with raises_rejection(RejectionReason.BAD_ACT):
+    with raises_rejection(RejectionReason.BAD_ACTION):
         harness.commit_block(harness.make_admit_action(APPLICANT, twice), harness.make_admit_action(APPLICANT, twice))
     harness.enact("expel", member=harness.members[2].member_id)
-    with raises_rejection(RejectionReason.BAD_ACT):
+    with raises_rejection(RejectionReason.BAD_ACTION):
         harness.commit_block(harness.make_admit_action(harness.members[2]))
 
 
@@ -215,7 +215,7 @@ def test_admission_too_large_for_a_block_is_rejected() -> None:
 
 def test_invitation_is_rejected_when_admission_requires_a_vote() -> None:
     harness = make_coop(3, admission="vote")
-    with raises_rejection(RejectionReason.BAD_ACT):
+    with raises_rejection(RejectionReason.BAD_ACTION):
         harness.commit_block(harness.make_admit_action(APPLICANT))
     application = to_wire(harness.make_application(APPLICANT))
     harness.enact("admit", application=application, proposer=harness.members[1])
@@ -229,8 +229,8 @@ def test_duplicate_admission_poll_is_void() -> None:
     polls = [harness.open_poll("admit", application=application) for _ in range(2)]
     for poll in polls * 2:
         harness.count_poll(poll, "yyy")
-    assert [harness.get_poll_result(poll) for poll in polls] == ["carried", "void"]
-    with raises_rejection(RejectionReason.BAD_ACT):
+    assert [harness.get_poll_result(poll) for poll in polls] == ["passed", "void"]
+    with raises_rejection(RejectionReason.BAD_ACTION):
         harness.open_poll("admit", application=application)
 
 
@@ -258,7 +258,7 @@ def attempt_takeover(harness: CoopHarness) -> tuple[int, int, str]:
 def test_waiting_period_prevents_takeover_by_new_members() -> None:
     assert attempt_takeover(make_coop(3)) == (1, 3, "rejected")
     # Without a waiting period, one of three founders immediately controls the tellers and the majority.
-    assert attempt_takeover(make_coop(3, wait_ms=0)) == (5, 7, "carried")
+    assert attempt_takeover(make_coop(3, wait_ms=0)) == (5, 7, "passed")
 
 
 def test_waiting_period_is_30_days_capped_by_coop_age() -> None:
@@ -304,8 +304,8 @@ def make_attestation(
     **overrides: Any,
 ) -> Action:
     until_ms = harness.now_ms + int(days * DAY_MS) if days else 0
-    fields = {"about": about.member_id, "criterion": criterion, "until_ms": until_ms, "why": "", **overrides}
-    return {"act": "attest", "attestations": [to_wire(harness.sign_statement(by, "attestation", **fields))]}
+    fields = {"about": about.member_id, "criterion": criterion, "until_ms": until_ms, "reason": "", **overrides}
+    return {"kind": "attest", "attestations": [to_wire(harness.sign_statement(by, "attestation", **fields))]}
 
 
 def make_coop_with_criteria(attesters: int = 2) -> CoopHarness:
@@ -366,7 +366,7 @@ def test_attestations_about_non_members_are_limited_per_member() -> None:
     first, second, third, _ = harness.members
     for number in range(MAX_ATTESTED_NON_MEMBERS):
         harness.commit_block(make_attestation(harness, first, make_member(100 + number), days=10 if number else 1))
-    with raises_rejection(RejectionReason.BAD_ACT):
+    with raises_rejection(RejectionReason.BAD_ACTION):
         harness.commit_block(make_attestation(harness, first, APPLICANT))
     harness.commit_block(make_attestation(harness, first, make_member(101), "fair"))  # This subject is already counted.
     harness.commit_block(make_attestation(harness, first, third))
@@ -396,7 +396,7 @@ def test_attestations_about_non_members_are_limited_per_member() -> None:
         ),
         (
             lambda harness: make_attestation(harness, harness.members[0], APPLICANT, until_ms=harness.now_ms),
-            RejectionReason.BAD_ACT,
+            RejectionReason.BAD_ACTION,
         ),
         (
             lambda harness: make_attestation(harness, replace(harness.members[0], seed=APPLICANT.seed), APPLICANT),

@@ -327,7 +327,7 @@ def test_largest_part_fits_in_a_statement() -> None:
         "revision": MAX_INT,
         "parts": MAX_BALLOT_LIST_PARTS,
         "part": MAX_BALLOT_LIST_PARTS - 1,
-        "moment": 15,
+        "count_index": 15,
     }
     names = [derive_bytes("another"), *base.ids[: BALLOT_LIST_PART_IDS // 2 + 2]]
     (change,) = ballot_lists.encode_list_parts(
@@ -336,7 +336,7 @@ def test_largest_part_fits_in_a_statement() -> None:
         poll=POLL_ID,
         count_index=1,
     )
-    assert len(change["ids"] + change["without"]) == BALLOT_LIST_PART_IDS * ballot_lists.ID_BYTES
+    assert len(change["ids"] + change["removed_ids"]) == BALLOT_LIST_PART_IDS * ballot_lists.ID_BYTES
     for part in (change, ballot_lists.encode_list_parts(base.ids, poll=POLL_ID, count_index=1)[0]):
         TELLERS[0].sign_statement(
             statements.BALLOT_LIST, **{**part, **longest, "count": MAX_BALLOT_LIST_PARTS * BALLOT_LIST_PART_IDS}
@@ -353,7 +353,7 @@ def test_long_list_is_sent_as_delta_to_nearest_base() -> None:
     ]
     assert [len(entry) for entry in published] == [2, 1, 1]
     assert published[1][0].fields["base"] == bases[1].list_hash
-    assert published[1][0].fields["without"] == derive_bytes("another")
+    assert published[1][0].fields["removed_ids"] == derive_bytes("another")
     assert len(published[1][0].signed.to_bytes()) < 500
     expected = {
         TELLERS[0].member_id: bases[1],
@@ -393,12 +393,12 @@ def test_conflicting_lists_resolve_deterministically() -> None:
     winner = max(first + second, key=lambda statement: statement.statement_id)
     collected = ballot_lists.assemble_ballot_lists(first + second, TELLER_IDS)
     assert collected == ballot_lists.assemble_ballot_lists(second + first, TELLER_IDS)
-    assert collected[TELLERS[0].member_id].list_hash == winner.fields["whole"]
+    assert collected[TELLERS[0].member_id].list_hash == winner.fields["list_hash"]
 
 
 @pytest.mark.parametrize(
     "lie",
-    [{"whole": bytes(32)}, {"count": 6}, {"parts": 2}, {"part": 1}, {"base": bytes(32)}, {"ids": derive_bytes(1)}],
+    [{"list_hash": bytes(32)}, {"count": 6}, {"parts": 2}, {"part": 1}, {"base": bytes(32)}, {"ids": derive_bytes(1)}],
 )
 def test_inconsistent_parts_yield_no_list(lie: dict[str, Any]) -> None:
     assert ballot_lists.assemble_ballot_lists(sign_list(TELLERS[0], make_ids(0, 5)), TELLER_IDS)

@@ -43,9 +43,9 @@ INVALID_BLOCKS: list[tuple[str, Callable[[CoopHarness], Block], RejectionReason]
     (
         "teller is not the leader",
         lambda harness: harness.make_block(signer=get_non_leader(harness)),
-        RejectionReason.WRONG_SECRETARY,
+        RejectionReason.WRONG_LEADER,
     ),
-    ("a stranger", lambda harness: harness.make_block(signer=NEWCOMER), RejectionReason.WRONG_SECRETARY),
+    ("a stranger", lambda harness: harness.make_block(signer=NEWCOMER), RejectionReason.WRONG_LEADER),
     (
         "a forger",
         lambda harness: harness.make_block(signer=replace(harness.get_leader(), seed=derive_bytes("thief"))),
@@ -55,10 +55,10 @@ INVALID_BLOCKS: list[tuple[str, Callable[[CoopHarness], Block], RejectionReason]
     ("wrong state hash", lambda harness: harness.make_block(state=derive_bytes("state")), RejectionReason.WRONG_STATE),
     (
         "actions not reflected in state",
-        lambda harness: harness.make_block(acts=[harness.make_admit_action(NEWCOMER)]),
+        lambda harness: harness.make_block(actions=[harness.make_admit_action(NEWCOMER)]),
         RejectionReason.WRONG_STATE,
     ),
-    ("unknown action", lambda harness: harness.make_block(acts=[{"act": "expel"}]), RejectionReason.BAD_ACT),
+    ("unknown action", lambda harness: harness.make_block(actions=[{"kind": "expel"}]), RejectionReason.BAD_ACTION),
 ]
 
 
@@ -135,7 +135,7 @@ def test_member_admitted_by_a_block_cannot_finalize_it() -> None:
     assert NEWCOMER.member_id in harness.apply_certificate(harness.make_certificate(block)).tellers
 
 
-@pytest.mark.parametrize("changes", [{"slot": 2}, {"page": derive_bytes("other page")}, {"teller_epoch": 1}])
+@pytest.mark.parametrize("changes", [{"slot": 2}, {"block": derive_bytes("other page")}, {"teller_epoch": 1}])
 def test_final_vote_for_another_block_is_rejected(changes: dict[str, Any]) -> None:
     harness = make_coop(1)
     block = harness.make_block()
@@ -186,7 +186,7 @@ def test_only_empty_blocks_follow_unfinalized_teller_change() -> None:
     harness = make_coop(5)
     _, state = make_teller_change_block(harness)
     assert (state.teller_epoch, len(state.tellers)) == (1, 4)
-    with raises_rejection(RejectionReason.BAD_ACT):
+    with raises_rejection(RejectionReason.BAD_ACTION):
         harness.make_block(harness.make_open_action(harness.make_proposal()), parent_state=state)
     empty = harness.advance_clock(days=400).make_block(parent_state=state)
     assert empty.teller_epoch == 0, "the old tellers finish their epoch"
@@ -273,7 +273,7 @@ def test_member_absent_from_reconvening_can_reactivate() -> None:
     before = harness.state.slot
     reconvene_after(harness, harness.members[:3])
     late = harness.members[3]
-    assert harness.commit_block(make_member_action(harness, late, "wake", slot=before)).is_active(late.member_id)
+    assert harness.commit_block(make_member_action(harness, late, "reactivate", slot=before)).is_active(late.member_id)
 
 
 def test_reconvening_requires_14_day_wait() -> None:

@@ -226,7 +226,7 @@ def test_signed_size_limit_covers_body_and_signature() -> None:
 def test_genesis_signature_is_bound_to_kind_and_coop() -> None:
     body, signatures, log = decode(BUNDLE, MIB)
     ordered = sorted(MEMBERS, key=lambda founder: founder.member_id)
-    wrong_kind = [signing.sign_object("page", COOP_ID, body, founder.seed).signature for founder in ordered]
+    wrong_kind = [signing.sign_object("block", COOP_ID, body, founder.seed).signature for founder in ordered]
     unbound = [signing.sign_object("genesis", NO_COOP, body, founder.seed).signature for founder in ordered]
     for bad in (wrong_kind, unbound):
         with pytest.raises(ProtocolError) as caught:

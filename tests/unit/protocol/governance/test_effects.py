@@ -28,15 +28,15 @@ def test_specification_lists_every_effect() -> None:
     [
         ("abolish", {}, RejectionReason.UNKNOWN_EFFECT),
         ("resolve", {"more": 1}, RejectionReason.WRONG_SHAPE),
-        ("set", {"name": "motto"}, RejectionReason.WRONG_SHAPE),
-        ("set", {"name": "motto", "value": True}, RejectionReason.WRONG_SHAPE),
-        ("set", {"name": "motto", "value": "x" * 501}, RejectionReason.OUT_OF_RANGE),
-        ("set", {"name": "fee_bp", "value": 201}, RejectionReason.OUT_OF_RANGE),
-        ("set", {"name": "fee_bp", "value": 200, "method": "number"}, RejectionReason.WRONG_METHOD),
-        ("number", {"name": "fee_bp"}, RejectionReason.WRONG_METHOD),
-        ("number", {"name": "motto", "method": "number"}, RejectionReason.OUT_OF_RANGE),
-        ("rule", {"decision": "lottery", "rule": [0, 1_000, 0, 5_000, 0]}, RejectionReason.OUT_OF_RANGE),
-        ("rule", {"decision": "expulsion", "rule": [0, 1_000, 0, 4_999, 0]}, RejectionReason.OUT_OF_RANGE),
+        ("set_parameter", {"name": "motto"}, RejectionReason.WRONG_SHAPE),
+        ("set_parameter", {"name": "motto", "value": True}, RejectionReason.WRONG_SHAPE),
+        ("set_parameter", {"name": "motto", "value": "x" * 501}, RejectionReason.OUT_OF_RANGE),
+        ("set_parameter", {"name": "fee_bp", "value": 201}, RejectionReason.OUT_OF_RANGE),
+        ("set_parameter", {"name": "fee_bp", "value": 200, "method": "number"}, RejectionReason.WRONG_METHOD),
+        ("set_by_median", {"name": "fee_bp"}, RejectionReason.WRONG_METHOD),
+        ("set_by_median", {"name": "motto", "method": "number"}, RejectionReason.OUT_OF_RANGE),
+        ("set_rule", {"decision": "lottery", "rule": [0, 1_000, 0, 5_000, 0]}, RejectionReason.OUT_OF_RANGE),
+        ("set_rule", {"decision": "expulsion", "rule": [0, 1_000, 0, 4_999, 0]}, RejectionReason.OUT_OF_RANGE),
         ("spend", {"amount_minor": 0, "currency": "EUR", "to": "a roof"}, RejectionReason.OUT_OF_RANGE),
         ("suspend", {"member": bytes(20), "for_ms": 181 * DAY_MS}, RejectionReason.OUT_OF_RANGE),
     ],
@@ -57,7 +57,7 @@ def test_resolutions_and_spending_change_no_policy_or_members() -> None:
     ):
         harness.advance_clock(days=3).commit_block()
         assert harness.get_poll_result(poll) is PollResult.PASSED
-    assert (harness.state.standing, harness.state.members) == (before.standing, before.members)
+    assert (harness.state.policy_entries, harness.state.members) == (before.policy_entries, before.members)
 
 
 # Policy and charter
@@ -65,16 +65,16 @@ def test_resolutions_and_spending_change_no_policy_or_members() -> None:
 
 def test_passed_proposal_is_enacted_after_timelock() -> None:
     harness = make_coop(3)
-    poll = harness.decide_poll("set", name="fee_bp", value=200)
+    poll = harness.decide_poll("set_parameter", name="fee_bp", value=200)
     assert harness.advance_clock(days=7, ms=-1).commit_block().policy["fee_bp"] == 100
     after = harness.advance_clock(ms=1).commit_block()
-    assert after.standing["fee_bp"] == PolicyEntry(200, after.slot, harness.now_ms)
+    assert after.policy_entries["fee_bp"] == PolicyEntry(200, after.slot, harness.now_ms)
     assert after.outcomes[poll.poll_id].decision == "number"
 
 
 def test_fee_is_set_to_median_within_one_step() -> None:
     harness = make_coop(5)
-    poll = harness.open_poll("number", method="number", name="fee_bp")
+    poll = harness.open_poll("set_by_median", method="number", name="fee_bp")
     assert (poll.low, poll.high) == (0, 200)
     for _ in range(2):
         harness.count_poll(poll, [0, 10, 150, 150, 200])
@@ -85,7 +85,7 @@ def test_fee_is_set_to_median_within_one_step() -> None:
 def test_concurrent_number_polls_each_move_value_by_one_step() -> None:
     """Both polls open while the fee is 100, so both allow 0 to 200."""
     harness = make_coop(3)
-    up, down = (harness.open_poll("number", method="number", name="fee_bp") for _ in range(2))
+    up, down = (harness.open_poll("set_by_median", method="number", name="fee_bp") for _ in range(2))
     for poll, choice in ((up, 200), (down, 0)) * 2:
         harness.count_poll(poll, [choice] * 3)
     harness.advance_clock(days=7).commit_block()
@@ -98,7 +98,7 @@ def test_concurrent_number_polls_each_move_value_by_one_step() -> None:
 
 def test_change_exceeding_one_step_at_enactment_is_void() -> None:
     harness = make_coop(3)
-    low, high = (harness.open_poll("set", name="fee_bp", value=value) for value in (0, 200))
+    low, high = (harness.open_poll("set_parameter", name="fee_bp", value=value) for value in (0, 200))
     for poll in (low, high, low):
         harness.count_poll(poll, "yyy")
     harness.advance_clock(ms=1).count_poll(high, "yyy")
@@ -122,20 +122,20 @@ def test_resolution_may_ask_for_any_number() -> None:
 def test_number_of_policy_parameters_is_limited() -> None:
     harness = make_coop(1)
     full = {f"name {number}": PolicyEntry(1, 0, 0) for number in range(MAX_POLICY_PARAMETERS)}
-    harness.state = replace(harness.state, standing=full)
+    harness.state = replace(harness.state, policy_entries=full)
     for proposal in (
-        harness.make_proposal("set", name="motto", value=1),
-        harness.make_proposal("number", name="fee_bp", method="number"),
+        harness.make_proposal("set_parameter", name="motto", value=1),
+        harness.make_proposal("set_by_median", name="fee_bp", method="number"),
     ):
         with raises_rejection(RejectionReason.OUT_OF_RANGE):
             harness.commit_block(harness.make_open_action(proposal))
-    assert harness.open_poll("set", name="name 7", value=2)
+    assert harness.open_poll("set_parameter", name="name 7", value=2)
 
 
 def test_new_rule_applies_only_to_later_polls() -> None:
     harness = make_coop(4)
     running = harness.open_poll()
-    harness.enact("rule", decision="ordinary", rule=[DAY_MS, 2 * DAY_MS, 5_000, 6_000, 0])
+    harness.enact("set_rule", decision="ordinary", rule=[DAY_MS, 2 * DAY_MS, 5_000, 6_000, 0])
     assert harness.state.polls[running.poll_id].rule == DEFAULT_RULES["ordinary"]
     assert harness.open_poll().rule.to_row() == [DAY_MS, 2 * DAY_MS, 5_000, 6_000, 0]
 
@@ -189,14 +189,14 @@ def test_candidate_who_left_before_the_count_gets_no_office() -> None:
     ids = [who.member_id for who in harness.members]
     poll_fields: dict[str, Any] = {"options": ["a", "b", "c"], "method": "approval", "seats": 3}
     poll = harness.open_poll("elect", office="board", candidates=ids, term_ms=DAY_MS, **poll_fields)
-    harness.commit_block({"act": "leave", "statement": make_leave_statement(harness, 0)})
+    harness.commit_block({"kind": "leave", "statement": make_leave_statement(harness, 0)})
     harness.count_poll(poll, [[0, 1, 2]] * 3)
     harness.count_poll(poll, [[0, 1, 2]] * 3)
     assert get_office_holders(harness) == [1, 2]
 
 
 def make_leave_statement(harness: CoopHarness, number: int) -> bytes:
-    statement = harness.sign_statement(harness.members[number], "leave", slot=harness.state.slot, why="")
+    statement = harness.sign_statement(harness.members[number], "leave", slot=harness.state.slot, reason="")
     return statement.signed.to_bytes()
 
 
@@ -205,9 +205,9 @@ def test_office_holder_can_be_recalled() -> None:
     elect_members(harness, 0, 1, seats=2)
     harness.enact("recall", office="board", member=harness.members[0].member_id)
     assert get_office_holders(harness) == [1]
-    with raises_rejection(RejectionReason.BAD_ACT):
+    with raises_rejection(RejectionReason.BAD_ACTION):
         harness.open_poll("recall", office="board", member=harness.members[0].member_id)
-    with raises_rejection(RejectionReason.BAD_ACT):
+    with raises_rejection(RejectionReason.BAD_ACTION):
         harness.open_poll("recall", office="no such", member=harness.members[1].member_id)
     harness.enact("recall", office="board", member=harness.members[1].member_id)
     assert harness.state.offices == {}
@@ -223,7 +223,7 @@ def test_elected_tellers_replace_previous_ones_and_can_be_recalled() -> None:
     assert latest[0].member_id in harness.state.tellers
     elect_members(harness, indexes[1], office="tellers")
     assert harness.state.elected == (latest[1].member_id,)
-    with raises_rejection(RejectionReason.BAD_ACT):
+    with raises_rejection(RejectionReason.BAD_ACTION):
         harness.open_poll("recall", office="tellers", member=latest[0].member_id)
     harness.enact("recall", office="tellers", member=latest[1].member_id)
     assert not harness.state.elected
@@ -234,7 +234,7 @@ def test_elected_tellers_replace_previous_ones_and_can_be_recalled() -> None:
 
 def test_election_result_with_unknown_candidate_is_rejected() -> None:
     """A block is validated before its ballots arrive, so enacting the result would look up a missing candidate."""
-    harness = make_coop(2, late_ms=0)
+    harness = make_coop(2, poll_extension_ms=0)
     ids = [who.member_id for who in harness.members]
     poll = harness.open_poll(
         "elect", office="board", candidates=ids, options=["a", "b"], term_ms=DAY_MS, method="ranked"

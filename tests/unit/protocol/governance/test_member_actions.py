@@ -32,10 +32,10 @@ from tests.unit.protocol.builders import (
 def make_member_action(harness: CoopHarness, author: MemberSigner, kind: str, **overrides: Any) -> Action:
     fields: dict[str, Any] = {"slot": harness.state.slot, **overrides}
     if kind == "leave":
-        fields["why"] = ""
+        fields["reason"] = ""
     if kind == "return":
         fields["nonce"] = bytes(16)
-    return {"act": kind, "statement": to_wire(harness.sign_statement(author, kind, **fields))}
+    return {"kind": kind, "statement": to_wire(harness.sign_statement(author, kind, **fields))}
 
 
 def make_dormant(harness: CoopHarness, absentee: MemberSigner) -> None:
@@ -61,10 +61,10 @@ def test_last_active_member_cannot_leave() -> None:
     harness = make_coop(2)
     first, second = harness.members
     harness.commit_block(make_member_action(harness, first, "leave"))
-    with raises_rejection(RejectionReason.BAD_ACT):
+    with raises_rejection(RejectionReason.BAD_ACTION):
         harness.commit_block(make_member_action(harness, second, "leave"))
     harness.admit(make_member(50))
-    with raises_rejection(RejectionReason.BAD_ACT):
+    with raises_rejection(RejectionReason.BAD_ACTION):
         harness.commit_block(make_member_action(harness, second, "leave"))  # A newcomer cannot be a teller yet.
     harness.advance_clock(days=30).commit_block()
     assert harness.commit_block(make_member_action(harness, second, "leave")).active == (make_member(50).member_id,)
@@ -73,11 +73,11 @@ def test_last_active_member_cannot_leave() -> None:
 def test_dormant_member_can_reactivate() -> None:
     harness = make_coop(3)
     who = harness.members[0]
-    with raises_rejection(RejectionReason.BAD_ACT):
-        harness.commit_block(make_member_action(harness, who, "wake"))
+    with raises_rejection(RejectionReason.BAD_ACTION):
+        harness.commit_block(make_member_action(harness, who, "reactivate"))
     make_dormant(harness, who)
     assert who.member_id not in harness.open_poll().voters
-    entry = harness.commit_block(make_member_action(harness, who, "wake")).members[who.member_id]
+    entry = harness.commit_block(make_member_action(harness, who, "reactivate")).members[who.member_id]
     assert (entry.status, entry.absent_since_ms) == (ACTIVE, 0)
     assert who.member_id in harness.open_poll().voters
 
@@ -85,19 +85,19 @@ def test_dormant_member_can_reactivate() -> None:
 def test_statement_cannot_be_replayed_after_status_change() -> None:
     harness = make_coop(4)
     who = harness.members[0]
-    old_wake = make_member_action(harness, who, "wake")
+    old_wake = make_member_action(harness, who, "reactivate")
     make_dormant(harness, who)
-    with raises_rejection(RejectionReason.BAD_ACT):
+    with raises_rejection(RejectionReason.BAD_ACTION):
         harness.commit_block(old_wake)
-    leave, wake, return_action = (make_member_action(harness, who, kind) for kind in ("leave", "wake", "return"))
+    leave, wake, return_action = (make_member_action(harness, who, kind) for kind in ("leave", "reactivate", "return"))
     harness.commit_block(wake)
     for replayed in (leave, wake, return_action):
-        with raises_rejection(RejectionReason.BAD_ACT):
+        with raises_rejection(RejectionReason.BAD_ACTION):
             harness.commit_block(replayed)
     leave = make_member_action(harness, who, "leave")
     harness.commit_block(leave)
     harness.enact("reinstate", member=who.member_id)
-    with raises_rejection(RejectionReason.BAD_ACT):
+    with raises_rejection(RejectionReason.BAD_ACTION):
         harness.commit_block(leave)
     assert harness.state.is_member(who.member_id)
 
@@ -105,11 +105,11 @@ def test_statement_cannot_be_replayed_after_status_change() -> None:
 def test_statement_for_future_slot_is_rejected() -> None:
     harness = make_coop(1)
     for slot in (1, 2, 2**48):
-        with raises_rejection(RejectionReason.BAD_ACT):
+        with raises_rejection(RejectionReason.BAD_ACTION):
             harness.commit_block(make_member_action(harness, harness.members[0], "return", slot=slot))
     action = make_member_action(harness, harness.members[0], "return")
     assert harness.commit_block(action).members[harness.members[0].member_id].since_slot == 1
-    with raises_rejection(RejectionReason.BAD_ACT):
+    with raises_rejection(RejectionReason.BAD_ACTION):
         harness.commit_block(action)
 
 
@@ -121,7 +121,7 @@ def test_member_action_needs_matching_statement_by_that_member() -> None:
     with raises_rejection(RejectionReason.NOT_MEMBER):
         harness.commit_block(make_member_action(harness, make_member(50), "leave"))
     with raises_rejection(RejectionReason.UNKNOWN_KIND):
-        harness.commit_block({**make_member_action(harness, harness.members[0], "wake"), "act": "leave"})
+        harness.commit_block({**make_member_action(harness, harness.members[0], "reactivate"), "kind": "leave"})
 
 
 # Keys
@@ -137,7 +137,7 @@ def make_coop_with_key_history(notation: str) -> tuple[CoopHarness, IdentityScen
 
 
 def make_key_action(keys: IdentityScenario, member_id: bytes, *names: str) -> Action:
-    return {"act": "key", "member": member_id, "log": [to_wire(keys.statements[name]) for name in names]}
+    return {"kind": "key", "member": member_id, "log": [to_wire(keys.statements[name]) for name in names]}
 
 
 def test_block_records_latest_key_and_preceding_statements() -> None:
@@ -167,7 +167,7 @@ def test_recorded_key_overrides_later_discovered_fork() -> None:
     [
         ("A1 -> A2 -> A3", ["A3"], RejectionReason.NOT_SUCCESSOR),
         ("A1 -> A2 -> A3", ["A3", "A2"], RejectionReason.NOT_SUCCESSOR),
-        ("A1 -> A2(stranger)", ["A2"], RejectionReason.UNSETTLED),
+        ("A1 -> A2(stranger)", ["A2"], RejectionReason.NEEDS_VOTE),
         ("A1 -> A2(e0)", ["A2"], RejectionReason.EPOCH_NOT_FENCED),
     ],
 )
@@ -203,17 +203,17 @@ def make_teller_statements(
 ) -> dict[str, SignedStatement]:
     """Return samples of every statement a teller can sign for a slot."""
     slot_fields = {"teller_epoch": teller_epoch, "slot": slot}
-    block_fields = {"parent": bytes(32), "time_ms": 0, "acts": [], "state": bytes(32)}
+    block_fields = {"parent": bytes(32), "time_ms": 0, "actions": [], "state": bytes(32)}
     return {
-        "draft": harness.sign_statement(teller, "page", **slot_fields, **block_fields),
-        "another draft": harness.sign_statement(teller, "page", **slot_fields, **block_fields),
-        "accept": harness.sign_statement(teller, "accept", **slot_fields, page=derive_bytes("page")),
-        "accept another": harness.sign_statement(teller, "accept", **slot_fields, page=derive_bytes("other page")),
+        "draft": harness.sign_statement(teller, "block", **slot_fields, **block_fields),
+        "another draft": harness.sign_statement(teller, "block", **slot_fields, **block_fields),
+        "accept": harness.sign_statement(teller, "accept", **slot_fields, block=derive_bytes("block")),
+        "accept another": harness.sign_statement(teller, "accept", **slot_fields, block=derive_bytes("other page")),
         "skip": harness.sign_statement(teller, "skip", **slot_fields),
         "skip again": harness.sign_statement(teller, "skip", **slot_fields),
-        "final": harness.sign_statement(teller, "final", **slot_fields, page=derive_bytes("page")),
-        "final another": harness.sign_statement(teller, "final", **slot_fields, page=derive_bytes("other page")),
-        "wake": harness.sign_statement(teller, "wake", slot=slot),
+        "final": harness.sign_statement(teller, "final", **slot_fields, block=derive_bytes("block")),
+        "final another": harness.sign_statement(teller, "final", **slot_fields, block=derive_bytes("other page")),
+        "reactivate": harness.sign_statement(teller, "reactivate", slot=slot),
     }
 
 
@@ -252,7 +252,7 @@ def test_statements_for_different_slots_or_epochs_do_not_conflict() -> None:
 
 
 def make_evidence_action(first: SignedStatement, second: SignedStatement) -> Action:
-    return {"act": "evidence", "first": to_wire(first), "second": to_wire(second)}
+    return {"kind": "evidence", "first": to_wire(first), "second": to_wire(second)}
 
 
 def make_coop_with_elected_teller() -> tuple[CoopHarness, MemberSigner]:
@@ -282,12 +282,12 @@ EvidenceFactory = Callable[[CoopHarness, dict[str, SignedStatement]], Action]
 @pytest.mark.parametrize(
     ("make", "reason"),
     [
-        (lambda harness, signed: make_evidence_action(signed["skip"], signed["accept"]), RejectionReason.BAD_ACT),
+        (lambda harness, signed: make_evidence_action(signed["skip"], signed["accept"]), RejectionReason.BAD_ACTION),
         (
             lambda harness, signed: make_evidence_action(
                 signed["skip"], make_teller_statements(harness, harness.members[1])["final"]
             ),
-            RejectionReason.BAD_ACT,
+            RejectionReason.BAD_ACTION,
         ),
         (
             lambda harness, signed: make_evidence_action(
@@ -306,7 +306,7 @@ EvidenceFactory = Callable[[CoopHarness, dict[str, SignedStatement]], Action]
             lambda harness, signed: make_evidence_action(
                 *list(make_teller_statements(harness, harness.members[0], slot=2).values())[:2]
             ),
-            RejectionReason.BAD_ACT,
+            RejectionReason.BAD_ACTION,
         ),
     ],
     ids=["no conflict", "different authors", "one statement forged", "non-member", "future slot"],
@@ -317,7 +317,7 @@ def test_invalid_evidence_is_rejected(make: EvidenceFactory, reason: RejectionRe
     with raises_rejection(reason):
         harness.commit_block(make(harness, signed))
     harness.commit_block(make_evidence_action(signed["skip"], signed["final"]))
-    with raises_rejection(RejectionReason.BAD_ACT):
+    with raises_rejection(RejectionReason.BAD_ACTION):
         harness.commit_block(
             make_evidence_action(signed["accept"], signed["accept another"])
         )  # Evidence for this slot is already recorded.
@@ -326,7 +326,7 @@ def test_invalid_evidence_is_rejected(make: EvidenceFactory, reason: RejectionRe
 def test_old_key_is_rejected_once_new_key_is_recorded() -> None:
     harness, keys, member_id = make_coop_with_key_history("A1 -> A2")
     old = harness.get_member(member_id)
-    leave = make_member_action(harness, old, "leave", why="")
+    leave = make_member_action(harness, old, "leave", reason="")
     harness.commit_block(make_key_action(keys, member_id, "A2"))
     harness.members[0] = keys.member_at("A2")
     with raises_rejection(RejectionReason.EPOCH_NOT_FENCED):
@@ -340,7 +340,7 @@ def test_later_identity_fork_does_not_invalidate_finalized_block() -> None:
     rekeyed = replace(harness.get_member(member_id), seed=keys.signing_seed("A2"))
     harness.advance_clock(1)
     block = harness.make_block(make_key_action(keys, member_id, "A2"))
-    finals = [harness.sign_statement(rekeyed, "final", epoch=1, teller_epoch=0, slot=1, page=block.block_id)]
+    finals = [harness.sign_statement(rekeyed, "final", epoch=1, teller_epoch=0, slot=1, block=block.block_id)]
     finals += [harness.sign_final(block, by) for by in harness.members if by.member_id != member_id]
     certificate = replace(harness.make_certificate(block), finals=tuple(finals))
     harness.identities[member_id] = keys.resolve()

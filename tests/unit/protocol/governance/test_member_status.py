@@ -66,9 +66,9 @@ def test_last_active_member_cannot_be_suspended_or_expelled() -> None:
     assert [harness.get_poll_result(poll) for poll in polls] == [PollResult.PASSED, PollResult.VOID]
     assert harness.state.active == (harness.members[1].member_id,)
     last = harness.members[1].member_id
-    with raises_rejection(RejectionReason.BAD_ACT):
+    with raises_rejection(RejectionReason.BAD_ACTION):
         harness.open_poll("suspend", member=last, for_ms=1)
-    with raises_rejection(RejectionReason.BAD_ACT):
+    with raises_rejection(RejectionReason.BAD_ACTION):
         harness.open_poll("expel", member=last)
 
 
@@ -147,12 +147,12 @@ def test_failed_appeal_enacts_expulsion_immediately() -> None:
     harness.advance_clock(days=29)
     appeal = harness.open_poll("appeal", proposer=target, poll=poll.poll_id)
     another = harness.make_open_action(harness.make_proposal("appeal", proposer=target, poll=poll.poll_id))
-    with raises_rejection(RejectionReason.BAD_ACT):
+    with raises_rejection(RejectionReason.BAD_ACTION):
         harness.commit_block(another)
     harness.count_poll(appeal, "nny")
     harness.now_ms = appeal.closes_at_ms
     action = harness.make_count_action(harness.state.polls[appeal.poll_id], harness.make_ballots(appeal, "nny"))
-    with raises_rejection(RejectionReason.BAD_ACT):
+    with raises_rejection(RejectionReason.BAD_ACTION):
         harness.commit_block(action, another)  # Repeated appeals could delay the expulsion forever.
     harness.commit_block(action)
     assert harness.get_poll_result(poll) is PollResult.PASSED
@@ -163,10 +163,10 @@ def test_only_the_target_can_appeal_and_only_an_expulsion() -> None:
     harness, target, poll = make_pending_expulsion()
     with raises_rejection(RejectionReason.NOT_ENTITLED):
         harness.open_poll("appeal", proposer=harness.members[1], poll=poll.poll_id)
-    fee = harness.decide_poll("set", name="fee_bp", value=200)
+    fee = harness.decide_poll("set_parameter", name="fee_bp", value=200)
     running = harness.open_poll("expel", member=harness.members[2].member_id)
     for other in (fee.poll_id, running.poll_id, bytes(32)):
-        with raises_rejection(RejectionReason.BAD_ACT):
+        with raises_rejection(RejectionReason.BAD_ACTION):
             harness.open_poll("appeal", proposer=target, poll=other)
     assert harness.open_poll("appeal", proposer=target, poll=poll.poll_id)
 
@@ -228,7 +228,7 @@ def test_reinstatement_ends_a_suspension() -> None:
 
 def test_expelled_member_is_reinstated_as_newcomer() -> None:
     harness, target, _ = make_pending_expulsion()
-    with raises_rejection(RejectionReason.BAD_ACT):
+    with raises_rejection(RejectionReason.BAD_ACTION):
         harness.open_poll(
             "reinstate", member=target.member_id
         )  # While the expulsion is pending, only an appeal applies.
@@ -253,7 +253,7 @@ def test_non_members_and_members_in_good_standing_cannot_be_reinstated() -> None
     harness = make_coop(2)
     harness.admit(make_member(51))
     for target in (make_member(50), make_member(51), harness.members[0]):
-        with raises_rejection(RejectionReason.BAD_ACT):
+        with raises_rejection(RejectionReason.BAD_ACTION):
             harness.open_poll("reinstate", member=target.member_id)
 
 
@@ -286,7 +286,7 @@ def test_rekey_is_void_if_member_rotates_key_meanwhile() -> None:
         "rekey", proposer=make_member(2), member=target.member_id, statement=to_wire(keys.statements["A2"])
     )
     harness.count_poll(poll, "yyy")
-    harness.commit_block({"act": "key", "member": target.member_id, "log": [to_wire(keys.statements["A3"])]})
+    harness.commit_block({"kind": "key", "member": target.member_id, "log": [to_wire(keys.statements["A3"])]})
     harness.members[0] = keys.member_at("A3")
     harness.count_poll(poll, "yyy")
     assert harness.get_poll_result(poll) is PollResult.VOID

@@ -34,7 +34,7 @@ def test_every_default_is_a_valid_value() -> None:
 def test_number_is_clamped_to_bounds() -> None:
     for voted, expected in ((500, 500), (-1, 0), (99_999, 2_000), ("much", 0)):
         assert parameters.get_int_parameter({"fee_bp": voted}, "fee_bp") == expected
-    assert parameters.get_int_parameter({}, "late_ms") == PARAMETERS["late_ms"].default
+    assert parameters.get_int_parameter({}, "poll_extension_ms") == PARAMETERS["poll_extension_ms"].default
 
 
 def test_unknown_choice_falls_back_to_default() -> None:

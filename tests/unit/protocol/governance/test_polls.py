@@ -64,7 +64,7 @@ def test_each_choice_is_counted() -> None:
 
 
 @pytest.mark.parametrize(
-    ("notation", "quorum_bp", "threshold_bp", "carried"),
+    ("notation", "quorum_bp", "threshold_bp", "passed"),
     [
         ("", 0, 5000, False),
         ("y", 0, 5000, True),
@@ -90,9 +90,9 @@ def test_each_choice_is_counted() -> None:
     ],
 )
 def test_motion_passes_with_quorum_and_threshold(
-    notation: str, quorum_bp: int, threshold_bp: int, carried: bool
+    notation: str, quorum_bp: int, threshold_bp: int, passed: bool
 ) -> None:
-    assert tally_motion(notation, quorum_bp, threshold_bp).is_passed is carried
+    assert tally_motion(notation, quorum_bp, threshold_bp).is_passed is passed
 
 
 @pytest.mark.parametrize(("quorum_bp", "voters"), [(0, 1), (1, 1), (1428, 1), (1429, 2), (5000, 4), (10_000, 7)])
@@ -136,7 +136,7 @@ BALLOTS = [
     *[make_ballot(VOTERS[1], choice) for choice in ("yes", "no")],
     *[make_ballot(VOTERS[2], choice) for choice in ("yes", "no", "abstain")],
     make_ballot(VOTERS[3], "no"),
-    make_ballot(VOTERS[3], "yes", why="because"),
+    make_ballot(VOTERS[3], "yes", reason="because"),
     make_ballot(VOTERS[4], "yes"),
 ]
 
@@ -181,7 +181,7 @@ def test_tie_break_order_is_a_permutation_seeded_by_parent_block() -> None:
 # Impossible results
 
 ELECTION = SAMPLE_COOP.open_poll("resolve", method="ranked", options=["a", "b", "c"], seats=2)
-FEE = SAMPLE_COOP.open_poll("number", method="number", name="fee_bp")
+FEE = SAMPLE_COOP.open_poll("set_by_median", method="number", name="fee_bp")
 
 
 @pytest.mark.parametrize(
@@ -271,8 +271,8 @@ def test_interim_count_recorded_after_closing_does_not_end_poll() -> None:
 
 def test_unchanged_result_is_final_at_closing() -> None:
     counted, _ = apply_count(QUORATE, "yyn")
-    carried, outcome = apply_count(counted, "yyyyn")
-    assert (carried.enact_at_ms, carried.due_ms, outcome) == (CLOSES_MS, None, None)
+    passed, outcome = apply_count(counted, "yyyyn")
+    assert (passed.enact_at_ms, passed.due_ms, outcome) == (CLOSES_MS, None, None)
     counted, _ = apply_count(QUORATE, "nny")
     assert apply_count(counted, "nnnyy")[1] is PollResult.REJECTED
 
@@ -304,8 +304,8 @@ def test_poll_missing_quorum_is_reopened_once() -> None:
     reopened, outcome = apply_count(counted, "y", now_ms)
     assert (reopened.is_reopened, reopened.closes_at_ms, outcome) == (True, now_ms + 7 * DAY_MS, None)
     assert apply_count(reopened, "y")[1] is PollResult.NO_QUORUM
-    carried, _ = apply_count(reopened, "yy")
-    assert carried.enact_at_ms == reopened.closes_at_ms, "a reopened poll is not extended"
+    passed, _ = apply_count(reopened, "yy")
+    assert passed.enact_at_ms == reopened.closes_at_ms, "a reopened poll is not extended"
 
 
 def test_passed_poll_waits_for_timelock() -> None:

@@ -28,14 +28,14 @@ def test_every_expiry_schedules_a_block() -> None:
     assert scheduled_effects.next_due_ms(harness.state) == min(wait_ends_ms, term_ms)
     harness.advance_clock(days=99).commit_block()
     assert scheduled_effects.next_due_ms(harness.state) is None
-    poll = harness.decide_poll("set", name="fee_bp", value=200)
+    poll = harness.decide_poll("set_parameter", name="fee_bp", value=200)
     assert scheduled_effects.next_due_ms(harness.state) == poll.enact_at_ms
 
 
 def test_office_ends_with_term_or_membership() -> None:
     harness = make_coop(4)
     elect_members(harness, 0, 1, 2, seats=3, days=100)
-    harness.commit_block({"act": "leave", "statement": make_leave_statement(harness, 0)})
+    harness.commit_block({"kind": "leave", "statement": make_leave_statement(harness, 0)})
     assert get_office_holders(harness) == [1, 2]
     harness.advance_clock(days=100, ms=-1).commit_block()
     assert get_office_holders(harness) == [1, 2]
@@ -84,7 +84,7 @@ def test_expulsion_under_appeal_schedules_no_block() -> None:
 def test_effects_made_due_by_a_decision_apply_in_same_block() -> None:
     harness = make_coop(2)
     harness.advance_clock(days=60).admit(make_member(50))
-    harness.enact("set", name="wait_ms", value=0)
+    harness.enact("set_parameter", name="wait_ms", value=0)
     assert harness.state.is_active(make_member(50).member_id)
 
 

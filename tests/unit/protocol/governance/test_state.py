@@ -121,10 +121,10 @@ def make_populated_coop() -> CoopHarness:
     elect_members(harness, 7, 6, office="tellers", seats=2)
     harness.enact("suspend", member=harness.members[4].member_id, for_ms=170 * DAY_MS)
     harness.decide_poll("expel", member=harness.members[5].member_id)
-    harness.decide_poll("set", name="fee_bp", value=200)
+    harness.decide_poll("set_parameter", name="fee_bp", value=200)
     poll = harness.open_poll(method="ranked", options=["a", "b", "c"], seats=2)
     harness.count_poll(poll, [[2, 0, 1]] * 6)
-    harness.open_poll("number", method="number", name="fee_bp")
+    harness.open_poll("set_by_median", method="number", name="fee_bp")
     return harness
 
 
@@ -216,7 +216,7 @@ def test_every_part_of_state_affects_hash() -> None:
     )
     lines = {
         "members": state.active[0],
-        "standing": "fee_bp",
+        "policy_entries": "fee_bp",
         "charter": "ordinary",
         "offices": "board",
         "polls": poll.poll_id,

@@ -72,7 +72,7 @@ class RecordingCoop(CoopHarness):
 
 def make_chain(founders: int, newcomers: int = 0) -> RecordingCoop:
     """Return a co-op whose founders have admitted `newcomers` members, one per block."""
-    chain = RecordingCoop(**vars(make_coop(founders, wait_ms=0, late_ms=0)))
+    chain = RecordingCoop(**vars(make_coop(founders, wait_ms=0, poll_extension_ms=0)))
     for number in range(founders + 1, founders + newcomers + 1):
         chain.admit(make_member(number))
     return chain
@@ -97,7 +97,7 @@ def test_state_is_verified_from_coop_id_alone(chain: RecordingCoop) -> None:
     assert (verified.name, verified.slot, verified.time_ms) == ("Test co-op", state.slot, state.time_ms)
     assert verified.get_member(newcomer) == state.members[newcomer]
     assert verified.get_member(stranger) is None
-    assert verified.get_policy_entry("fee_bp") == state.standing["fee_bp"]
+    assert verified.get_policy_entry("fee_bp") == state.policy_entries["fee_bp"]
     assert verified.get_policy_entry("none") is None
     with raises_rejection(RejectionReason.PROOF_MISMATCH):
         verified.get_policy_entry("motto")
@@ -109,7 +109,7 @@ def test_genesis_state_is_fully_known_without_blocks() -> None:
     assert (verified.slot, verified.time_ms) == (0, chain.state.time_ms)
     assert verified.get_member(make_member(1).member_id) == chain.state.members[make_member(1).member_id]
     assert verified.get_member(make_member(9).member_id) is None
-    assert verified.get_policy_entry("fee_bp") == chain.state.standing["fee_bp"]
+    assert verified.get_policy_entry("fee_bp") == chain.state.policy_entries["fee_bp"]
 
 
 def test_proof_steps_round_trip(chain: RecordingCoop) -> None:
@@ -125,7 +125,7 @@ def test_blocks_can_be_skipped_while_genesis_tellers_still_sign() -> None:
     state = chain.commit_block()
     assert state.teller_epoch == 4
     last = chain.make_step(-1, TELLERS_KEY, *(MEMBER_PREFIX + item for item in state.tellers), FEE)
-    assert chain.verify_proof(last).get_policy_entry("fee_bp") == state.standing["fee_bp"]
+    assert chain.verify_proof(last).get_policy_entry("fee_bp") == state.policy_entries["fee_bp"]
 
 
 def test_teller_change_block_requires_its_predecessor() -> None:
@@ -163,9 +163,9 @@ def test_existing_key_cannot_be_proved_absent(chain: RecordingCoop) -> None:
 
 
 def test_line_from_another_state_is_rejected(chain: RecordingCoop) -> None:
-    leave_statement = chain.sign_statement(make_member(5), LEAVE, slot=chain.state.slot, why="")
+    leave_statement = chain.sign_statement(make_member(5), LEAVE, slot=chain.state.slot, reason="")
     key = MEMBER_PREFIX + make_member(5).member_id
-    chain.commit_block({"act": "leave", "statement": to_wire(leave_statement)})
+    chain.commit_block({"kind": "leave", "statement": to_wire(leave_statement)})
     old, new = chain.make_step(0, key), chain.make_step(1, key)
     assert chain.verify_proof(chain.make_tellers_step(0), new).entries[key] != chain.verify_proof(old).entries[key]
     with raises_rejection(RejectionReason.PROOF_MISMATCH):
@@ -367,7 +367,7 @@ def test_replaced_key_does_not_count_once_new_key_is_recorded(by_new_key: bool, 
     old, *others = chain.members
     new, statement = rotate_signing_key(old)
     chain.identities[old.member_id] = new.identity
-    chain.commit_block({"act": "key", "member": old.member_id, "log": [to_wire(statement)]})
+    chain.commit_block({"kind": "key", "member": old.member_id, "log": [to_wire(statement)]})
     recorded, block = (
         chain.make_step(0, MEMBER_PREFIX + old.member_id),
         chain.advance_clock(1).make_block(signer=chain.get_leader()),
@@ -428,7 +428,7 @@ def test_proof_follows_a_reconvened_chain(pages_before: int) -> None:
     before = [chain.make_step(index) for index in range(pages_before)]
     step = reconvene_members(chain, *chain.members[:4])
     first = chain.verify_proof(*before, step)
-    assert (first.slot, first.get_policy_entry("fee_bp")) == (pages_before + 1, chain.state.standing["fee_bp"])
+    assert (first.slot, first.get_policy_entry("fee_bp")) == (pages_before + 1, chain.state.policy_entries["fee_bp"])
     assert first.get_policy_entry("none") is None  # The full state is included.
     chain.commit_block()
     later = chain.make_step(-1, FEE)

@@ -36,23 +36,31 @@ EXAMPLE_FIELDS: dict[str, dict[str, Any]] = {
         "window_ms": 0,
         "hidden": False,
         "review_ms": 0,
-        "effect": {"what": "resolve"},
+        "effect": {"kind": "resolve"},
     },
     "second": {"proposal": HASH},
-    "ballot": {"proposal": HASH, "choice": "yes", "why": "because"},
-    "seen": {"poll": HASH, "moment": 0, "part": 0, "parts": 1, "whole": HASH, "count": 2, "ids": bytes(64)},
-    "exhibit": {"poll": HASH, "moment": 0, "part": 0, "ballots": [bytes(65)]},
+    "ballot": {"proposal": HASH, "choice": "yes", "reason": "because"},
+    "ballot_list": {
+        "poll": HASH,
+        "count_index": 0,
+        "part": 0,
+        "parts": 1,
+        "list_hash": HASH,
+        "count": 2,
+        "ids": bytes(64),
+    },
+    "exhibit": {"poll": HASH, "count_index": 0, "part": 0, "ballots": [bytes(65)]},
     "comment": {"proposal": HASH, "number": 0, "text": "Why not\nrepair it?"},
     "outcome": {"proposal": HASH, "text": "It has come."},
-    "attestation": {"about": OTHER.member_id, "criterion": "local", "until_ms": 1, "why": ""},
-    "leave": {"slot": 0, "why": ""},
-    "wake": {"slot": 0},
+    "attestation": {"about": OTHER.member_id, "criterion": "local", "until_ms": 1, "reason": ""},
+    "leave": {"slot": 0, "reason": ""},
+    "reactivate": {"slot": 0},
     "invitation": {"nonce": bytes(16), "until_ms": 1, "uses": 1},
     "application": {"invitation": HASH, "name": "Newcomer", "log": [AUTHOR.log[0]]},
-    "page": {**CONSENSUS_FIELDS, "parent": HASH, "time_ms": 1, "acts": [{"act": "admit"}], "state": HASH},
-    "accept": {**CONSENSUS_FIELDS, "page": HASH},
+    "block": {**CONSENSUS_FIELDS, "parent": HASH, "time_ms": 1, "actions": [{"kind": "admit"}], "state": HASH},
+    "accept": {**CONSENSUS_FIELDS, "block": HASH},
     "skip": CONSENSUS_FIELDS,
-    "final": {**CONSENSUS_FIELDS, "page": HASH},
+    "final": {**CONSENSUS_FIELDS, "block": HASH},
     "return": {"slot": 0, "nonce": bytes(16)},
     "reconvene": {"parent": HASH, "updated_at_ms": 1},
 }
@@ -136,9 +144,9 @@ def test_invalid_ballot_choice_is_rejected(choice: Any, reason: RejectionReason)
 
 
 def test_effect_requires_kind_and_allows_unknown_fields() -> None:
-    future_effect = {"what": "plant", "trees": 5}
+    future_effect = {"kind": "plant", "trees": 5}
     assert make_statement("proposal", effect=future_effect).fields["effect"] == future_effect
-    invalid_effects: list[Any] = [{}, {"what": 1}, []]
+    invalid_effects: list[Any] = [{}, {"kind": 1}, []]
     for effect in invalid_effects:
         with raises_rejection(RejectionReason.WRONG_SHAPE):
             make_statement("proposal", effect=effect)
@@ -146,11 +154,11 @@ def test_effect_requires_kind_and_allows_unknown_fields() -> None:
 
 def test_ballot_list_rejects_partial_ids() -> None:
     with raises_rejection(RejectionReason.WRONG_SHAPE):
-        make_statement("seen", ids=bytes(33))
+        make_statement("ballot_list", ids=bytes(33))
 
 
 def test_ballot_reason_is_optional() -> None:
-    assert "why" not in statements.decode_statement(encode_ballot(why=...)).fields
+    assert "reason" not in statements.decode_statement(encode_ballot(reason=...)).fields
 
 
 @pytest.mark.parametrize(
@@ -164,8 +172,8 @@ def test_ballot_reason_is_optional() -> None:
         ({"epoch": -1}, RejectionReason.OUT_OF_RANGE),
         ({"revision": "1"}, RejectionReason.WRONG_SHAPE),
         ({"choice": ""}, RejectionReason.OUT_OF_RANGE),
-        ({"why": "x" * 2001}, RejectionReason.OUT_OF_RANGE),
-        ({"why": "x" * 17_000}, RejectionReason.TOO_LARGE),
+        ({"reason": "x" * 2001}, RejectionReason.OUT_OF_RANGE),
+        ({"reason": "x" * 17_000}, RejectionReason.TOO_LARGE),
         ({"unknown": 1}, RejectionReason.WRONG_SHAPE),
     ],
 )
@@ -189,7 +197,7 @@ def test_endpoint_must_be_http_url(endpoint: str) -> None:
 
 def test_unexpected_kind_is_rejected() -> None:
     with raises_rejection(RejectionReason.UNKNOWN_KIND):
-        statements.decode_statement_as(encode_ballot(), "page")
+        statements.decode_statement_as(encode_ballot(), "block")
     assert statements.decode_statement_as(encode_ballot(), "ballot").kind == "ballot"
 
 
@@ -219,12 +227,12 @@ def test_statement_in_new_epoch_requires_new_key() -> None:
 SAME_SLOT_CASES: list[tuple[str, dict[str, Any]]] = [
     ("contact", {"name": "Moved"}),
     ("ballot", {"choice": "no"}),
-    ("seen", {"whole": derive_bytes("other")}),
+    ("ballot_list", {"list_hash": derive_bytes("other")}),
     ("comment", {"text": "Forget it."}),
     ("outcome", {"text": "It works."}),
     ("attestation", {"until_ms": 0}),
     ("leave", {"slot": 7}),
-    ("wake", {"slot": 7}),
+    ("reactivate", {"slot": 7}),
     ("return", {"slot": 7}),
     ("reconvene", {"parent": derive_bytes("other")}),
     ("invitation", {"uses": 2}),
@@ -235,16 +243,16 @@ DIFFERENT_SLOT_CASES: list[tuple[str, dict[str, Any]]] = [
     ("proposal", {"epoch": 1}),
     ("second", {"proposal": derive_bytes("other")}),
     ("ballot", {"proposal": derive_bytes("other")}),
-    *[("seen", {name: 1}) for name in ("moment", "part")],
-    *[("exhibit", {name: 1}) for name in ("moment", "part")],
+    *[("ballot_list", {name: 1}) for name in ("count_index", "part")],
+    *[("exhibit", {name: 1}) for name in ("count_index", "part")],
     ("comment", {"number": 1}),
     ("attestation", {"about": bytes(20)}),
     ("attestation", {"criterion": "fair"}),
     ("invitation", {"nonce": b"1" * 16}),
     ("application", {"invitation": derive_bytes("other")}),
     # Conflicting block proposals and votes are evidence of equivocation, so both must be stored.
-    ("page", {"state": derive_bytes("other")}),
-    *[(kind, {"page": derive_bytes("other")}) for kind in ("accept", "final")],
+    ("block", {"state": derive_bytes("other")}),
+    *[(kind, {"block": derive_bytes("other")}) for kind in ("accept", "final")],
     *[(kind, {"slot": 2}) for kind in ("accept", "skip", "final")],
     *[(kind, {"teller_epoch": 1}) for kind in ("accept", "skip", "final")],
 ]

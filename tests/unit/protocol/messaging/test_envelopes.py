@@ -58,9 +58,9 @@ def test_only_recipient_can_decrypt_envelope() -> None:
     envelope = envelopes.decode_packet(SAMPLES[ENVELOPE].to_bytes())
     envelopes.verify_packet(envelope, COOP, ANNA.identity)
     assert envelopes.decrypt_envelope(envelope, COOP, RECIPIENT_KEY) == (MESSAGE, PRIVATE_PART)
-    with raises_rejection(RejectionReason.NOT_OPENED):
+    with raises_rejection(RejectionReason.DECRYPTION_FAILED):
         envelopes.decrypt_envelope(envelope, COOP, derive_bytes("another mail key"))
-    with raises_rejection(RejectionReason.NOT_OPENED):
+    with raises_rejection(RejectionReason.DECRYPTION_FAILED):
         envelopes.decrypt_envelope(envelope, OTHER_COOP, RECIPIENT_KEY)
 
 

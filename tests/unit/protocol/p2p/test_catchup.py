@@ -165,7 +165,7 @@ def test_unrequested_items_are_rejected() -> None:
             ItemsResponse(0, [make_item(5000)], [], []) if isinstance(request, ItemsRequest) else peer.respond(request)
         )
 
-    with raises_rejection(RejectionReason.UNASKED):
+    with raises_rejection(RejectionReason.UNSOLICITED):
         run_exchange(exchange, respond)
 
 

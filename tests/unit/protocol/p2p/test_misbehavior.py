@@ -85,21 +85,21 @@ def test_state_clock_and_version_dependent_reasons_prove_nothing() -> None:
             RejectionReason.INVITATION_VOID,
             RejectionReason.WRONG_PARENT,
             RejectionReason.WRONG_SLOT,
-            RejectionReason.WRONG_SECRETARY,
+            RejectionReason.WRONG_LEADER,
         ),
         *(
             RejectionReason.WRONG_STATE,
             RejectionReason.WRONG_TIME,
-            RejectionReason.BAD_ACT,
+            RejectionReason.BAD_ACTION,
             RejectionReason.NOT_ENOUGH_FINALS,
         ),
         *(
             RejectionReason.CRITERIA_UNMET,
             RejectionReason.UNKNOWN_CRITERION,
             RejectionReason.POLL_CLOSED,
-            RejectionReason.BEING_COUNTED,
+            RejectionReason.COUNT_IN_PROGRESS,
         ),
-        *(RejectionReason.WRONG_COUNT, RejectionReason.UNSETTLED),
+        *(RejectionReason.WRONG_COUNT, RejectionReason.NEEDS_VOTE),
     }
     version_dependent = {
         *(

@@ -222,7 +222,7 @@ def make_listing_request(*numbers: int) -> tuple[SetReconciler, ReconcileRequest
 )
 def test_response_not_matching_request_is_rejected(rows: list[list[Any]]) -> None:
     reconciler, request = make_listing_request(1, 2, 3)
-    with raises_rejection(RejectionReason.UNASKED):
+    with raises_rejection(RejectionReason.UNSOLICITED):
         reconciler.receive(request, ReconcileResponse(1, NONCE, 7, rows))
     assert not reconciler.is_done
 
@@ -231,7 +231,7 @@ def test_unrequested_ranges_are_rejected() -> None:
     reconciler = SetReconciler(make_ids("ours", 500), SALT)
     (first,) = reconciler.next_requests()
     bounds = [row[0] for row in first.ranges]
-    with raises_rejection(RejectionReason.UNASKED):
+    with raises_rejection(RejectionReason.UNSOLICITED):
         reconciler.receive(first, ReconcileResponse(1, NONCE, 7, [[b"", FINGERPRINT, bytes(16)]]))
     row = [[bounds[3], SKIP, None], [bounds[4], FINGERPRINT, bytes(16)], [b"", SKIP, None]]
     reconciler.receive(first, ReconcileResponse(1, NONCE, 7, row))
@@ -243,7 +243,7 @@ def test_unrequested_ranges_are_rejected() -> None:
         [[bounds[2], SKIP, None]],
         [[bounds[3], SKIP, None]],
     ):
-        with raises_rejection(RejectionReason.UNASKED):
+        with raises_rejection(RejectionReason.UNSOLICITED):
             reconciler.receive(second, ReconcileResponse(2, NONCE, 7, wrong))
     response = reconciler.receive(second, ReconcileResponse(2, NONCE, 7, [[b"", SKIP, None]]))
     assert (response.remote_only, response.local_only) == ([], [])

@@ -273,8 +273,10 @@ def test_each_state_accepts_only_its_allowed_messages(state: SessionState, messa
         SessionState.PROOF: isinstance(message, AuthMessage | CloseMessage),
         SessionState.OPEN: not isinstance(message, HelloMessage | AuthMessage),
     }[state]
-    out_of_turn = any(isinstance(item, SessionClosed) and item.reason is RejectionReason.OUT_OF_TURN for item in events)
-    assert out_of_turn is not allowed
+    unexpected_message = any(
+        isinstance(item, SessionClosed) and item.reason is RejectionReason.UNEXPECTED_MESSAGE for item in events
+    )
+    assert unexpected_message is not allowed
     assert (type(message) in ALLOWED_MESSAGES[state]) is allowed
 
 
@@ -290,9 +292,9 @@ def test_open_session_handles_or_forwards_each_message(message: messages.WireMes
     session = listener_in_state(SessionState.OPEN)
     events = deliver(session, message)
     if isinstance(message, HelloMessage | AuthMessage):
-        assert_closed(session, events, RejectionReason.OUT_OF_TURN)
+        assert_closed(session, events, RejectionReason.UNEXPECTED_MESSAGE)
     elif isinstance(message, (*RESPONSE_TYPES, BusyMessage)):
-        assert_closed(session, events, RejectionReason.UNASKED)
+        assert_closed(session, events, RejectionReason.UNSOLICITED)
     elif isinstance(message, PingMessage):
         assert events == []
         assert drain_sent(session) == [PongMessage(message.nonce)]
@@ -387,7 +389,7 @@ def test_unsolicited_response_closes_session(request_: int) -> None:
     request_message = BlocksRequest(1, 0)
     events = deliver(session, blocks_response(request_))
     assert events[0] == RequestFailed(request_message)
-    assert_closed(session, events, RejectionReason.UNASKED)
+    assert_closed(session, events, RejectionReason.UNSOLICITED)
 
 
 def test_wrong_response_type_closes_session_and_fails_request() -> None:
@@ -395,14 +397,14 @@ def test_wrong_response_type_closes_session_and_fails_request() -> None:
     session.send_request(BlocksRequest(0, 0), 0)
     events = deliver(session, ChangesResponse(1, bytes(8), 0, True, False, [], [], []))
     assert events[0] == RequestFailed(BlocksRequest(1, 0))
-    assert_closed(session, events, RejectionReason.UNASKED)
+    assert_closed(session, events, RejectionReason.UNSOLICITED)
 
 
 def test_duplicate_response_closes_session() -> None:
     session = listener_in_state(SessionState.OPEN)
     session.send_request(BlocksRequest(0, 0), 0)
     assert [type(item) for item in deliver(session, blocks_response(1))] == [ResponseReceived]
-    assert_closed(session, deliver(session, blocks_response(1)), RejectionReason.UNASKED)
+    assert_closed(session, deliver(session, blocks_response(1)), RejectionReason.UNSOLICITED)
 
 
 def test_timed_out_request_frees_slot_for_next() -> None:
@@ -439,7 +441,7 @@ def test_late_response_is_ignored_once() -> None:
         assert deliver(session, blocks_response(late), REQUEST_TIMEOUT_MS) == []
     assert [type(item) for item in deliver(session, blocks_response(3), REQUEST_TIMEOUT_MS)] == [ResponseReceived]
     assert session.state is SessionState.OPEN
-    assert_closed(session, deliver(session, blocks_response(1), REQUEST_TIMEOUT_MS), RejectionReason.UNASKED)
+    assert_closed(session, deliver(session, blocks_response(1), REQUEST_TIMEOUT_MS), RejectionReason.UNSOLICITED)
 
 
 def test_late_response_does_not_free_a_slot() -> None:
@@ -454,7 +456,7 @@ def test_late_response_does_not_free_a_slot() -> None:
 def test_late_response_of_wrong_type_closes_session() -> None:
     session = session_with_timeouts(1)
     assert_closed(
-        session, deliver(session, ChangesResponse(1, bytes(8), 0, True, False, [], [], [])), RejectionReason.UNASKED
+        session, deliver(session, ChangesResponse(1, bytes(8), 0, True, False, [], [], [])), RejectionReason.UNSOLICITED
     )
 
 
@@ -491,18 +493,18 @@ def test_busy_reply_frees_a_slot() -> None:
 def test_late_busy_reply_is_ignored_once() -> None:
     session = session_with_timeouts(1)
     assert deliver(session, BusyMessage(1, 250)) == []
-    assert_closed(session, deliver(session, BusyMessage(1, 250)), RejectionReason.UNASKED)
+    assert_closed(session, deliver(session, BusyMessage(1, 250)), RejectionReason.UNSOLICITED)
 
 
 def test_busy_reply_to_completed_request_closes_session() -> None:
     session = listener_in_state(SessionState.OPEN)
     session.send_request(BlocksRequest(0, 0), 0)
     assert len(deliver(session, BusyMessage(1, 250))) == 1
-    assert_closed(session, deliver(session, BusyMessage(1, 250)), RejectionReason.UNASKED)
+    assert_closed(session, deliver(session, BusyMessage(1, 250)), RejectionReason.UNSOLICITED)
     session = listener_in_state(SessionState.OPEN)
     session.send_request(BlocksRequest(0, 0), 0)
     deliver(session, blocks_response(1))
-    assert_closed(session, deliver(session, BusyMessage(1, 250)), RejectionReason.UNASKED)
+    assert_closed(session, deliver(session, BusyMessage(1, 250)), RejectionReason.UNSOLICITED)
 
 
 def test_next_deadline_is_earliest_of_all_timers() -> None:

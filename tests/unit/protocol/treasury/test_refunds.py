@@ -28,7 +28,7 @@ SUMS = {
     ],
 )
 def test_voted_key_determines_allocation(key: str, parts: dict[bytes, int]) -> None:
-    result = refunds.allocate_surplus(1_000, SUMS, [BERT, CARA, ANNA], {"refund_key": key, "reserve_bp": 2_000})
+    result = refunds.allocate_surplus(1_000, SUMS, [BERT, CARA, ANNA], {"refund_basis": key, "reserve_bp": 2_000})
     assert result.shares == parts
     assert result.reserve_minor == 1_000 - sum(parts.values())
 
@@ -45,12 +45,12 @@ def test_voted_key_determines_allocation(key: str, parts: dict[bytes, int]) -> N
 def test_surplus_is_conserved_and_shares_are_positive(
     surplus_minor: int, key: str, reserve_bp: int, sums: dict[bytes, MemberTotals]
 ) -> None:
-    policy: dict[str, int | str] = {"refund_key": key, "reserve_bp": reserve_bp}
+    policy: dict[str, int | str] = {"refund_basis": key, "reserve_bp": reserve_bp}
     result = refunds.allocate_surplus(surplus_minor, sums, [ANNA, BERT, CARA], policy)
     assert result.reserve_minor + sum(result.shares.values()) == surplus_minor
     assert all(part > 0 for part in result.shares.values())
 
 
 def test_surplus_goes_to_reserve_if_nobody_qualifies() -> None:
-    result = refunds.allocate_surplus(1_000, {}, [ANNA, BERT], {"refund_key": "sales", "reserve_bp": 2_000})
+    result = refunds.allocate_surplus(1_000, {}, [ANNA, BERT], {"refund_basis": "sales", "reserve_bp": 2_000})
     assert (result.reserve_minor, result.shares) == (1_000, {})

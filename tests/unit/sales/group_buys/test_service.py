@@ -105,7 +105,7 @@ def test_organizer_absorbs_share_of_member_who_left_after_closing(group_buy_env:
 
 def test_dormant_member_keeps_their_share(group_buy_env: GroupBuyEnvironment) -> None:
     votes = dict.fromkeys(("anna", "bert", "cora", "dora"), "yes")
-    run_poll(group_buy_env.net, votes, effect={"what": "set", "name": "dormant_ms", "value": DAY_MS})
+    run_poll(group_buy_env.net, votes, effect={"kind": "set_parameter", "name": "dormant_ms", "value": DAY_MS})
     group_buy = group_buy_env.open_group_buy()
     group_buy_env.join(group_buy, cora=24)
     del votes["cora"]

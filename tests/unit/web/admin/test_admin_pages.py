@@ -556,7 +556,7 @@ async def test_invalid_proposal_shows_error_and_keeps_input(node: RunningNode, m
     response = parse_page(await member.post_form("/admin/propose", **spend), 400)
     assert "Enter the amount as a number" in response.text
     assert {"A van", "much", "Garage"} <= set(response.attribute_values("input", "value"))
-    rule = {"kind": "rule", "title": "Quick", "decision": "ordinary"}
+    rule = {"kind": "set_rule", "title": "Quick", "decision": "ordinary"}
     assert "at least one value" in parse_page(await member.post_form("/admin/propose", **rule), 400).text
     assert (
         "not a valid duration" in parse_page(await member.post_form("/admin/propose", **rule, notice="soon"), 400).text
@@ -600,7 +600,7 @@ async def test_every_ballot_type_has_a_form(node: RunningNode, member: AdminSess
     fields, expected = BALLOTS[method]
     arguments: dict[str, Any] = {"options": ["red", "green", "blue"]}
     if method == "number":
-        arguments = {"effect": {"what": "number", "name": "fee_bp"}}
+        arguments = {"effect": {"kind": "set_by_median", "name": "fee_bp"}}
     poll = await node.perform(
         governance_operations.create_proposal, title="?", method=method, window_ms=3_600_000, **arguments
     )

@@ -16,7 +16,7 @@ from tests.unit.web.harness import MemberNode, RunningNode, running_node
 
 MEMBER_NAMES = ("anna", "bert", "carl", "dora")
 ALL_YES = dict.fromkeys(MEMBER_NAMES, "yes")
-FEE_EFFECT = {"what": "number", "name": "fee_bp"}
+FEE_EFFECT = {"kind": "set_by_median", "name": "fee_bp"}
 
 
 @pytest.fixture
@@ -136,7 +136,7 @@ async def test_state_proofs_verify_against_the_coop_id(four_members: InMemoryCoo
         fee = await fetch_proof(node, "policy/fee_bp")
         assert (fee.slot, fee.get_policy_entry("fee_bp")) == (
             membership.roster.slot,
-            membership.roster.standing["fee_bp"],
+            membership.roster.policy_entries["fee_bp"],
         )
         for path in ("charter/ordinary", "office/Treasurer", f"outcome/{'00' * 32}"):
             assert (await fetch_proof(node, path)).slot == membership.roster.slot

@@ -128,8 +128,8 @@ async def test_only_the_recipient_can_fetch_messages(coop: LocalCoop, anna: Runn
     await post(anna, MESSAGES_PATH, envelopes.encode_packet_batch([encrypted_envelope(cora, bert)]))
     for request, problem in (
         (poll_request(bert, relay, cora.keys.signing_seed), b"bad_signature"),
-        (poll_request(bert, cora.member_id), b"not_for_us"),
-        (encrypted_envelope(cora, bert), b"not_for_us"),
+        (poll_request(bert, cora.member_id), b"wrong_relay"),
+        (encrypted_envelope(cora, bert), b"wrong_relay"),
     ):
         status, response = await post(anna, RELAY_FETCH_PATH, request)
         assert status == 400

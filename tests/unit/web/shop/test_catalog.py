@@ -198,7 +198,7 @@ async def test_member_content_is_escaped(coop: LocalCoop) -> None:
     coop.advance_time(1)
     shop.run_operation(governance_operations.comment_on_proposal, proposal=poll["id"], text=HOSTILE_TEXT)
     shop.run_operation(governance_operations.cast_ballot, proposal=poll["id"], choice=[0], why=HOSTILE_TEXT)
-    rule = {"what": "set", "name": "criterion_x", "value": filters.sanitize_text(HOSTILE_TEXT)}
+    rule = {"kind": "set_parameter", "name": "criterion_x", "value": filters.sanitize_text(HOSTILE_TEXT)}
     shop.run_operation(governance_operations.create_proposal, title="A criterion", effect=rule)
     coop.advance_time(2)
     async with running_node(shop) as node:
@@ -245,7 +245,7 @@ async def test_no_internal_link_is_broken(solo_node: RunningNode) -> None:
     await solo_node.publish(
         *(listing_record(sku, f"Article {sku}") for sku in ("a/b", "..", ".", "%2F", "ü ?#&=+", "'\"<>"))
     )
-    fee = {"what": "number", "name": "fee_bp"}
+    fee = {"kind": "set_by_median", "name": "fee_bp"}
     await solo_node.perform(
         governance_operations.create_proposal, title="Fee", window_ms=60_000, method="number", effect=fee
     )

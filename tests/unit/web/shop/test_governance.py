@@ -14,7 +14,7 @@ from tests.unit.web.api.test_governance import ALL_YES, MEMBER_NAMES, four_membe
 from tests.unit.web.shop.test_catalog import parse_page
 
 __all__ = ["four_members"]
-FEE = {"what": "number", "name": "fee_bp"}
+FEE = {"kind": "set_by_median", "name": "fee_bp"}
 
 
 async def test_vote_pages_separate_final_from_provisional_results(four_members: InMemoryCoop) -> None:
@@ -102,7 +102,7 @@ async def test_about_policy_and_minutes_pages(four_members: InMemoryCoop) -> Non
         four_members,
         ALL_YES,
         title="Local",
-        effect={"what": "set", "name": "criterion_local", "value": "Is it from here?"},
+        effect={"kind": "set_parameter", "name": "criterion_local", "value": "Is it from here?"},
     )
     async with serve_member(four_members) as node:
         about = parse_page(await node.get("/about"))

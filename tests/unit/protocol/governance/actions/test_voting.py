@@ -51,8 +51,8 @@ def test_open_poll_is_unaffected_by_later_rule_changes() -> None:
     harness = make_coop(3)
     poll = harness.open_poll()
     harness.admit(make_member(50))
-    harness.enact("rule", decision="ordinary", rule=[0, 1_000, 10_000, 10_000, 0])
-    harness.enact("set", name="late_ms", value=0)
+    harness.enact("set_rule", decision="ordinary", rule=[0, 1_000, 10_000, 10_000, 0])
+    harness.enact("set_parameter", name="poll_extension_ms", value=0)
     old, new = harness.state.polls[poll.poll_id], harness.open_poll()
     assert replace(old, count_index=0, last_count=None) == poll
     assert (new.rule.quorum_bp, new.extension_ms, len(new.voters)) == (10_000, 0, 4)
@@ -69,12 +69,12 @@ def test_proposal_can_be_opened_only_once() -> None:
     harness = make_coop(1)
     proposal = harness.make_proposal()
     harness.commit_block(harness.make_open_action(proposal))
-    with raises_rejection(RejectionReason.BAD_ACT):
+    with raises_rejection(RejectionReason.BAD_ACTION):
         harness.commit_block(harness.make_open_action(proposal))
     for _ in range(2):
         harness.count_poll(harness.state.polls[proposal.statement_id], "y")
     assert proposal.statement_id in harness.state.outcomes
-    with raises_rejection(RejectionReason.BAD_ACT):
+    with raises_rejection(RejectionReason.BAD_ACTION):
         harness.commit_block(harness.make_open_action(proposal))
 
 
@@ -90,8 +90,8 @@ def suspend_member(harness: CoopHarness, subject: MemberSigner) -> None:
 def leave_coop(harness: CoopHarness, subject: MemberSigner) -> None:
     harness.commit_block(
         {
-            "act": "leave",
-            "statement": to_wire(harness.sign_statement(subject, "leave", slot=harness.state.slot, why="")),
+            "kind": "leave",
+            "statement": to_wire(harness.sign_statement(subject, "leave", slot=harness.state.slot, reason="")),
         }
     )
 
@@ -108,7 +108,7 @@ def test_member_without_vote_cannot_propose_second_or_vote(how: str) -> None:
     harness = make_coop(4, seconders=1)
     subject, other = harness.members[2:]
     (earlier_poll,) = harness.commit_block(harness.make_open_action(harness.make_proposal(), other)).polls.values()
-    harness.state = replace(harness.state, standing={})  # the rest of the test needs no seconders
+    harness.state = replace(harness.state, policy_entries={})  # the rest of the test needs no seconders
     VOTE_REMOVERS[how](harness, subject)
     with raises_rejection(RejectionReason.NOT_ENTITLED):
         harness.commit_block(harness.make_open_action(harness.make_proposal(proposer=subject)))
@@ -138,12 +138,12 @@ def test_proposal_needs_configured_seconds_or_all_other_members() -> None:
     first, second, third, _ = harness.members
     proposal = harness.make_proposal(proposer=first)
     for too_few in ((), (second,), (second, second)):
-        with raises_rejection(RejectionReason.BAD_ACT):
+        with raises_rejection(RejectionReason.BAD_ACTION):
             harness.commit_block(harness.make_open_action(proposal, *too_few))
     with raises_rejection(RejectionReason.NOT_ENTITLED):
         harness.commit_block(harness.make_open_action(proposal, first, second))  # the proposer cannot second
     foreign = harness.make_open_action(harness.make_proposal(proposer=first), second, third)["seconds"]
-    with raises_rejection(RejectionReason.BAD_ACT):
+    with raises_rejection(RejectionReason.BAD_ACTION):
         harness.commit_block({**harness.make_open_action(proposal), "seconds": foreign})
     forged = replace(third, seed=second.seed)
     with raises_rejection(RejectionReason.BAD_SIGNATURE):
@@ -180,7 +180,7 @@ def test_open_polls_per_member_are_limited() -> None:
     spammer, other = harness.members
     for _ in range(MAX_POLLS_PER_MEMBER):
         harness.open_poll(proposer=spammer)
-    with raises_rejection(RejectionReason.BAD_ACT):
+    with raises_rejection(RejectionReason.BAD_ACTION):
         harness.open_poll(proposer=spammer)
     assert harness.open_poll("suspend", proposer=other, member=spammer.member_id, for_ms=DAY_MS)
 
@@ -190,7 +190,7 @@ def test_total_open_polls_are_limited() -> None:
     poll = harness.open_poll(proposer=harness.members[0])
     full = {derive_bytes(number): replace(poll) for number in range(MAX_OPEN_POLLS)}
     proposal = harness.make_proposal(proposer=harness.members[1])
-    with raises_rejection(RejectionReason.BAD_ACT):
+    with raises_rejection(RejectionReason.BAD_ACTION):
         voting.create_poll(proposal, replace(harness.state, polls=full))
     full.popitem()
     assert voting.create_poll(proposal, replace(harness.state, polls=full))
@@ -209,7 +209,7 @@ def test_poll_with_invalid_method_parameters_is_rejected() -> None:
 
 def make_closed_poll(founders: int = 3) -> tuple[CoopHarness, PollState]:
     """Return a co-op and a poll that has closed and awaits its only count."""
-    harness = make_coop(founders, late_ms=0)
+    harness = make_coop(founders, poll_extension_ms=0)
     poll = harness.open_poll()
     harness.now_ms = poll.closes_at_ms
     return harness, poll
@@ -229,14 +229,18 @@ CountMutation = Callable[[CoopHarness, PollState, Action], Action]
 
 
 def with_result(action: Action, **changes: Any) -> Action:
-    names = ("voters", "abstain", "carried", "chosen", "rounds")
+    names = ("voters", "abstain", "passed", "chosen", "rounds")
     fields = dict(zip(names, action["result"], strict=True)) | changes
     return {**action, "result": [fields[name] for name in names]}
 
 
 INVALID_COUNTS: list[tuple[str, CountMutation, RejectionReason]] = [
-    ("unknown poll", lambda harness, poll, action: {**action, "poll": derive_bytes("poll")}, RejectionReason.BAD_ACT),
-    ("wrong moment", lambda harness, poll, action: {**action, "moment": 1}, RejectionReason.BAD_ACT),
+    (
+        "unknown poll",
+        lambda harness, poll, action: {**action, "poll": derive_bytes("poll")},
+        RejectionReason.BAD_ACTION,
+    ),
+    ("wrong moment", lambda harness, poll, action: {**action, "count_index": 1}, RejectionReason.BAD_ACTION),
     ("bitmap too short", lambda harness, poll, action: {**action, "voted": b""}, RejectionReason.WRONG_SHAPE),
     (
         "bitmap too long",
@@ -253,7 +257,7 @@ INVALID_COUNTS: list[tuple[str, CountMutation, RejectionReason]] = [
         },
         RejectionReason.WRONG_COUNT,
     ),
-    ("wrong outcome", lambda harness, poll, action: with_result(action, carried=False), RejectionReason.WRONG_COUNT),
+    ("wrong outcome", lambda harness, poll, action: with_result(action, passed=False), RejectionReason.WRONG_COUNT),
     ("impossible choice", lambda harness, poll, action: with_result(action, chosen=[7]), RejectionReason.WRONG_COUNT),
     ("unknown field", lambda harness, poll, action: {**action, "more": 1}, RejectionReason.WRONG_SHAPE),
     ("no ballot lists", lambda harness, poll, action: {**action, "lists": []}, RejectionReason.OUT_OF_RANGE),
@@ -274,7 +278,7 @@ def test_count_inconsistent_with_ballots_is_rejected(mutate: CountMutation, reas
 def test_count_is_trusted_when_ballots_are_unavailable() -> None:
     """A node that syncs old blocks lacks their ballots; only nodes that have them can detect a false count."""
     harness, poll = make_closed_poll()
-    false_count = with_result(harness.make_count_action(poll, harness.make_ballots(poll, "nnn")), carried=True)
+    false_count = with_result(harness.make_count_action(poll, harness.make_ballots(poll, "nnn")), passed=True)
     with raises_rejection(RejectionReason.WRONG_COUNT):
         harness.commit_block(false_count)
     harness.ballots.clear()
@@ -297,18 +301,18 @@ def test_poll_cannot_be_counted_early_or_twice() -> None:
     assert poll.due_ms is not None
     action = harness.make_count_action(poll, harness.make_ballots(poll, "y"))
     harness.now_ms = poll.due_ms - 1
-    with raises_rejection(RejectionReason.BAD_ACT):
+    with raises_rejection(RejectionReason.BAD_ACTION):
         harness.commit_block(action)
     harness.advance_clock(ms=1).commit_block(action)
-    with raises_rejection(RejectionReason.BAD_ACT):
+    with raises_rejection(RejectionReason.BAD_ACTION):
         harness.commit_block(action)
 
 
 def test_passed_poll_is_not_counted_again() -> None:
-    harness = make_coop(1, late_ms=0)
-    poll = harness.decide_poll("set", name="fee_bp", value=200)
+    harness = make_coop(1, poll_extension_ms=0)
+    poll = harness.decide_poll("set_parameter", name="fee_bp", value=200)
     assert poll.enact_at_ms
-    with raises_rejection(RejectionReason.BAD_ACT):
+    with raises_rejection(RejectionReason.BAD_ACTION):
         harness.commit_block(harness.make_count_action(poll, harness.make_ballots(poll, "n")))
 
 
@@ -316,11 +320,11 @@ def test_key_rotation_invalidates_ballots_signed_with_old_key() -> None:
     """The old key may have been stolen, so the voter must vote again with the new one."""
     scenario = IdentityScenario("A1 -> A2(e5)")
     old, new = scenario.member_at("A1"), scenario.member_at("A2")
-    harness = make_coop([old, make_member(2)], late_ms=0)
+    harness = make_coop([old, make_member(2)], poll_extension_ms=0)
     poll = harness.open_poll(proposer=make_member(2))
     stolen = harness.make_ballot(poll, old, "no")
     voting.check_countable(stolen, poll, harness.state)
-    harness.commit_block({"act": "key", "member": old.member_id, "log": [to_wire(new.identity.current)]})
+    harness.commit_block({"kind": "key", "member": old.member_id, "log": [to_wire(new.identity.current)]})
     harness.members[0] = new
     harness.now_ms = poll.closes_at_ms
     with raises_rejection(RejectionReason.EPOCH_NOT_FENCED):
@@ -344,7 +348,7 @@ def test_local_tally_skips_ballots_that_would_not_count() -> None:
         harness.make_ballot(poll, make_member(50), "no"),
     ]
     assert voting.tally_provisional(poll, ballots, harness.state).count.voters == 2
-    harness.commit_block({"act": "key", "member": old.member_id, "log": [to_wire(new.identity.current)]})
+    harness.commit_block({"kind": "key", "member": old.member_id, "log": [to_wire(new.identity.current)]})
     assert voting.tally_provisional(poll, ballots, harness.state).is_passed, (
         "the ballot signed with the old key no longer counts"
     )
@@ -356,7 +360,7 @@ def test_local_tally_skips_ballots_that_would_not_count() -> None:
 
 def test_poll_accepts_ballots_until_passed_or_closed() -> None:
     harness = make_coop(3)
-    poll = harness.open_poll("set", name="fee_bp", value=200)
+    poll = harness.open_poll("set_parameter", name="fee_bp", value=200)
     assert harness.state.require_open_poll(poll.poll_id) == poll
     harness.count_poll(poll, "yyy")
     assert harness.state.require_open_poll(poll.poll_id).count_index == 1

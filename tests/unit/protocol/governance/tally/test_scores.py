@@ -48,7 +48,7 @@ def test_score_elects_highest_totals() -> None:
 
 
 @pytest.mark.parametrize(
-    ("ballots", "lots", "chosen", "why"),
+    ("ballots", "lots", "chosen", "reason"),
     [
         ([[5, 3], [5, 3], [0, 4]], [1, 0], 0, "equal totals, but two of three ballots prefer the first"),
         ([[5, 4], [3, 4]], [1, 0], 0, "one preference each, but only the first has a 5"),
@@ -103,7 +103,7 @@ def test_star_runoff_can_overturn_score_leader() -> None:
 
 
 @pytest.mark.parametrize(
-    ("ballots", "lots", "chosen", "why"),
+    ("ballots", "lots", "chosen", "reason"),
     [
         ([[5, 3], [3, 4]], [1, 0], 0, "one preference each, but the first has the higher total"),
         ([[5, 4], [3, 4]], [1, 0], 0, "equal totals too, but only the first has a 5"),
