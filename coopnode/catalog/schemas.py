@@ -252,21 +252,21 @@ class RfqSchema(ApiResponse, frozen=True, kw_only=True):
     member_name: str
     key: Annotated[str, describe_field("Unique per member.")]
     title: str
-    text: str
+    description: str
     amount: Annotated[str, describe_field("Formatted for display: 200 kg. Empty if unspecified.")]
     updated_at_ms: TimestampMs
     age_s: AgeSeconds
-    until_ms: Annotated[int | None, describe_field("Expiry time.")]
+    expires_at_ms: Annotated[int | None, describe_field("Expiry time.")]
     kind: Annotated[str, describe_field("help: requests help. offer: offers help. Empty: goods or services.")]
     purpose: Annotated[str, describe_field("Intended use.")]
-    where: str
+    location: str
     budget: Annotated[PriceSchema | None, describe_field("Total budget.")]
 
 
 class RfqListResponse(PaginatedResponse, frozen=True, kw_only=True):
     """Requests for quotation, newest first."""
 
-    wanted: tuple[RfqSchema, ...]
+    rfqs: tuple[RfqSchema, ...]
 
 
 class ThrottledMemberSchema(ApiResponse, frozen=True, kw_only=True):

@@ -128,7 +128,7 @@ class ApiClient(HttpTransport):
 
     def list_rfqs(self) -> Iterator[RfqSchema]:
         """Yield members' requests for quotation, newest first."""
-        return (rfq for page in self.iter_pages(endpoints.RFQS) for rfq in page.wanted)
+        return (rfq for page in self.iter_pages(endpoints.RFQS) for rfq in page.rfqs)
 
     # Governance
 

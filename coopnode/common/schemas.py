@@ -81,6 +81,6 @@ def get_query_schemas(request_type: type[ApiRequest]) -> dict[str, dict[str, Any
     return result
 
 
-def to_json(value: Json) -> str:
+def to_json(value: Json | msgspec.Struct) -> str:
     """Encode a payload as JSON."""
     return msgspec.json.encode(value).decode()

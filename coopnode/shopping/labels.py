@@ -5,17 +5,12 @@ from __future__ import annotations
 from dataclasses import replace
 
 from coopnode.common import i18n
-from coopnode.common.money import format_minor
-from coopnode.common.schemas import Json
 from coopnode.common.units import BaseUnit
-from coopnode.shopping import packs
 from coopnode.shopping.match_models import MatchedProduct, MatchReason, SellerOffer
 from coopnode.shopping.optimality import OptimalityReport, OptimalityStatus
 from coopnode.shopping.packs import RequiredAmount
-from coopnode.shopping.parser.models import ShoppingListLine
 from coopnode.shopping.planner.plan import ShortfallReason
 from coopnode.shopping.planner.problem import PlanningMode
-from coopnode.shopping.rfqs import PublishedRfq
 from coopnode.shopping.trips import TripItem, UnfulfilledItem
 
 _ = i18n._
@@ -134,28 +129,6 @@ def get_mode_label(planning_mode: PlanningMode) -> str:
         PlanningMode.FEWEST_STOPS: _("Pickup, fewest stops"),
         PlanningMode.DELIVERED: _("Delivery only"),
     }[planning_mode]
-
-
-def serialize_rfq(rfq: PublishedRfq, now_ms: int) -> Json:
-    """Return an RFQ as JSON for pages and the API."""
-    minor, currency = rfq.budget or (0, "")
-    return {
-        "member": rfq.member,
-        "member_name": rfq.member_name,
-        "key": rfq.key,
-        "title": rfq.title,
-        "text": rfq.text,
-        "amount": ""
-        if rfq.quantity is None
-        else format_required_amount(packs.get_required_amount(ShoppingListLine("", "", rfq.quantity))),
-        "updated_at_ms": rfq.updated_at_ms,
-        "age_s": (now_ms - rfq.updated_at_ms) // 1_000,
-        "until_ms": rfq.expires_at_ms,
-        "kind": rfq.kind,
-        "purpose": rfq.purpose,
-        "where": rfq.location,
-        "budget": {"minor": minor, "currency": currency, "text": format_minor(minor, currency)} if currency else None,
-    }
 
 
 def _format_milli(number: int) -> str:

@@ -19,7 +19,7 @@ class LinePreference:
 
     only: frozenset[int] = frozenset()
     """The products to choose from. Empty means any that match."""
-    never: frozenset[int] = frozenset()
+    exclude: frozenset[int] = frozenset()
 
 
 class MatchReason(StrEnum):
@@ -28,23 +28,23 @@ class MatchReason(StrEnum):
     CHOSEN = "chosen"
     CODE = "code"
     """The product code matches."""
-    GOOD_MATCH = "fits"
+    GOOD_MATCH = "good_match"
     """All words match, and it is in the dominant category."""
-    UNCERTAIN = "maybe"
+    UNCERTAIN = "uncertain"
     """All words match, but confidence is low."""
-    SYNONYM = "named"
+    SYNONYM = "synonym"
     """It matches through a synonym."""
-    ATTRIBUTE_UNSTATED = "unsaid"
+    ATTRIBUTE_UNSTATED = "attribute_unstated"
     """It is the right product but does not state a requested attribute, such as organic or red."""
-    MISSING_WORDS = "lacks"
+    MISSING_WORDS = "missing_words"
     """Some words do not match."""
     OTHER_MEASURE = "other_measure"
     """It is sold by another measure, such as liters instead of kilograms."""
     SOLD_OUT = "sold_out"
-    PACK_TOO_LARGE = "too_much"
+    PACK_TOO_LARGE = "pack_too_large"
     """The smallest purchase far exceeds the requested amount."""
     SIZE_UNKNOWN = "size_unknown"
-    EXCLUDED = "never"
+    EXCLUDED = "excluded"
     """The buyer has excluded it."""
 
 

@@ -304,7 +304,7 @@ def _apply_preference(
     """Apply the buyer's preference, and also return whether the chosen products are unavailable."""
     updated = [
         replace(product, is_acceptable=False, reasons=(*product.reasons, MatchReason.EXCLUDED))
-        if product.number in preference.never
+        if product.number in preference.exclude
         else product
         for product in products
     ]

@@ -73,7 +73,9 @@ def get_line_key(line: ShoppingListLine) -> str:
 
 def serialize_preferences(preferences: Mapping[str, LinePreference]) -> SerializedPreferences:
     """Convert preferences to JSON values."""
-    return {key: (sorted(preference.only), sorted(preference.never)) for key, preference in sorted(preferences.items())}
+    return {
+        key: (sorted(preference.only), sorted(preference.exclude)) for key, preference in sorted(preferences.items())
+    }
 
 
 def deserialize_preferences(value: object) -> dict[str, LinePreference]:
@@ -81,8 +83,8 @@ def deserialize_preferences(value: object) -> dict[str, LinePreference]:
     if not isinstance(value, dict):
         raise TypeError("preferences must be an object")
     return {
-        str(key): LinePreference(_parse_product_numbers(only), _parse_product_numbers(never))
-        for key, (only, never) in value.items()
+        str(key): LinePreference(_parse_product_numbers(only), _parse_product_numbers(exclude))
+        for key, (only, exclude) in value.items()
     }
 
 

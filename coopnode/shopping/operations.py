@@ -5,14 +5,25 @@ from __future__ import annotations
 import json
 
 from coopnode.common.errors import InvalidInputError, NotFoundError
-from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import LegacyOperation
+from coopnode.core.rpc import mutation, query
 from coopnode.shopping import models
 from coopnode.shopping.match_models import LinePreference
 from coopnode.shopping.models import ShoppingList
 from coopnode.shopping.parser import parse
+from coopnode.shopping.rpc_schemas import (
+    GetShoppingList,
+    ListShoppingLists,
+    ProductPreferenceView,
+    RemovedShoppingList,
+    RemoveShoppingList,
+    SavedListCollection,
+    SavedListSummary,
+    SavedListView,
+    SaveShoppingList,
+    SetProductPreference,
+)
 from coopnode.storage import Transaction
 from coopnode.storage.tables.shopping import ShoppingListRow
 
@@ -20,88 +31,87 @@ MAX_LISTS, MAX_NAME_CHARS = 200, 100
 
 
 def save_shopping_list(
-    tx: Transaction, context: NodeContext, *, name: str, text: str = "", link: str = ""
-) -> tuple[Json, PostCommit]:
-    """Save a named list from its text, or from a link that also carries product choices."""
-    name = " ".join(name.split())
+    tx: Transaction, context: NodeContext, request: SaveShoppingList
+) -> tuple[SavedListView, PostCommit]:
+    """Save a list, replacing any with the same name."""
+    name = " ".join(request.name.split())
     if not 1 <= len(name) <= MAX_NAME_CHARS:
         raise InvalidInputError("The list name must have 1 to {limit} characters.", limit=MAX_NAME_CHARS)
-    shopping_list = models.decode_list_link(link) if link else ShoppingList(text)
-    lines = shopping_list.parse_lines()
-    if not lines:
+    shopping_list = models.decode_list_link(request.encoded) if request.encoded else ShoppingList(request.text)
+    if not shopping_list.parse_lines():
         raise InvalidInputError("The list is empty.")
     if tx.shopping.get_list(name) is None and len(tx.shopping.list_all()) >= MAX_LISTS:
         raise InvalidInputError("You have reached the limit of {limit} lists. Remove one first.", limit=MAX_LISTS)
-    tx.shopping.save_list(ShoppingListRow(name, models.encode_list_link(shopping_list), context.env.now_ms()))
-    return {"name": name, "lines": len(lines)}, PostCommit()
+    row = ShoppingListRow(name, models.encode_list_link(shopping_list), context.env.now_ms())
+    tx.shopping.save_list(row)
+    return _build_list_view(row, shopping_list), PostCommit()
 
 
-def remove_shopping_list(tx: Transaction, context: NodeContext, *, name: str) -> tuple[Json, PostCommit]:
+def remove_shopping_list(
+    tx: Transaction, context: NodeContext, request: RemoveShoppingList
+) -> tuple[RemovedShoppingList, PostCommit]:
     """Delete a list."""
-    if not tx.shopping.delete_list(name):
-        raise _list_not_found(name)
-    return {"name": name}, PostCommit()
+    if not tx.shopping.delete_list(request.name):
+        raise _list_not_found(request.name)
+    return RemovedShoppingList(request.name), PostCommit()
 
 
-def show_shopping_lists(tx: Transaction, context: NodeContext, *, name: str | None = None) -> tuple[Json, PostCommit]:
-    """Return all lists, or the named list with its lines."""
-    if name is None:
-        summaries = [
-            {"name": saved_list.name, "link": saved_list.encoded, "changed_ms": saved_list.changed_ms}
-            for saved_list in tx.shopping.list_all()
-        ]
-        return {"lists": summaries}, PostCommit()
-    saved_list = tx.shopping.get_list(name)
-    if saved_list is None:
-        raise _list_not_found(name)
-    shopping_list = models.decode_list_link(saved_list.encoded)
-    return {
-        "name": name,
-        "text": shopping_list.text,
-        "link": saved_list.encoded,
-        "lines": [line.raw for line in shopping_list.parse_lines()],
-    }, PostCommit()
+def list_shopping_lists(tx: Transaction, context: NodeContext, request: ListShoppingLists) -> SavedListCollection:
+    """Return all saved lists."""
+    return SavedListCollection(
+        [SavedListSummary(row.name, row.encoded, row.updated_at_ms) for row in tx.shopping.list_all()]
+    )
+
+
+def get_shopping_list(tx: Transaction, context: NodeContext, request: GetShoppingList) -> SavedListView:
+    """Return a list with its lines."""
+    row = tx.shopping.get_list(request.name)
+    if row is None:
+        raise _list_not_found(request.name)
+    return _build_list_view(row, models.decode_list_link(row.encoded))
 
 
 def set_product_preference(
-    tx: Transaction, context: NodeContext, *, line: str, only: list[int] | None = None, never: list[int] | None = None
-) -> tuple[Json, PostCommit]:
-    """Save which products to use or avoid for a line on any list. With neither, clear the preference."""
-    parsed_line = parse.parse_line(line)
-    if parsed_line is None:
+    tx: Transaction, context: NodeContext, request: SetProductPreference
+) -> tuple[ProductPreferenceView, PostCommit]:
+    """Save or clear the preference for an item."""
+    line = parse.parse_line(request.line)
+    if line is None:
         raise InvalidInputError("Enter the item that this preference applies to, such as flour.")
-    choice = LinePreference(frozenset(only or ()), frozenset(never or ()))
-    save_preferences(tx, ShoppingList(line).with_preference(parsed_line, choice), [models.get_line_key(parsed_line)])
-    return {
-        "words": models.get_line_key(parsed_line),
-        "only": sorted(choice.only),
-        "never": sorted(choice.never),
-    }, PostCommit()
+    key, preference = models.get_line_key(line), LinePreference(frozenset(request.only), frozenset(request.exclude))
+    save_preferences(tx, ShoppingList(request.line).with_preference(line, preference), [key])
+    return ProductPreferenceView(key, sorted(preference.only), sorted(preference.exclude)), PostCommit()
 
 
 def load_preferences(tx: Transaction) -> dict[str, LinePreference]:
-    """Return the saved product preferences by search words."""
+    """Return the saved product preferences by line key."""
     return models.deserialize_preferences(
-        {words: json.loads(choice) for words, choice in tx.shopping.get_choices().items()}
+        {key: json.loads(preference) for key, preference in tx.shopping.get_preferences().items()}
     )
 
 
 def save_preferences(tx: Transaction, shopping_list: ShoppingList, keys: list[str]) -> None:
-    """Save the list's choices for `keys`, clearing the preferences of those without one."""
+    """Save the list's preferences for `keys`, clearing those that it does not have."""
     packed = models.serialize_preferences(shopping_list.preferences)
     for key in keys:
-        tx.shopping.save_choice(key, json.dumps(packed[key]) if key in packed else "")
+        tx.shopping.save_preference(key, json.dumps(packed[key]) if key in packed else "")
+
+
+def _build_list_view(row: ShoppingListRow, shopping_list: ShoppingList) -> SavedListView:
+    lines = [line.raw for line in shopping_list.parse_lines()]
+    return SavedListView(row.name, row.encoded, row.updated_at_ms, shopping_list.text, lines)
 
 
 def _list_not_found(name: str) -> NotFoundError:
     return NotFoundError(
-        "List '{name}' does not exist. Run `coopnode shopping-list show` to see your lists.", name=name
+        "List '{name}' does not exist. Run `coopnode shopping-list list` to see your lists.", name=name
     )
 
 
 OPERATIONS = (
-    LegacyOperation("shopping_list.keep", save_shopping_list),
-    LegacyOperation("shopping_list.remove", remove_shopping_list),
-    LegacyOperation("shopping_list.show", show_shopping_lists, is_read_only=True),
-    LegacyOperation("shopping_list.choose", set_product_preference),
+    mutation(SaveShoppingList, save_shopping_list),
+    mutation(RemoveShoppingList, remove_shopping_list),
+    query(ListShoppingLists, list_shopping_lists),
+    query(GetShoppingList, get_shopping_list),
+    mutation(SetProductPreference, set_product_preference),
 )

@@ -1,4 +1,4 @@
-"""Optimality status and gap of a plan for which a proof was requested.
+"""Optimality status and gap of a plan from the exact solver.
 
 The lower bound applies to the mode's whole objective, so the gap is a possible saving only in modes whose objective is
 monetary.
@@ -19,11 +19,11 @@ MONETARY_MODES = (PlanningMode.BEST, PlanningMode.CHEAPEST, PlanningMode.DELIVER
 class OptimalityStatus(StrEnum):
     """The result of trying to prove a plan optimal."""
 
-    OPTIMAL = "best"
+    OPTIMAL = "optimal"
     """No better plan exists."""
     BOUNDED = "bounded"
     """The optimality gap is known."""
-    UNKNOWN = "open"
+    UNKNOWN = "unknown"
     """The time limit was reached without a useful bound."""
     NO_SOLVER = "no_solver"
     """OR-Tools is not installed."""
@@ -44,7 +44,7 @@ class OptimalityReport:
 
 
 def assess_optimality(trip_problem: TripProblem, plan: PurchasePlan, *, has_solver: bool) -> OptimalityReport:
-    """Report the optimality of *plan* after a proof was attempted."""
+    """Report the optimality of *plan* after the exact solver has run."""
     mode = plan.mode
     if not has_solver:
         return OptimalityReport(mode, OptimalityStatus.NO_SOLVER)

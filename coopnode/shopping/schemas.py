@@ -26,13 +26,13 @@ LocalTimeText = Annotated[str, describe_field("Local time at the starting point:
 ProductNumbers = Annotated[tuple[ProductNumber, ...], Meta(max_length=50)]
 
 
-class ListChoiceInput(ApiRequest, frozen=True, kw_only=True):
-    """The buyer's product choices for one line."""
+class LinePreferenceInput(ApiRequest, frozen=True, kw_only=True):
+    """The buyer's product preferences for one line."""
 
     only: Annotated[
         ProductNumbers, describe_field("Restrict the line to any of these products. Empty: any match.")
     ] = ()
-    never: Annotated[ProductNumbers, describe_field("Products to exclude.")] = ()
+    exclude: Annotated[ProductNumbers, describe_field("Products to exclude.")] = ()
 
 
 class ListMatchRequest(ApiRequest, frozen=True, kw_only=True):
@@ -42,8 +42,8 @@ class ListMatchRequest(ApiRequest, frozen=True, kw_only=True):
         str,
         Meta(min_length=1, max_length=MAX_LIST_CHARS, description="Free text, such as one item per line or a recipe."),
     ]
-    choices: Annotated[
-        dict[str, ListChoiceInput], describe_field("Choices by line `key` from an earlier response.")
+    preferences: Annotated[
+        dict[str, LinePreferenceInput], describe_field("Preferences by line `key` from an earlier response.")
     ] = field(default_factory=dict)
     near: LatLonText = ""
     criteria: Annotated[
@@ -53,29 +53,34 @@ class ListMatchRequest(ApiRequest, frozen=True, kw_only=True):
 
 
 TripModeName = Literal["best", "cheapest", "shortest", "fewest_stops", "delivered"]
+VehicleName = Literal["car", "bike", "foot"]
+MaxStops = Annotated[int, Meta(ge=1, le=50, description="Maximum number of stops.")]
+MaxDistanceM = Annotated[int, Meta(ge=1, le=10**7, description="Maximum distance.")]
+MaxMinutes = Annotated[int, Meta(ge=1, le=1_440, description="Maximum duration.")]
+MaxBudgetMinor = Annotated[int, Meta(ge=1, le=10**15, description="Maximum cost of goods and shipping.")]
 
 
 class TripPlanRequest(ListMatchRequest, frozen=True, kw_only=True):
     """A shopping list with trip constraints. The trip starts at `near`, or else at the first shop."""
 
     end: Annotated[LatLonText, describe_field("End point; empty for a round trip.")] = ""
-    leave: Annotated[
+    departure: Annotated[
         str,
         Meta(
             pattern=r"^([0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2})?$",
             description="Departure time: 2027-03-14T09:30. Empty: when most shops are open.",
         ),
     ] = ""
-    by: Literal["car", "bike", "foot"] = "car"
+    vehicle: VehicleName = "car"
     mode: Annotated[
         TripModeName,
         describe_field("Primary objective. Plans for the other modes are included, with less search effort."),
     ] = "best"
-    stops: Annotated[int, Meta(ge=1, le=50, description="Maximum number of stops.")] | None = None
-    metres: Annotated[int, Meta(ge=1, le=10**7, description="Maximum distance.")] | None = None
-    minutes: Annotated[int, Meta(ge=1, le=1_440, description="Maximum duration.")] | None = None
-    budget_minor: Annotated[int, Meta(ge=1, le=10**15, description="Maximum cost of goods and shipping.")] | None = None
-    prove_s: Annotated[
+    max_stops: MaxStops | None = None
+    max_distance_m: MaxDistanceM | None = None
+    max_minutes: MaxMinutes | None = None
+    budget_minor: MaxBudgetMinor | None = None
+    solver_time_s: Annotated[
         int,
         Meta(ge=0, le=MAX_SOLVER_S, description="Seconds to spend on proving that the plan for `mode` is optimal."),
     ] = 0
@@ -88,8 +93,8 @@ class ListOfferSchema(ApiResponse, frozen=True, kw_only=True):
     member_name: str
     sku: str
     title: str
-    packs: Annotated[int, describe_field("Units needed to cover the requested amount.")]
-    buy: Annotated[str, describe_field("Formatted for display: 2 ×, 1.5 kg.")]
+    quantity: Annotated[int, describe_field("Units needed to cover the requested amount.")]
+    quantity_text: Annotated[str, describe_field("Formatted for display: 2 ×, 1.5 kg.")]
     cost: Annotated[PriceSchema | None, describe_field("Total for all units; null if the price is on request.")]
     in_stock: bool
     distance_m: int | None
@@ -99,13 +104,13 @@ class ListCandidateSchema(ApiResponse, frozen=True, kw_only=True):
     """A candidate product for a line."""
 
     number: ProductNumber
-    will_do: Annotated[
+    is_acceptable: Annotated[
         bool, describe_field("Whether a plan may use it; otherwise it is a substitute that the buyer must choose.")
     ]
     confidence: Annotated[int, describe_field("Estimated probability that the match is correct, in percent.")]
-    why: Annotated[tuple[str, ...], describe_field("Human-readable reasons.")]
-    lacks: Annotated[tuple[str, ...], describe_field("Words of the line that the product does not match.")]
-    sellers: Count
+    reasons: Annotated[tuple[str, ...], describe_field("Human-readable reasons.")]
+    missing_words: Annotated[tuple[str, ...], describe_field("Words of the line that the product does not match.")]
+    seller_count: Count
     offers: Annotated[tuple[ListOfferSchema, ...], describe_field("The cheapest offers, best first.")]
 
 
@@ -113,11 +118,11 @@ class ListLineSchema(ApiResponse, frozen=True, kw_only=True):
     """A shopping list line with its matches."""
 
     raw: Annotated[str, describe_field("The line as entered.")]
-    key: Annotated[str, describe_field("Identifies the line in `choices`.")]
-    wanted: Annotated[str, describe_field("Requested amount, formatted: 1.5 kg. Empty: one of any size.")]
+    key: Annotated[str, describe_field("Identifies the line in `preferences`.")]
+    amount: Annotated[str, describe_field("Requested amount, formatted: 1.5 kg. Empty: one of any size.")]
     found: bool
-    stale: Annotated[bool, describe_field("The chosen product is unavailable, so another is substituted.")]
-    things: tuple[ListCandidateSchema, ...]
+    is_stale: Annotated[bool, describe_field("The chosen product is unavailable, so another is substituted.")]
+    products: tuple[ListCandidateSchema, ...]
 
 
 class ListMatchResponse(ApiResponse, frozen=True, kw_only=True):
@@ -135,8 +140,8 @@ class TripPurchaseSchema(ApiResponse, frozen=True, kw_only=True):
     line: Annotated[str, describe_field("The line as entered.")]
     sku: str
     title: str
-    packs: int
-    buy: str
+    quantity: int
+    quantity_text: str
     cost: PriceSchema
 
 
@@ -147,10 +152,10 @@ class TripStopSchema(ApiResponse, frozen=True, kw_only=True):
     member_name: str
     lat_e7: int
     lon_e7: int
-    arrive: LocalTimeText
-    leave: LocalTimeText
-    metres: Annotated[int, describe_field("Distance from the previous stop.")]
-    things: tuple[TripPurchaseSchema, ...]
+    arrival: LocalTimeText
+    departure: LocalTimeText
+    distance_m: Annotated[int, describe_field("Distance from the previous stop.")]
+    items: tuple[TripPurchaseSchema, ...]
 
 
 class TripShipmentSchema(ApiResponse, frozen=True, kw_only=True):
@@ -158,31 +163,32 @@ class TripShipmentSchema(ApiResponse, frozen=True, kw_only=True):
 
     member: MemberId
     member_name: str
-    way: str
+    shipping_method: str
     fee: PriceSchema
-    things: tuple[TripPurchaseSchema, ...]
+    items: tuple[TripPurchaseSchema, ...]
 
 
 class TripMissingItemSchema(ApiResponse, frozen=True, kw_only=True):
     """An item that the plan does not cover."""
 
     line: str
-    why: Literal["nobody", "sold_out", "out_of_reach", "too_dear"]
-    part: Annotated[bool, describe_field("Whether the item is partly covered.")]
+    reason: Literal["no_offer", "sold_out", "out_of_reach", "too_expensive"]
+    is_partial: Annotated[bool, describe_field("Whether the item is partly covered.")]
     text: str
 
 
 class OptimalityGapSchema(ApiResponse, frozen=True, kw_only=True):
     """How close a plan is to the optimum."""
 
-    known: Annotated[
-        Literal["best", "bounded", "open", "no_solver"],
+    status: Annotated[
+        Literal["optimal", "bounded", "unknown", "no_solver"],
         describe_field(
-            "`best`: optimal. `bounded`: another plan could save at most `saves`. `open`: the solver ran out "
+            "`optimal`: no better plan exists. `bounded`: another plan could save at most `max_saving`. "
+            "`unknown`: the solver ran out "
             "of time. `no_solver`: this node has no exact solver."
         ),
     ]
-    saves: PriceSchema | None
+    max_saving: PriceSchema | None
     text: Annotated[str, describe_field("Human-readable summary.")]
 
 
@@ -190,16 +196,16 @@ class TripPlanSchema(ApiResponse, frozen=True, kw_only=True):
     """A trip plan."""
 
     mode: TripModeName
-    goods: PriceSchema | None
-    delivery: PriceSchema | None
-    metres: Count
-    seconds: Count
-    leave: LocalTimeText
-    home: LocalTimeText
+    subtotal: PriceSchema | None
+    shipping: PriceSchema | None
+    distance_m: Count
+    duration_s: Count
+    departure: LocalTimeText
+    return_time: LocalTimeText
     stops: tuple[TripStopSchema, ...]
-    parcels: tuple[TripShipmentSchema, ...]
+    shipments: tuple[TripShipmentSchema, ...]
     missing: tuple[TripMissingItemSchema, ...]
-    assurance: Annotated[OptimalityGapSchema | None, describe_field("Present only if `prove_s` was set.")]
+    optimality: Annotated[OptimalityGapSchema | None, describe_field("Present only if `solver_time_s` was set.")]
 
 
 class TripPlanResponse(ApiResponse, frozen=True, kw_only=True):

@@ -81,7 +81,7 @@ class ShoppingTrip:
     is_by_road: bool
     """Whether distances come from a routing server rather than straight lines."""
     optimality: OptimalityReport | None = None
-    """None if no proof was requested."""
+    """None if the exact solver was not run."""
 
     @property
     def paid_minor(self) -> int:

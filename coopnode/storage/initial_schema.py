@@ -228,13 +228,13 @@ CREATE INDEX feed_runs_by_feed ON feed_runs (feed, id);
 CREATE TABLE shopping_lists (
     name TEXT PRIMARY KEY,
     encoded TEXT NOT NULL,
-    changed_ms INTEGER NOT NULL
+    updated_at_ms INTEGER NOT NULL
 ) STRICT, WITHOUT ROWID;
 
 -- The product last chosen for a shopping list line.
-CREATE TABLE shopping_choices (
-    query TEXT PRIMARY KEY,
-    choice TEXT NOT NULL
+CREATE TABLE shopping_preferences (
+    line_key TEXT PRIMARY KEY,
+    preference TEXT NOT NULL
 ) STRICT, WITHOUT ROWID;
 
 -- Reorder points per SKU.

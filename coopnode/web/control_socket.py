@@ -59,10 +59,10 @@ from coopnode.node.rpc_schemas import (
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.sync.ballots import fetch_ballots
 from coopnode.p2p.sync.on_demand import OnDemandSync
-from coopnode.shopping.schemas import ListMatchRequest
+from coopnode.shopping.rpc_schemas import MatchShoppingList, PlanShoppingTrip
 from coopnode.storage import StorageError, Transaction
-from coopnode.web.api import shopping
 from coopnode.web.api.catalog import MAX_LIMIT
+from coopnode.web.api.shopping import ShoppingApi
 from coopnode.web.middleware import sessions
 from coopnode.web.monitoring import peer_status
 from coopnode.web.monitoring.metrics import MetricsCollector
@@ -95,12 +95,14 @@ class ControlServer:
         self._path: Path | None = None
         self._cache = CatalogCache()
         self._metrics = metrics or MetricsCollector(node, RequestMetrics(), ReadinessChecker(node))
-        self._shopping = shopping or ShoppingService(node, self._cache)
+        shopping_api = ShoppingApi(node, self._cache, shopping or ShoppingService(node, self._cache))
         self._manual_sync: OnDemandSync | None = None
         self._node_operations: dict[type[RpcRequest[Any]], Callable[[Any], Awaitable[object]]] = {
             # Catalog
             SearchListings: self._search,
             # Shopping
+            MatchShoppingList: shopping_api.match_for_member,
+            PlanShoppingTrip: shopping_api.plan_for_member,
             # Governance
             JoinCoop: self._join_coop,
             CreateInvitation: self._create_invitation,
@@ -119,8 +121,6 @@ class ControlServer:
             RestartNode: self._request_restart,
         }
         self._handlers: dict[str, Callable[..., Awaitable[Json]]] = {
-            "shopping_list.match": self._match_shopping_list,
-            "shopping_list.plan": self._plan_shopping_trip,
             "minutes.verify": self._verify_chain,
             "feed.add": self._add_feed,
             "feed.run": self._run_feed,
@@ -193,18 +193,6 @@ class ControlServer:
                 )
             )
         return msgspec.convert(page, ListingSearchResponse)
-
-    async def _match_shopping_list(self, **arguments: Any) -> Json:
-        body = await shopping.parse_member_request(self._node, self._cache, arguments, ListMatchRequest)
-        return await shopping.match_shopping_list(
-            self._node, self._cache, self._shopping, body, self._node.context.member_id
-        )
-
-    async def _plan_shopping_trip(self, **arguments: Any) -> Json:
-        body = await shopping.parse_member_request(self._node, self._cache, arguments, shopping.MemberTripRequest)
-        return await shopping.plan_shopping_trip(
-            self._node, self._cache, self._shopping, body, self._node.context.member_id
-        )
 
     async def _list_peers(self, request: ListPeers) -> PeerList:
         return await peer_status.list_peers(self._node)

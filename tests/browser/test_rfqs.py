@@ -10,10 +10,11 @@ from pathlib import Path
 from playwright.async_api import Browser, Page, expect
 
 from coopnode.protocol.goal_rooms import rfq_response
-from coopnode.shopping import rfq_operations
+from coopnode.shopping.rpc_schemas import AddRfq, ListRfqs
 from coopnode.storage.tables.rfq_responses import RfqResponseRow
 from tests.browser.test_order_admin import log_in
 from tests.browser.test_pages import SCREENSHOT_DIR, VIEWPORTS, accessibility_violations
+from tests.support.rpc import rpc
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node
 
 
@@ -21,9 +22,9 @@ async def test_member_posts_and_responds_to_requests_on_a_phone(browser: Browser
     coop = LocalCoop(tmp_path)
     _, mill, expert = coop.create("Bakery", "Mill", "Expert")
     mill.run_operation(
-        rfq_operations.add_rfq, what="200 kg rye", text="Organic, from this year.", where="Basel", budget="400 EUR"
+        rpc(AddRfq), item="200 kg rye", description="Organic, from this year.", location="Basel", budget="400 EUR"
     )
-    expert.run_operation(rfq_operations.add_rfq, what="connecting tills", kind="offer")
+    expert.run_operation(rpc(AddRfq), item="connecting tills", kind="offer")
     coop.sync()
     SCREENSHOT_DIR.mkdir(parents=True, exist_ok=True)
     context = await browser.new_context(java_script_enabled=False, viewport=VIEWPORTS["phone"][0])
@@ -40,7 +41,7 @@ async def test_member_posts_and_responds_to_requests_on_a_phone(browser: Browser
         await page.locator("summary", has_text="Respond rye").click()
         await page.get_by_label("Let's discuss your goal first").check()
         await page.get_by_label("Message").first.fill("What do you bake with it?")
-        await page.screenshot(path=SCREENSHOT_DIR / "wanted-phone.png", full_page=True)
+        await page.screenshot(path=SCREENSHOT_DIR / "rfqs-phone.png", full_page=True)
         await page.get_by_role("button", name="Send response").click()
         await expect(page.get_by_role("status")).to_have_text("Your response has been sent.")
         await store_response(shop, expert.core.member_id)
@@ -56,7 +57,7 @@ async def test_request_pages_are_accessible(page: Page, tmp_path: Path) -> None:
     coop = LocalCoop(tmp_path)
     _, mill = coop.create("Bakery", "Mill")
     for kind in ("", "help", "offer"):
-        mill.run_operation(rfq_operations.add_rfq, what=f"something {kind}", kind=kind)
+        mill.run_operation(rpc(AddRfq), item=f"something {kind}", kind=kind)
     coop.sync()
     async with running_node(coop.shops[0]) as shop:
         await log_in(page, shop)
@@ -66,14 +67,14 @@ async def test_request_pages_are_accessible(page: Page, tmp_path: Path) -> None:
         for summary in await page.locator("summary").all():
             await summary.click()
         assert not await accessibility_violations(page)
-        await page.screenshot(path=SCREENSHOT_DIR / "wanted.png", full_page=True)
+        await page.screenshot(path=SCREENSHOT_DIR / "rfqs.png", full_page=True)
     coop.close()
 
 
 async def store_response(shop: RunningNode, responder_id: bytes) -> None:
     """Store a response to the member's own request, as if its message had arrived."""
     core = shop.node.context
-    requests = core.database.read(lambda tables: rfq_operations.list_rfqs(tables, core))[0]["wanted"]
+    requests = core.database.read(lambda tables: rpc(ListRfqs)(tables, core))[0]["rfqs"]
     key = next(response["key"] for response in requests if response["member"] == core.member_id.hex())
     thread_id = rfq_response.derive_response_thread_id(core.member_id, responder_id, key)
     request = RfqResponseRow(

@@ -155,8 +155,15 @@ _MEMBER = "81c5603e000729831d657f5aebc033fa4db54f45"
 _ITEM = {"member": _MEMBER, "sku": "FLOUR", "packs": 2}
 _CUSTOMER = {"name": "Anna", "address": "Mill Lane 1", "postcode": "1234", "city": "Bern", "country": "CH"}
 _REQUEST_BODIES: tuple[dict[str, Any], ...] = (
-    {"text": "2 kg flour\nmilk", "choices": {"milk": {"only": ["7"], "never": []}}, "criteria": ["fair"]},
-    {"text": "eggs", "end": "46.9,7.4", "leave": "2027-03-14T09:30", "by": "bike", "stops": 3, "budget_minor": 5000},
+    {"text": "2 kg flour\nmilk", "preferences": {"milk": {"only": ["7"], "exclude": []}}, "criteria": ["fair"]},
+    {
+        "text": "eggs",
+        "end": "46.9,7.4",
+        "departure": "2027-03-14T09:30",
+        "vehicle": "bike",
+        "max_stops": 3,
+        "budget_minor": 5000,
+    },
     {"items": [_ITEM], "ways": {_MEMBER: "parcel"}, "country": "CH", "together": True},
     {"orders": [{"member": _MEMBER, "items": [{"sku": "FLOUR", "packs": 2}], "most": 700}], "person": _CUSTOMER},
     {"order": "7" * 64, "step": "say", "data": {"text": "When do you come?"}},

@@ -6,26 +6,28 @@ from typing import Any
 
 import click
 
+from coopnode.catalog.schemas import RfqSchema
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.shopping.rpc_schemas import AddRfq, ListRfqs, RemoveRfq
 
 SHORT_ID_LENGTH = 12
 
 
 @click.group("rfq")
-@with_examples("coopnode rfq add '200 kg rye' --text 'organic, from this year'", "coopnode rfq list")
+@with_examples("coopnode rfq add '200 kg rye' --description 'organic, from this year'", "coopnode rfq list")
 def rfq() -> None:
     """Post and respond to requests for quotation."""
 
 
 @rfq.command("add")
-@click.argument("what", metavar="REQUEST")
-@click.option("--text", default="", help="Description.")
+@click.argument("item")
+@click.option("--description", default="", help="Description.")
 @click.option(
     "--days", default=30, show_default=True, type=click.IntRange(1, 366), help="Days until the request expires."
 )
 @click.option("--purpose", default="", help="The intended purpose, if you do not know which product you need.")
-@click.option("--where", default="", help="Where you need it.")
+@click.option("--location", default="", help="Where you need it.")
 @click.option("--budget", default="", help="Budget, such as '1200 EUR'.")
 @click.option(
     "--kind", type=click.Choice(["help", "offer"]), help="Ask for help or offer it, instead of requesting a product."
@@ -33,25 +35,46 @@ def rfq() -> None:
 @json_option
 @with_examples(
     "coopnode rfq add '200 kg rye'",
-    "coopnode rfq add 'less energy' --purpose 'Halve the bill of our ovens' --budget '12000 EUR' --where Basel",
+    "coopnode rfq add 'less energy' --purpose 'Halve the bill of our ovens' --budget '12000 EUR' --location Basel",
     "coopnode rfq add 'setting up a node' --kind offer",
 )
 @pass_state
-def add_request(state: CliContext, /, what: str, kind: str | None, *, as_json: bool, **fields: Any) -> None:
-    """Post a public request, written like a shopping list line."""
-    response = state.call("rfq.add", what=what, kind=kind or "", **fields)
-    output.legacy_print_published(response, f"Posted request: {response['title']}", as_json=as_json)
+def add_request(
+    state: CliContext,
+    item: str,
+    *,
+    description: str,
+    days: int,
+    purpose: str,
+    location: str,
+    budget: str,
+    kind: str | None,
+    as_json: bool,
+) -> None:
+    """Post a public request for ITEM, written like a shopping list line."""
+    response = state.execute(
+        AddRfq(
+            item=item,
+            description=description,
+            days=days,
+            purpose=purpose,
+            location=location,
+            budget=budget,
+            kind=kind or "",
+        )
+    )
+    output.print_published(response, f"Posted request: {response.title}", as_json=as_json)
 
 
 @rfq.command("remove")
-@click.argument("what", metavar="REQUEST")
+@click.argument("request")
 @json_option
 @with_examples("coopnode rfq remove rye")
 @pass_state
-def remove_request(state: CliContext, what: str, *, as_json: bool) -> None:
+def remove_request(state: CliContext, request: str, *, as_json: bool) -> None:
     """Withdraw a request."""
-    response = state.call("rfq.remove", what=what)
-    output.legacy_print_published(response, f"Withdrew request: {what}", as_json=as_json)
+    response = state.execute(RemoveRfq(request))
+    output.print_published(response, f"Withdrew request: {request}", as_json=as_json)
 
 
 @rfq.command("list")
@@ -60,31 +83,29 @@ def remove_request(state: CliContext, what: str, *, as_json: bool) -> None:
 @pass_state
 def list_requests(state: CliContext, *, as_json: bool) -> None:
     """List all members' requests."""
-    response = state.call("rfq.list")
+    response = state.execute(ListRfqs())
     if as_json:
         output.print_json(response)
         return
     for kind, heading in (("", ""), ("help", "Help wanted:"), ("offer", "Help offered:")):
-        rows = [
-            (
-                entry["title"],
-                entry["amount"],
-                entry["where"],
-                (entry["budget"] or {"text": ""})["text"],
-                *_format_author(entry),
-            )
-            for entry in response["wanted"]
-            if entry["kind"] == kind
-        ]
+        rows = [_format_rfq_row(request) for request in response.rfqs if request.kind == kind]
         if rows:
             if heading:
                 output.print_line(heading)
-            output.print_table(("request", ">quantity", "where", ">budget", "member", "posted"), rows)
-    output.print_line(f"{output.pluralize(len(response['wanted']), 'request')}.")
+            output.print_table(("request", ">quantity", "location", ">budget", "member", "posted"), rows)
+    output.print_line(f"{output.pluralize(len(response.rfqs), 'request')}.")
 
 
-def _format_author(entry: dict[str, Any]) -> tuple[str, str]:
-    return entry["member_name"], output.format_age(entry["age_s"])
+def _format_rfq_row(request: RfqSchema) -> tuple[str, ...]:
+    budget = request.budget.text if request.budget else ""
+    return (
+        request.title,
+        request.amount,
+        request.location,
+        budget,
+        request.member_name,
+        output.format_age(request.age_s),
+    )
 
 
 @rfq.command("respond")

@@ -3,16 +3,34 @@
 from __future__ import annotations
 
 import sys
+from collections.abc import Iterable
+from datetime import datetime
 from pathlib import Path
-from typing import Any
+from typing import get_args
 
 import click
 
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.common.errors import InvalidInputError
-
-MODES = ("best", "cheapest", "shortest", "fewest_stops", "delivered")
+from coopnode.shopping.rpc_schemas import (
+    MAX_MEMBER_SOLVER_S,
+    GetShoppingList,
+    ListShoppingLists,
+    MatchShoppingList,
+    PlanShoppingTrip,
+    RemoveShoppingList,
+    SaveShoppingList,
+    SetProductPreference,
+)
+from coopnode.shopping.schemas import (
+    ListCandidateSchema,
+    ListLineSchema,
+    TripModeName,
+    TripPlanSchema,
+    TripPurchaseSchema,
+    VehicleName,
+)
 
 
 @click.group("shopping-list")
@@ -31,11 +49,11 @@ def shopping_list() -> None:
 @pass_state
 def save_list(state: CliContext, name: str, file: str, *, as_json: bool) -> None:
     """Save the list in FILE (- for stdin) under NAME."""
-    response = state.call("shopping_list.keep", name=name, text=_read_list_file(file))
+    response = state.execute(SaveShoppingList(name=name, text=_read_list_file(file)))
     if as_json:
         output.print_json(response)
     else:
-        output.print_line(f"'{response['name']}' has {output.pluralize(response['lines'], 'item')}.")
+        output.print_line(f"'{response.name}' has {output.pluralize(len(response.lines), 'item')}.")
 
 
 @shopping_list.command("remove")
@@ -45,55 +63,67 @@ def save_list(state: CliContext, name: str, file: str, *, as_json: bool) -> None
 @pass_state
 def remove_list(state: CliContext, name: str, *, as_json: bool) -> None:
     """Remove a saved list."""
-    response = state.call("shopping_list.remove", name=name)
+    response = state.execute(RemoveShoppingList(name))
     if as_json:
         output.print_json(response)
     else:
         output.print_line(f"Removed '{name}'.")
 
 
-@shopping_list.command("show")
-@click.argument("name", required=False)
+@shopping_list.command("list")
 @json_option
-@with_examples("coopnode shopping-list show", "coopnode shopping-list show saturday")
+@with_examples("coopnode shopping-list list")
 @pass_state
-def show_lists(state: CliContext, name: str | None, *, as_json: bool) -> None:
-    """Show your saved lists, or the contents of one."""
-    response = state.call("shopping_list.show", name=name)
+def list_saved_lists(state: CliContext, *, as_json: bool) -> None:
+    """List your saved lists."""
+    response = state.execute(ListShoppingLists())
     if as_json:
         output.print_json(response)
-    elif name is not None:
-        output.print_line(response["text"], multiline=True)
-    elif response["lists"]:
-        output.print_table(
-            ("list", "changed"), [(item["name"], output.format_time(item["changed_ms"])) for item in response["lists"]]
-        )
+    elif response.lists:
+        rows = [(saved.name, output.format_time(saved.updated_at_ms)) for saved in response.lists]
+        output.print_table(("list", "updated"), rows)
     else:
         output.print_line("No saved lists. Add one with `coopnode shopping-list add NAME FILE`.")
 
 
-@shopping_list.command("choose")
+@shopping_list.command("show")
+@click.argument("name")
+@json_option
+@with_examples("coopnode shopping-list show saturday")
+@pass_state
+def show_list(state: CliContext, name: str, *, as_json: bool) -> None:
+    """Show the contents of a saved list."""
+    response = state.execute(GetShoppingList(name))
+    if as_json:
+        output.print_json(response)
+    else:
+        output.print_line(response.text, multiline=True)
+
+
+@shopping_list.command("set-preference")
 @click.argument("line")
 @click.option("--only", multiple=True, type=int, help="Accept only this product number. Repeatable.")
-@click.option("--never", multiple=True, type=int, help="Exclude this product number. Repeatable.")
+@click.option("--exclude", multiple=True, type=int, help="Exclude this product number. Repeatable.")
 @json_option
-@with_examples("coopnode shopping-list choose flour --only 8040000000056", "coopnode shopping-list choose flour")
+@with_examples(
+    "coopnode shopping-list set-preference flour --only 8040000000056", "coopnode shopping-list set-preference flour"
+)
 @pass_state
 def set_preference(
-    state: CliContext, line: str, only: tuple[int, ...], never: tuple[int, ...], *, as_json: bool
+    state: CliContext, line: str, only: tuple[int, ...], exclude: tuple[int, ...], *, as_json: bool
 ) -> None:
     """Save your product preference for LINE on all lists.
 
     Without options, the preference is cleared.
     """
-    response = state.call("shopping_list.choose", line=line, only=list(only), never=list(never))
+    response = state.execute(SetProductPreference(line=line, only=only, exclude=exclude))
     if as_json:
         output.print_json(response)
     else:
         output.print_line(
-            f"Saved the preference for '{response['words']}'."
-            if only or never
-            else f"Cleared the preference for '{response['words']}'."
+            f"Saved the preference for '{response.key}'."
+            if only or exclude
+            else f"Cleared the preference for '{response.key}'."
         )
 
 
@@ -108,16 +138,16 @@ def match_list(state: CliContext, file: str, near: str, *, as_json: bool) -> Non
 
     FILE is a text or CSV file, - for stdin, or the name of a saved list.
     """
-    response = state.call("shopping_list.match", **_load_list_arguments(state, file), near=near)
+    response = state.execute(MatchShoppingList(text=_load_list_text(state, file), near=near))
     if as_json:
         output.print_json(response)
         return
     output.print_table(
-        ("item", "best match", "buy", ">cost", "seller", "product"), map(_format_match_row, response["lines"])
+        ("item", "best match", ">quantity", ">cost", "seller", "product"), map(_format_match_row, response.lines)
     )
-    output.print_line(f"{response['found']} of {output.pluralize(len(response['lines']), 'item')} found.")
-    if response["note"]:
-        output.print_note(response["note"])
+    output.print_line(f"{response.found} of {output.pluralize(len(response.lines), 'item')} found.")
+    if response.note:
+        output.print_note(response.note)
 
 
 @shopping_list.command("plan")
@@ -129,113 +159,140 @@ def match_list(state: CliContext, file: str, near: str, *, as_json: bool) -> Non
     help="Start: coordinates such as 52.5163,13.3777, or a town with members. Default: the first shop.",
 )
 @click.option("--to", "end", default="", help="Destination. Default: the start.")
-@click.option("--leave", default="", help="Departure time: 2027-03-14T09:30. Default: when the shops are open.")
+@click.option("--departure", default="", help="Departure time: 2027-03-14T09:30. Default: when the shops are open.")
 @click.option(
-    "--by", type=click.Choice(["car", "bike", "foot"]), default="car", show_default=True, help="Mode of travel."
+    "--vehicle", type=click.Choice(get_args(VehicleName)), default="car", show_default=True, help="Mode of travel."
 )
-@click.option("--mode", type=click.Choice(MODES), default="best", show_default=True, help="What to optimize for.")
-@click.option("--stops", type=click.IntRange(1, 50), help="Maximum number of stops.")
-@click.option("--km", type=click.IntRange(1, 10_000), help="Maximum distance in kilometers.")
-@click.option("--minutes", type=click.IntRange(1, 1_440), help="Maximum duration in minutes.")
+@click.option(
+    "--mode", type=click.Choice(get_args(TripModeName)), default="best", show_default=True, help="What to optimize for."
+)
+@click.option("--max-stops", type=click.IntRange(1, 50), help="Maximum number of stops.")
+@click.option("--max-km", type=click.IntRange(1, 10_000), help="Maximum distance in kilometers.")
+@click.option("--max-minutes", type=click.IntRange(1, 1_440), help="Maximum duration in minutes.")
 @click.option("--budget", help="Maximum cost, including shipping.")
 @click.option("--criterion", "criteria", multiple=True, help="Only sellers that meet this criterion.")
 @click.option(
-    *("--prove", "prove_s"),
-    type=click.IntRange(1, 3_600),
+    "--solver-time",
+    "solver_time_s",
+    type=click.IntRange(1, MAX_MEMBER_SOLVER_S),
     metavar="SECONDS",
     help="Search this long, then report whether a better plan could exist.",
 )
 @json_option
 @with_examples(
     "coopnode shopping-list plan shopping.txt --from 47.05,8.30",
-    "coopnode shopping-list plan saturday --from 47.05,8.30 --mode cheapest --stops 3",
-    "coopnode shopping-list plan saturday --from 47.05,8.30 --prove 60",
+    "coopnode shopping-list plan saturday --from 47.05,8.30 --mode cheapest --max-stops 3",
+    "coopnode shopping-list plan saturday --from 47.05,8.30 --solver-time 60",
 )
 @pass_state
 def plan_route(
-    state: CliContext, /, file: str, *, km: int | None, budget: str | None, as_json: bool, **fields: Any
+    state: CliContext,
+    file: str,
+    *,
+    near: str,
+    end: str,
+    departure: str,
+    vehicle: VehicleName,
+    mode: TripModeName,
+    max_stops: int | None,
+    max_km: int | None,
+    max_minutes: int | None,
+    budget: str | None,
+    criteria: tuple[str, ...],
+    solver_time_s: int | None,
+    as_json: bool,
 ) -> None:
     """Plan a route for the items in FILE, as for `match`."""
-    fields["metres"] = None if km is None else km * 1_000
-    fields["budget_minor"] = None if budget is None else _parse_budget(state, budget)
-    fields["criteria"] = list(fields["criteria"])
-    arguments = {name: value for name, value in fields.items() if value not in (None, "")}
-    response = state.call("shopping_list.plan", **_load_list_arguments(state, file), **arguments)
+    request = PlanShoppingTrip(
+        text=_load_list_text(state, file),
+        near=near,
+        end=end,
+        departure=departure,
+        vehicle=vehicle,
+        mode=mode,
+        max_stops=max_stops,
+        max_distance_m=None if max_km is None else max_km * 1_000,
+        max_minutes=max_minutes,
+        budget_minor=None if budget is None else _parse_budget(state, budget),
+        criteria=criteria,
+        solver_time_s=solver_time_s or 0,
+    )
+    response = state.execute(request)
     if as_json:
         output.print_json(response)
         return
-    best_plan, *_others = response["plans"]
+    best_plan, *_others = response.plans
     print_plan(best_plan)
-    if best_plan["missing"]:
+    if best_plan.missing:
         output.print_note("Your own products are excluded.")
-    if optimality := best_plan["assurance"]:
-        output.print_line(optimality["text"])
-        if optimality["known"] == "no_solver":
+    if optimality := best_plan.optimality:
+        output.print_line(optimality.text)
+        if optimality.status == "no_solver":
             output.print_note(
                 "To prove optimality, install OR-Tools with `pip install 'coopnode[planner]'` and restart the node."
             )
     output.print_line()
     output.print_table(
-        ("by", ">cost", ">km", ">minutes", ">stops", ">missing"), map(_format_plan_row, response["plans"])
+        ("mode", ">cost", ">km", ">minutes", ">stops", ">missing"), map(_format_plan_row, response.plans)
     )
-    if response["note"]:
-        output.print_note(response["note"])
+    if response.note:
+        output.print_note(response.note)
 
 
-def print_plan(route: dict[str, Any]) -> None:
+def print_plan(plan: TripPlanSchema) -> None:
     """Print a plan's stops, shipments and missing items."""
-    for number, stop in enumerate(route["stops"], 1):
-        output.print_line(f"{number}. {stop['member_name']}, {stop['arrive'][-5:]}, {stop['metres'] / 1_000:.1f} km")
-        _print_items(stop["things"])
-    for shipment in route["parcels"]:
+    for number, stop in enumerate(plan.stops, 1):
+        arrival = datetime.fromisoformat(stop.arrival)
+        output.print_line(f"{number}. {stop.member_name}, {arrival:%H:%M}, {stop.distance_m / 1_000:.1f} km")
+        _print_items(stop.items)
+    for shipment in plan.shipments:
         output.print_line(
-            f"{shipment['member_name']} ships by {shipment['way'] or 'delivery'}, {shipment['fee']['text']}"
+            f"{shipment.member_name} ships by {shipment.shipping_method or 'delivery'}, {shipment.fee.text}"
         )
-        _print_items(shipment["things"])
-    for item in route["missing"]:
-        output.print_line(f"Missing: {item['line']}. {item['text']}")
+        _print_items(shipment.items)
+    for item in plan.missing:
+        output.print_line(f"Missing: {item.line}. {item.text}")
 
 
-def _print_items(items: list[dict[str, Any]]) -> None:
+def _print_items(items: Iterable[TripPurchaseSchema]) -> None:
     for item in items:
-        output.print_line(f"   {item['buy']} {item['title']}, {item['cost']['text']}")
+        output.print_line(f"   {item.quantity_text} {item.title}, {item.cost.text}")
 
 
-def _format_plan_row(route: dict[str, Any]) -> tuple[str, ...]:
-    costs = [price["text"] for price in (route["goods"], route["delivery"]) if price and price["minor"]]
+def _format_plan_row(plan: TripPlanSchema) -> tuple[str, ...]:
+    costs = [price.text for price in (plan.subtotal, plan.shipping) if price and price.minor]
     return (
-        route["mode"].replace("_", " "),
+        plan.mode.replace("_", " "),
         " + ".join(costs),
-        f"{route['metres'] / 1_000:.1f}",
-        str(route["seconds"] // 60),
-        str(len(route["stops"])),
-        str(len(route["missing"])),
+        f"{plan.distance_m / 1_000:.1f}",
+        str(plan.duration_s // 60),
+        str(len(plan.stops)),
+        str(len(plan.missing)),
     )
 
 
-def _format_match_row(line: dict[str, Any]) -> tuple[str, ...]:
-    product = min((item for item in line["things"] if item["will_do"]), key=_get_cost_sort_key, default=None)
+def _format_match_row(line: ListLineSchema) -> tuple[str, ...]:
+    product = min((item for item in line.products if item.is_acceptable), key=_get_cost_sort_key, default=None)
     if product is None:
-        return line["raw"], "not available", "", "", "", ""
-    offer = product["offers"][0]
-    more = f" and {product['sellers'] - 1} more" if product["sellers"] > 1 else ""
-    cost = "" if offer["cost"] is None else offer["cost"]["text"]
-    return line["raw"], offer["title"], offer["buy"], cost, offer["member_name"] + more, product["number"]
+        return line.raw, "not available", "", "", "", ""
+    offer = product.offers[0]
+    more = f" and {product.seller_count - 1} more" if product.seller_count > 1 else ""
+    cost = "" if offer.cost is None else offer.cost.text
+    return line.raw, offer.title, offer.quantity_text, cost, offer.member_name + more, product.number
 
 
-def _get_cost_sort_key(product: dict[str, Any]) -> tuple[bool, int]:
-    cost = product["offers"][0]["cost"]
-    return cost is None, 0 if cost is None else cost["minor"]
+def _get_cost_sort_key(product: ListCandidateSchema) -> tuple[bool, int]:
+    cost = product.offers[0].cost
+    return cost is None, 0 if cost is None else cost.minor
 
 
-def _load_list_arguments(state: CliContext, file: str) -> dict[str, Any]:
+def _load_list_text(state: CliContext, file: str) -> str:
     """Return the text of a file, or else of the saved list with that name."""
-    if file != "-" and not Path(file).exists():
-        saved = next((item for item in state.call("shopping_list.show")["lists"] if item["name"] == file), None)
-        if saved is None:
-            raise InvalidInputError("No file or saved list is named '{file}'.", file=file)
-        return {"text": state.call("shopping_list.show", name=file)["text"]}
-    return {"text": _read_list_file(file)}
+    if file == "-" or Path(file).exists():
+        return _read_list_file(file)
+    if not any(saved.name == file for saved in state.execute(ListShoppingLists()).lists):
+        raise InvalidInputError("No file or saved list is named '{file}'.", file=file)
+    return state.execute(GetShoppingList(file)).text
 
 
 def _read_list_file(file: str) -> str:

@@ -6,6 +6,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
+from datetime import datetime
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -32,6 +33,7 @@ from coopnode.governance.labels import format_percent
 from coopnode.governance.members.rpc_schemas import CreateCoop, CreateInvitation, JoinCoop
 from coopnode.node.rpc_schemas import GetStatus, SetProfile
 from coopnode.sales.schemas import MoneyInput, OrderItemInput, SellerCartSchema
+from coopnode.shopping.rpc_schemas import PlanShoppingTrip
 from coopnode.shopping.schemas import ListOfferSchema
 
 COOP_NAME = "Valley Traders"
@@ -191,10 +193,11 @@ class DemoScenario:
     def _plan_trip(self) -> None:
         entry_node = next(node for node in self.nodes if node.shop.dir_name == ENTRY_SHOP)
         with self._timed_step("a shopping list planned as a trip"):
-            plan = entry_node.call("shopping_list.plan", text="\n".join(SHOPPING_LIST), near=TRIP_START)["plans"][0]
-            require_condition(not plan["missing"], "something on the shopping list is missing")
+            plan = entry_node.execute(PlanShoppingTrip(text="\n".join(SHOPPING_LIST), near=TRIP_START)).plans[0]
+            require_condition(not plan.missing, "something on the shopping list is missing")
         output.print_line(
-            f"  {', '.join(SHOPPING_LIST)}: leave at {plan['leave'].replace('T', ' ')}, {plan['metres'] // 1_000} km"
+            f"  {', '.join(SHOPPING_LIST)}: leave at {datetime.fromisoformat(plan.departure):%Y-%m-%d %H:%M}, "
+            f"{plan.distance_m // 1_000} km"
         )
         print_plan(plan)
 
@@ -204,8 +207,11 @@ class DemoScenario:
         with self._timed_step("everything on the list ordered as a guest, in one checkout"):
             client = ApiClient(entry_node.url)
             lines = client.match_shopping_list(ListMatchRequest(text="\n".join(SHOPPING_LIST), near=TRIP_START)).lines
-            best = [_pick_cheapest(product.offers[0] for product in line.things if product.will_do) for line in lines]
-            items = tuple(CartItemInput(member=item.member, sku=item.sku, packs=item.packs) for item in best)
+            best = [
+                _pick_cheapest(product.offers[0] for product in line.products if product.is_acceptable)
+                for line in lines
+            ]
+            items = tuple(CartItemInput(member=item.member, sku=item.sku, packs=item.quantity) for item in best)
             parts = client.estimate_cart(CartEstimateRequest(items=items, near=TRIP_START)).parts
             customer = CustomerInput(name="A guest", address="Mill Lane 9", city="Lower Valley")
             checkout = client.check_out(

@@ -271,7 +271,7 @@ REQUEST_PATTERN = re.compile(
 COLUMN_HEADERS: dict[str, frozenset[str]] = {
     "amount": _word_set("qty quantity amount count number menge anzahl quantité qté nombre nb"),
     "unit": _word_set("unit units einheit unité"),
-    "thing": _word_set(
+    "item": _word_set(
         "item items article product name title description thing ingredient artikel produkt bezeichnung titel was"
         " zutat produit nom désignation ingrédient"
     ),

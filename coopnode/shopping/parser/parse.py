@@ -89,7 +89,9 @@ def parse_list(text: str, max_items: int = MAX_LINES) -> list[ShoppingListLine]:
 
 def _too_long_error() -> InvalidInputError:
     return InvalidInputError(
-        "This list is too long. The limit is {limit:,} lines and {limit2:,} bytes.", limit=MAX_LINES, limit2=MAX_BYTES
+        "This list is too long. The limit is {max_lines:,} lines and {max_bytes:,} bytes.",
+        max_lines=MAX_LINES,
+        max_bytes=MAX_BYTES,
     )
 
 

@@ -20,7 +20,7 @@ _ITEM_AND_COUNT = re.compile(r"([^\W\d][^,;|\t]*[^\W\d])(?:, ?| )([0-9]{1,4})|([
 
 In one line it could be a model; if all lines match, it is a count.
 """
-_PHRASE_COLUMNS = ("amount", "unit", "thing", "code")
+_PHRASE_COLUMNS = ("amount", "unit", "item", "code")
 """Columns in phrase order. Others become notes."""
 
 
@@ -47,7 +47,7 @@ def parse_table(lines: Sequence[str]) -> list[ShoppingListEntry]:
             continue
         cells = [_split_cells(line.strip("| "), delimiter) for line in delimited]
         names = [_classify_header(cell) for cell in cells[0]]
-        has_header = not {"thing", "code"}.isdisjoint(names)
+        has_header = not {"item", "code"}.isdisjoint(names)
         if max(map(len, cells)) <= MAX_COLUMNS and (has_header or delimiter != ","):
             return list(_rows_to_entries(names if has_header else [], cells[has_header:], delimited[has_header:]))
     matches = [_ITEM_AND_COUNT.fullmatch(line.strip()) for line in lines]
@@ -90,5 +90,5 @@ def _infer_columns(cells: Sequence[str]) -> list[tuple[str, str]]:
         if cell.replace(",", "").replace(".", "").isdigit() and len(cell) < 7:
             labeled.append(("" if any(name == "amount" for name, _ in labeled) else "amount", cell))
         else:
-            labeled.append(("unit" if units.find_unit(cell) else "thing", cell))
+            labeled.append(("unit" if units.find_unit(cell) else "item", cell))
     return labeled

@@ -15,13 +15,13 @@ from coopnode.shopping.planner.problem import PlanningMode
 class ShortfallReason(StrEnum):
     """Why a demand is not met."""
 
-    NO_OFFER = "nobody"
+    NO_OFFER = "no_offer"
     """No shop offers it."""
     SOLD_OUT = "sold_out"
     """Total stock is too low, or below the minimum order quantity."""
     OUT_OF_REACH = "out_of_reach"
     """The limits, opening hours or mode rule it out."""
-    TOO_EXPENSIVE = "too_dear"
+    TOO_EXPENSIVE = "too_expensive"
     """It would cost more than its penalty."""
 
 

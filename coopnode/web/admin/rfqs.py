@@ -14,6 +14,7 @@ from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.schemas import Json
 from coopnode.node.registry import require_operation
+from coopnode.shopping.rpc_schemas import AddRfq, RemoveRfq
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 
@@ -35,17 +36,16 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def publish_rfq(_unused: web.Request, form: Form) -> web.StreamResponse:
         """Publish a request to all members."""
-        names = ("text", "purpose", "where", "budget", "kind")
         days = form.get("days", "").strip() or "30"
         if not (days.isascii() and days.isdigit() and len(days) < 5):
             raise InvalidInputError("Enter the number of days as a whole number, such as 30.")
-        fields = {name: form.get(name, "") for name in names}
-        await admin.run_operation("rfq.add", what=form.get("what", ""), days=int(days), **fields)
-        return see_other("/rfqs", done="told")
+        fields = {name: form.get(name, "") for name in ("item", "description", "purpose", "location", "budget", "kind")}
+        await admin.node.execute(AddRfq(days=int(days), **fields))
+        return see_other("/rfqs", done="rfq_published")
 
     async def withdraw_rfq(_unused: web.Request, form: Form) -> web.StreamResponse:
         """Withdraw a request."""
-        await admin.run_operation("rfq.remove", what=form.get("what", ""))
+        await admin.node.execute(RemoveRfq(form.get("rfq", "")))
         return see_other("/rfqs", done="gone")
 
     async def respond_to_rfq(_unused: web.Request, form: Form) -> web.StreamResponse:

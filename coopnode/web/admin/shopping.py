@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
+from coopnode.shopping.rpc_schemas import ListShoppingLists, RemoveShoppingList, SaveShoppingList
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 
 PATH = "/admin/shopping-lists"
@@ -16,17 +17,17 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def show_lists(request: web.Request) -> web.StreamResponse:
         """Show the saved lists."""
-        result = await admin.run_operation("shopping_list.show")
-        return await admin.render_page(request, "admin/shopping_lists.html", lambda *_: result)
+        result = await admin.node.execute(ListShoppingLists())
+        return await admin.render_page(request, "admin/shopping_lists.html", lambda *_: {"lists": result.lists})
 
     async def save_list(_: web.Request, form: Form) -> web.StreamResponse:
         """Save a list under a name."""
-        await admin.run_operation("shopping_list.keep", name=form.get("name", ""), link=form.get("list", ""))
-        return see_other(PATH, done="kept")
+        await admin.node.execute(SaveShoppingList(name=form.get("name", ""), encoded=form.get("list", "")))
+        return see_other(PATH, done="list_saved")
 
     async def remove_list(_: web.Request, form: Form) -> web.StreamResponse:
         """Delete a saved list."""
-        await admin.run_operation("shopping_list.remove", name=form.get("name", ""))
+        await admin.node.execute(RemoveShoppingList(form.get("name", "")))
         return see_other(PATH, done="gone")
 
     yield admin.page_route(PATH, show_lists)

@@ -31,8 +31,8 @@ from coopnode.core.rpc import parse_member_id
 from coopnode.goal_rooms import testimonials
 from coopnode.governance.views import GovernanceView
 from coopnode.node.runtime import NodeRuntime
-from coopnode.shopping import labels as shopping_labels
 from coopnode.shopping import rfqs as shopping_rfqs
+from coopnode.shopping import views as shopping_views
 from coopnode.storage import Transaction
 from coopnode.web.api import endpoints, openapi
 from coopnode.web.api.routing import bind_operation, parse_query
@@ -318,8 +318,8 @@ def get_rfq_page(
     rfqs, now_ms = shopping_rfqs.list_rfqs(tx, node.context, catalog), node.context.env.now_ms()
     if help_last:
         rfqs.sort(key=lambda rfq: ("", shopping_rfqs.HELP_REQUEST, shopping_rfqs.HELP_OFFER).index(rfq.kind))
-    items = [shopping_labels.serialize_rfq(rfq, now_ms) for rfq in rfqs[offset : offset + limit]]
-    return {"total": len(rfqs), "limit": limit, "offset": offset, "wanted": items}
+    items = [shopping_views.serialize_rfq(rfq, now_ms) for rfq in rfqs[offset : offset + limit]]
+    return {"total": len(rfqs), "limit": limit, "offset": offset, "rfqs": items}
 
 
 def require_coop(node: NodeRuntime) -> CoopMembership:

@@ -196,7 +196,7 @@ PROVED_LISTING: ApiEndpoint[ApiResponse] = ApiEndpoint(
     can_return_404=True,
 )
 RFQS = ApiEndpoint(
-    "wanted", "/api/v1/rfqs", "List requests for quotation.", catalog_schemas.RfqListResponse, PaginationRequest
+    "rfqs", "/api/v1/rfqs", "List requests for quotation.", catalog_schemas.RfqListResponse, PaginationRequest
 )
 SHOPPING_LIST_MATCH = ApiEndpoint(
     "list_match",

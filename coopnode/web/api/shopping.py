@@ -5,169 +5,171 @@ Submitted lists are not stored. The web pages use the same `ShoppingService`.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from decimal import Decimal
-from typing import Annotated, TypeVar
+from collections.abc import Callable, Iterator
+from typing import TypeVar
 
 import msgspec
 from aiohttp import web
-from msgspec import Meta
 
 from coopnode.catalog import locations
 from coopnode.catalog.models import SearchLocation, SearchQuery
 from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.schemas import CoverageSchema
 from coopnode.common.errors import InvalidInputError
+from coopnode.common.i18n import Message
 from coopnode.common.schemas import Json, to_json
-from coopnode.core.context import NodeContext
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.governance import parameters
 from coopnode.shopping import opening_hours
 from coopnode.shopping import operations as shopping_operations
 from coopnode.shopping import views as shopping_views
 from coopnode.shopping.match_models import LinePreference
-from coopnode.shopping.models import ShoppingList, serialize_preferences
+from coopnode.shopping.models import ShoppingList
 from coopnode.shopping.planner.problem import PlanningMode
 from coopnode.shopping.problem_builder import TravelVehicle, TripOptions
-from coopnode.shopping.schemas import ListChoiceInput, ListMatchRequest, TripPlanRequest
-from coopnode.storage import Transaction
+from coopnode.shopping.rpc_schemas import MatchShoppingList, PlanShoppingTrip
+from coopnode.shopping.schemas import ListMatchRequest, ListMatchResponse, TripPlanRequest, TripPlanResponse
 from coopnode.web.api import catalog, endpoints
 from coopnode.web.api.routing import bind_operation, parse_json_body
 from coopnode.web.services import listings
 from coopnode.web.services.shopping import ShoppingService
 
-RequestT = TypeVar("RequestT", bound=ListMatchRequest)
-MAX_MEMBER_SOLVER_S = 3_600
-
-
-class MemberTripRequest(TripPlanRequest, frozen=True, kw_only=True):
-    """A trip request from the node's own member, which may use more solver time."""
-
-    prove_s: Annotated[int, Meta(ge=0, le=MAX_MEMBER_SOLVER_S)] = 0
+T = TypeVar("T")
 
 
 def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingService) -> Iterator[web.RouteDef]:
     """Return the shopping list API routes."""
+    api = ShoppingApi(node, cache, shopping)
 
     async def handle_match(request: web.Request) -> web.Response:
         """Return the offers that match a shopping list."""
-        body = await parse_json_body(request, ListMatchRequest)
-        return no_store_json_response(await match_shopping_list(node, cache, shopping, body))
+        return no_store_json_response(await api.match_for_guest(await parse_json_body(request, ListMatchRequest)))
 
     async def handle_plan(request: web.Request) -> web.Response:
         """Plan a trip for a shopping list."""
-        body = await parse_json_body(request, TripPlanRequest)
-        return no_store_json_response(await plan_shopping_trip(node, cache, shopping, body))
+        return no_store_json_response(await api.plan_for_guest(await parse_json_body(request, TripPlanRequest)))
 
     yield from bind_operation(endpoints.SHOPPING_LIST_MATCH, handle_match)
     yield from bind_operation(endpoints.SHOPPING_LIST_PLAN, handle_plan)
 
 
-async def match_shopping_list(
-    node: NodeRuntime,
-    cache: CatalogCache,
-    shopping: ShoppingService,
-    body: ListMatchRequest,
-    excluded_seller: bytes | None = None,
-) -> Json:
-    """Return the offers that match a list, ignoring `excluded_seller`. Raises InvalidInputError."""
-    catalog.require_coop(node)
-    matches = await shopping.match_list(_to_shopping_list(body), _to_search_query(body, excluded_seller))
+class ShoppingApi:
+    """Serves match and plan requests from the public API and the control socket. Methods raise NodeError.
 
-    def build(tx: Transaction) -> Json:
-        catalog = CatalogReader(tx, node.context, cache)
-        return {"coverage": catalog.get_coverage(), "note": listings.get_partial_replica_note(node, catalog)}
+    Requests from the node's own member use their saved preferences, may name towns and exclude their own products.
+    """
 
-    lines = [shopping_views.serialize_line_match(match) for match in matches]
-    return {"lines": lines, "found": sum(line["found"] for line in lines), **await node.read(build)}
+    def __init__(self, node: NodeRuntime, cache: CatalogCache, shopping: ShoppingService) -> None:
+        self._node = node
+        self._cache = cache
+        self._shopping = shopping
 
+    async def match_for_guest(self, request: ListMatchRequest) -> ListMatchResponse:
+        """Return the offers that match a list."""
+        catalog.require_coop(self._node)
+        query = SearchQuery(near=parse_location(request.near), criteria=request.criteria)
+        return await self._match(_to_shopping_list(request), query)
 
-async def plan_shopping_trip(
-    node: NodeRuntime,
-    cache: CatalogCache,
-    shopping: ShoppingService,
-    body: TripPlanRequest,
-    excluded_seller: bytes | None = None,
-) -> Json:
-    """Return trip plans for a list, ignoring `excluded_seller`. Raises InvalidInputError."""
-    catalog.require_coop(node)
-    trip = TripOptions(
-        parse_location(body.near),
-        parse_location(body.end),
-        opening_hours.parse_local_time(body.leave) if body.leave else None,
-        TravelVehicle(body.by),
-        body.stops,
-        body.metres,
-        body.minutes,
-        body.budget_minor,
-    )
-    selected_mode = PlanningMode(body.mode)
-    matches = await shopping.match_list(_to_shopping_list(body), _to_search_query(body, excluded_seller))
-    plans = await shopping.plan_trip(matches, trip, selected_mode, body.prove_s)
-    note = await node.read(lambda tx: listings.get_partial_replica_note(node, CatalogReader(tx, node.context, cache)))
-    return {
-        "plans": [
-            shopping_views.serialize_trip(plans[mode])
-            for mode in sorted(PlanningMode, key=lambda candidate: candidate is not selected_mode)
-        ],
-        "note": note,
-    }
+    async def plan_for_guest(self, request: TripPlanRequest) -> TripPlanResponse:
+        """Return trip plans for a list."""
+        catalog.require_coop(self._node)
+        trip = _to_trip_options(request, parse_location(request.near), parse_location(request.end))
+        return await self._plan(request, _to_shopping_list(request), trip, excluded_seller=None)
 
+    async def match_for_member(self, request: MatchShoppingList) -> ListMatchResponse:
+        """Return the other members' offers that match a list."""
+        shopping_list = await self._load_member_list(request.text)
+        query = SearchQuery(near=await self._locate(request.near), excluded_seller=self._node.context.member_id)
+        return await self._match(shopping_list, query)
 
-async def parse_member_request(
-    node: NodeRuntime, cache: CatalogCache, arguments: Json, request_type: type[RequestT]
-) -> RequestT:
-    """Parse the member's CLI input and add their saved product choices. Raises InvalidInputError."""
-    if not ShoppingList(str(arguments.get("text", ""))).parse_lines():
-        raise InvalidInputError("The shopping list is empty.")
-    arguments = await node.read(
-        lambda tx: _normalize_arguments(node.context, CatalogReader(tx, node.context, cache), arguments)
-    )
-    saved = serialize_preferences(await node.read(shopping_operations.load_preferences))
-    saved_choices = {
-        key: {"only": list(map(str, only)), "never": list(map(str, never))} for key, (only, never) in saved.items()
-    }
-    try:
-        return msgspec.convert({**arguments, "choices": saved_choices | arguments.get("choices", {})}, request_type)
-    except msgspec.ValidationError as error:
-        raise InvalidInputError("Invalid request: {reason}.", reason=error) from None
-
-
-def _normalize_arguments(context: NodeContext, catalog: CatalogReader, arguments: Json) -> Json:
-    """Convert locations, times and criteria to the API's format. Raises InvalidInputError."""
-    normalized = dict(arguments)
-    for name in ("near", "end"):
-        if text := str(arguments.get(name, "")).strip():
-            coordinates = locations.parse_coordinates(text) or locations.locate_town(text, catalog.list_members())
-            if coordinates is None:
+    async def plan_for_member(self, request: PlanShoppingTrip) -> TripPlanResponse:
+        """Return trip plans for buying a list from the other members."""
+        shopping_list = await self._load_member_list(request.text)
+        trip = _to_trip_options(request, await self._locate(request.near), await self._locate(request.end))
+        adopted = parameters.get_criteria(self._node.context.require_membership().roster.policy)
+        for name in request.criteria:
+            if name not in adopted:
                 raise InvalidInputError(
-                    "No member is located in '{text}'. Enter another town, or coordinates such as 47.05,8.30.",
-                    text=text[:60],
+                    "'{name}' is not a criterion adopted by the members. Available: {available}.",
+                    name=name[:60],
+                    available=", ".join(adopted) or Message("none"),
                 )
-            normalized[name] = ",".join(f"{Decimal(value).scaleb(-7):f}" for value in coordinates)
-    if text := str(arguments.get("leave", "")).strip():
-        normalized["leave"] = opening_hours.parse_local_time(text).isoformat(timespec="minutes")
-    adopted = parameters.get_criteria(context.require_membership().roster.policy)
-    for name in arguments.get("criteria", ()):
-        if name not in adopted:
-            available = ", ".join(adopted) or "none"
-            raise InvalidInputError(
-                "'{name}' is not a criterion adopted by the members. Available: {available}.",
-                name=name[:60],
-                available=available,
+        return await self._plan(request, shopping_list, trip, excluded_seller=self._node.context.member_id)
+
+    async def _match(self, shopping_list: ShoppingList, query: SearchQuery) -> ListMatchResponse:
+        lines = tuple(map(shopping_views.serialize_line_match, await self._shopping.match_list(shopping_list, query)))
+        return await self._read_catalog(
+            lambda reader: ListMatchResponse(
+                lines=lines,
+                found=sum(line.found for line in lines),
+                coverage=msgspec.convert(reader.get_coverage(), CoverageSchema),
+                note=listings.get_partial_replica_note(self._node, reader),
             )
-    return normalized
+        )
+
+    async def _plan(
+        self,
+        request: TripPlanRequest | PlanShoppingTrip,
+        shopping_list: ShoppingList,
+        trip: TripOptions,
+        *,
+        excluded_seller: bytes | None,
+    ) -> TripPlanResponse:
+        query = SearchQuery(near=trip.start, criteria=request.criteria, excluded_seller=excluded_seller)
+        matches, selected_mode = await self._shopping.match_list(shopping_list, query), PlanningMode(request.mode)
+        plans = await self._shopping.plan_trip(matches, trip, selected_mode, request.solver_time_s)
+        modes = sorted(PlanningMode, key=lambda mode: mode is not selected_mode)
+        return TripPlanResponse(
+            plans=tuple(shopping_views.serialize_trip(plans[mode]) for mode in modes),
+            note=await self._read_catalog(lambda reader: listings.get_partial_replica_note(self._node, reader)),
+        )
+
+    async def _load_member_list(self, text: str) -> ShoppingList:
+        if not ShoppingList(text).parse_lines():
+            raise InvalidInputError("The shopping list is empty.")
+        self._node.context.require_membership()
+        return ShoppingList(text, await self._node.read(shopping_operations.load_preferences))
+
+    async def _locate(self, text: str) -> SearchLocation | None:
+        """Parse coordinates or the name of a town with members, or return None for ""."""
+        if not (text := text.strip()):
+            return None
+        coordinates = locations.parse_coordinates(text) or await self._read_catalog(
+            lambda reader: locations.locate_town(text, reader.list_members())
+        )
+        if coordinates is None:
+            raise InvalidInputError(
+                "No member is located in '{text}'. Enter another town, or coordinates such as 47.05,8.30.",
+                text=text[:60],
+            )
+        return SearchLocation(*coordinates)
+
+    async def _read_catalog(self, read: Callable[[CatalogReader], T]) -> T:
+        return await self._node.read(lambda tx: read(CatalogReader(tx, self._node.context, self._cache)))
 
 
-def _to_shopping_list(body: ListMatchRequest) -> ShoppingList:
-    return ShoppingList(body.text, {key: _to_choice(choice) for key, choice in body.choices.items()})
+def _to_shopping_list(request: ListMatchRequest) -> ShoppingList:
+    preferences = {
+        key: LinePreference(frozenset(map(int, preference.only)), frozenset(map(int, preference.exclude)))
+        for key, preference in request.preferences.items()
+    }
+    return ShoppingList(request.text, preferences)
 
 
-def _to_choice(choice: ListChoiceInput) -> LinePreference:
-    return LinePreference(frozenset(map(int, choice.only)), frozenset(map(int, choice.never)))
-
-
-def _to_search_query(body: ListMatchRequest, excluded_seller: bytes | None) -> SearchQuery:
-    return SearchQuery(near=parse_location(body.near), criteria=body.criteria, excluded_seller=excluded_seller)
+def _to_trip_options(
+    request: TripPlanRequest | PlanShoppingTrip, start: SearchLocation | None, end: SearchLocation | None
+) -> TripOptions:
+    departure = request.departure.strip()
+    return TripOptions(
+        start,
+        end,
+        opening_hours.parse_local_time(departure) if departure else None,
+        TravelVehicle(request.vehicle),
+        request.max_stops,
+        request.max_distance_m,
+        request.max_minutes,
+        request.budget_minor,
+    )
 
 
 def parse_location(text: str) -> SearchLocation | None:
@@ -180,6 +182,6 @@ def parse_location(text: str) -> SearchLocation | None:
     return SearchLocation(*coordinates)
 
 
-def no_store_json_response(value: Json) -> web.Response:
+def no_store_json_response(value: Json | msgspec.Struct) -> web.Response:
     """Return a JSON response that must not be cached."""
     return web.Response(text=to_json(value), content_type=endpoints.JSON, headers={"Cache-Control": "no-store"})

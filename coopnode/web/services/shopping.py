@@ -81,27 +81,28 @@ class ShoppingService:
         return matches
 
     async def plan_trip(
-        self, matches: Sequence[LineMatch], trip: TripOptions, mode: PlanningMode, prove_s: int = 0
+        self, matches: Sequence[LineMatch], trip: TripOptions, mode: PlanningMode, solver_time_s: int = 0
     ) -> Mapping[PlanningMode, ShoppingTrip]:
         """Return a plan for every mode, spending the most time on `mode`.
 
-        With `prove_s`, also run the exact solver for that many seconds and report the optimality gap. Raises NodeError
+        With `solver_time_s`, also run the exact solver for that long and report the optimality gap. Raises NodeError
         if too many solvers are running.
         """
-        task = await self._node.read(self._build_planning_task, matches, trip)
+        trip_problem = await self._node.read(self._build_trip_problem, matches, trip)
         if server := self._node.context.config.route_server:
-            task = await add_road_distances(task, server)
+            trip_problem = await add_road_distances(trip_problem, server)
         requests = [
             PlanRequest(candidate, SELECTED_MODE_BUDGET_MS if candidate is mode else OTHER_MODE_BUDGET_MS)
             for candidate in PlanningMode
         ]
         plans = {
-            plan.mode: build_shopping_trip(task, plan) for plan in await self._planner.plan(task.problem, requests)
+            plan.mode: build_shopping_trip(trip_problem, plan)
+            for plan in await self._planner.plan(trip_problem.problem, requests)
         }
-        if prove_s:
-            plan = await self._solve_exactly(task.problem, mode, prove_s)
+        if solver_time_s:
+            plan = await self._solve_exactly(trip_problem.problem, mode, solver_time_s)
             plans[mode] = build_shopping_trip(
-                task, plan, assess_optimality(task, plan, has_solver=is_solver_available())
+                trip_problem, plan, assess_optimality(trip_problem, plan, has_solver=is_solver_available())
             )
         return plans
 
@@ -111,14 +112,14 @@ class ShoppingService:
             await asyncio.gather(self._warmup_task, return_exceptions=True)
         await asyncio.gather(*(planner.close() for planner in (self._planner, *self._solvers)))
 
-    async def _solve_exactly(self, problem: PurchaserProblem, mode: PlanningMode, prove_s: int) -> PurchasePlan:
+    async def _solve_exactly(self, problem: PurchaserProblem, mode: PlanningMode, solver_time_s: int) -> PurchasePlan:
         """Return a plan with its optimality bound. Uses a dedicated process so other plans are not delayed."""
         if len(self._solvers) >= MAX_CONCURRENT_SOLVERS:
             raise NodeError("Too many routes are being optimized. Try again in a moment.", status=503, code="busy")
         solver = PlannerClient()
         self._solvers.add(solver)
         try:
-            (plan,) = await solver.plan(problem, [PlanRequest(mode, prove_ms=1_000 * prove_s)])
+            (plan,) = await solver.plan(problem, [PlanRequest(mode, prove_ms=1_000 * solver_time_s)])
         finally:
             await solver.close()
             self._solvers.discard(solver)
@@ -138,7 +139,7 @@ class ShoppingService:
             self._matcher.match_line(tx, catalog, line, shopping_list.get_preference(line), query) for line in lines
         ]
 
-    def _build_planning_task(self, tx: Transaction, matches: Sequence[LineMatch], trip: TripOptions) -> TripProblem:
+    def _build_trip_problem(self, tx: Transaction, matches: Sequence[LineMatch], trip: TripOptions) -> TripProblem:
         catalog = CatalogReader(tx, self._node.context, self._cache)
         sellers: dict[str, TripSeller] = {}
 

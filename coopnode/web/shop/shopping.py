@@ -47,7 +47,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
             cache,
             request,
             "shop/shopping_list.html",
-            lambda *_unused: {"text": "", "error_message": "", "to": PATH},
+            lambda *_unused: {"text": "", "error_message": "", "shared_link_action": PATH},
         )
 
     async def show_matches(request: web.Request) -> web.Response:
@@ -55,7 +55,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
         form: MultiForm = {}
         try:
             form = await read_multi_form(request)
-            shopping_list = await apply_saved_choices(request, form, parse_list_form(form))
+            shopping_list = await apply_saved_preferences(request, form, parse_list_form(form))
             buyer_id = await auth.get_buyer_id(request)
             matches = await shopping.match_list(
                 shopping_list, SearchQuery(excluded_seller=buyer_id), for_member=buyer_id is not None
@@ -67,14 +67,14 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
                 cache,
                 request,
                 "shop/shopping_list.html",
-                lambda *_unused: {"text": text, "error_message": error_message, "to": PATH},
+                lambda *_unused: {"text": text, "error_message": error_message, "shared_link_action": PATH},
                 status=400,
             )
 
-        def build(_tables: Transaction, catalog: CatalogReader) -> Json:
+        def build(_tx: Transaction, catalog: CatalogReader) -> Json:
             return {
-                "brought": shopping_list,
-                "link_text": shopping_models.encode_list_link(shopping_list),
+                "shopping_list": shopping_list,
+                "encoded_list": shopping_models.encode_list_link(shopping_list),
                 "matches": matches,
                 "found": sum(bool(match.acceptable_products) for match in matches),
                 "total": _get_cheapest_total(matches),
@@ -84,7 +84,9 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
 
         return await render_page(node, cache, request, "shop/list_matches.html", build)
 
-    async def apply_saved_choices(request: web.Request, form: MultiForm, shopping_list: ShoppingList) -> ShoppingList:
+    async def apply_saved_preferences(
+        request: web.Request, form: MultiForm, shopping_list: ShoppingList
+    ) -> ShoppingList:
         """Save the member's product choices and merge in earlier ones. Guests' choices exist only in their link."""
         if not await auth.is_authorized_form(request, _get_text(form, csrf.CSRF_FIELD)):
             return shopping_list
@@ -92,8 +94,8 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
         if any(name.startswith("shown") for name in form):
             await node.write(shopping_operations.save_preferences, shopping_list, sorted(keys))
         saved = {
-            key: choice
-            for key, choice in (await node.read(shopping_operations.load_preferences)).items()
+            key: preference
+            for key, preference in (await node.read(shopping_operations.load_preferences)).items()
             if key in keys
         }
         return replace(shopping_list, preferences=saved | dict(shopping_list.preferences))
@@ -134,10 +136,10 @@ def parse_list_form(form: MultiForm) -> ShoppingList:
         raise InvalidInputError("Enter the items you need, one per line.")
     for index, line in enumerate(shopping_list.parse_lines()):
         if shown := _get_product_numbers(form, f"shown{index}"):
-            selected = _get_product_numbers(form, f"take{index}")
-            if selected != _get_product_numbers(form, f"ticked{index}"):
-                choice = LinePreference() if selected == shown else LinePreference(selected, shown - selected)
-                shopping_list = shopping_list.with_preference(line, choice)
+            selected = _get_product_numbers(form, f"selected{index}")
+            if selected != _get_product_numbers(form, f"preselected{index}"):
+                preference = LinePreference() if selected == shown else LinePreference(selected, shown - selected)
+                shopping_list = shopping_list.with_preference(line, preference)
     return shopping_list
 
 

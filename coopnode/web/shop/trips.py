@@ -40,9 +40,9 @@ from coopnode.web.shop.shopping import MultiForm, parse_list_form, read_multi_fo
 PATH = "/list/plan"
 GUEST_SOLVER_S = 10
 """Exact solver time allowed for a guest."""
-FIELDS = ("near", "end", "leave", "by", "stops", "km", "minutes", "budget", "mode", "prove")
+FIELDS = ("near", "end", "departure", "vehicle", "max_stops", "max_km", "max_minutes", "budget", "mode", "optimize")
 """The trip form's fields, other than criteria."""
-_MAX_LIMITS = {"stops": 50, "km": 1_000, "minutes": 1_440, "budget": 1_000_000}
+_MAX_LIMITS = {"max_stops": 50, "max_km": 1_000, "max_minutes": 1_440, "budget": 1_000_000}
 START_ANCHOR, END_ANCHOR = "#start", "#end"
 
 
@@ -73,25 +73,24 @@ class TripForm:
         return TripOptions(
             self._parse_location(catalog, "near"),
             self._parse_location(catalog, "end"),
-            opening_hours.parse_local_time(self["leave"]) if self["leave"] else None,
-            next((vehicle for vehicle in TravelVehicle if vehicle.value == self["by"]), TravelVehicle.CAR),
-            limits["stops"],
-            None if limits["km"] is None else limits["km"] * 1_000,
-            limits["minutes"],
+            opening_hours.parse_local_time(self["departure"]) if self["departure"] else None,
+            next((vehicle for vehicle in TravelVehicle if vehicle.value == self["vehicle"]), TravelVehicle.CAR),
+            limits["max_stops"],
+            None if limits["max_km"] is None else limits["max_km"] * 1_000,
+            limits["max_minutes"],
             None if limits["budget"] is None else limits["budget"] * 10 ** currency_exponent(currency),
         )
 
-    def to_query_string(self, leave: str) -> str:
+    def to_query_string(self, departure: str) -> str:
         """Encode the form as a query string with the given departure time."""
-        values = {**self.fields, "leave": leave}
+        values = {**self.fields, "departure": departure}
         return urlencode([*values.items(), *(("criterion", criterion) for criterion in self.criteria)])
 
     def _parse_location(self, catalog: CatalogReader, name: str) -> SearchLocation | None:
         text = self[name]
         location = resolve_location(catalog, text) if text else None
         if text and location is None:
-            message = "No member is located in “{place}”. Enter another town or coordinates."
-            raise InvalidInputError(_(message, place=text))
+            raise InvalidInputError("No member is located in “{place}”. Enter another town or coordinates.", place=text)
         return location
 
     def _parse_limit(self, name: str) -> int | None:
@@ -114,7 +113,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
             cache,
             request,
             "shop/shopping_list.html",
-            lambda *_unused: {"text": "", "error_message": "", "to": PATH},
+            lambda *_unused: {"text": "", "error_message": "", "shared_link_action": PATH},
         )
 
     async def show_plan(request: web.Request) -> web.Response:
@@ -133,19 +132,19 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
             START_ANCHOR if trip.end is None else END_ANCHOR,
         ]
 
-        def build(_tables: Transaction, catalog: CatalogReader) -> Json:
-            leave = f"{selected.departure:%Y-%m-%dT%H:%M}"
+        def build(_tx: Transaction, catalog: CatalogReader) -> Json:
+            departure = f"{selected.departure:%Y-%m-%dT%H:%M}"
             return {
-                "link_text": shopping_models.encode_list_link(shopping_list),
-                "said": trip_form,
-                "wanted": len(shopping_list.parse_lines()),
-                "leave": leave,
-                "rest": trip_form.to_query_string(leave),
+                "encoded_list": shopping_models.encode_list_link(shopping_list),
+                "trip_form": trip_form,
+                "item_count": len(shopping_list.parse_lines()),
+                "departure": departure,
+                "query_string": trip_form.to_query_string(departure),
                 "plans": plans,
-                "chosen": selected,
-                "proof_s": GUEST_SOLVER_S,
-                "drawn": trip_map,
-                "way": "" if trip_map is None else member_map.build_route_path(trip_map, stop_anchors),
+                "selected": selected,
+                "solver_time_s": GUEST_SOLVER_S,
+                "trip_map": trip_map,
+                "route_path": "" if trip_map is None else member_map.build_route_path(trip_map, stop_anchors),
                 "criteria": parameters.get_criteria(catalog_api.require_coop(node).roster.policy),
                 "note": listings.get_partial_replica_note(node, catalog),
             }
@@ -159,7 +158,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
             cache,
             request,
             "shop/shopping_list.html",
-            lambda *_unused: {"text": text, "error_message": message, "to": "/list"},
+            lambda *_unused: {"text": text, "error_message": message, "shared_link_action": "/list"},
             status=400,
         )
 
@@ -197,7 +196,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
         return (
             shopping_list,
             trip,
-            await shopping.plan_trip(matches, trip, trip_form.mode, GUEST_SOLVER_S if trip_form["prove"] else 0),
+            await shopping.plan_trip(matches, trip, trip_form.mode, GUEST_SOLVER_S if trip_form["optimize"] else 0),
         )
 
     return [

@@ -1,7 +1,7 @@
 // Opens a shared shopping list, and keeps a trip plan's checked items and URL across reloads. The list is in the URL
 // fragment, which browsers do not send, so it is submitted with a form.
 "use strict";
-const listForm = document.querySelector("form[data-opens]");
+const listForm = document.querySelector("form[data-shared-link-action]");
 const [encodedList, listQuery] = location.hash.slice(1).split("?");
 if (listForm && /^[\w-]+$/.test(encodedList)) {
   for (const control of listForm.elements) control.disabled = true;
@@ -10,7 +10,7 @@ if (listForm && /^[\w-]+$/.test(encodedList)) {
     Object.assign(input, { type: "hidden", name, value });
     listForm.append(input);
   }
-  listForm.action = listForm.dataset.opens;
+  listForm.action = listForm.dataset.sharedLinkAction;
   listForm.submit();
 }
 
@@ -19,10 +19,10 @@ if (plan) {
   const planUrl = `/list/plan#${plan.dataset.plan}`;
   history.replaceState(null, "", planUrl);
   const checkedItems = new Set(JSON.parse(localStorage.getItem(planUrl) ?? "[]"));
-  for (const checkbox of plan.querySelectorAll("[data-tick]")) {
-    checkbox.checked = checkedItems.has(checkbox.dataset.tick);
+  for (const checkbox of plan.querySelectorAll("[data-item]")) {
+    checkbox.checked = checkedItems.has(checkbox.dataset.item);
     checkbox.addEventListener("change", () => {
-      checkedItems[checkbox.checked ? "add" : "delete"](checkbox.dataset.tick);
+      checkedItems[checkbox.checked ? "add" : "delete"](checkbox.dataset.item);
       localStorage.setItem(planUrl, JSON.stringify([...checkedItems]));
     });
   }

@@ -9,12 +9,12 @@ from tests.unit.cli.runner import NodeCli
 
 def test_request_is_posted_updated_and_withdrawn(tmp_path: Path) -> None:
     member = NodeCli(tmp_path).init_node()
-    assert member.invoke("rfq", "add", "200 kg rye", "--text", "organic").stdout == "Posted request: rye\n"
+    assert member.invoke("rfq", "add", "200 kg rye", "--description", "organic").stdout == "Posted request: rye\n"
     assert member.invoke("rfq", "add", "1 plough", "--days", "1").exit_code == 0
     assert member.invoke("rfq", "add", "300 kg Rye").exit_code == 0, (
         "a request for the same product replaces the earlier one"
     )
-    requests = member.run_json("rfq", "list")["wanted"]
+    requests = member.run_json("rfq", "list")["rfqs"]
     assert [(request["title"], request["amount"]) for request in requests] == [
         ("Rye", "300\u00a0kg"),
         ("plough", "1 piece"),
@@ -29,11 +29,15 @@ def test_request_is_posted_updated_and_withdrawn(tmp_path: Path) -> None:
 
 def test_requests_have_a_purpose_and_help_is_listed_separately(tmp_path: Path) -> None:
     member = NodeCli(tmp_path).init_node()
-    options = ("--purpose", "Halve the bill", "--budget", "12000 EUR", "--where", "Basel")
+    options = ("--purpose", "Halve the bill", "--budget", "12000 EUR", "--location", "Basel")
     assert member.invoke("rfq", "add", "less energy", *options).exit_code == 0
     assert member.invoke("rfq", "add", "connecting tills", "--kind", "offer").exit_code == 0
-    (energy,) = [request for request in member.run_json("rfq", "list")["wanted"] if not request["kind"]]
-    assert (energy["purpose"], energy["budget"]["text"], energy["where"]) == ("Halve the bill", "12000.00 EUR", "Basel")
+    (energy,) = [request for request in member.run_json("rfq", "list")["rfqs"] if not request["kind"]]
+    assert (energy["purpose"], energy["budget"]["text"], energy["location"]) == (
+        "Halve the bill",
+        "12000.00 EUR",
+        "Basel",
+    )
     output = member.invoke("rfq", "list").stdout
     assert "Basel" in output.partition("Help offered:")[0]
     assert "connecting tills" in output.partition("Help offered:")[2]

@@ -18,12 +18,12 @@ def member(tmp_path: Path) -> NodeCli:
 
 def test_lists_and_preferences_are_saved(member: NodeCli) -> None:
     file = member.write_file("2 kg flour\nsoap\n", "list.txt")
-    assert "No saved lists" in member.invoke("shopping-list", "show").stdout
+    assert "No saved lists" in member.invoke("shopping-list", "list").stdout
     assert member.invoke("shopping-list", "add", "Saturday", file).stdout == "'Saturday' has 2 items.\n"
-    assert [saved_list["name"] for saved_list in member.run_json("shopping-list", "show")["lists"]] == ["Saturday"]
+    assert [saved_list["name"] for saved_list in member.run_json("shopping-list", "list")["lists"]] == ["Saturday"]
     assert member.run_json("shopping-list", "show", "Saturday")["lines"] == ["2 kg flour", "soap"]
-    assert member.run_json("shopping-list", "choose", "2 kg Flour", "--only", "5")["words"] == "flour"
-    assert "Cleared the preference" in member.invoke("shopping-list", "choose", "flour").stdout
+    assert member.run_json("shopping-list", "set-preference", "2 kg Flour", "--only", "5")["key"] == "flour"
+    assert "Cleared the preference" in member.invoke("shopping-list", "set-preference", "flour").stdout
     assert member.invoke("shopping-list", "remove", "Saturday").exit_code == 0
     assert "List 'Saturday' does not exist" in member.run_failing("shopping-list", "remove", "Saturday")
     assert "list is empty" in member.run_failing("shopping-list", "add", "empty", member.write_file("\n", "empty.txt"))
@@ -33,7 +33,7 @@ def test_lists_and_preferences_are_saved(member: NodeCli) -> None:
 INVALID_PLAN_OPTIONS = (
     (("--from", "Atlantis"), "No member is located in 'Atlantis'"),
     (("--from", "91,8"), "or coordinates such as"),
-    (("--leave", "tomorrow"), "Enter the date and time in this form: 2027-03-14T09:30."),
+    (("--departure", "tomorrow"), "Enter the date and time in this form: 2027-03-14T09:30."),
     (("--criterion", "kind"), "'kind' is not a criterion adopted by the members. Available: none"),
     (("--budget", "0"), "omit --budget"),
     (("--budget", "10 USD"), "not a price in EUR"),
@@ -60,11 +60,11 @@ def test_matching_and_planning_exclude_own_products(miller: NodeCli) -> None:
         assert "2 of 3 items found." in output
         assert "3.40 EUR" in output, "expected the corner shop's price, not the mill's own 3.20"
         assert "The Mill" not in output
-        products = member.run_json("shopping-list", "match", file)["lines"][0]["things"]
-        member.invoke("shopping-list", "choose", "wheat flour", "--only", products[0]["number"])
+        products = member.run_json("shopping-list", "match", file)["lines"][0]["products"]
+        member.invoke("shopping-list", "set-preference", "wheat flour", "--only", products[0]["number"])
         member.invoke("shopping-list", "add", "saturday", file)
-        trip = ("saturday", "--from", "47.06,8.30", "--leave", "2027-03-12T09:00")
-        plan = member.invoke("shopping-list", "plan", *trip, "--prove", "20").stdout
+        trip = ("saturday", "--from", "47.06,8.30", "--departure", "2027-03-12T09:00")
+        plan = member.invoke("shopping-list", "plan", *trip, "--solver-time", "20").stdout
         assert "4\u00a0× Flour, wheat, 500 g, 3.40 EUR" in plan
         assert "Missing: printer toner." in plan
         assert "fewest stops" in plan
@@ -74,7 +74,7 @@ def test_matching_and_planning_exclude_own_products(miller: NodeCli) -> None:
         assert "best possible plan" not in member.invoke("shopping-list", "plan", *trip).stdout
         for args, message in INVALID_PLAN_OPTIONS:
             assert message in member.run_failing("shopping-list", "plan", file, *args)
-        options = ("--from", "47.06, 8.30", "--leave", "2027-03-12 09:00")
+        options = ("--from", "47.06, 8.30", "--departure", "2027-03-12 09:00")
         assert "09:14, 7.2 km" in member.invoke("shopping-list", "plan", file, *options).stdout
         assert "list is empty" in member.run_failing("shopping-list", "plan", member.write_file("Hello!\n", "talk.txt"))
         assert "is a directory" in member.run_failing("shopping-list", "plan", str(member.work_dir))

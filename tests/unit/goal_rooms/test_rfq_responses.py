@@ -17,17 +17,18 @@ from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.goal_rooms import rfq_response
 from coopnode.protocol.messaging import messages
-from coopnode.shopping import rfq_operations
+from coopnode.shopping.rpc_schemas import AddRfq, ListRfqs, RemoveRfq
 from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel
+from tests.support.rpc import rpc
 from tests.unit.goal_rooms.room_environment import RoomEnvironment, create_environment
 
 DAY_MS = 86_400_000
 RFQ = {
-    "what": "less energy for our ovens",
-    "text": "The oven takes 60 % of it.",
+    "item": "less energy for our ovens",
+    "description": "The oven takes 60 % of it.",
     "purpose": "Halve the energy bill",
-    "where": "Basel",
+    "location": "Basel",
     "budget": "12000 EUR",
 }
 
@@ -41,7 +42,7 @@ def room_env(tmp_path: Path) -> Iterator[RoomEnvironment]:
 
 def publish_rfq(house: RoomEnvironment, name: str = "bakery", **fields: Any) -> str:
     """Publish a request, replicate it and return its key."""
-    result = house.net.run_operation(name, rfq_operations.add_rfq, **(fields or RFQ))
+    result = house.net.run_operation(name, rpc(AddRfq), **(fields or RFQ))
     house.net.deliver_all()
     return str(result["key"])
 
@@ -112,9 +113,9 @@ def test_response_after_room_is_closed_starts_a_new_room(room_env: RoomEnvironme
 
 
 def test_help_is_requested_and_offered(room_env: RoomEnvironment) -> None:
-    publish_rfq(room_env, what="someone who connects our till", kind="help")
-    publish_rfq(room_env, "expert", what="connecting tills", kind="offer")
-    requests = room_env.net.run_operation("solar", rfq_operations.list_rfqs)["wanted"]
+    publish_rfq(room_env, item="someone who connects our till", kind="help")
+    publish_rfq(room_env, "expert", item="connecting tills", kind="offer")
+    requests = room_env.net.run_operation("solar", rpc(ListRfqs))["rfqs"]
     assert {(item["title"], item["kind"]) for item in requests} == {
         ("someone who connects our till", "help"),
         ("connecting tills", "offer"),
@@ -160,7 +161,7 @@ def test_requester_is_notified_of_responses(room_env: RoomEnvironment) -> None:
 
 def test_invalid_response_is_rejected(room_env: RoomEnvironment) -> None:
     publish_rfq(room_env)
-    publish_rfq(room_env, what="less energy for lamps")
+    publish_rfq(room_env, item="less energy for lamps")
     for fields, message in (
         ({"member": "solar", "wish": "x"}, "your own request"),
         ({"kind": "gift"}, "must be offer, goal or help"),
@@ -178,7 +179,7 @@ def test_invalid_response_is_rejected(room_env: RoomEnvironment) -> None:
 
 def test_ambiguous_response_selection_is_rejected(room_env: RoomEnvironment) -> None:
     publish_rfq(room_env)
-    publish_rfq(room_env, what="rye")
+    publish_rfq(room_env, item="rye")
     for name, request in (("solar", "rye"), ("solar", "less"), ("heat", "less")):
         send_response(room_env, name, wish=request)
     response_ids = {
@@ -199,7 +200,7 @@ def test_ambiguous_response_selection_is_rejected(room_env: RoomEnvironment) -> 
 def test_response_to_withdrawn_request_is_rejected_and_dropped(room_env: RoomEnvironment) -> None:
     key = publish_rfq(room_env)
     room_env.net.offline.add("solar")  # Solar does not learn that the request was withdrawn.
-    room_env.net.run_operation("bakery", rfq_operations.remove_rfq, what=key)
+    room_env.net.run_operation("bakery", rpc(RemoveRfq), rfq=key)
     room_env.net.offline.clear()
     send_response(room_env, "solar", "Too late")
     assert not room_env.net.run_operation("bakery", rfq_responses.list_rfq_responses)["answers"]
@@ -214,7 +215,7 @@ def test_response_to_withdrawn_request_is_rejected_and_dropped(room_env: RoomEnv
 
 def test_responses_are_rate_limited(room_env: RoomEnvironment, monkeypatch: pytest.MonkeyPatch) -> None:
     publish_rfq(room_env)
-    publish_rfq(room_env, what="rye")
+    publish_rfq(room_env, item="rye")
     monkeypatch.setattr(rfq_responses, "MAX_RESPONSES_PER_DAY", 1)
     monkeypatch.setattr(rfq_responses, "MAX_RESPONSE_REVISIONS", 2)
     for text in ("one", "two", "three"):

@@ -84,7 +84,7 @@ def test_preference_overrides_ranking(shops: ShoppingScenario) -> None:
     assert acceptable_titles(pinned) == ["Wheat flour, 25 kg"]
     assert pinned.products[0].reasons[0] is MatchReason.CHOSEN
     first = before.acceptable_products[0].number
-    without = shops.match("wheat flour", kilos(1), LinePreference(never=frozenset({first})))
+    without = shops.match("wheat flour", kilos(1), LinePreference(exclude=frozenset({first})))
     assert first not in {product.number for product in without.acceptable_products}
     assert without.acceptable_products
 
@@ -104,7 +104,7 @@ def test_unavailable_preference_is_substituted(shops: ShoppingScenario) -> None:
 
 
 @pytest.mark.parametrize(
-    ("words", "wanted", "expected"),
+    ("words", "required", "expected"),
     [
         ("potatoes", LineQuantity(1_500, "KGM"), "1.5\u00a0kg"),
         ("wheat flour", kilos(2), "2\u00a0×"),
@@ -112,14 +112,14 @@ def test_unavailable_preference_is_substituted(shops: ShoppingScenario) -> None:
     ],
 )
 def test_purchase_quantity_is_formatted(
-    shops: ShoppingScenario, words: str, wanted: LineQuantity, expected: str
+    shops: ShoppingScenario, words: str, required: LineQuantity, expected: str
 ) -> None:
-    match = shops.match(words, wanted)
+    match = shops.match(words, required)
     assert shopping_labels.format_offer_quantity(match.acceptable_products[0].best_offer, match.required) == expected
 
 
 @pytest.mark.parametrize(
-    ("wanted", "expected"),
+    ("required", "expected"),
     [
         (LineQuantity(250_000, "GRM"), "250\u00a0g"),
         (LineQuantity(1_500, "LTR"), "1.5\u00a0l"),
@@ -128,8 +128,8 @@ def test_purchase_quantity_is_formatted(
         (None, ""),
     ],
 )
-def test_requested_quantity_is_formatted(shops: ShoppingScenario, wanted: LineQuantity | None, expected: str) -> None:
-    assert shopping_labels.format_required_amount(shops.match("flour", wanted).required) == expected
+def test_requested_quantity_is_formatted(shops: ShoppingScenario, required: LineQuantity | None, expected: str) -> None:
+    assert shopping_labels.format_required_amount(shops.match("flour", required).required) == expected
 
 
 def test_reasons_mention_synonym_and_unstated_attribute(multilingual_shops: ShoppingScenario) -> None:

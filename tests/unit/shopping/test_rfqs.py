@@ -10,8 +10,10 @@ from coopnode.core.context import NodeContext
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import RFQ
 from coopnode.protocol.encoding import encode
-from coopnode.shopping import rfq_operations, rfqs
+from coopnode.shopping import rfqs
+from coopnode.shopping.rpc_schemas import AddRfq
 from coopnode.storage import Transaction
+from tests.support.rpc import rpc
 from tests.unit.web.harness import LocalCoop
 
 
@@ -25,9 +27,9 @@ def visible_rfqs(context: NodeContext) -> list[tuple[str, str]]:
 def test_rfq_is_visible_until_it_expires(tmp_path: Path) -> None:
     coop = LocalCoop(tmp_path)
     anna, bert = coop.create("Anna", "Bert")
-    anna.run_operation(rfq_operations.add_rfq, what="200 kg rye", days=2)
+    anna.run_operation(rpc(AddRfq), item="200 kg rye", days=2)
     coop.clock.ahead_ms += 1_000
-    bert.run_operation(rfq_operations.add_rfq, what="a plough", days=30)
+    bert.run_operation(rpc(AddRfq), item="a plough", days=30)
     coop.sync()
     assert visible_rfqs(bert.core) == visible_rfqs(anna.core) == [("Bert", "plough"), ("Anna", "rye")]
     coop.clock.ahead_ms += 2 * 86_400_000

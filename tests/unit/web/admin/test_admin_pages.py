@@ -374,7 +374,9 @@ async def test_unmatched_list_item_can_become_a_request(node: RunningNode, membe
     assert "Request 3 blue wombats" not in parse_page(await node.request("POST", "/list", data=fields)).text, (
         "guests cannot post requests"
     )
-    assert (await member.post_form("/admin/rfqs", what="3 blue wombats")).headers["Location"] == "/rfqs?done=told"
+    assert (await member.post_form("/admin/rfqs", item="3 blue wombats")).headers[
+        "Location"
+    ] == "/rfqs?done=rfq_published"
     rendered = parse_page(await node.get("/rfqs")).text
     assert "3 pieces blue wombats" in rendered
     assert "Remove" not in rendered
@@ -382,9 +384,9 @@ async def test_unmatched_list_item_can_become_a_request(node: RunningNode, membe
     key = next(
         str(field["value"])
         for tag, field in member_page.tags
-        if tag == "input" and field.get("type") == "hidden" and field["name"] == "what"
+        if tag == "input" and field.get("type") == "hidden" and field["name"] == "rfq"
     )
-    assert (await member.post_form("/admin/rfqs/remove", what=key)).status == 303
+    assert (await member.post_form("/admin/rfqs/remove", rfq=key)).status == 303
     assert "No open requests" in parse_page(await node.get("/rfqs")).text
 
 
@@ -404,19 +406,19 @@ async def test_member_saves_lists_and_selections(node_with_supplier: RunningNode
     node = node_with_supplier
     member = await log_in_admin(node)
     page = parse_page(await member.post_form("/list", text="flour"))
-    numbers = {str(field["value"]) for tag, field in page.tags if tag == "input" and field.get("name") == "take0"}
+    numbers = {str(field["value"]) for tag, field in page.tags if tag == "input" and field.get("name") == "selected0"}
     encoded_list = next(
         str(field["value"]) for tag, field in page.tags if tag == "input" and field.get("name") == "list"
     )
     first = min(numbers)
-    selection = {"shown0": " ".join(numbers), "ticked0": " ".join(numbers), "take0": first}
+    selection = {"shown0": " ".join(numbers), "preselected0": " ".join(numbers), "selected0": first}
     await member.post_form("/list", list=encoded_list, **selection)
 
     again = parse_page(await member.post_form("/list", text="salt\nFLOUR"))
     ticked = [
         field["value"]
         for tag, field in again.tags
-        if tag == "input" and field.get("name") == "take1" and "checked" in field
+        if tag == "input" and field.get("name") == "selected1" and "checked" in field
     ]
     assert ticked == [first], "a saved selection applies to every list"
     guest = parse_page(await node.request("POST", "/list", data={"text": "flour", "form": member.form}))

@@ -8,8 +8,9 @@ from pathlib import Path
 import pytest
 
 from coopnode.protocol.goal_rooms import rfq_response
-from coopnode.shopping import rfq_operations
+from coopnode.shopping.rpc_schemas import AddRfq, ListRfqs
 from coopnode.storage.tables.rfq_responses import RfqResponseRow
+from tests.support.rpc import rpc
 from tests.unit.web.admin.test_admin_pages import log_in_admin
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node
 from tests.unit.web.shop.test_catalog import parse_page
@@ -20,8 +21,8 @@ async def bakery(tmp_path: Path) -> AsyncIterator[RunningNode]:
     """A node in a co-op where a mill requests help and an expert offers it."""
     local_coop = LocalCoop(tmp_path)
     _, mill, expert = local_coop.create("Bakery", "Mill", "Expert")
-    mill.run_operation(rfq_operations.add_rfq, what="someone who connects our till", kind="help", where="Basel")
-    expert.run_operation(rfq_operations.add_rfq, what="connecting tills", kind="offer", days=30)
+    mill.run_operation(rpc(AddRfq), item="someone who connects our till", kind="help", location="Basel")
+    expert.run_operation(rpc(AddRfq), item="connecting tills", kind="offer", days=30)
     local_coop.sync()
     async with running_node(local_coop.shops[0]) as server:
         yield server
@@ -30,9 +31,9 @@ async def bakery(tmp_path: Path) -> AsyncIterator[RunningNode]:
 
 async def test_response_to_a_request_leads_to_a_goal_room(bakery: RunningNode) -> None:
     member = await log_in_admin(bakery)
-    form = {"purpose": "Halve the bill", "where": "Basel", "budget": "12000 EUR", "kind": "", "days": "9"}
-    assert (await member.post_form("/admin/rfqs", what="less energy", **form)).status == 303
-    assert (await member.post_form("/admin/rfqs", what="less energy", days="x")).status == 400
+    form = {"purpose": "Halve the bill", "location": "Basel", "budget": "12000 EUR", "kind": "", "days": "9"}
+    assert (await member.post_form("/admin/rfqs", item="less energy", **form)).status == 303
+    assert (await member.post_form("/admin/rfqs", item="less energy", days="x")).status == 400
     public_text = parse_page(await bakery.get("/rfqs")).text
     for text in ("Halve the bill", "up to €12,000.00", "Help wanted", "Help offered"):
         assert text in public_text
@@ -41,7 +42,7 @@ async def test_response_to_a_request_leads_to_a_goal_room(bakery: RunningNode) -
 
     core = bakery.node.context
     expert = next(response for response in core.require_membership().roster.current if response != core.member_id)
-    key = core.database.read(lambda tables: rfq_operations.list_rfqs(tables, core))[0]["wanted"][0]["key"]
+    key = core.database.read(lambda tables: rpc(ListRfqs)(tables, core))[0]["rfqs"][0]["key"]
     thread_id = rfq_response.derive_response_thread_id(core.member_id, expert, key)
     member_id = RfqResponseRow(thread_id, core.member_id, expert, key, "goal", "Let us see", "panel 1", 1)
     await bakery.node.write(lambda tables: tables.rfq_responses.save(member_id))

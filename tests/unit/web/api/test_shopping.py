@@ -14,7 +14,7 @@ from coopnode.client import ApiClient, ListMatchRequest, TripPlanRequest
 from coopnode.common.errors import NodeError
 from coopnode.shopping.models import ShoppingList
 from coopnode.shopping.planner.cp_sat import is_solver_available
-from coopnode.shopping.schemas import ListChoiceInput
+from coopnode.shopping.schemas import LinePreferenceInput
 from coopnode.web.services import shopping
 from coopnode.web.services.shopping import ShoppingService
 from tests.unit.shopping.builders import create_default_coop
@@ -38,39 +38,41 @@ async def test_list_matching(shop: RunningNode) -> None:
         client.match_shopping_list, ListMatchRequest(text=SHOPPING_LIST, near="47.005,8.305")
     )
     flour, bolts, toner = result.lines
-    assert (result.found, flour.wanted, bolts.wanted) == (2, "2\u00a0kg", "60 pieces")
+    assert (result.found, flour.amount, bolts.amount) == (2, "2\u00a0kg", "60 pieces")
     assert not toner.found
-    offer = bolts.things[0].offers[0]
-    assert (offer.packs, offer.cost and offer.cost.minor, offer.member_name) == (2, 1_098, "Bolts and More")
+    offer = bolts.products[0].offers[0]
+    assert (offer.quantity, offer.cost and offer.cost.minor, offer.member_name) == (2, 1_098, "Bolts and More")
     assert offer.distance_m is not None
-    last = flour.things[-1].number
-    again = ListMatchRequest(text="1 kg WHEAT flour", choices={flour.key: ListChoiceInput(only=(last,))})
+    last = flour.products[-1].number
+    again = ListMatchRequest(text="1 kg WHEAT flour", preferences={flour.key: LinePreferenceInput(only=(last,))})
     (line,) = (await asyncio.to_thread(client.match_shopping_list, again)).lines
-    assert [product.number for product in line.things if product.will_do] == [last]
+    assert [product.number for product in line.products if product.is_acceptable] == [last]
 
 
 async def test_trip_planning(shop: RunningNode) -> None:
-    request = TripPlanRequest(text=SHOPPING_LIST, near="47.005,8.305", mode="cheapest", leave="2027-03-12T09:00")
+    request = TripPlanRequest(text=SHOPPING_LIST, near="47.005,8.305", mode="cheapest", departure="2027-03-12T09:00")
     planned = await asyncio.to_thread(ApiClient(shop.url).plan_trip, request)
     first = planned.plans[0]
     assert [plan.mode for plan in planned.plans] == ["cheapest", "best", "shortest", "fewest_stops", "delivered"]
-    assert (first.goods and first.goods.minor, len(first.stops)) == (340 + 1_098, 2), "this flour is on the route"
-    assert first.leave == "2027-03-12T09:00"
-    assert [(missing.line, missing.why) for missing in first.missing] == [("printer toner", "nobody")]
+    assert (first.subtotal and first.subtotal.minor, len(first.stops)) == (340 + 1_098, 2), "this flour is on the route"
+    assert first.departure == "2027-03-12T09:00"
+    assert [(missing.line, missing.reason) for missing in first.missing] == [("printer toner", "no_offer")]
 
 
 async def test_plan_reports_optimality_on_request(shop: RunningNode) -> None:
-    request = TripPlanRequest(text="2 kg wheat flour", near="47.005,8.305", leave="2027-03-12T09:00", prove_s=20)
+    request = TripPlanRequest(
+        text="2 kg wheat flour", near="47.005,8.305", departure="2027-03-12T09:00", solver_time_s=20
+    )
     first, *others = (await asyncio.to_thread(ApiClient(shop.url).plan_trip, request)).plans
-    assert first.assurance is not None
-    assert first.assurance.known == ("best" if is_solver_available() else "no_solver")
-    assert [plan.assurance for plan in others] == [None] * 4
+    assert first.optimality is not None
+    assert first.optimality.status == ("optimal" if is_solver_available() else "no_solver")
+    assert [plan.optimality for plan in others] == [None] * 4
 
 
 async def test_too_many_optimality_checks_are_refused(shop: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
     """The previous test is the control: below the limit the request succeeds."""
     monkeypatch.setattr(shopping, "MAX_CONCURRENT_SOLVERS", 0)
-    request = TripPlanRequest(text="2 kg wheat flour", leave="2027-03-12T09:00", prove_s=1)
+    request = TripPlanRequest(text="2 kg wheat flour", departure="2027-03-12T09:00", solver_time_s=1)
     with pytest.raises(NodeError, match="Too many routes are being optimized"):
         await asyncio.to_thread(ApiClient(shop.url).plan_trip, request)
 

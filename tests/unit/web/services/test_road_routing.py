@@ -35,7 +35,7 @@ async def plan_with_server(shop: RunningNode, handler: Handler) -> TripPlanSchem
         core = shop.node.context
         core.config = replace(core.config, route_server=f"http://127.0.0.1:{server.port}/")
         request = TripPlanRequest(
-            text="2 kg wheat flour\nM8x40 bolts x 60", near="47.005,8.305", leave="2027-03-12T09:00"
+            text="2 kg wheat flour\nM8x40 bolts x 60", near="47.005,8.305", departure="2027-03-12T09:00"
         )
         response = await asyncio.to_thread(ApiClient(shop.url).plan_trip, request)
         assert server.calls == 1
@@ -52,7 +52,7 @@ async def osrm_table(request: web.Request) -> web.Response:
 
 async def test_plan_uses_routing_server_distances(shop: RunningNode) -> None:
     plan = await plan_with_server(shop, osrm_table)
-    assert plan.metres == DISTANCE_M * (len(plan.stops) + 1)
+    assert plan.distance_m == DISTANCE_M * (len(plan.stops) + 1)
 
 
 async def osrm_error(_: web.Request) -> web.Response:
@@ -71,6 +71,6 @@ async def test_failing_routing_server_falls_back_to_estimates(
     monkeypatch.setattr(road_routing, "ROUTING_TIMEOUT_S", 0.2)
     plan = await plan_with_server(shop, handler)
     assert plan.stops
-    assert plan.metres % DISTANCE_M
+    assert plan.distance_m % DISTANCE_M
     assert "Routing server failed" in caplog.text
     assert "47.005" not in caplog.text, "the starting point is not logged"

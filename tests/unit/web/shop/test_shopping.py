@@ -42,9 +42,9 @@ def encoded_list(page: HtmlPage) -> str:
     return next(str(field["value"]) for tag, field in page.tags if tag == "input" and field.get("name") == "list")
 
 
-def checkbox_values(page: HtmlPage, name: str, *, ticked: bool = False) -> list[str]:
+def checkbox_values(page: HtmlPage, name: str, *, checked: bool = False) -> list[str]:
     boxes = [field for tag, field in page.tags if tag == "input" and field.get("name") == name]
-    return [str(field["value"]) for field in boxes if not ticked or "checked" in field]
+    return [str(field["value"]) for field in boxes if not checked or "checked" in field]
 
 
 async def test_list_is_matched_line_by_line(shop: RunningNode) -> None:
@@ -58,21 +58,21 @@ async def test_list_is_matched_line_by_line(shop: RunningNode) -> None:
 
 async def test_selection_is_kept_with_the_list(shop: RunningNode) -> None:
     page = parse_page(await post_list(shop, text=SHOPPING_LIST))
-    shown, ticked = checkbox_values(page, "take0"), checkbox_values(page, "take0", ticked=True)
-    assert len(ticked) == 2, "the large bag exceeds the requested amount"
+    shown, checked = checkbox_values(page, "selected0"), checkbox_values(page, "selected0", checked=True)
+    assert len(checked) == 2, "the large bag exceeds the requested amount"
     last = shown[-1]
-    fields = {"shown0": " ".join(shown), "ticked0": " ".join(ticked), "take0": last}
+    fields = {"shown0": " ".join(shown), "preselected0": " ".join(checked), "selected0": last}
     chosen = parse_page(await post_list(shop, list=encoded_list(page), **fields))
-    assert checkbox_values(chosen, "take0", ticked=True) == [last]
+    assert checkbox_values(chosen, "selected0", checked=True) == [last]
     again = parse_page(await post_list(shop, list=encoded_list(chosen), text="milk\n1 kg wheat flour"))
-    assert checkbox_values(again, "take1", ticked=True) == [last], "the selection also applies to an edited list"
+    assert checkbox_values(again, "selected1", checked=True) == [last], "the selection also applies to an edited list"
     assert "€25.00" in again.text
 
 
 async def test_unchanged_selection_is_not_saved(shop: RunningNode) -> None:
     page = parse_page(await post_list(shop, text=SHOPPING_LIST))
-    ticked = " ".join(checkbox_values(page, "take0", ticked=True))
-    fields = {"shown0": " ".join(checkbox_values(page, "take0")), "ticked0": ticked, "take0": ticked}
+    checked = " ".join(checkbox_values(page, "selected0", checked=True))
+    fields = {"shown0": " ".join(checkbox_values(page, "selected0")), "preselected0": checked, "selected0": checked}
     assert (
         shopping_models.decode_list_link(
             encoded_list(parse_page(await post_list(shop, list=encoded_list(page), **fields)))
@@ -83,11 +83,15 @@ async def test_unchanged_selection_is_not_saved(shop: RunningNode) -> None:
 
 async def test_selecting_all_clears_the_selection(shop: RunningNode) -> None:
     page = parse_page(await post_list(shop, text=SHOPPING_LIST))
-    shown = " ".join(checkbox_values(page, "take0"))
+    shown = " ".join(checkbox_values(page, "selected0"))
     first = shown.split()[0]
-    pinned = parse_page(await post_list(shop, list=encoded_list(page), shown0=shown, ticked0=shown, take0=first))
+    pinned = parse_page(
+        await post_list(shop, list=encoded_list(page), shown0=shown, preselected0=shown, selected0=first)
+    )
     assert len(shopping_models.decode_list_link(encoded_list(pinned)).preferences) == 1
-    free = parse_page(await post_list(shop, list=encoded_list(pinned), shown0=shown, ticked0=first, take0=shown))
+    free = parse_page(
+        await post_list(shop, list=encoded_list(pinned), shown0=shown, preselected0=first, selected0=shown)
+    )
     assert shopping_models.decode_list_link(encoded_list(free)).preferences == {}
 
 
@@ -129,7 +133,7 @@ async def test_partial_replica_does_not_forward_list_searches(
     shop: RunningNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     original = CatalogReader.get_coverage
-    monkeypatch.setattr(CatalogReader, "get_coverage", lambda shelf: original(shelf) | {"not_kept": 1})
+    monkeypatch.setattr(CatalogReader, "get_coverage", lambda catalog: original(catalog) | {"not_kept": 1})
     forwarded: list[str] = []
     monkeypatch.setattr(type(shop.node.forwarder), "search", lambda _, text, *_more: forwarded.append(text))
     page = parse_page(await post_list(shop, text=SHOPPING_LIST))
@@ -152,7 +156,7 @@ async def test_member_is_not_offered_its_own_shop(shop: RunningNode) -> None:
 # Route plans
 
 
-TRIP = {"text": SHOPPING_LIST, "near": "47.005, 8.305", "leave": "2027-03-12T09:00"}
+TRIP = {"text": SHOPPING_LIST, "near": "47.005, 8.305", "departure": "2027-03-12T09:00"}
 
 
 async def test_plan_modes_are_compared(shop: RunningNode) -> None:
@@ -165,7 +169,7 @@ async def test_plan_modes_are_compared(shop: RunningNode) -> None:
     assert {"#stop0", "#stop1", "#start"} <= set(page.attribute_values("a", "href")), "the map links to the stops"
     assert [href for href in page.attribute_values("a", "href") if href.startswith("geo:47.")]
     assert "printer toner" in page.text
-    fewer = parse_page(await post_list(shop, "/list/plan", **TRIP, stops="1", mode="cheapest"))
+    fewer = parse_page(await post_list(shop, "/list/plan", **TRIP, max_stops="1", mode="cheapest"))
     assert "1 stop, " in fewer.text
 
 
@@ -175,18 +179,21 @@ async def test_guest_can_request_an_optimality_check(shop: RunningNode, monkeypa
     first = await post_list(shop, "/list/plan", **TRIP)
     assert "Check for a better route" in parse_page(first).text
     assert "best possible plan" not in first.text
-    page = parse_page(await post_list(shop, "/list/plan", **TRIP, prove="1"))
+    page = parse_page(await post_list(shop, "/list/plan", **TRIP, optimize="1"))
     assert "This is the best possible plan." in page.text
     assert "Check for a better route" not in page.text, "the check has already run"
     (link,) = (href for href in page.attribute_values("a", "href") if href.startswith("/list/plan#"))
-    assert "prove=1" in link, "a shared link gives the same plan"
+    assert "optimize=1" in link, "a shared link gives the same plan"
 
 
 async def test_missing_solver_is_reported(shop: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(trips, "GUEST_SOLVER_S", 1)
     monkeypatch.setattr(shopping, "is_solver_available", lambda: False)
-    page = parse_page(await post_list(shop, "/list/plan", **TRIP, prove="1"))
+    page = parse_page(await post_list(shop, "/list/plan", **TRIP, optimize="1"))
     assert "This site cannot check whether one exists." in page.text
+    assert "install OR-Tools" not in page.text
+    member = await log_in_admin(shop)
+    assert "install OR-Tools" in parse_page(await member.post_form("/list/plan", **TRIP, optimize="1")).text
 
 
 def test_budget_is_in_major_currency_units() -> None:
@@ -204,7 +211,7 @@ async def test_plan_exports_as_gpx_and_icalendar(shop: RunningNode) -> None:
 
 
 async def test_plan_link_reproduces_the_plan(shop: RunningNode) -> None:
-    page = parse_page(await post_list(shop, "/list/plan", **TRIP, by="bike"))
+    page = parse_page(await post_list(shop, "/list/plan", **TRIP, vehicle="bike"))
     (link,) = (href for href in page.attribute_values("a", "href") if href.startswith("/list/plan#"))
     text, _, fields = link.partition("#")[2].partition("?")
     again = await post_list(shop, "/list/plan", list=text, **dict(parse_qsl(fields)))
@@ -216,9 +223,9 @@ async def test_plan_link_reproduces_the_plan(shop: RunningNode) -> None:
     ("field", "expected"),
     [
         ({"near": "Atlantis"}, "No member is located in “Atlantis”"),
-        ({"leave": "soon"}, "in this form: 2027"),
-        ({"stops": "few"}, "whole numbers"),
-        ({"km": "0"}, "whole numbers"),
+        ({"departure": "soon"}, "in this form: 2027"),
+        ({"max_stops": "few"}, "whole numbers"),
+        ({"max_km": "0"}, "whole numbers"),
         ({"text": " "}, "Enter the items you need"),
     ],
 )
