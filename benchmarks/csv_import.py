@@ -49,7 +49,12 @@ def benchmark_csv_import(count: int) -> Iterator[BenchmarkResult]:
         )
         yield BenchmarkResult("  reimport with 1 % changed", count / reimport.cpu_seconds, "rows/s", None, "", params)
         yield BenchmarkResult(
-            "  records published by the reimport", reimport.output["said"], "records", count / 100, "changed", params
+            "  records published by the reimport",
+            reimport.output["published_records"],
+            "records",
+            count / 100,
+            "changed",
+            params,
         )
 
 

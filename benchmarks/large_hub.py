@@ -36,7 +36,7 @@ from coopnode.common import config
 from coopnode.common.data_dir import DataDirectory
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext, open_context
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import LISTING, PROFILE, PROFILE_KEY, STOCK
@@ -252,11 +252,7 @@ async def _run_hub(node: NodeRuntime) -> None:
     times = []
     for iteration in range(CHANGES):
         word, started = "".join(random.choices("bcdfghklmnprstvwz", k=12)), time.perf_counter()
-        await node.run_action(
-            lambda tables, iteration=iteration, word=word: inventory_operations.add_listing(  # type: ignore[misc]
-                tables, core, sku=f"S{iteration % 5}", listing={"title": word}
-            )
-        )
+        await node.execute(AddListing(sku=f"S{iteration % 5}", listing={"title": word}))
         while not node.indexer.search(word, 1, 0).hits:
             await asyncio.sleep(0.002)
         times.append((time.perf_counter() - started) * 1_000)

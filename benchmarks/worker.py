@@ -24,7 +24,7 @@ from coopnode.common.environment import Environment
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext, open_context
 from coopnode.governance.members.rpc_schemas import CreateCoop, CreateInvitation
-from coopnode.inventory.importers import operations as import_operations
+from coopnode.inventory.rpc_schemas import AddImportRows, BeginImport, FinishImport
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.join import join_coop
 from coopnode.protocol.catalog.records import LISTING
@@ -85,10 +85,10 @@ async def run_author(core: NodeContext, count: int, seed: int) -> None:
         listings_path = core.data_dir.path.parent / "listings"
         size = await asyncio.to_thread(write_listing_batches, listings_path, count, seed)
         started, cpu = time.perf_counter(), time.process_time()
-        await node.run_action(lambda tables: import_operations.begin_import(tables, core))
+        await node.execute(BeginImport())
         for rows in read_listing_batches(listings_path):
-            await node.run_action(lambda tables, rows=rows: import_operations.add_import_rows(tables, core, rows=rows))  # type: ignore[misc]
-        await node.run_action(lambda tables: import_operations.finish_import(tables, core))
+            await node.execute(AddImportRows(rows))
+        await node.execute(FinishImport())
         durable_s = time.perf_counter() - started
         await wait_until_indexed(node)
         report_to_parent(

@@ -31,10 +31,6 @@ class BarcodeLookupResult:
     image_listing: Json | None = None
     """The listing that the suggested `image_urls` come from."""
 
-    def to_json(self) -> Json:
-        """Return the result as JSON for the command line."""
-        return {"gtin": self.gtin, "said": self.fields, "sellers": list(self.sellers)}
-
 
 def look_up_barcode(
     search_service: SearchService, tx: Transaction, catalog: CatalogReader, gtin: str

@@ -84,10 +84,12 @@ def list_feed_warnings(tx: Transaction) -> list[str]:
                 "Feed {name} is paused and needs confirmation: {reason} Check the source and, if it is correct, "
                 "run `coopnode feed accept {name}`.",
                 name=feed.name,
-                reason=translate_message(feed.last_error),
+                reason=translate_message(feed.last_error or ""),
             )
         elif feed.failures:
-            text = _("Feed {name} is failing: {reason}", name=feed.name, reason=translate_message(feed.last_error))
+            text = _(
+                "Feed {name} is failing: {reason}", name=feed.name, reason=translate_message(feed.last_error or "")
+            )
         else:
             continue
         warnings.append(text)
@@ -98,7 +100,7 @@ def list_feed_warnings(tx: Transaction) -> list[str]:
                 "{name} has not been notified of {number} sales made here: {reason} It may oversell the items.",
                 number,
                 name=name,
-                reason=translate_message(reason),
+                reason=translate_message(reason or ""),
             )
         )
     return warnings

@@ -16,6 +16,8 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 import click
 
+from coopnode.common.i18n import Message
+
 if TYPE_CHECKING:
     from coopnode.catalog.rpc_schemas import PublicationStatus, PublishResult
     from coopnode.catalog.schemas import MemberSchema
@@ -52,10 +54,26 @@ def print_note(text: str) -> None:
 
 
 def print_json(value: Any) -> None:
-    """Print JSON as plain ASCII, which is safe in a terminal."""
+    """Print JSON as plain ASCII, which is safe in a terminal. Messages are printed as their English text."""
     import msgspec
 
-    click.echo(json.dumps(msgspec.to_builtins(value), indent=2).replace("\x7f", "\\u007f"))
+    click.echo(json.dumps(msgspec.to_builtins(_render_messages(value)), indent=2).replace("\x7f", "\\u007f"))
+
+
+def _render_messages(value: Any) -> Any:
+    """Return a copy of `value` in which each `Message`, at any depth, is replaced with its text."""
+    from msgspec import Struct, structs
+
+    def render(item: Any) -> Any:
+        if isinstance(item, Struct):
+            return structs.replace(item, **render(structs.asdict(item)))
+        if isinstance(item, dict):
+            return {key: render(child) for key, child in item.items()}
+        if isinstance(item, list | tuple):
+            return [render(child) for child in item]
+        return str(item) if isinstance(item, Message) else item
+
+    return render(value)
 
 
 def print_table(columns: Sequence[str], rows: Iterable[Sequence[object]]) -> None:

@@ -25,7 +25,6 @@ from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext, open_context
 from coopnode.governance.members import founding, keys
 from coopnode.governance.members.rpc_schemas import JoinCoop, JoinResult, RecoveredIdentity, RecoverKeys
-from coopnode.inventory import feeds
 from coopnode.node import registry, upgrade
 from coopnode.p2p.join import fetch_chain
 from coopnode.storage import Transaction
@@ -108,7 +107,7 @@ class LocalRpcClient:
 
     def call(self, name: str, /, **arguments: Any) -> Json:
         """Run an operation in a single transaction."""
-        if name in _ONLINE_OPERATIONS | set(feeds.RUNNING_NODE_OPERATIONS):
+        if name in _ONLINE_OPERATIONS:
             raise NodeError(_NOT_RUNNING_MESSAGE.format(folder=self._context.data_dir.path))
         operation = registry.require_operation(name)
         if operation.is_read_only:

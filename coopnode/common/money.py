@@ -80,7 +80,14 @@ def parse_price(text: str, currency: str, *, decimal: str | None = None) -> int:
     else:
         separators = decimal
     price = parse_number(_strip_currency(text, currency), decimal=separators)
-    price_minor = _scale_exactly(price, places, f"'{_excerpt(text)}' has too many decimals: {currency} allows {places}")
+    price_minor = _scale_exactly(price, places)
+    if price_minor is None:
+        raise ParseError(
+            "'{text}' has too many decimals: {currency} allows {places}",
+            text=_excerpt(text),
+            currency=currency,
+            places=places,
+        )
     if price_minor > MAX_PRICE_MINOR:
         raise ParseError("'{text}' exceeds the maximum price", text=_excerpt(text))
     return price_minor
@@ -115,7 +122,9 @@ def to_decimal(amount_minor: int, currency: str) -> Decimal:
 def parse_quantity(text: str, *, decimal: str | None = None) -> int:
     """Parse a quantity ("12", "2.5", "2,5") into thousandths. Raises ParseError."""
     quantity = parse_number(text, decimal=decimal)
-    quantity_milli = _scale_exactly(quantity, 3, f"'{_excerpt(text)}' has more than three decimals")
+    quantity_milli = _scale_exactly(quantity, 3)
+    if quantity_milli is None:
+        raise ParseError("'{text}' has more than three decimals", text=_excerpt(text))
     if quantity_milli > MAX_QUANTITY_MILLI:
         raise ParseError("'{text}' exceeds the maximum quantity", text=_excerpt(text))
     return quantity_milli
@@ -240,11 +249,10 @@ def _remove_grouping(number: str) -> str:
     return first + "".join(groups)
 
 
-def _scale_exactly(number: Decimal, places: int, error_message: str) -> int:
+def _scale_exactly(number: Decimal, places: int) -> int | None:
+    """Multiply by 10**places, or return None if the result is not an integer."""
     scaled = number.scaleb(places)
-    if scaled != scaled.to_integral_value():
-        raise ParseError(error_message)
-    return int(scaled)
+    return int(scaled) if scaled == scaled.to_integral_value() else None
 
 
 def _excerpt(text: str) -> str:

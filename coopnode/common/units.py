@@ -123,7 +123,7 @@ _UNIT_TABLE: tuple[tuple[str, BaseUnit | None, int, str], ...] = (
     ("XPX", None, 0, "pallet pallets palette paletten palettes"),
 )  # fmt: skip
 _SYMBOLS = {
-    code: words.split()[0].replace("_", " ") for code, measure, _, words in _UNIT_TABLE if measure not in (None, _PIECE)
+    code: names.split()[0].replace("_", " ") for code, base, _, names in _UNIT_TABLE if base not in (None, _PIECE)
 }
 """The symbol of a measured unit is its first name."""
 _MULTIPLES: tuple[tuple[str, int, str], ...] = (
@@ -142,7 +142,7 @@ _MULTIPLES: tuple[tuple[str, int, str], ...] = (
 """Names for multiples of another unit."""
 
 UNITS_BY_CODE: dict[str, MeasurementUnit] = {
-    code: MeasurementUnit(code, measure, micro) for code, measure, micro, _ in _UNIT_TABLE
+    code: MeasurementUnit(code, base_unit, micro) for code, base_unit, micro, _ in _UNIT_TABLE
 }
 
 

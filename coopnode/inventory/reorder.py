@@ -11,7 +11,15 @@ from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import LegacyOperation
+from coopnode.core.rpc import mutation, query
+from coopnode.inventory.rpc_schemas import (
+    ListReorderRules,
+    RemoveReorderRule,
+    ReorderRuleList,
+    ReorderRuleRemoved,
+    ReorderRuleView,
+    SetReorderRule,
+)
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.errors import ProtocolError
@@ -24,61 +32,62 @@ MAX_REORDER_QUANTITY = 1_000_000
 
 
 def set_reorder_rule(
-    tx: Transaction, context: NodeContext, *, sku: str, point_milli: int, lot: int = 1, line: str = ""
-) -> tuple[Json, PostCommit]:
-    """Set a product's reorder point and quantity. `line` instead gives a shopping list line to buy."""
+    tx: Transaction, context: NodeContext, request: SetReorderRule
+) -> tuple[ReorderRuleView, PostCommit]:
+    """Set a product's reorder point and quantity."""
+    sku = request.sku
     listing = _find_listing(tx, context, sku)
     if listing is None:
         raise NotFoundError("Product '{sku}' is not in your inventory.", sku=sku)
-    if not 0 <= point_milli <= MAX_QUANTITY_MILLI:
+    if not 0 <= request.reorder_point_milli <= MAX_QUANTITY_MILLI:
         raise InvalidInputError("The reorder point must be 0 or more.")
-    if not 1 <= lot <= MAX_REORDER_QUANTITY:
+    if not 1 <= request.quantity <= MAX_REORDER_QUANTITY:
         raise InvalidInputError("The reorder quantity must be between 1 and {limit:,}.", limit=MAX_REORDER_QUANTITY)
-    if not line:
-        line = f"{lot} x {listing.get('gtin') or listing['title']}"
+    line = request.line or f"{request.quantity} x {listing.get('gtin') or listing['title']}"
     parsed_line = parse.parse_line(line)
     if parsed_line is None or not (parsed_line.words or parsed_line.code):
         raise InvalidInputError(
             "'{line}' is not a valid shopping list line. Example: 25 kg rye flour.", line=line[:100]
         )
-    rule = ReorderRuleRow(sku, point_milli, parsed_line.raw)
+    rule = ReorderRuleRow(sku, request.reorder_point_milli, parsed_line.raw)
     tx.reorder_rules.save(rule)
-    return _serialize_rule(tx, context, rule, listing), PostCommit()
+    return _build_view(tx, context, rule, listing), PostCommit()
 
 
-def remove_reorder_rule(tx: Transaction, context: NodeContext, *, sku: str) -> tuple[Json, PostCommit]:
+def remove_reorder_rule(
+    tx: Transaction, context: NodeContext, request: RemoveReorderRule
+) -> tuple[ReorderRuleRemoved, PostCommit]:
     """Remove a product's reorder point."""
-    if not tx.reorder_rules.delete(sku):
-        raise NotFoundError("'{sku}' has no reorder point.", sku=sku)
-    return {"sku": sku}, PostCommit()
+    if not tx.reorder_rules.delete(request.sku):
+        raise NotFoundError("'{sku}' has no reorder point.", sku=request.sku)
+    return ReorderRuleRemoved(request.sku), PostCommit()
 
 
-def list_reorder_rules(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
+def list_reorder_rules(tx: Transaction, context: NodeContext, request: ListReorderRules) -> ReorderRuleList:
     """Return all reorder rules and a shopping list of the products that are low on stock."""
     rules = [
-        _serialize_rule(tx, context, rule, listing)
+        _build_view(tx, context, rule, listing)
         for rule in tx.reorder_rules.list_all()
         if (listing := _find_listing(tx, context, rule.sku)) is not None
     ]
-    return {"articles": rules, "list": "\n".join(entry["line"] for entry in rules if entry["is_low"])}, PostCommit()
+    return ReorderRuleList(rules, "\n".join(rule.line for rule in rules if rule.is_low))
 
 
-def _serialize_rule(tx: Transaction, context: NodeContext, rule: ReorderRuleRow, listing: Json) -> Json:
+def _build_view(tx: Transaction, context: NodeContext, rule: ReorderRuleRow, listing: Json) -> ReorderRuleView:
     key = records.make_stock_key(rule.sku)
     value = own_records.get_own_record(tx, context, STOCK, key)
     stock = {} if value is None else records.decode_record(STOCK, key, value)
     quantity_milli = stock.get("quantity_milli")
-    return {
-        "sku": rule.sku,
-        "title": listing["title"],
-        "quantity": None if quantity_milli is None else format_milli(quantity_milli),
-        "point": format_milli(rule.reorder_point_milli),
-        "line": rule.line,
-        # Untracked stock can still be marked as sold out.
-        "is_low": quantity_milli <= rule.reorder_point_milli
-        if quantity_milli is not None
-        else not stock.get("available", True),
-    }
+    # Untracked stock can still be marked as sold out.
+    is_low = not stock.get("available", True) if quantity_milli is None else quantity_milli <= rule.reorder_point_milli
+    return ReorderRuleView(
+        sku=rule.sku,
+        title=listing["title"],
+        quantity=None if quantity_milli is None else format_milli(quantity_milli),
+        reorder_point=format_milli(rule.reorder_point_milli),
+        line=rule.line,
+        is_low=is_low,
+    )
 
 
 def _find_listing(tx: Transaction, context: NodeContext, sku: str) -> Json | None:
@@ -91,7 +100,7 @@ def _find_listing(tx: Transaction, context: NodeContext, sku: str) -> Json | Non
 
 
 OPERATIONS = (
-    LegacyOperation("reorder.set", set_reorder_rule),
-    LegacyOperation("reorder.remove", remove_reorder_rule),
-    LegacyOperation("reorder.list", list_reorder_rules, is_read_only=True),
+    mutation(SetReorderRule, set_reorder_rule),
+    mutation(RemoveReorderRule, remove_reorder_rule),
+    query(ListReorderRules, list_reorder_rules),
 )

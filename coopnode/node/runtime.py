@@ -27,7 +27,7 @@ from coopnode.core.ingest.pipeline import IngestResult
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import HaltReason, PublisherPhase
 from coopnode.inventory import image_gc
-from coopnode.inventory.feeds import FeedScheduler
+from coopnode.inventory.feeds.scheduler import FeedScheduler
 from coopnode.node import (
     disk_full,
     periodic_tasks,

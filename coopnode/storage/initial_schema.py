@@ -201,7 +201,7 @@ CREATE TABLE feeds (
     next_run_ms INTEGER NOT NULL,
     failures INTEGER NOT NULL,
     source_version TEXT NOT NULL,
-    last_error TEXT NOT NULL,
+    last_error TEXT,
     pending_confirmation TEXT
 ) STRICT;
 
@@ -258,7 +258,7 @@ CREATE TABLE feed_sales (
     status TEXT NOT NULL,
     settled_ms INTEGER NOT NULL,
     remaining_stock TEXT NOT NULL,
-    last_error TEXT NOT NULL
+    last_error TEXT
 ) STRICT;
 CREATE INDEX feed_sales_by_feed ON feed_sales (feed, status);
 

@@ -23,14 +23,15 @@ from coopnode.catalog.rpc_schemas import SearchListings
 from coopnode.catalog.schemas import ListingSearchResponse
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.data_dir import DataDirectory, write_durably
-from coopnode.common.errors import NodeError, NotFoundError
+from coopnode.common.errors import NodeError
 from coopnode.common.rpc import RpcRequest, get_operation_name, parse_request
 from coopnode.common.schemas import Json
 from coopnode.governance import audit
 from coopnode.governance.members import founding
 from coopnode.governance.members.rpc_schemas import CreatedInvitation, CreateInvitation, JoinCoop, JoinResult
-from coopnode.inventory.feeds import operations as feed_operations
-from coopnode.inventory.feeds.run_log import FeedTrigger
+from coopnode.inventory.feeds.rpc_schemas import AcceptFeedChanges, AddFeed, FeedView, ReportFeedSale, RunFeed
+from coopnode.inventory.feeds.run_log import FeedRunResult, FeedTrigger
+from coopnode.inventory.rpc_schemas import BarcodeSuggestion, LookUpBarcode
 from coopnode.node.hosting.supervisor import TenantSupervisor
 from coopnode.node.notifications import scheduler
 from coopnode.node.registry import require_operation
@@ -60,7 +61,7 @@ from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.sync.ballots import fetch_ballots
 from coopnode.p2p.sync.on_demand import OnDemandSync
 from coopnode.shopping.rpc_schemas import MatchShoppingList, PlanShoppingTrip
-from coopnode.storage import StorageError, Transaction
+from coopnode.storage import StorageError
 from coopnode.web.api.catalog import MAX_LIMIT
 from coopnode.web.api.shopping import ShoppingApi
 from coopnode.web.middleware import sessions
@@ -73,8 +74,6 @@ from coopnode.web.services.shopping import ShoppingService
 from coopnode.web.shutdown import ShutdownController
 
 MAX_REQUEST_BYTES = 64 * 1024 * 1024
-SALE_SYNC_TIMEOUT_S = 20.0
-"""How long the CLI waits for an external shop to confirm a sale. The node keeps trying afterwards."""
 
 
 class ControlServer:
@@ -107,6 +106,11 @@ class ControlServer:
             JoinCoop: self._join_coop,
             CreateInvitation: self._create_invitation,
             # Feeds
+            AddFeed: self._add_feed,
+            RunFeed: self._run_feed,
+            AcceptFeedChanges: self._accept_feed_changes,
+            ReportFeedSale: node.feeds.report_sale,
+            LookUpBarcode: self._look_up_barcode,
             # Node
             GetStatus: self._get_status,
             ListPeers: self._list_peers,
@@ -122,11 +126,6 @@ class ControlServer:
         }
         self._handlers: dict[str, Callable[..., Awaitable[Json]]] = {
             "minutes.verify": self._verify_chain,
-            "feed.add": self._add_feed,
-            "feed.run": self._run_feed,
-            "feed.accept": self._accept_feed,
-            "feed.sold": self._record_feed_sale,
-            "stock.known": self._look_up_gtin,
         }
 
     async def start(self, data_dir: DataDirectory) -> None:
@@ -258,48 +257,28 @@ class ControlServer:
     async def _send_test_notification(self, request: SendTestNotification) -> NotificationTestReport:
         return NotificationTestReport(await scheduler.send_test_notification(self._node))
 
-    async def _look_up_gtin(self, gtin: str) -> Json:
+    async def _look_up_barcode(self, request: LookUpBarcode) -> BarcodeSuggestion:
         """Return what other members publish about the product with this barcode."""
-        search_service = SearchService(self._node.indexer, self._node.context)
-
-        def look_up(tx: Transaction) -> Json:
-            return barcode_lookup.look_up_barcode(
-                search_service, tx, CatalogReader(tx, self._node.context, self._cache), gtin
-            ).to_json()
-
-        return await self._node.read(look_up)
-
-    async def _add_feed(self, **arguments: Any) -> Json:
-        """Add a feed and run it immediately."""
         context = self._node.context
-        result = await self._node.run_action(lambda tx: feed_operations.add_feed(tx, context, **arguments))
+        search_service = SearchService(self._node.indexer, context)
+        result = await self._node.read(
+            lambda tx: barcode_lookup.look_up_barcode(
+                search_service, tx, CatalogReader(tx, context, self._cache), request.gtin
+            )
+        )
+        return BarcodeSuggestion(result.gtin, result.fields, list(result.sellers))
+
+    async def _add_feed(self, request: AddFeed) -> FeedView:
+        """Add a feed and run it immediately."""
+        feed = await self._node.execute(request)
         self._node.feeds.wake()
-        return result
+        return feed
 
-    async def _run_feed(self, name: str, *, dry: bool = False) -> Json:
-        return (await self._node.feeds.run(name, FeedTrigger.MANUAL, dry_run=dry)).to_json()
+    async def _run_feed(self, request: RunFeed) -> FeedRunResult:
+        return await self._node.feeds.run(request.name, FeedTrigger.MANUAL, dry_run=request.dry_run)
 
-    async def _accept_feed(self, name: str) -> Json:
-        return (await self._node.feeds.run(name, FeedTrigger.MANUAL, accept=True)).to_json()
-
-    async def _record_feed_sale(self, name: str, sku: str, pieces: int, location: str = "", sale: str = "") -> Json:
-        """Deduct a sale from the stock in the listing's source system and wait briefly for confirmation.
-
-        `sale` is an idempotency key.
-        """
-        origin = await self._node.read(lambda tx: tx.feeds.get_origin(sku))
-        if origin is None or origin[0] != name:
-            raise NotFoundError("Feed '{name}' has not imported a listing with SKU '{sku}'.", name=name, sku=sku)
-        sale = sale or self._node.context.env.random_bytes(16).hex()
-        await self._node.feeds.queue_sale(sku, location, -pieces, sale=sale)
-        outcome = await self._node.feeds.sales.wait_for_attempt(sale, SALE_SYNC_TIMEOUT_S)
-        assert outcome is not None
-        return {
-            "sku": sku,
-            "left": outcome.remaining_stock or None,
-            "stands": outcome.status,
-            "error_message": outcome.last_error,
-        }
+    async def _accept_feed_changes(self, request: AcceptFeedChanges) -> FeedRunResult:
+        return await self._node.feeds.run(request.name, FeedTrigger.MANUAL, accept=True)
 
     async def _verify_chain(self) -> Json:
         """Verify the chain. If ballots are missing, fetch them from other nodes and verify again."""

@@ -19,12 +19,13 @@ from playwright.async_api import Browser, Page, ViewportSize, expect
 
 from coopnode.common.i18n import LANGUAGES
 from coopnode.governance import operations as governance_operations
-from coopnode.inventory.feeds import operations as feed_operations
+from coopnode.inventory.feeds.rpc_schemas import AddFeed
 from coopnode.inventory.feeds.run_log import FeedTrigger
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY
 from coopnode.sales.storefronts import operations as storefront_operations
 from coopnode.web.middleware import sessions
+from tests.support.rpc import rpc
 from tests.unit.web.admin import test_invoices
 from tests.unit.web.admin.test_admin_pages import wait_until_poll_opens
 from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, running_node, stock_record, wait_until
@@ -103,7 +104,7 @@ async def peer_node(coop: LocalCoop, shop: RunningNode) -> AsyncIterator[Running
 
 async def add_feed(shop: RunningNode, file: Path) -> None:
     """Add a feed that has run once and now awaits review."""
-    await shop.perform(feed_operations.add_feed, name="till", address=str(file))
+    await shop.perform(rpc(AddFeed), name="till", source=str(file))
     for count in (9, 1):
         rows = "".join(f"n{index},Nail {index},0.10\n" for index in range(count))
         await asyncio.to_thread(file.write_text, f"sku,title,price\n{rows}", "utf-8")

@@ -174,7 +174,7 @@ def test_hosted_seller_exports_shop_without_help_from_host(
             "the seller to resume on their own node",
         )
         assert self_hosted.rpc("status")["member"] == tenant["member"]
-        assert [listing["sku"] for listing in self_hosted.rpc("stock.list")["articles"]] == ["P1", "P2"], (
+        assert [listing["sku"] for listing in self_hosted.rpc("stock.list")["listings"]] == ["P1", "P2"], (
             "changes after the export must be recovered"
         )
         self_hosted.cli("stock", "add", "P3", "Red jug")

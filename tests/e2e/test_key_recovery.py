@@ -36,7 +36,7 @@ def test_lost_member_is_recovered_by_rekey_vote(start_shop: Callable[[str], Shop
             shop.rpc("vote.cast", proposal=poll, choice="yes")
         wait_until(lambda: new.rpc("status")["publication"]["state"] == "ready", "the new node to be ready to publish")
         new.cli("stock", "add", "2", "Rolls", "--price", "0.50")
-        assert [listing["sku"] for listing in new.rpc("stock.list")["articles"]] == ["1", "2"]
+        assert [listing["sku"] for listing in new.rpc("stock.list")["listings"]] == ["1", "2"]
         wait_for_sync([new, *others])
         verification = new.rpc("minutes.verify")
         assert (verification["sound"], verification["recounted"], verification["taken"]) == (True, 1, []), (

@@ -44,7 +44,7 @@ def test_recovery_key_from_sheet_restores_member(start_shop: Callable[[str], Sho
         anna.start()
         wait_until(lambda: anna.rpc("status")["publication"]["state"] == "ready", "the new node to be ready to publish")
         anna.rpc("stock.add", sku="2", listing={"title": "Rolls"})
-        assert [listing["sku"] for listing in anna.rpc("stock.list")["articles"]] == ["1", "2"]
+        assert [listing["sku"] for listing in anna.rpc("stock.list")["listings"]] == ["1", "2"]
         assert anna.rpc("status")["member"] == member
         wait_for_sync([anna, *others])
         (new_key,) = re.findall(r'class="key">([^<]+)<', next_sheet.read_text("utf-8"))

@@ -97,7 +97,7 @@ def run_full_disk_scenario(base: Path, fill: DiskAction, free: DiskAction, *, wi
         wait_for_sync([anna, bert])
         wait_until(lambda: anna.get("/api/v1/listings?q=goat")["total"], "the missed listing to be searchable")
         wait_until(lambda: not anna.rpc("status")["alerts"], "the alarm to clear")
-        stored = {entry["sku"] for entry in anna.cli_json("stock", "list")["articles"]}
+        stored = {entry["sku"] for entry in anna.cli_json("stock", "list")["listings"]}
         assert stored == set(acknowledged), f"acknowledged: {acknowledged}; stored: {sorted(stored)}"
     finally:
         for shop in (anna, bert):

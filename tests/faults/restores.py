@@ -21,7 +21,7 @@ from coopnode.core.publisher import PublisherPhase
 from coopnode.governance import operations as governance_operations
 from coopnode.governance.members import keys
 from coopnode.governance.members.rpc_schemas import RecoverKeys
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.node import backup
 from coopnode.node.operations import snapshot_database
 from coopnode.node.rpc_schemas import SnapshotDatabase, TakeOverPublishing
@@ -307,9 +307,7 @@ def create_scenario(folder: Path, seed: str) -> Iterator[RestoreScenario]:
         post.publish_contacts()
         scenario = RestoreScenario(net, post, RoomEnvironment(net, post), random.Random(seed))
         for name in NAMES:
-            net.run_operation(
-                name, inventory_operations.add_listing, sku="flour", listing=FLOUR, quantity_milli=5_000_000
-            )
+            net.run_operation(name, rpc(AddListing), sku="flour", listing=FLOUR, quantity_milli=5_000_000)
             net.run_operation(
                 name, shipping_operations.set_shipping_method, way="parcel", data={"fee_minor": 0, "currency": "EUR"}
             )
@@ -394,7 +392,7 @@ def run_with_processes(folder: Path) -> None:
 
 
 def _check_stock(shop: ShopProcess, count: int) -> None:
-    skus = {listing["sku"] for listing in shop.rpc("stock.list", limit=100)["articles"]}
+    skus = {listing["sku"] for listing in shop.rpc("stock.list", limit=100)["listings"]}
     if not skus >= {str(number) for number in range(count)}:
         raise RestoreViolationError("lost", f"only {sorted(skus)} remain of {count} listings")
 

@@ -16,8 +16,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import PublisherPhase
 from coopnode.governance.members.rpc_schemas import RotateKey
-from coopnode.inventory import operations as inventory_operations
-from coopnode.inventory.importers import operations as import_operations
+from coopnode.inventory.rpc_schemas import AddImportRows, AddListing, BeginImport, FinishImport
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import LISTING, STOCK
@@ -57,9 +56,7 @@ def publish_listings(market: OrderEnvironment) -> None:
     png = BytesIO()
     Image.new("RGB", (8, 8), "yellow").save(png, "PNG")
     ImageStore(market.net.get_data_dir("anna").images).add_own_image(png.getvalue())
-    market.net.run_operation(
-        "anna", inventory_operations.add_listing, sku="rye", listing=FLOUR | {"title": "Rye"}, quantity_milli=5_000
-    )
+    market.net.run_operation("anna", rpc(AddListing), sku="rye", listing=FLOUR | {"title": "Rye"}, quantity_milli=5_000)
     market.net.publish_listings("anna", {"oats": "Oats", "bran": "Bran"})
     market.net.publish_listings("anna", {"bran": None})
 
@@ -90,7 +87,7 @@ def import_catalog(market: OrderEnvironment) -> None:
     """Import anna's catalog in two batches."""
 
     def begin(tables: Transaction, core: NodeContext) -> tuple[None, PostCommit]:
-        import_operations.begin_import(tables, core)
+        rpc(BeginImport)(tables, core)
         return None, PostCommit()
 
     market.net.run_operation("anna", begin)
@@ -107,8 +104,8 @@ def import_catalog(market: OrderEnvironment) -> None:
                     records.encode_record(STOCK, stock_key, {"quantity_milli": 1_000, "updated_at_ms": 1}),
                 )
             )
-        market.net.run_operation("anna", import_operations.add_import_rows, rows=rows)
-    market.net.run_operation("anna", import_operations.finish_import)
+        market.net.run_operation("anna", rpc(AddImportRows), rows=rows)
+    market.net.run_operation("anna", rpc(FinishImport))
 
 
 def rotate_key(market: OrderEnvironment) -> None:

@@ -50,7 +50,7 @@ _DUMMY_PATH = Path("stock")
 def _summarize(outcomes: Iterable[RowResult]) -> str:
     """Return the distinct outcomes of the rows."""
     return ", ".join(
-        {outcome.cause if isinstance(outcome, BadRow) else type(outcome).__name__: None for outcome in outcomes}
+        {str(outcome.cause) if isinstance(outcome, BadRow) else type(outcome).__name__: None for outcome in outcomes}
     )
 
 

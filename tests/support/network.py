@@ -21,7 +21,7 @@ from coopnode.core.context import NodeContext, open_context
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import PublisherPhase
 from coopnode.governance.members.rpc_schemas import CreateCoop, CreateInvitation
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.connection import PeerConnection
 from coopnode.p2p.join import join_coop
@@ -91,7 +91,7 @@ class LiveNode:
         return await self.node.run_action(lambda tables: operation(tables, self.context, **arguments))
 
     async def add_listing(self, sku: str, title: str) -> None:
-        await self.run_operation(inventory_operations.add_listing, sku=sku, listing={"title": title})
+        await self.run_operation(rpc(AddListing), sku=sku, listing={"title": title})
 
     def get_stream_state(self, stream: StreamId) -> StreamState | None:
         return self.context.database.read(lambda tables: tables.catalogs.get_stream(stream))

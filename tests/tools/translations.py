@@ -41,14 +41,13 @@ KEYWORDS = {
 ERROR_CONSTRUCTORS = (
     "FeedSourceError",
     "FileStillChangingError",
+    "ImportInProgressError",
     "InvalidInputError",
     "NodeError",
     "NotFoundError",
     "ParseError",
     "UnknownColumnsError",
     "UnreadableFileError",
-    "to_bad_row",
-    "translatable",
 )
 ERROR_SOURCES = (
     "coopnode/catalog/barcode_lookup.py",
@@ -78,8 +77,6 @@ ERROR_SOURCES = (
     "coopnode/web/shop",
 )
 """Modules whose errors can appear on a web page. Errors are raised in English and translated on display."""
-ROW_LABELS = ("row {1}", "row {1} (line {2})", "product {1}")
-"""How import reports refer to a row."""
 TRANSLATED_LANGUAGES = [name for name in LANGUAGES if name != ENGLISH]
 MessageId = str | tuple[str, str]
 CATALOG_DATE = datetime(2026, 1, 1, tzinfo=UTC)
@@ -105,7 +102,7 @@ def extract_messages() -> Iterator[tuple[MessageId, str]]:
                     for message in _extract_error_messages(node.args[0]):
                         if _has_words(message):
                             yield message, path.relative_to(ROOT).as_posix()
-    for message in (*ROW_LABELS, *(text for _kind, text in HTTP_PROBLEMS.values())):
+    for _kind, message in HTTP_PROBLEMS.values():
         yield message, "coopnode/web/middleware/responses.py"
     for label in (*FIELD_LABELS.values(), *MappingReason):
         yield str(label), "coopnode/inventory/importers/column_mapping.py"
@@ -114,22 +111,12 @@ def extract_messages() -> Iterator[tuple[MessageId, str]]:
 
 
 def _extract_error_messages(expression: ast.expr) -> Iterator[str]:
-    """Yield an error's message with numbered placeholders, or both branches of a conditional."""
+    """Yield an error's message ID, or both branches of a conditional."""
     if isinstance(expression, ast.IfExp):
         yield from _extract_error_messages(expression.body)
         yield from _extract_error_messages(expression.orelse)
     elif isinstance(expression, ast.Constant):
         yield str(expression.value)
-    elif isinstance(expression, ast.JoinedStr):
-        text, placeholders = "", 0
-        for part in expression.values:
-            if isinstance(part, ast.Constant):
-                text += str(part.value)
-            else:
-                placeholders += 1
-                text += f"{{{placeholders}}}"
-        if re.search(r"[a-z]{2,} [a-z]{2,}", text) and placeholders < 8:
-            yield text
 
 
 def _extract_from_file(

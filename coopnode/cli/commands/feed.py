@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import sys
 from pathlib import Path
-from typing import Any
 
 import click
 
@@ -13,18 +12,29 @@ from coopnode.cli import output
 from coopnode.cli.commands.inventory_import import print_differences
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.common.errors import NodeError
+from coopnode.inventory.feeds.rpc_schemas import (
+    AcceptFeedChanges,
+    AddFeed,
+    FeedView,
+    GetFeedLog,
+    GetFeedWebhook,
+    ListFeeds,
+    PauseFeed,
+    RemoveFeed,
+    ReportFeedSale,
+    RunFeed,
+)
+from coopnode.inventory.feeds.run_log import FeedRunResult, FeedRunStatus
 
 CREDENTIALS_ENV_VAR = "COOPNODE_FEED_CREDENTIALS"
 _SHOP_KINDS = ("woocommerce", "shopify", "odoo")
-_OUTCOME_LABELS = {
-    "done": "published",
-    "same": "no changes",
-    "asks": "needs confirmation",
-    "failed": "failed",
-    "tried": "dry run",
+_RUN_STATUS_LABELS = {
+    FeedRunStatus.PUBLISHED: "published",
+    FeedRunStatus.UNCHANGED: "no changes",
+    FeedRunStatus.NEEDS_CONFIRMATION: "needs confirmation",
+    FeedRunStatus.FAILED: "failed",
+    FeedRunStatus.DRY_RUN: "dry run",
 }
-
-
 _SALE_STATUS_LABELS = {"reported": "delivered", "pending": "pending", "abandoned": "not delivered"}
 
 
@@ -36,22 +46,27 @@ def feed() -> None:
 
 @feed.command("add")
 @click.argument("name")
-@click.argument("address")
+@click.argument("source")
 @click.option(
-    "--kind", default="", help="file, folder, url, woocommerce, shopify or odoo. Default: inferred from the address."
+    "--kind", default="", help="file, directory, url, woocommerce, shopify or odoo. Default: inferred from the source."
 )
-@click.option("--every", type=int, help="Polling interval in seconds. Default: 5 for files, otherwise 900.")
+@click.option(
+    "--interval", "interval_s", type=int, help="Polling interval in seconds. Default: 5 for files, otherwise 900."
+)
 @click.option(
     "--missing",
+    "missing_policy",
     default="remove",
     show_default=True,
     help="How to handle products missing from the source: remove, sold-out or keep.",
 )
-@click.option("--format", "form", default="auto", show_default=True, help="File format, as in `stock import`.")
+@click.option("--format", "format_name", default="auto", show_default=True, help="File format, as in `stock import`.")
 @click.option("--currency", default="", help="Currency for prices without one. Default: the configured currency.")
 @click.option("--database", default="", help="Database name, if the Odoo server has several.")
-@click.option("--credentials", "asks", is_flag=True, help="Prompt for credentials. Always on for web shops.")
-@click.option("--replace", "replaces", is_flag=True, help="Replace an existing feed.")
+@click.option(
+    "--credentials", "prompt_credentials", is_flag=True, help="Prompt for credentials. Always on for web shops."
+)
+@click.option("--replace", is_flag=True, help="Replace an existing feed.")
 @json_option
 @with_examples(
     "coopnode feed add till /srv/till/stock.csv --missing sold-out",
@@ -60,29 +75,42 @@ def feed() -> None:
 @pass_state
 def add_feed(
     state: CliContext,
-    /,
     name: str,
-    address: str,
+    source: str,
     *,
-    every: int | None,
-    asks: bool,
+    kind: str,
+    interval_s: int | None,
+    missing_policy: str,
+    format_name: str,
+    currency: str,
+    database: str,
+    prompt_credentials: bool,
+    replace: bool,
     as_json: bool,
-    **fields: Any,
 ) -> None:
-    """Add the feed NAME, which reads from ADDRESS.
+    """Add the feed NAME, which reads from SOURCE.
 
-    ADDRESS is a file, directory, URL or web shop. Credentials are prompted for or read from COOPNODE_FEED_CREDENTIALS,
+    SOURCE is a file, directory, URL or web shop. Credentials are prompted for or read from COOPNODE_FEED_CREDENTIALS,
     and are stored encrypted.
     """
-    location = address if address.startswith(("http://", "https://")) else str(Path(address).absolute())
-    secret = _read_credentials(prompt=asks or fields["kind"] in _SHOP_KINDS)
-    response = state.call("feed.add", name=name, address=location, every_s=every, secret=secret, **fields)
-    if as_json:
-        output.print_json(response)
-        return
-    output.print_line(
-        f"Added feed {name} for {response['address']}. Preview it with `coopnode feed run {name} --dry-run`."
+    result = state.execute(
+        AddFeed(
+            name,
+            source if source.startswith(("http://", "https://")) else str(Path(source).absolute()),
+            kind=kind,
+            interval_s=interval_s,
+            missing_policy=missing_policy,
+            format_name=format_name,
+            currency=currency,
+            database=database,
+            secret=_read_credentials(prompt=prompt_credentials or kind in _SHOP_KINDS),
+            replace=replace,
+        )
     )
+    if as_json:
+        output.print_json(result)
+        return
+    output.print_line(f"Added feed {name} for {result.source}. Preview it with `coopnode feed run {name} --dry-run`.")
 
 
 def _read_credentials(*, prompt: bool) -> str:
@@ -91,8 +119,8 @@ def _read_credentials(*, prompt: bool) -> str:
         return credentials
     if not (sys.stdin and sys.stdin.isatty()):
         raise NodeError(
-            "This feed needs credentials. Run the command in a terminal, or set {credentials_env_var}.",
-            credentials_env_var=CREDENTIALS_ENV_VAR,
+            "This feed needs credentials. Run the command in a terminal, or set {variable}.",
+            variable=CREDENTIALS_ENV_VAR,
         )
     return str(click.prompt("Credentials (key:secret, or a token)", hide_input=True, err=True))
 
@@ -103,13 +131,11 @@ def _read_credentials(*, prompt: bool) -> str:
 @pass_state
 def list_feeds(state: CliContext, *, as_json: bool) -> None:
     """List your feeds and their status."""
-    response = state.call("feed.list")
+    result = state.execute(ListFeeds())
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
         return
-    rows = [
-        (entry["name"], entry["kind"], f"{entry['articles']:,}", _format_status(entry)) for entry in response["feeds"]
-    ]
+    rows = [(view.name, view.kind, f"{view.listing_count:,}", _format_status(view)) for view in result.feeds]
     if rows:
         output.print_table(("feed", "kind", ">products", "status"), rows)
     output.print_line(f"{output.pluralize(len(rows), 'feed')}.")
@@ -122,15 +148,15 @@ def list_feeds(state: CliContext, *, as_json: bool) -> None:
 @pass_state
 def show_feed(state: CliContext, name: str, *, as_json: bool) -> None:
     """Show a feed's settings and status, without credentials."""
-    response = state.call("feed.log", name=name, limit=1)
+    result = state.execute(GetFeedLog(name, limit=1))
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
         return
-    output.print_line(f"{name}: {response['kind']}, {response['address']}")
-    output.print_line(f"Polled every {response['every_s']} s; missing products: {response['missing']}")
-    output.print_line(f"Credentials: {'encrypted' if response['has_credentials'] else 'none'}")
+    output.print_line(f"{name}: {result.kind}, {result.source}")
+    output.print_line(f"Polled every {result.interval_s} s; missing products: {result.missing_policy}")
+    output.print_line(f"Credentials: {'encrypted' if result.has_credentials else 'none'}")
     output.print_line(
-        f"Imported: {output.pluralize(response['articles'], 'product')}; status: {_format_status(response)}"
+        f"Imported: {output.pluralize(result.listing_count, 'product')}; status: {_format_status(result)}"
     )
 
 
@@ -143,8 +169,8 @@ def show_feed(state: CliContext, name: str, *, as_json: bool) -> None:
 def run_feed(state: CliContext, name: str, *, dry_run: bool, as_json: bool) -> None:
     """Run a feed now and publish the changes."""
     with output.show_progress("reading", None):
-        response = state.call("feed.run", name=name, dry=dry_run)
-    _print_run(name, response, as_json=as_json)
+        result = state.execute(RunFeed(name, dry_run=dry_run))
+    _print_run(name, result, as_json=as_json)
 
 
 @feed.command("accept")
@@ -155,23 +181,23 @@ def run_feed(state: CliContext, name: str, *, dry_run: bool, as_json: bool) -> N
 def accept_feed_changes(state: CliContext, name: str, *, as_json: bool) -> None:
     """Confirm the changes that stopped a feed, and resume it."""
     with output.show_progress("reading", None):
-        response = state.call("feed.accept", name=name)
-    _print_run(name, response, as_json=as_json)
+        result = state.execute(AcceptFeedChanges(name))
+    _print_run(name, result, as_json=as_json)
 
 
 @feed.command("pause")
 @click.argument("name")
-@click.option("--resume", "end", is_flag=True, help="Resume the feed.")
+@click.option("--resume", is_flag=True, help="Resume the feed.")
 @json_option
 @with_examples("coopnode feed pause till", "coopnode feed pause till --resume")
 @pass_state
-def pause_feed(state: CliContext, name: str, *, end: bool, as_json: bool) -> None:
+def pause_feed(state: CliContext, name: str, *, resume: bool, as_json: bool) -> None:
     """Pause a feed. `feed run` still works."""
-    response = state.call("feed.pause", name=name, paused=not end)
+    result = state.execute(PauseFeed(name, paused=not resume))
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
         return
-    output.print_line(f"{'Resumed' if end else 'Paused'} the feed {name}.")
+    output.print_line(f"{'Resumed' if resume else 'Paused'} the feed {name}.")
 
 
 @feed.command("remove")
@@ -181,12 +207,12 @@ def pause_feed(state: CliContext, name: str, *, end: bool, as_json: bool) -> Non
 @pass_state
 def remove_feed(state: CliContext, name: str, *, as_json: bool) -> None:
     """Remove a feed and its credentials, keeping its products."""
-    response = state.call("feed.remove", name=name)
+    result = state.execute(RemoveFeed(name))
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
         return
     output.print_line(
-        f"Removed feed {name}. Its {output.pluralize(response['articles'], 'product')} remain in your inventory."
+        f"Removed feed {name}. Its {output.pluralize(result.listing_count, 'product')} remain in your inventory."
     )
 
 
@@ -198,31 +224,35 @@ def remove_feed(state: CliContext, name: str, *, as_json: bool) -> None:
 @pass_state
 def show_feed_log(state: CliContext, name: str, *, limit: int, as_json: bool) -> None:
     """Show recent runs, errors and sales reported to the shop."""
-    response = state.call("feed.log", name=name, limit=limit)
+    result = state.execute(GetFeedLog(name, limit))
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
         return
     rows = [
         (
-            *(output.format_time(entry["began_ms"]), _format_run_scope(entry)),
-            *(_OUTCOME_LABELS[entry["outcome"]], entry["new"], entry["changed"], entry["gone"], entry["bad"]),
+            output.format_time(run.started_at_ms),
+            _format_run_scope(run),
+            _RUN_STATUS_LABELS[run.status],
+            run.new,
+            run.changed,
+            run.removed,
+            run.invalid,
         )
-        for entry in response["runs"]
+        for run in result.runs
     ]
     if rows:
         output.print_table(("time", "read", "result", ">new", ">changed", ">removed", ">invalid rows"), rows)
-    for entry in response["runs"][:1]:
-        _print_problems(name, entry)
+        _print_problems(name, result.runs[0])
     sale_rows = [
         (
-            output.format_time(entry["updated_at_ms"]),
-            entry["sku"],
-            f"{entry['change']:+}",
-            _SALE_STATUS_LABELS[entry["stands"]],
-            entry["left"],
-            entry["error_message"],
+            output.format_time(sale.sold_at_ms),
+            sale.sku,
+            f"{sale.quantity_change:+}",
+            _SALE_STATUS_LABELS[sale.status],
+            sale.remaining_stock,
+            sale.error_message,
         )
-        for entry in response["sales"]
+        for sale in result.sales
     ]
     if sale_rows:
         output.print_table(("sold", "sku", ">quantity", "shop status", ">left", "note"), sale_rows)
@@ -236,88 +266,88 @@ def show_feed_log(state: CliContext, name: str, *, limit: int, as_json: bool) ->
 @pass_state
 def show_webhook(state: CliContext, name: str, *, as_json: bool) -> None:
     """Show the webhook URL that triggers an immediate run."""
-    response = state.call("feed.push", name=name)
+    result = state.execute(GetFeedWebhook(name))
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
         return
-    output.print_line(f"URL: {response['address']}")
-    if response["secret"] is not None:
-        output.print_line(f"Secret: {response['secret']}")
+    output.print_line(f"URL: {result.url}")
+    if result.secret is not None:
+        output.print_line(f"Secret: {result.secret}")
     output.print_note("Anyone with this URL can trigger a run of the feed, but nothing else.")
 
 
-@feed.command("sold")
+@feed.command("report-sale")
 @click.argument("name")
 @click.argument("sku")
-@click.argument("pieces", metavar="QUANTITY", type=click.IntRange(1, 1_000_000))
+@click.argument("quantity", type=click.IntRange(1, 1_000_000))
 @click.option("--location", default="", help="Stock location. Default: the main location.")
 @click.option(
-    "--sale", default="", help="Unique reference, such as a receipt number, so that the sale counts only once."
+    "--reference", default="", help="Unique reference, such as a receipt number, so that the sale counts only once."
 )
 @json_option
-@with_examples("coopnode feed sold shop RYE-1KG 2", "coopnode feed sold shop RYE-1KG 2 --sale receipt-4711")
+@with_examples(
+    "coopnode feed report-sale shop RYE-1KG 2", "coopnode feed report-sale shop RYE-1KG 2 --reference receipt-4711"
+)
 @pass_state
 def report_sale(
-    state: CliContext, name: str, sku: str, pieces: int, *, location: str, sale: str, as_json: bool
+    state: CliContext, name: str, sku: str, quantity: int, *, location: str, reference: str, as_json: bool
 ) -> None:
     """Deduct QUANTITY of SKU, sold elsewhere, from your web shop.
 
     If the shop is unreachable, the node retries later.
     """
-    response = state.call("feed.sold", name=name, sku=sku, pieces=pieces, location=location, sale=sale)
+    sale = state.execute(ReportFeedSale(name, sku, quantity, location, reference))
     if as_json:
-        output.print_json(response)
+        output.print_json(sale)
         return
-    if response["stands"] == "abandoned":
-        raise NodeError(response["error_message"])
-    if response["stands"] == "pending":
+    if sale.status == "abandoned":
+        raise NodeError("{reason}", reason=sale.error_message)
+    if sale.status == "pending":
         output.print_line(f"{name} has not been updated yet. The node keeps retrying; see `coopnode feed log {name}`.")
-    elif response["left"] is None:
+    elif sale.remaining_stock is None:
         output.print_line(f"{name} does not track stock for {sku}; nothing was changed.")
     else:
-        output.print_line(f"{sku}: {response['left']} left.")
-    if response["error_message"]:
-        output.print_note(response["error_message"])
+        output.print_line(f"{sku}: {sale.remaining_stock} left.")
+    if sale.error_message:
+        output.print_note(str(sale.error_message))
 
 
-def _print_run(name: str, result: dict[str, Any], *, as_json: bool) -> None:
+def _print_run(name: str, run: FeedRunResult, *, as_json: bool) -> None:
     if as_json:
-        output.print_json(result)
+        output.print_json(run)
     else:
-        print_differences(result["differences"])
+        print_differences(run.differences)
         output.print_line(
-            f"{_OUTCOME_LABELS[result['outcome']].capitalize()}: {result['new']} new, {result['changed']} changed, "
-            f"{result['gone']} removed, of {output.pluralize(result['read'], 'product')} read."
+            f"{_RUN_STATUS_LABELS[run.status].capitalize()}: {run.new} new, {run.changed} changed, "
+            f"{run.removed} removed, of {output.pluralize(run.read, 'product')} read."
         )
-        _print_problems(name, result)
-    if result["outcome"] == "failed":
-        raise NodeError(result["error_message"])
+        _print_problems(name, run)
+    if run.status is FeedRunStatus.FAILED:
+        raise NodeError("{reason}", reason=run.error_message)
 
 
-def _print_problems(name: str, result: dict[str, Any]) -> None:
-    for text in result["bad_rows"]:
-        output.print_note(text)
-    if result["others"]:
-        output.print_note(f"{output.pluralize(result['others'], 'record')} skipped: owned by another feed.")
-    if result["outcome"] == "asks":
-        output.print_note(
-            f"{result['error_message']} Nothing was changed. To confirm, run: coopnode feed accept {name}"
-        )
-    elif result["error_message"] and result["outcome"] != "failed":
-        output.print_note(result["error_message"])
+def _print_problems(name: str, run: FeedRunResult) -> None:
+    for message in run.bad_rows:
+        output.print_note(str(message))
+    if run.foreign_records:
+        output.print_note(f"{output.pluralize(run.foreign_records, 'record')} skipped: owned by another feed.")
+    if run.status is FeedRunStatus.NEEDS_CONFIRMATION:
+        output.print_note(f"{run.error_message} Nothing was changed. To confirm, run: coopnode feed accept {name}")
+    elif run.error_message and run.status is not FeedRunStatus.FAILED:
+        output.print_note(str(run.error_message))
 
 
-def _format_run_scope(result: dict[str, Any]) -> str:
-    if result["outcome"] == "failed":
+def _format_run_scope(run: FeedRunResult) -> str:
+    if run.status is FeedRunStatus.FAILED:
         return ""
-    return "changes" if result.get("is_part") else "everything"
+    return "changes" if run.is_incremental else "everything"
 
 
-def _format_status(entry: dict[str, Any]) -> str:
-    if entry["paused"]:
+def _format_status(view: FeedView) -> str:
+    if view.paused:
         return "paused"
-    if entry["asks"]:
-        return f"needs confirmation: {entry['error_message']}"
-    if entry["failures"]:
-        return f"failing: {entry['error_message']}"
-    return "up to date" if entry["last"] else "not run yet"
+    if view.needs_confirmation:
+        return f"needs confirmation: {view.error_message}"
+    if view.failures:
+        return f"failing: {view.error_message}"
+    return "up to date" if view.last_run else "not run yet"

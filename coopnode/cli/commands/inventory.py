@@ -9,7 +9,15 @@ import click
 from coopnode.cli import output
 from coopnode.cli.commands import inventory_export, inventory_import
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
-from coopnode.common.errors import InvalidInputError
+from coopnode.common.errors import InvalidInputError, ParseError
+from coopnode.inventory.rpc_schemas import (
+    AddListing,
+    InventoryItem,
+    ListInventory,
+    LookUpBarcode,
+    RemoveListing,
+    SetStock,
+)
 
 
 @click.group("stock")
@@ -26,15 +34,12 @@ def inventory() -> None:
 @pass_state
 def set_stock(state: CliContext, sku: str, quantity: str, *, as_json: bool) -> None:
     """Set a product's stock: a quantity, `in` or `out`."""
-    values: dict[str, Any] = (
-        {"available": quantity == "in"} if quantity in ("in", "out") else parse_quantity_option(quantity)
-    )
-    response = state.call("stock.set", sku=sku, **values)
-    output.legacy_print_published(
-        response,
-        f"{sku}: {quantity}" + (" of stock" if quantity == "out" else " stock" if quantity == "in" else ""),
-        as_json=as_json,
-    )
+    if quantity in ("in", "out"):
+        request = SetStock(sku, available=quantity == "in")
+        label = "in stock" if request.available else "out of stock"
+    else:
+        request, label = SetStock(sku, parse_quantity_option(quantity)), quantity
+    output.print_published(state.execute(request), f"{sku}: {label}", as_json=as_json)
 
 
 @inventory.command("add")
@@ -57,16 +62,16 @@ def set_stock(state: CliContext, sku: str, quantity: str, *, as_json: bool) -> N
 )
 @pass_state
 def add_product(
-    state: CliContext, /, sku: str, title: str, *, quantity: str | None, as_json: bool, **given: Any
+    state: CliContext, /, sku: str, title: str, *, quantity: str | None, as_json: bool, **options: Any
 ) -> None:
     """Add or replace a product.
 
     Without TITLE, the title, brand, category, size and image are copied from other members' listings with the same
     --gtin.
     """
-    values = {} if quantity is None else parse_quantity_option(quantity)
-    response = state.call("stock.add", sku=sku, listing=_build_listing(state, title, given), **values)
-    output.legacy_print_published(response, f"Saved {sku}.", as_json=as_json)
+    quantity_milli = None if quantity is None else parse_quantity_option(quantity)
+    result = state.execute(AddListing(sku, _build_listing(state, title, options), quantity_milli))
+    output.print_published(result, f"Saved {sku}.", as_json=as_json)
 
 
 @inventory.command("remove")
@@ -76,8 +81,8 @@ def add_product(
 @pass_state
 def remove_product(state: CliContext, sku: str, *, as_json: bool) -> None:
     """Remove a product from your catalog."""
-    response = state.call("stock.remove", sku=sku)
-    output.legacy_print_published(response, f"Removed {sku}.", as_json=as_json)
+    result = state.execute(RemoveListing(sku))
+    output.print_published(result, f"Removed {sku}.", as_json=as_json)
 
 
 @inventory.command("list")
@@ -90,35 +95,29 @@ def remove_product(state: CliContext, sku: str, *, as_json: bool) -> None:
 @pass_state
 def list_stock(state: CliContext, limit: int, offset: int, *, as_json: bool) -> None:
     """List your products. Unpublished changes are marked with +."""
-    response = state.call("stock.list", limit=limit, offset=offset)
+    result = state.execute(ListInventory(limit, offset))
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
         return
-    products = response["articles"]
+    products = result.listings
     if products:
         output.print_table((" ", "sku", "title", ">price", ">stock"), [_format_row(product) for product in products])
-    range_note = f", showing {offset + 1} to {offset + len(products)}" if 0 < len(products) < response["total"] else ""
-    output.print_line(f"{output.pluralize(response['total'], 'product')}{range_note}.")
-    output.legacy_print_publishing_status(response)
+    range_note = f", showing {offset + 1} to {offset + len(products)}" if 0 < len(products) < result.total else ""
+    output.print_line(f"{output.pluralize(result.total, 'product')}{range_note}.")
+    output.print_publication_status(result.publication)
 
 
-def _format_row(product: dict[str, Any]) -> tuple[str, str, str, str, str]:
-    return (
-        "+" if product["waits"] else "",
-        product["sku"],
-        product["title"],
-        product["price"] or "",
-        output.format_stock(product["quantity"], is_available=product["available"]),
-    )
+def _format_row(item: InventoryItem) -> tuple[str, str, str, str, str]:
+    stock = output.format_stock(item.quantity, is_available=item.available)
+    return "+" if item.is_pending else "", item.sku, item.title, item.price.text if item.price else "", stock
 
 
-def parse_quantity_option(text: str) -> dict[str, Any]:
-    """Parse a quantity into `{"quantity_milli": ...}`. Raises InvalidInputError."""
-    from coopnode.common.errors import ParseError
+def parse_quantity_option(text: str) -> int:
+    """Parse a quantity into thousandths. Raises InvalidInputError."""
     from coopnode.common.money import parse_quantity
 
     try:
-        return {"quantity_milli": parse_quantity(text)}
+        return parse_quantity(text)
     except ParseError as error:
         raise InvalidInputError("{reason}. Enter a number such as 12 or 2.5.", reason=error) from error
 
@@ -126,7 +125,6 @@ def parse_quantity_option(text: str) -> dict[str, Any]:
 def _build_listing(state: CliContext, title: str, options: dict[str, Any]) -> dict[str, Any]:
     """Build a listing from the options of `stock add`, using the importers' parsers."""
     from coopnode.common import money
-    from coopnode.common.errors import ParseError
     from coopnode.inventory.importers import fields
 
     listing: dict[str, Any] = {} if title else _fetch_product_data(state, options["gtin"])
@@ -154,14 +152,13 @@ def _fetch_product_data(state: CliContext, gtin: str | None) -> dict[str, Any]:
     """Return other members' data for a GTIN, and tell the user where it came from."""
     if gtin is None:
         raise InvalidInputError("Enter a title, or the --gtin of a product that other members sell.")
-    response = state.call("stock.known", gtin=gtin)
-    if not response["said"]:
+    result = state.execute(LookUpBarcode(gtin))
+    if not result.listing:
         raise InvalidInputError("No member sells {gtin} yet. Enter a title.", gtin=gtin)
     output.print_note(
-        f"Product data copied from {', '.join(response['sellers'][:3])}. Review it with `coopnode stock list`."
+        f"Product data copied from {', '.join(result.sellers[:3])}. Review it with `coopnode stock list`."
     )
-    values: dict[str, Any] = response["said"]
-    return values
+    return result.listing
 
 
 def _get_default_currency(state: CliContext) -> str:

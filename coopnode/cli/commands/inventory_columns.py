@@ -10,7 +10,7 @@ import click
 
 from coopnode.cli import output
 from coopnode.common.data_dir import DataDirectory
-from coopnode.common.errors import InvalidInputError
+from coopnode.common.errors import InvalidInputError, ParseError
 from coopnode.inventory.importers import pipeline as import_pipeline
 
 if TYPE_CHECKING:
@@ -23,7 +23,6 @@ def choose_column_mapping(data_dir: DataDirectory, file: Path, changes: Iterable
 
     Raises InvalidInputError for an invalid mapping, and an error if the file is unreadable.
     """
-    from coopnode.common.errors import ParseError
     from coopnode.inventory.importers import column_mapping
     from coopnode.inventory.importers.reader import open_table
 
@@ -62,9 +61,9 @@ def _apply_change(mapping: dict[str, str], change: str) -> None:
         )
     if field and field not in FIELD_LABELS:
         raise InvalidInputError(
-            "'{field}' is not a valid field. Use one of {field_labels}, or leave it empty to skip the column.",
+            "'{field}' is not a valid field. Use one of {choices}, or leave it empty to skip the column.",
             field=field[:40],
-            field_labels=", ".join(FIELD_LABELS),
+            choices=", ".join(FIELD_LABELS),
         )
     if field != ATTRIBUTE_FIELD:
         for other, other_field in mapping.items():

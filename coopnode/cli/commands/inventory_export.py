@@ -8,13 +8,14 @@ import click
 
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.inventory.rpc_schemas import ExportInventory
 
 
 @click.command()
 @click.argument("file", type=click.Path(path_type=Path, dir_okay=False))
 @click.option(
     "--format",
-    "form",
+    "format_name",
     default="auto",
     show_default=True,
     help="auto (by file extension), csv, ndjson, google, google-tsv, dfc or ubl.",
@@ -22,14 +23,14 @@ from coopnode.cli.context import CliContext, json_option, pass_state, with_examp
 @json_option
 @with_examples("coopnode stock export stock.csv", "coopnode stock export feed.xml", "coopnode stock export hub.jsonld")
 @pass_state
-def export(state: CliContext, file: Path, form: str, *, as_json: bool) -> None:
+def export(state: CliContext, file: Path, format_name: str, *, as_json: bool) -> None:
     """Export all your products, including unpublished ones.
 
     An existing file is overwritten. `coopnode stock import` reads csv and ndjson exports back without loss.
     """
     # The node writes the file and may have a different working directory.
-    response = state.call("stock.export", file=str(file.absolute()), form=form)
+    result = state.execute(ExportInventory(str(file.absolute()), format_name))
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
         return
-    output.print_line(f"{output.pluralize(response['articles'], 'product')} written to {file}.")
+    output.print_line(f"{output.pluralize(result.listing_count, 'product')} written to {file}.")

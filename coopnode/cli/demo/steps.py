@@ -129,7 +129,7 @@ class DemoScenario:
                     report, _ = import_file(client, file, keep_going=True)
                     if not report.imported:
                         raise DemoFailedError(f"{file.name} contains no products.")
-                    skipped = f", {output.pluralize(report.bad, 'invalid row')} skipped" if report.bad else ""
+                    skipped = f", {output.pluralize(report.invalid, 'invalid row')} skipped" if report.invalid else ""
                     output.print_line(
                         f"  {node.shop.name}: {output.pluralize(report.imported, 'product')} from {file.name}{skipped}"
                     )

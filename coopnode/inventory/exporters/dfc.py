@@ -11,7 +11,7 @@ from typing import Any
 
 import msgspec
 
-from coopnode.common.money import currency_exponent
+from coopnode.common.money import to_decimal
 from coopnode.inventory.exporters.models import ExportSeller
 from coopnode.inventory.importers.models import ImportedListing
 
@@ -73,7 +73,7 @@ def _build_nodes(product_listing: ImportedListing, listing_url: str, seller: str
         currency = listing["currency"]
         price = {
             "@type": "dfc-b:Price",
-            "dfc-b:value": _normalize_number(Decimal(listing["price_minor"]).scaleb(-currency_exponent(currency))),
+            "dfc-b:value": _normalize_number(to_decimal(listing["price_minor"], currency)),
             "dfc-b:hasUnit": CURRENCIES.get(currency, EU_CURRENCY_IRI + currency),
         }
         if "tax_bp" in listing:

@@ -12,7 +12,7 @@ import io
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
-from coopnode.common.money import format_milli, format_minor
+from coopnode.common.money import format_amount, format_milli
 from coopnode.common.text import escape_csv_formula
 from coopnode.inventory.exporters.models import ExportSeller
 from coopnode.inventory.importers.cells import join_list
@@ -72,14 +72,12 @@ def _format_title(listing: dict[str, Any]) -> str:
 def _format_price(listing: dict[str, Any]) -> str:
     if "price_minor" not in listing:
         return ""
-    return format_minor(listing["price_minor"], listing["currency"]).partition(" ")[0]
+    return format_amount(listing["price_minor"], listing["currency"])
 
 
 def _format_price_tiers(listing: dict[str, Any]) -> str:
     tiers = listing.get("price_tiers", ())
-    return ", ".join(
-        f"{quantity}: {format_minor(minor, listing['currency']).partition(' ')[0]}" for quantity, minor in tiers
-    )
+    return ", ".join(f"{quantity}: {format_amount(minor, listing['currency'])}" for quantity, minor in tiers)
 
 
 def _format_bool(value: bool | None) -> str:

@@ -7,10 +7,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from coopnode.common.errors import NodeError
-from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import LegacyOperation
+from coopnode.core.rpc import query
+from coopnode.inventory.rpc_schemas import ExportedFile, ExportInventory
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, STOCK
@@ -23,14 +22,12 @@ if TYPE_CHECKING:
     from coopnode.inventory.importers.reader import ImportedListing
 
 
-def export_inventory(
-    tx: Transaction, context: NodeContext, *, file: str, form: str = "auto"
-) -> tuple[Json, PostCommit]:
+def export_inventory(tx: Transaction, context: NodeContext, request: ExportInventory) -> ExportedFile:
     """Write all own listings to a file, replacing it atomically."""
     from coopnode.inventory.exporters import registry  # imported lazily to keep startup fast
 
-    target = Path(file)
-    export_format = registry.select_export_format(form, target)
+    target = Path(request.file)
+    export_format = registry.select_export_format(request.format_name, target)
     listings = InventorySnapshot(tx, context)
     partial_file = target.with_name(f".{target.name}.part")
     try:
@@ -46,7 +43,7 @@ def export_inventory(
             target=target,
             reason=error.strerror,
         ) from error
-    return {"file": str(target), "format": export_format.name, "articles": len(listings)}, PostCommit()
+    return ExportedFile(str(target), export_format.name, len(listings))
 
 
 class InventorySnapshot:
@@ -97,4 +94,4 @@ def get_seller_info(tx: Transaction, context: NodeContext) -> ExportSeller:
     return ExportSeller(context.config.name, context.member_id.hex(), url, context.env.now_ms())
 
 
-OPERATIONS = (LegacyOperation("stock.export", export_inventory, is_read_only=True),)
+OPERATIONS = (query(ExportInventory, export_inventory),)

@@ -10,16 +10,20 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from itertools import chain
 
+from msgspec import structs
+
 from coopnode.common.errors import NotFoundError
+from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.feeds.download import FetchResult
 from coopnode.inventory.feeds.models import FeedConfig, MissingProductPolicy
-from coopnode.inventory.feeds.run_log import MAX_LOGGED_DETAILS, FeedRunResult, FeedRunStatus, translatable
+from coopnode.inventory.feeds.run_log import MAX_LOGGED_DETAILS, FeedRunResult, FeedRunStatus
 from coopnode.inventory.feeds.safety_checks import FeedImpact, check_impact
-from coopnode.inventory.feeds.validation import get_product_id
+from coopnode.inventory.feeds.shop_product_validator import get_product_id
 from coopnode.inventory.importers import operations as import_operations
 from coopnode.inventory.importers.pipeline import ImportReport
+from coopnode.inventory.rpc_schemas import FinishImport
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, STOCK
@@ -44,7 +48,7 @@ class FeedPlan:
     @property
     def can_publish(self) -> bool:
         """Whether the draft may be published."""
-        return self.run.outcome in (FeedRunStatus.PUBLISHED, FeedRunStatus.UNCHANGED)
+        return self.run.status in (FeedRunStatus.PUBLISHED, FeedRunStatus.UNCHANGED)
 
 
 def plan_feed_run(
@@ -60,7 +64,7 @@ def plan_feed_run(
     """Compare the draft with the published catalog. Read-only, so it can run on a reader thread."""
     report = source.report
     is_incremental = source.shop_sync is not None and source.shop_sync.is_incremental
-    removed = [] if feed.missing is MissingProductPolicy.KEEP else _find_removed(tx, feed, source)
+    removed = [] if feed.missing_policy is MissingProductPolicy.KEEP else _find_removed(tx, feed, source)
     removed_listings = [key for collection, key in removed if collection == LISTING]
     removed_skus = set(removed_listings)
     removed_locations = [
@@ -71,35 +75,31 @@ def plan_feed_run(
     # An incremental sync sees only changed prices and quantities, so it can overestimate the impact but never
     # underestimate it. If it is held, a full sync decides.
     current_count = previous_count - len(removed_listings) if is_incremental else report.imported
-    impact = replace(impact, before=previous_count, read=current_count, gone=len(removed_listings))
-    summary = diff.as_json()
-    hold_reason = _check_reassigned_skus(tx, feed, source) if is_incremental else _check_bad_rows(report)
-    hold_reason = hold_reason or check_impact(impact, accepted)
-    has_changes = summary["new"] or summary["changed"] or removed_listings
-    warning = (
-        translatable("Some rows could not be read. Correct them in the source. The others were published.")
-        if report.bad
-        else ""
-    )
-    run = replace(
+    impact = replace(impact, before=previous_count, read=current_count, removed=len(removed_listings))
+    preview = diff.to_preview()
+    hold_reason = (None if is_incremental else _check_bad_rows(report)) or check_impact(impact, accepted)
+    if dry_run:
+        status = FeedRunStatus.DRY_RUN
+    elif hold_reason or (is_incremental and _has_reassigned_skus(tx, feed, source)):
+        status = FeedRunStatus.NEEDS_CONFIRMATION
+    elif preview.new or preview.changed or removed_listings:
+        status = FeedRunStatus.PUBLISHED
+    else:
+        status = FeedRunStatus.UNCHANGED
+    warning = Message("Some rows could not be read. Correct them in the source. The others were published.")
+    run = structs.replace(
         run,
-        outcome=FeedRunStatus.DRY_RUN
-        if dry_run
-        else FeedRunStatus.NEEDS_CONFIRMATION
-        if hold_reason
-        else FeedRunStatus.PUBLISHED
-        if has_changes
-        else FeedRunStatus.UNCHANGED,
+        status=status,
         read=report.imported,
-        new=summary["new"],
-        changed=summary["changed"],
-        gone=len(removed_listings),
-        bad=report.bad,
+        new=preview.new,
+        changed=preview.changed,
+        removed=len(removed_listings),
+        invalid=report.invalid,
         skipped=report.skipped,
-        is_part=is_incremental,
-        error_message=hold_reason or warning,
+        is_incremental=is_incremental,
+        error_message=hold_reason or (warning if report.invalid else None),
         bad_rows=report.bad_rows,
-        differences=summary["differences"],
+        differences=preview.differences,
     )
     return FeedPlan(run, impact, removed)
 
@@ -114,7 +114,7 @@ def apply_feed_plan(
     tx.feeds.claim_draft(feed.name, is_incremental=source.shop_sync is not None and source.shop_sync.is_incremental)
     tx.feeds.set_remote_ids(feed.name, {} if source.shop_sync is None else source.shop_sync.remote_ids)
     tx.pending_edits.add_to_draft(list(_removal_records(context, feed, removed)))
-    _, post_commit = import_operations.finish_import(tx, context)
+    _, post_commit = import_operations.finish_import(tx, context, FinishImport())
     return post_commit
 
 
@@ -122,7 +122,7 @@ def _find_removed(tx: Transaction, feed: FeedConfig, source: FetchResult) -> Rem
     """Return the records that are definitely no longer in the source."""
     shop = source.shop_sync
     if shop is None:
-        return [] if source.report.bad else tx.feeds.list_missing_from_draft(feed.name)
+        return [] if source.report.invalid else tx.feeds.list_missing_from_draft(feed.name)
     if not shop.is_complete:
         return []
     # A product that cannot be parsed still exists.
@@ -140,19 +140,16 @@ def _find_removed(tx: Transaction, feed: FeedConfig, source: FetchResult) -> Rem
     return [entry for entry in removed if _sku_from_key(entry[1]) in synced_skus]
 
 
-def _check_reassigned_skus(tx: Transaction, feed: FeedConfig, source: FetchResult) -> str:
-    """Return a reason if a changed product took the SKU of one that was not synced.
-
-    The reason only triggers a full sync and is never shown.
-    """
+def _has_reassigned_skus(tx: Transaction, feed: FeedConfig, source: FetchResult) -> bool:
+    """Return whether a changed product took the SKU of one that was not synced, which calls for a full sync."""
     assert source.shop_sync is not None
     for sku, remote_id in source.shop_sync.remote_ids.items():
         origin = tx.feeds.get_origin(sku)
         if origin is None or origin[0] != feed.name or origin[1] == remote_id:
             continue
         if get_product_id(origin[1]) not in source.shop_sync.product_ids:
-            return f"'{sku}' belongs to another product now"
-    return ""
+            return True
+    return False
 
 
 def _sku_from_key(key: bytes) -> bytes:
@@ -160,10 +157,12 @@ def _sku_from_key(key: bytes) -> bytes:
     return key.partition(b"\0")[0]
 
 
-def _check_bad_rows(report: ImportReport) -> str:
+def _check_bad_rows(report: ImportReport) -> Message | None:
     """Return a reason if most rows are invalid, which suggests that the format has changed."""
-    rows = report.imported + report.bad
-    return translatable(f"{report.bad} of {rows} rows could not be read.") if report.bad * 2 > rows else ""
+    rows = report.imported + report.invalid
+    if report.invalid * 2 <= rows:
+        return None
+    return Message("{count} of {total} rows could not be read.", count=report.invalid, total=rows)
 
 
 def _compare_draft(
@@ -174,7 +173,7 @@ def _compare_draft(
     `removed_locations` are removed stock keys of listings that still exist.
     """
     stream = StreamId(context.member_id, STREAM_PUBLIC)
-    diff, priced, cheaper, dearer = import_operations.ImportDiff(MAX_LOGGED_DETAILS), 0, 0, 0
+    diff, priced, price_drops, price_rises = import_operations.ImportDiff(MAX_LOGGED_DETAILS), 0, 0, 0
     for pair in diff_draft(tx, stream, LISTING):
         diff.add_listing(pair)
         if pair.published == pair.drafted:
@@ -183,13 +182,13 @@ def _compare_draft(
         before, after = _decode_price(pair.key, pair.published), _decode_price(pair.key, pair.drafted)
         if before and after and before[1] == after[1]:
             priced += 1
-            cheaper += 0 < before[0] >= 10 * after[0]
-            dearer += 0 < 10 * before[0] <= after[0]
+            price_drops += 0 < before[0] >= 10 * after[0]
+            price_rises += 0 < 10 * before[0] <= after[0]
     for key in removed:
         published = tx.catalogs.get(stream, LISTING, key)
         if published is not None:
             diff.add_listing(RecordDiff(b"", key, published, None, is_in_draft=False))
-    stocked = emptied = 0
+    stocked = sold_out = 0
     quantities = (
         RecordDiff(b"", key, tx.catalogs.get(stream, STOCK, key), None, is_in_draft=True) for key in removed_locations
     )
@@ -197,8 +196,10 @@ def _compare_draft(
         diff.add_stock(pair)
         if _has_stock(pair.key, pair.published):
             stocked += 1
-            emptied += not _has_stock(pair.key, pair.drafted)
-    return diff, FeedImpact(priced=priced, cheaper=cheaper, dearer=dearer, stocked=stocked, emptied=emptied)
+            sold_out += not _has_stock(pair.key, pair.drafted)
+    return diff, FeedImpact(
+        priced=priced, price_drops=price_drops, price_rises=price_rises, stocked=stocked, sold_out=sold_out
+    )
 
 
 def _has_stock(key: bytes, value: bytes | None) -> bool:
@@ -215,7 +216,7 @@ def _removal_records(
     context: NodeContext, feed: FeedConfig, removed: RemovedKeys
 ) -> Iterator[tuple[str, bytes, bytes | None]]:
     """Yield the record changes for listings and locations that are no longer in the source."""
-    if feed.missing is MissingProductPolicy.REMOVE:
+    if feed.missing_policy is MissingProductPolicy.REMOVE:
         yield from ((collection, key, None) for collection, key in removed)
         return
     zero_stock = records.encode_record(

@@ -35,7 +35,7 @@ def encrypt_secrets(context: NodeContext, feed: FeedConfig, secrets: FeedSecrets
     """
     if secrets == FeedSecrets():
         return None
-    parts = urlsplit(feed.address)
+    parts = urlsplit(feed.source)
     if secrets.credentials and parts.scheme == "http" and not is_private_host(parts.hostname or ""):
         raise InvalidInputError("Use an https:// URL. Over http://, the credentials can be intercepted.")
     text = f"{secrets.credentials}\n{secrets.query}"
@@ -68,7 +68,7 @@ def build_auth_headers(text: str) -> dict[str, str]:
 
 
 def _associated_data(feed: FeedConfig) -> str:
-    return f"feed\n{feed.name}\n{feed.kind}\n{feed.address}"
+    return f"feed\n{feed.name}\n{feed.kind}\n{feed.source}"
 
 
 def is_private_host(host: str) -> bool:

@@ -7,20 +7,22 @@ other file, so a slow shop blocks nothing else.
 from __future__ import annotations
 
 import asyncio
-import json
 from collections.abc import Container, Mapping
 from contextlib import suppress
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass
 from pathlib import Path
 
+import msgspec
+
 from coopnode.common.errors import NodeError
+from coopnode.common.i18n import Message
 from coopnode.inventory.exporters import ndjson
-from coopnode.inventory.feeds import file_source, registry
+from coopnode.inventory.feeds import connectors, file_source
 from coopnode.inventory.feeds.credentials import FeedSecrets, build_auth_headers
 from coopnode.inventory.feeds.http_client import FeedHttpClient
 from coopnode.inventory.feeds.models import LOCAL_KINDS, FeedConfig, FeedKind
 from coopnode.inventory.feeds.requests import FullSyncRequiredError, ProductBatch, with_retries
-from coopnode.inventory.feeds.validation import ProductValidator
+from coopnode.inventory.feeds.shop_product_validator import ShopProductValidator
 from coopnode.inventory.importers.pipeline import MAX_REPORTED_BAD_ROWS, ImportReport
 
 FULL_SYNC_INTERVAL_MS = 25 * 60 * 60 * 1_000
@@ -55,7 +57,7 @@ class ShopSyncInfo:
     """SKU -> the shop's ID."""
     product_ids: Container[str]
     """The IDs of all products that were returned."""
-    errors: Mapping[str, str]
+    errors: Mapping[str, Message]
     """Remote ID -> why it could not be parsed."""
     is_complete: bool
     """False if pagination may have missed products."""
@@ -63,19 +65,19 @@ class ShopSyncInfo:
     """Whether only changes were read."""
 
 
-@dataclass(frozen=True, slots=True)
-class FeedCheckpoint:
+class FeedCheckpoint(msgspec.Struct, frozen=True):
     """Incremental sync state, kept until the next full sync. Field names are persisted as JSON keys."""
 
-    shop: str
+    cursor: str
     """The connector's cursor."""
-    whole_ms: int
+    full_sync_ms: int
     """The time of the last full sync."""
-    bad: Mapping[str, str]
+    errors: Mapping[str, Message]
+    """Remote ID -> why it could not be parsed."""
 
     def to_text(self) -> str:
         """Serialize the checkpoint, or return "" if the next run must be a full sync."""
-        return json.dumps(asdict(self)) if self.shop and len(self.bad) <= MAX_REPORTED_BAD_ROWS else ""
+        return msgspec.json.encode(self).decode() if self.cursor and len(self.errors) <= MAX_REPORTED_BAD_ROWS else ""
 
 
 async def fetch_source(
@@ -93,18 +95,21 @@ async def fetch_source(
     """
     if config.kind in LOCAL_KINDS:
         return FetchResult(
-            file_source.find_source_file(config), config.form, ImportReport(), file_source.get_fingerprint(config)
+            file_source.find_source_file(config),
+            config.format_name,
+            ImportReport(),
+            file_source.get_fingerprint(config),
         )
     if config.kind is FeedKind.URL:
-        file = directory / file_source.get_download_name(config.address)
-        url = f"{config.address}?{secrets.query}" if secrets.query else config.address
+        file = directory / file_source.get_download_name(config.source)
+        url = f"{config.source}?{secrets.query}" if secrets.query else config.source
         steps = file_source.download_file(url, last_checkpoint, file, build_auth_headers(secrets.credentials))
         new_checkpoint = await client.run_connector(
-            with_retries(steps, now_ms), ignore_batch, allow_private=config.near
+            with_retries(steps, now_ms), ignore_batch, allow_private=config.allow_private
         )
-        return FetchResult(file, config.form, ImportReport(), new_checkpoint) if file.exists() else None
-    checkpoint = FeedCheckpoint(**json.loads(last_checkpoint)) if last_checkpoint.startswith("{") else None
-    if checkpoint is not None and now_ms - checkpoint.whole_ms < FULL_SYNC_INTERVAL_MS:
+        return FetchResult(file, config.format_name, ImportReport(), new_checkpoint) if file.exists() else None
+    checkpoint = msgspec.json.decode(last_checkpoint, type=FeedCheckpoint) if last_checkpoint else None
+    if checkpoint is not None and now_ms - checkpoint.full_sync_ms < FULL_SYNC_INTERVAL_MS:
         with suppress(FullSyncRequiredError):
             return await _sync_shop(client, config, secrets, checkpoint, directory, now_ms, currency)
     return await _sync_shop(client, config, secrets, None, directory, now_ms, currency)
@@ -121,7 +126,7 @@ async def _sync_shop(
 ) -> FetchResult:
     """Read a shop, incrementally if a checkpoint is given. Raises FullSyncRequiredError."""
     file, report = directory / "shop.ndjson", ImportReport()
-    validator = ProductValidator(report, {} if checkpoint is None else checkpoint.bad)
+    validator = ShopProductValidator(report, {} if checkpoint is None else checkpoint.errors)
 
     async def save_batch(batch: ProductBatch) -> None:
         text = "".join(ndjson.write_catalog(validator.validate_batch(batch), None))
@@ -129,12 +134,12 @@ async def _sync_shop(
         client.check_file_size(file)
 
     file.write_bytes(b"")
-    steps = registry.create_connector(config, secrets.credentials).fetch_listings(
-        currency, "" if checkpoint is None else checkpoint.shop
+    steps = connectors.create_connector(config, secrets.credentials).fetch_listings(
+        currency, "" if checkpoint is None else checkpoint.cursor
     )
-    cursor = await client.run_connector(with_retries(steps, now_ms), save_batch, allow_private=config.near)
+    cursor = await client.run_connector(with_retries(steps, now_ms), save_batch, allow_private=config.allow_private)
     validator.finish()
-    full_sync_ms = now_ms if checkpoint is None else checkpoint.whole_ms
+    full_sync_ms = now_ms if checkpoint is None else checkpoint.full_sync_ms
     new_checkpoint = FeedCheckpoint(cursor if validator.is_complete else "", full_sync_ms, validator.errors)
     sync_info = ShopSyncInfo(
         validator.remote_ids, validator.product_ids, validator.errors, validator.is_complete, checkpoint is not None

@@ -19,7 +19,7 @@ ABSENT = "absent"
 
 def find_source_file(feed: FeedConfig) -> Path:
     """Return the feed's file, or the newest file in its directory. Raises NodeError if there is none."""
-    path = Path(feed.address)
+    path = Path(feed.source)
     if feed.kind is FeedKind.FILE:
         return path
     try:

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import json
 import re
-from dataclasses import asdict, dataclass
 from enum import StrEnum
 from pathlib import Path
 from urllib.parse import urlsplit
+
+import msgspec
 
 from coopnode.common.errors import InvalidInputError
 
@@ -20,7 +20,7 @@ class FeedKind(StrEnum):
     """The type of a feed's source."""
 
     FILE = "file"
-    FOLDER = "folder"
+    DIRECTORY = "directory"
     """Reads the newest file in a directory, such as a POS system's nightly export."""
     URL = "url"
     WOOCOMMERCE = "woocommerce"
@@ -28,7 +28,7 @@ class FeedKind(StrEnum):
     ODOO = "odoo"
 
 
-LOCAL_KINDS = frozenset({FeedKind.FILE, FeedKind.FOLDER})
+LOCAL_KINDS = frozenset({FeedKind.FILE, FeedKind.DIRECTORY})
 FILE_KINDS = LOCAL_KINDS | {FeedKind.URL}
 """Kinds that provide a file and do not support sales write-back."""
 DEFAULT_INTERVAL_S = dict.fromkeys(LOCAL_KINDS, 5) | dict.fromkeys(set(FeedKind) - LOCAL_KINDS, 15 * MINUTE_S)
@@ -44,115 +44,111 @@ class MissingProductPolicy(StrEnum):
     KEEP = "keep"
 
 
-@dataclass(frozen=True, slots=True)
-class FeedConfig:
-    """A feed's settings. `address` contains no secrets. Field names are persisted as JSON keys.
-
-    `every_s` is the polling interval; `form` and `currency` are the import format and default currency.
-    """
+class FeedConfig(msgspec.Struct, frozen=True):
+    """A feed's settings. Field names are persisted as JSON keys."""
 
     name: str
     kind: FeedKind
-    address: str
-    every_s: int
-    missing: MissingProductPolicy = MissingProductPolicy.REMOVE
-    form: str = "auto"
+    source: str
+    """An absolute path, or a URL without secrets."""
+    interval_s: int
+    missing_policy: MissingProductPolicy = MissingProductPolicy.REMOVE
+    format_name: str = "auto"
     currency: str = ""
-    """If empty, the node's configured currency."""
+    """The currency of prices without one. If empty, the node's configured currency."""
     database: str = ""
     """The database name, if an Odoo server has several."""
-    near: bool = True
+    allow_private: bool = True
     """Whether the URL may reach loopback or private addresses. Can only be set on the node's machine."""
 
     def to_json(self) -> str:
         """Serialize the settings."""
-        return json.dumps(asdict(self), ensure_ascii=False)
+        return msgspec.json.encode(self).decode()
 
 
 def parse_feed_config(text: str) -> FeedConfig:
     """Parse the output of `FeedConfig.to_json`."""
-    data = json.loads(text)
-    return FeedConfig(**data | {"kind": FeedKind(data["kind"]), "missing": MissingProductPolicy(data["missing"])})
+    return msgspec.json.decode(text, type=FeedConfig)
 
 
 def build_feed_config(
     name: str,
-    address: str,
+    source: str,
     *,
     kind: str = "",
-    every_s: int | None = None,
-    missing: str = MissingProductPolicy.REMOVE,
-    form: str = "auto",
+    interval_s: int | None = None,
+    missing_policy: str = MissingProductPolicy.REMOVE,
+    format_name: str = "auto",
     currency: str = "",
     database: str = "",
-    near: bool = True,
+    allow_private: bool = True,
 ) -> FeedConfig:
     """Validate user input and return a feed configuration. Raises InvalidInputError."""
     if not _NAME.fullmatch(name):
         raise InvalidInputError(
             "'{name}' is not a valid feed name: use up to 40 characters from a-z, 0-9 and '-'.", name=name[:60]
         )
-    feed_kind = _resolve_kind(kind, address)
-    if feed_kind in LOCAL_KINDS and not near:
+    feed_kind = _resolve_kind(kind, source)
+    if feed_kind in LOCAL_KINDS and not allow_private:
         raise InvalidInputError("File feeds must be added on your node's machine with `coopnode feed add`.")
-    interval_s = DEFAULT_INTERVAL_S[feed_kind] if every_s is None else every_s
+    interval_s = DEFAULT_INTERVAL_S[feed_kind] if interval_s is None else interval_s
     if not MIN_INTERVAL_S[feed_kind] <= interval_s <= MAX_INTERVAL_S:
         raise InvalidInputError(
-            "The interval for this kind of feed must be {minimum} to {limit} seconds, not {interval_s}.",
+            "The interval for this kind of feed must be {minimum} to {maximum} seconds, not {interval_s}.",
             minimum=MIN_INTERVAL_S[feed_kind],
-            limit=MAX_INTERVAL_S,
+            maximum=MAX_INTERVAL_S,
             interval_s=interval_s,
         )
-    if missing not in set(MissingProductPolicy):
+    if missing_policy not in set(MissingProductPolicy):
         raise InvalidInputError(
-            "The action for missing products must be one of {missingproductpolicy}, not '{missing}'.",
-            missingproductpolicy=", ".join(MissingProductPolicy),
-            missing=missing[:40],
+            "The action for missing products must be one of {choices}, not '{value}'.",
+            choices=", ".join(MissingProductPolicy),
+            value=missing_policy[:40],
         )
     if currency and not re.fullmatch("[A-Z]{3}", currency):
         raise InvalidInputError("'{currency}' is not a currency code such as EUR.", currency=currency[:40])
     return FeedConfig(
         name,
         feed_kind,
-        _validate_address(feed_kind, address),
+        _validate_source(feed_kind, source),
         interval_s,
-        MissingProductPolicy(missing),
-        form,
+        MissingProductPolicy(missing_policy),
+        format_name,
         currency,
         database,
-        near,
+        allow_private,
     )
 
 
-def _resolve_kind(kind: str, address: str) -> FeedKind:
+def _resolve_kind(kind: str, source: str) -> FeedKind:
     if kind:
         if kind not in set(FeedKind):
             raise InvalidInputError(
-                "Unknown feed kind '{kind}'. Choose one of: {feedkind}.", kind=kind[:40], feedkind=", ".join(FeedKind)
+                "Unknown feed kind '{kind}'. Choose one of: {choices}.", kind=kind[:40], choices=", ".join(FeedKind)
             )
         return FeedKind(kind)
-    if address.startswith(("http://", "https://")):
+    if source.startswith(("http://", "https://")):
         return FeedKind.URL
-    return FeedKind.FOLDER if Path(address).is_dir() else FeedKind.FILE
+    return FeedKind.DIRECTORY if Path(source).is_dir() else FeedKind.FILE
 
 
-def _validate_address(kind: FeedKind, address: str) -> str:
+def _validate_source(kind: FeedKind, source: str) -> str:
     if kind in LOCAL_KINDS:
-        path = Path(address)
+        path = Path(source)
         if not path.is_absolute():
             raise InvalidInputError(
-                "Use an absolute path for {address}: the node may run in another directory.", address=address[:200]
+                "Use an absolute path for {path}: the node may run in another directory.", path=source[:200]
             )
         return str(path)
     try:
-        parts = urlsplit(address)
+        parts = urlsplit(source)
         is_valid = parts.scheme in ("http", "https") and bool(parts.hostname) and parts.port != 0
     except ValueError:
         is_valid = False
-    if not is_valid or any(char.isspace() for char in address):
+    if not is_valid or any(char.isspace() for char in source):
         raise InvalidInputError("Enter the URL of the shop or file, such as https://shop.example.")
     if parts.username or parts.password:
         raise InvalidInputError(
             "Remove the user name and password from the URL. They are entered separately and stored encrypted."
         )
-    return address if kind is FeedKind.URL else address.rstrip("/")
+    return source if kind is FeedKind.URL else source.rstrip("/")

@@ -15,6 +15,7 @@ from http import HTTPStatus
 from typing import Any
 
 from coopnode.common.errors import ParseError
+from coopnode.common.i18n import Message
 from coopnode.common.money import parse_price
 from coopnode.common.schemas import Json
 from coopnode.inventory.feeds import checkpoints
@@ -54,7 +55,7 @@ class OdooConnector:
     """Connector for one Odoo database, authenticated with a user's API key."""
 
     def __init__(self, feed: FeedConfig, secrets: dict[str, str]) -> None:
-        self._address = feed.address
+        self._base_url = feed.source
         self._secrets = secrets
         self._headers = {"Content-Type": "application/json", "User-Agent": "coopnode"}
         if feed.database:
@@ -108,7 +109,7 @@ class OdooConnector:
         yield from self._call(
             "stock.quant",
             "write",
-            once=True,
+            no_retry=True,
             ids=[quants[0]["id"]],
             vals={"inventory_quantity_auto_apply": float(quantity)},
             # Without inventory mode, Odoo accepts the value but ignores it.
@@ -218,16 +219,16 @@ class OdooConnector:
         return (yield from self._request(model, method, **arguments)).json()
 
     def _request(
-        self, model: str, method: str, *, may_fail: bool = False, once: bool = False, **arguments: Any
+        self, model: str, method: str, *, may_fail: bool = False, no_retry: bool = False, **arguments: Any
     ) -> Generator[ConnectorStep, FeedResponse | None, FeedResponse]:
         response = yield FeedRequest(
-            f"{self._address}/json/2/{model}/{method}",
+            f"{self._base_url}/json/2/{model}/{method}",
             "POST",
             self._headers,
             secrets=self._secrets,
             body=json.dumps(arguments).encode(),
             may_fail=may_fail,
-            no_retry=once,
+            no_retry=no_retry,
         )
         assert response is not None
         return response
@@ -235,16 +236,16 @@ class OdooConnector:
     def _parse_product(self, record: Json, default_currency: str) -> RowResult:
         product_id = record["id"]
         if not (record.get("sale_ok", True) and record.get("active", True)):
-            return SkippedRow(product_id, "not for sale")
+            return SkippedRow(product_id, Message("not for sale"))
         try:
             title = fields.parse_title(
                 _get_text(record, "display_name").removeprefix(f"[{_get_text(record, 'default_code')}] ")
             )
             listing = self._parse_fields(record, title, default_currency)
         except ParseError as error:
-            return BadRow(product_id, str(error))
+            return BadRow(product_id, error.message)
         if not listing.get("price_minor") and not _get_text(record, "default_code"):
-            return SkippedRow(product_id, "has no price and no internal reference")
+            return SkippedRow(product_id, Message("has no price and no internal reference"))
         return ImportedListing(
             _get_text(record, "default_code") or f"odoo-{product_id}", listing, _parse_stock(record), product_id
         )

@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Any, TypeAlias
 
 from coopnode.common.errors import NodeError
-from coopnode.inventory.feeds.run_log import translatable
+from coopnode.common.i18n import Message
 from coopnode.inventory.importers.reader import RowResult
 
 log = logging.getLogger(__name__)
@@ -30,13 +30,13 @@ NO_RESPONSE = 0
 _RETRYABLE_STATUSES = frozenset({NO_RESPONSE, 408, 425, 429, 500, 502, 503, 504})
 
 _STATUS_MESSAGES = {
-    NO_RESPONSE: translatable("The source is not responding. Check that it is online and that the URL is correct."),
-    401: translatable("The source rejected the credentials. Enter them again."),
-    403: translatable("The credentials lack permission. Grant them read access to products and stock."),
-    404: translatable("Nothing was found at this URL. Check that it is correct."),
-    429: translatable("The source is rate limiting requests. Increase the feed's interval."),
+    NO_RESPONSE: Message("The source is not responding. Check that it is online and that the URL is correct."),
+    401: Message("The source rejected the credentials. Enter them again."),
+    403: Message("The credentials lack permission. Grant them read access to products and stock."),
+    404: Message("Nothing was found at this URL. Check that it is correct."),
+    429: Message("The source is rate limiting requests. Increase the feed's interval."),
 }
-_UNEXPECTED_RESPONSE = translatable("The source sent an unexpected response. It may have been changed or upgraded.")
+_UNEXPECTED_RESPONSE = Message("The source sent an unexpected response. It may have been changed or upgraded.")
 
 
 class FeedSourceError(NodeError):
@@ -105,7 +105,7 @@ class ProductBatch:
     """Parsed products by remote ID. A variant's ID starts with its product's: "12/34"."""
     is_complete: bool = True
     """False if concurrent changes in the shop may have caused products to be missed."""
-    remark: str = ""
+    note: Message | None = None
     """A note for the seller's log."""
 
 
@@ -150,7 +150,7 @@ def raise_for_status(response: FeedResponse) -> None:
     if response.status in _STATUS_MESSAGES:
         raise error_class(_STATUS_MESSAGES[response.status])
     raise error_class(
-        translatable(f"The source returned HTTP status {response.status}. Check its log, or try again later.")
+        Message("The source returned HTTP status {status}. Check its log, or try again later.", status=response.status)
     )
 
 

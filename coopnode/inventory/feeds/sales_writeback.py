@@ -14,14 +14,14 @@ from dataclasses import replace
 from decimal import Decimal
 
 from coopnode.common.errors import NodeError
+from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.inventory.feeds import credentials, models, registry
+from coopnode.inventory.feeds import connectors, credentials, models
 from coopnode.inventory.feeds.http_client import FeedHttpClient
 from coopnode.inventory.feeds.models import FILE_KINDS
 from coopnode.inventory.feeds.ports import FeedHost
 from coopnode.inventory.feeds.requests import ProductBatch, SourceUnavailableError, with_retries
-from coopnode.inventory.feeds.run_log import translatable
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import STOCK
 from coopnode.protocol.limits import MAX_QUANTITY_MILLI
@@ -70,14 +70,14 @@ class SalesWriteback:
         for task in self._tasks.values():
             task.cancel()
 
-    async def wait_for_attempt(self, name: str, timeout_s: float) -> FeedSaleRow | None:
+    async def wait_for_attempt(self, reference: str, timeout_s: float) -> FeedSaleRow | None:
         """Return a sale after its first delivery attempt or after the timeout."""
-        sale = await self._host.read(lambda tx: tx.feed_sales.get(name))
+        sale = await self._host.read(lambda tx: tx.feed_sales.get(reference))
         try:
             async with asyncio.timeout(timeout_s), self._updated:
                 while sale is not None and sale.status is FeedSaleStatus.PENDING and not sale.attempts:
                     await self._updated.wait()
-                    sale = await self._host.read(lambda tx: tx.feed_sales.get(name))
+                    sale = await self._host.read(lambda tx: tx.feed_sales.get(reference))
         except TimeoutError:
             pass
         return sale
@@ -95,16 +95,16 @@ class SalesWriteback:
                 result = await self._deliver(sale)
             except SourceUnavailableError as error:
                 # The source is unavailable, so postpone its other sales too.
-                await self._save_result(_schedule_retry(sale, now_ms, str(error)), postpone_others=True)
+                await self._save_result(_schedule_retry(sale, now_ms, error.message), postpone_others=True)
                 return
             except NodeError as error:
-                result = _schedule_retry(sale, now_ms, str(error))
+                result = _schedule_retry(sale, now_ms, error.message)
             except Exception:  # one failure must not block the following sales
                 log.exception("Write-back of sale %s failed", sale.reference)
                 result = _schedule_retry(
                     sale,
                     now_ms,
-                    translatable("This sale could not be sent to the source system. See the node's log for details."),
+                    Message("This sale could not be sent to the source system. See the node's log for details."),
                 )
             await self._save_result(result)
 
@@ -116,31 +116,29 @@ class SalesWriteback:
         config = None if row is None else models.parse_feed_config(row.settings)
         now_ms = context.env.now_ms()
         if row is None or config is None or config.kind in FILE_KINDS:
-            message = translatable(
-                "Sales cannot be written back to a file. Enter the sale in the program that creates it."
-            )
+            message = Message("Sales cannot be written back to a file. Enter the sale in the program that creates it.")
             return replace(sale, status=FeedSaleStatus.ABANDONED, settled_ms=now_ms, last_error=message)
         # A product that was deleted and recreated in the shop has a new ID.
         remote_id = origin[1] if origin is not None and origin[0] == sale.feed else sale.remote_id
-        connector = registry.create_connector(
+        connector = connectors.create_connector(
             config, credentials.decrypt_secrets(context, config, row.secret).credentials
         )
-        remarks: list[str] = []
+        notes: list[Message | None] = []
 
-        async def collect_remark(batch: ProductBatch) -> None:
-            remarks.append(batch.remark)
+        async def collect_note(batch: ProductBatch) -> None:
+            notes.append(batch.note)
 
         steps = with_retries(
             connector.adjust_stock(remote_id, sale.location, sale.quantity_change, get_idempotency_key(sale.reference)),
             now_ms,
         )
-        remaining = await self._client.run_connector(steps, collect_remark, allow_private=config.near)
+        remaining = await self._client.run_connector(steps, collect_note, allow_private=config.allow_private)
         return replace(
             sale,
             status=FeedSaleStatus.REPORTED,
             settled_ms=context.env.now_ms(),
             remaining_stock=remaining,
-            last_error=" ".join(filter(None, remarks)),
+            last_error=next(filter(None, notes), None),
         )
 
     async def _save_result(self, sale: FeedSaleRow, *, postpone_others: bool = False) -> None:
@@ -158,9 +156,9 @@ class SalesWriteback:
             self._updated.notify_all()
 
 
-def get_idempotency_key(name: str) -> str:
+def get_idempotency_key(reference: str) -> str:
     """Derive a sale's idempotency key in UUID format, which all supported systems accept."""
-    digest = hashlib.sha256(f"coopnode sale {name}".encode()).hexdigest()
+    digest = hashlib.sha256(f"coopnode sale {reference}".encode()).hexdigest()
     return "-".join((digest[:8], digest[8:12], digest[12:16], digest[16:20], digest[20:32]))
 
 
@@ -200,7 +198,7 @@ def _find_pending_sales(tx: Transaction, sale: FeedSaleRow) -> list[FeedSaleRow]
     return [other for other in pending if (other.sku, other.location) == (sale.sku, sale.location)]
 
 
-def _schedule_retry(sale: FeedSaleRow, now_ms: int, message: str) -> FeedSaleRow:
+def _schedule_retry(sale: FeedSaleRow, now_ms: int, message: Message) -> FeedSaleRow:
     """Schedule the next attempt with exponential backoff, or give up if the sale is too old."""
     if now_ms - sale.sold_at_ms > GIVE_UP_AFTER_MS:
         return replace(

@@ -12,19 +12,20 @@ import json
 import logging
 import tempfile
 from collections import defaultdict
-from collections.abc import Callable
 from dataclasses import asdict, replace
 from pathlib import Path
-from typing import Any
+
+from msgspec import structs
 
 from coopnode.common.errors import NodeError, NotFoundError
-from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.feeds import credentials, file_source, models
 from coopnode.inventory.feeds.apply import FeedPlan, apply_feed_plan, plan_feed_run
 from coopnode.inventory.feeds.download import FetchResult, FileStillChangingError, check_unchanged, fetch_source
 from coopnode.inventory.feeds.http_client import FeedHttpClient
 from coopnode.inventory.feeds.models import FILE_KINDS, LOCAL_KINDS, FeedConfig
+from coopnode.inventory.feeds.operations import build_sale_view, get_last_run, require_feed
 from coopnode.inventory.feeds.ports import FeedHost
+from coopnode.inventory.feeds.rpc_schemas import FeedSaleView, ReportFeedSale
 from coopnode.inventory.feeds.run_log import FeedRunResult, FeedRunStatus, FeedTrigger
 from coopnode.inventory.feeds.safety_checks import FeedImpact
 from coopnode.inventory.feeds.sales_writeback import SalesWriteback, deduct_pending_sales
@@ -32,6 +33,7 @@ from coopnode.inventory.importers import operations as import_operations
 from coopnode.inventory.importers import pipeline as import_pipeline
 from coopnode.inventory.importers import round_trip
 from coopnode.inventory.importers.reader import UnreadableFileError
+from coopnode.inventory.rpc_schemas import AddImportRows
 from coopnode.storage import Transaction
 from coopnode.storage.tables.feeds import FeedRow
 
@@ -40,6 +42,8 @@ MAX_POLL_INTERVAL_S = 60.0
 MAX_BACKOFF_S = 6 * 60 * 60
 WEBHOOK_THROTTLE_S = 10
 """Coalesces bursts, such as one webhook for each product of a bulk edit."""
+SALE_REPORT_TIMEOUT_S = 20.0
+"""How long the CLI waits for an external shop to confirm a sale. The node keeps trying afterwards."""
 
 
 class FeedScheduler:
@@ -66,7 +70,7 @@ class FeedScheduler:
     # Scheduling
 
     async def run_forever(self) -> None:
-        """Run due feeds until cancelled."""
+        """Run due feeds until canceled."""
         try:
             while True:
                 self._wake.clear()
@@ -106,7 +110,7 @@ class FeedScheduler:
             if row.name in self._runs:
                 continue  # its completion wakes the scheduler
             config = models.parse_feed_config(row.settings)
-            wait_s = min(wait_s, config.every_s)
+            wait_s = min(wait_s, config.interval_s)
             now_ms = self._host.context.env.now_ms()
             request = self._requested_runs.get(row.name)
             if request is not None and request[0] is FeedTrigger.WEBHOOK:
@@ -149,7 +153,7 @@ class FeedScheduler:
         if now_ms < max(next_ms, row.next_run_ms):
             return None
         fingerprint = await asyncio.to_thread(file_source.get_fingerprint, config)
-        self._file_polls[row.name] = now_ms + config.every_s * 1_000, fingerprint
+        self._file_polls[row.name] = now_ms + config.interval_s * 1_000, fingerprint
         # Unchanged for two polls, so the file is completely written.
         return (
             FeedTrigger.FILE_CHANGE if fingerprint not in (row.source_version, "") and fingerprint == previous else None
@@ -157,16 +161,28 @@ class FeedScheduler:
 
     # Sales write-back
 
-    async def queue_sale(self, sku: str, location: str, change: int, *, sale: str) -> bool:
+    async def queue_sale(self, sku: str, location: str, change: int, *, reference: str) -> bool:
         """Queue a stock change for the system that a listing came from: -2 for two sold, 2 for two returned.
 
-        Returns False if no feed owns the listing. Delivery is retried in the background; `sale` is the idempotency key.
-        A caller with an open transaction should instead use `tx.sales.add` and then call `wake`.
+        Returns False if no feed owns the listing. Delivery is retried in the background; `reference` is the idempotency
+        key. A caller with an open transaction should instead use `tx.feed_sales.add` and then call `wake`.
         """
         now_ms = self._host.context.env.now_ms()
-        is_queued = await self._host.write(lambda tx: tx.feed_sales.add(sale, sku, location, change, now_ms))
+        is_queued = await self._host.write(lambda tx: tx.feed_sales.add(reference, sku, location, change, now_ms))
         self.wake()
         return is_queued
+
+    async def report_sale(self, request: ReportFeedSale) -> FeedSaleView:
+        """Queue a sale made elsewhere and wait briefly for the first delivery attempt. Raises NotFoundError."""
+        name, sku = request.name, request.sku
+        origin = await self._host.read(lambda tx: tx.feeds.get_origin(sku))
+        if origin is None or origin[0] != name:
+            raise NotFoundError("Feed '{name}' has not imported a listing with SKU '{sku}'.", name=name, sku=sku)
+        reference = request.reference or self._host.context.env.random_bytes(16).hex()
+        await self.queue_sale(sku, request.location, -request.quantity, reference=reference)
+        sale = await self.sales.wait_for_attempt(reference, SALE_REPORT_TIMEOUT_S)
+        assert sale is not None
+        return build_sale_view(sale)
 
     # Running a feed
 
@@ -178,11 +194,7 @@ class FeedScheduler:
         A dry run changes nothing, not even the log. `accept` confirms the changes that the last run held back.
         """
         async with self._feed_locks[name]:
-            row = await self._host.read(lambda tx: tx.feeds.get(name))
-            if row is None:
-                raise NotFoundError(
-                    "Feed '{name}' does not exist. Run `coopnode feed list` to see your feeds.", name=name
-                )
+            row = await self._host.read(lambda tx: require_feed(tx, name))
             accepted = (
                 FeedImpact(**json.loads(row.pending_confirmation)) if accept and row.pending_confirmation else None
             )
@@ -196,10 +208,10 @@ class FeedScheduler:
                 return run  # the feed stays due
             except (NodeError, UnreadableFileError) as error:
                 # Safe to store: these messages never contain the shop's response or URL.
-                run = replace(run, outcome=FeedRunStatus.FAILED, error_message=str(error))
+                run = structs.replace(run, status=FeedRunStatus.FAILED, error_message=error.message)
                 if models.parse_feed_config(row.settings).kind not in FILE_KINDS:
                     row = replace(row, source_version="")  # the shop's state is unknown, so do a full sync next time
-            run = replace(run, took_ms=self._host.context.env.now_ms() - started_ms)
+            run = structs.replace(run, duration_ms=self._host.context.env.now_ms() - started_ms)
             if not dry_run:
                 await self._host.write(lambda tx: _record_run(tx, row, run))
             return run
@@ -213,22 +225,22 @@ class FeedScheduler:
             config.currency or context.config.currency,
         )
         # A manual run reads the source even if it is unchanged.
-        checkpoint = "" if run.cause is FeedTrigger.MANUAL else row.source_version
+        checkpoint = "" if run.trigger is FeedTrigger.MANUAL else row.source_version
         with tempfile.TemporaryDirectory(prefix="coopnode-feed-") as directory:
             now_ms = context.env.now_ms()
             fetched = await fetch_source(self._client, config, secrets, checkpoint, Path(directory), now_ms, currency)
             if fetched is None:  # unchanged, so any pending confirmation still applies
-                return replace(
-                    run, outcome=FeedRunStatus.NEEDS_CONFIRMATION, error_message=row.last_error
-                ) if row.pending_confirmation else run, row
+                if row.pending_confirmation:
+                    run = structs.replace(run, status=FeedRunStatus.NEEDS_CONFIRMATION, error_message=row.last_error)
+                return run, row
             async with self._apply_lock:
                 with import_pipeline.acquire_import_lock(context.data_dir):
                     plan = await self._import_and_apply(
                         config, run, fetched, currency, accepted=accepted, dry_run=dry_run
                     )
-        if plan.run.outcome is not FeedRunStatus.NEEDS_CONFIRMATION:
+        if plan.run.status is not FeedRunStatus.NEEDS_CONFIRMATION:
             return plan.run, replace(row, source_version=fetched.checkpoint, pending_confirmation=None)
-        if plan.run.is_part:  # an incremental sync looks suspicious; verify with a full sync
+        if plan.run.is_incremental:  # an incremental sync looks suspicious; verify with a full sync
             return await self._sync(replace(row, source_version=""), run, accepted=accepted, dry_run=dry_run)
         new_checkpoint = fetched.checkpoint if fetched.shop_sync is None else ""
         return plan.run, replace(
@@ -247,7 +259,7 @@ class FeedScheduler:
     ) -> FeedPlan:
         """Stage the fetched file as a draft, then publish or discard it."""
         context, report = self._host.context, fetched.report
-        await self._run_operation(import_operations.begin_import)
+        await self._clear_draft()
         try:
             lookup_mapping = await asyncio.to_thread(import_pipeline.load_column_mappings, context.data_dir)
             rows = await asyncio.to_thread(
@@ -261,7 +273,7 @@ class FeedScheduler:
             )
             batches = import_pipeline.batch_records(rows)
             while batch := await asyncio.to_thread(next, batches, None):
-                await self._run_operation(import_operations.add_import_rows, rows=batch)
+                await self._add_to_draft(AddImportRows(batch))
             check_unchanged(config, fetched)
             export_format = await asyncio.to_thread(
                 import_pipeline.detect_lossy_format, fetched.file, fetched.format_name
@@ -272,7 +284,7 @@ class FeedScheduler:
                 )
                 await self._host.write(lambda tx: round_trip.keep_published_records(tx, context, unchanged))
             foreign_count = await self._host.write(lambda tx: tx.feeds.remove_foreign_from_draft(config.name))
-            await self._host.write(lambda tx: deduct_pending_sales(tx, config.name, run.began_ms))
+            await self._host.write(lambda tx: deduct_pending_sales(tx, config.name, run.started_at_ms))
             plan = await self._host.read(
                 lambda tx: plan_feed_run(tx, context, config, run, fetched, accepted=accepted, dry_run=dry_run)
             )
@@ -281,15 +293,17 @@ class FeedScheduler:
                     lambda tx: (None, apply_feed_plan(tx, context, config, fetched, plan.removed))
                 )
             else:
-                await self._run_operation(import_operations.begin_import)
-            return replace(plan, run=replace(plan.run, others=foreign_count))
+                await self._clear_draft()
+            return replace(plan, run=structs.replace(plan.run, foreign_records=foreign_count))
         except BaseException:
-            await self._run_operation(import_operations.begin_import)
+            await self._clear_draft()
             raise
 
-    async def _run_operation(self, operation: Callable[..., tuple[Any, PostCommit]], **arguments: Any) -> None:
-        context = self._host.context
-        await self._host.write(lambda tx: operation(tx, context, **arguments)[0])
+    async def _clear_draft(self) -> None:
+        await self._host.write(lambda tx: tx.pending_edits.begin_draft())
+
+    async def _add_to_draft(self, request: AddImportRows) -> None:
+        await self._host.write(lambda tx: import_operations.add_import_rows(tx, self._host.context, request)[0])
 
 
 def _record_run(tx: Transaction, row: FeedRow, run: FeedRunResult) -> None:
@@ -298,21 +312,18 @@ def _record_run(tx: Transaction, row: FeedRow, run: FeedRunResult) -> None:
     if current is None:
         return  # removed during the run
     config = models.parse_feed_config(row.settings)
-    failures = current.failures + 1 if run.outcome is FeedRunStatus.FAILED else 0
-    wait_s = config.every_s
+    failures = current.failures + 1 if run.status is FeedRunStatus.FAILED else 0
+    wait_s = config.interval_s
     if failures:
         wait_s = int(min(max(wait_s, models.MINUTE_S) * 2 ** min(failures - 1, 10), MAX_BACKOFF_S))
-    finished_ms = run.began_ms + run.took_ms
+    finished_ms = run.started_at_ms + run.duration_ms
     # Local files have their own polling schedule, but failures still back off.
     next_ms = finished_ms + wait_s * 1_000 if failures or config.kind not in LOCAL_KINDS else 0
-    last = next(iter(tx.feeds.list_runs(row.name, 1)), "{}")
-    previous = json.loads(last)
-    is_repeat = run.outcome is not FeedRunStatus.PUBLISHED and (
-        previous.get("outcome"),
-        previous.get("error_message"),
-    ) == (
-        run.outcome,
-        run.error_message,
+    previous = get_last_run(tx, row.name)
+    is_repeat = (
+        run.status is not FeedRunStatus.PUBLISHED
+        and previous is not None
+        and (previous.status, previous.error_message) == (run.status, run.error_message)
     )
     tx.feeds.save(
         replace(
@@ -324,4 +335,4 @@ def _record_run(tx: Transaction, row: FeedRow, run: FeedRunResult) -> None:
             last_error=run.error_message,
         )
     )
-    tx.feeds.add_run(row.name, run.began_ms, run.to_log_entry(), replaces_last=is_repeat)
+    tx.feeds.add_run(row.name, run.started_at_ms, run.to_log_entry(), replaces_last=is_repeat)

@@ -16,6 +16,7 @@ from typing import Any
 from urllib.parse import urlencode
 
 from coopnode.common.errors import ParseError
+from coopnode.common.i18n import Message
 from coopnode.common.schemas import Json
 from coopnode.inventory.feeds import checkpoints
 from coopnode.inventory.feeds.checkpoints import SyncCursor
@@ -89,7 +90,7 @@ class ShopifyConnector:
     """Connector for one shop. The secret is an access token or a custom app's "client id:client secret"."""
 
     def __init__(self, feed: FeedConfig, secret: str) -> None:
-        self._address = feed.address
+        self._base_url = feed.source
         self._secret = secret
         self._currency = feed.currency
         self._columns = map_columns(_COLUMNS)
@@ -208,7 +209,7 @@ class ShopifyConnector:
                 level: Json = candidate
                 return level
         raise FeedSourceError(
-            "The shop does not stock this product at location '{location}'.", location=location or "main"
+            "The shop does not stock this product at location '{location}'.", location=location or Message("main")
         )
 
     def _get_access_token(self) -> Generator[ConnectorStep, FeedResponse | None, str]:
@@ -218,7 +219,7 @@ class ShopifyConnector:
             return self._secret
         body = urlencode({"grant_type": "client_credentials", "client_id": client_id, "client_secret": secret}).encode()
         response = yield FeedRequest(
-            f"{self._address}/admin/oauth/access_token",
+            f"{self._base_url}/admin/oauth/access_token",
             "POST",
             {"Content-Type": "application/x-www-form-urlencoded", "Accept": "application/json"},
             body=body,
@@ -241,7 +242,7 @@ class ShopifyConnector:
         body = json.dumps({"query": query, "variables": variables}).encode()
         for _ in range(MAX_ATTEMPTS):
             response = yield FeedRequest(
-                f"{self._address}/admin/api/{API_VERSION}/graphql.json",
+                f"{self._base_url}/admin/api/{API_VERSION}/graphql.json",
                 "POST",
                 {"Content-Type": "application/json"},
                 secrets={"X-Shopify-Access-Token": token},
@@ -281,7 +282,7 @@ class ShopifyConnector:
                 return row.to_skipped_row(skip_reason)
             listing = product.parse_variant(row, has_siblings=variant["product"]["variantsCount"]["count"] > 1)
         except ParseError as error:
-            return row.to_bad_row(str(error))
+            return row.to_bad_row(error.message)
         if self._prices_exclude_tax and variant["taxable"]:
             listing.listing["tax_included"] = False
         stock = tuple(_parse_stock(variant, main_location_id))

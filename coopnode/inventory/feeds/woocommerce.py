@@ -17,6 +17,7 @@ from http import HTTPStatus
 from typing import Any
 from urllib.parse import urlencode
 
+from coopnode.common.i18n import Message
 from coopnode.common.schemas import Json
 from coopnode.inventory.feeds import checkpoints
 from coopnode.inventory.feeds.checkpoints import SyncCursor
@@ -32,7 +33,6 @@ from coopnode.inventory.feeds.requests import (
     ProductBatch,
     raise_for_status,
 )
-from coopnode.inventory.feeds.run_log import translatable
 from coopnode.inventory.importers.formats.woocommerce import WooCommerceRowParser
 from coopnode.inventory.importers.reader import ImportedListing, RowResult
 from coopnode.inventory.importers.tables import TableRow
@@ -53,17 +53,17 @@ class WooCommerceConnector:
     """Connector for one WooCommerce shop."""
 
     def __init__(self, feed: FeedConfig, secret: str) -> None:
-        self._api = f"{feed.address}/wp-json/wc/v3"
+        self._api = f"{feed.source}/wp-json/wc/v3"
         key, _, consumer_secret = secret.partition(":")
         self._auth_methods: list[Json] = [{"secrets": build_auth_headers(secret)}]
         if consumer_secret:
             self._auth_methods.append(
                 {"secret_query": urlencode({"consumer_key": key, "consumer_secret": consumer_secret})}
             )
-            if feed.address.startswith("http://"):  # over plain HTTP, WooCommerce accepts only OAuth signatures
+            if feed.source.startswith("http://"):  # over plain HTTP, WooCommerce accepts only OAuth signatures
                 self._auth_methods.insert(0, {"signs_with": secret})
                 if (
-                    classify_url(feed.address) is AddressKind.PUBLIC
+                    classify_url(feed.source) is AddressKind.PUBLIC
                 ):  # otherwise an attacker could force a fallback that reveals the secret
                     del self._auth_methods[1:]
         self._currency = feed.currency
@@ -108,7 +108,7 @@ class WooCommerceConnector:
         if quantity == previous:  # this shop does not support `inventory_delta`
             quantity = yield from self._update_product(path, {"stock_quantity": float(previous + change)})
         if quantity != previous + change:
-            yield ProductBatch(remark=translatable("The stock was changed in the shop at the same time."))
+            yield ProductBatch(note=Message("The stock was changed in the shop at the same time."))
         return _format_quantity(quantity)
 
     # Reading

@@ -18,6 +18,7 @@ from dataclasses import dataclass
 from pathlib import Path, PosixPath
 from typing import IO
 
+from coopnode.common.i18n import Message
 from coopnode.inventory.importers.tables import TableSource, UnreadableFileError
 
 GZIP_MAGIC = b"\x1f\x8b"
@@ -31,9 +32,9 @@ _STREAMABLE_COMPRESSION = (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED)
 _MAX_NAME_CHARS = 60
 """File systems allow 255 bytes."""
 _DOCUMENT_PREFIXES = {
-    "word/": "is a text document, not a product list. Copy its table into a spreadsheet",
-    "ppt/": "is a presentation, not a product list",
-    "Index/": "is an Apple Numbers document. Export it as CSV or Excel",
+    "word/": Message("is a text document, not a product list. Copy its table into a spreadsheet"),
+    "ppt/": Message("is a presentation, not a product list"),
+    "Index/": Message("is an Apple Numbers document. Export it as CSV or Excel"),
 }
 _IGNORED_SUFFIXES = (".jpg", ".jpeg", ".png", ".gif", ".webp", ".svg", ".pdf", ".txt~", ".ds_store", ".html", ".htm")
 
@@ -62,9 +63,9 @@ def is_spreadsheet(path: Path) -> bool:
             names = archive.namelist()
     except (zipfile.BadZipFile, NotImplementedError, OSError, UnicodeDecodeError):
         return True  # damaged: the spreadsheet reader reports it
-    for prefix, problem in _DOCUMENT_PREFIXES.items():
+    for prefix, reason in _DOCUMENT_PREFIXES.items():
         if any(name.startswith(prefix) for name in names):
-            raise UnreadableFileError("{name} {reason}.", name=path.name, reason=problem)
+            raise UnreadableFileError("{name} {reason}.", name=path.name, reason=reason)
     return any(name.startswith("xl/") or name == "content.xml" for name in names)
 
 

@@ -14,6 +14,7 @@ from itertools import islice
 
 from coopnode.common import units
 from coopnode.common.errors import ParseError
+from coopnode.common.i18n import Message
 from coopnode.common.money import parse_number
 from coopnode.inventory.importers.fields import normalize_barcode
 from coopnode.inventory.importers.formats import native_csv
@@ -150,7 +151,7 @@ def validate_mapping(mapping: ColumnMapping) -> None:
             raise ParseError("'{field}' is not a known field", field=field[:40])
         if fields.count(field) > 1:
             raise ParseError(
-                "two columns are mapped to '{field_labels}': choose one of them", field_labels=FIELD_LABELS[field]
+                "two columns are mapped to '{field}': choose one of them", field=Message(FIELD_LABELS[field])
             )
     if "title" not in fields and not native_csv.is_stock_only(frozenset(fields)):
         raise ParseError("one column must be mapped to the product name")

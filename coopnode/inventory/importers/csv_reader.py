@@ -16,6 +16,7 @@ from functools import partial
 from itertools import islice
 from pathlib import Path
 
+from coopnode.common.i18n import Message
 from coopnode.inventory.importers.encodings import detect_encoding
 from coopnode.inventory.importers.models import BadRow
 from coopnode.inventory.importers.tables import (
@@ -32,7 +33,6 @@ DELIMITERS = ",;\t|"
 _CONTROL_BYTES = bytes(byte for byte in range(32) if byte not in b"\t\r\n\f")
 _BLOCK_BYTES = 1 << 20
 _SAMPLE_CHARS = 65_536
-_EXPORT_HINT = "open it in the original program and export it as CSV"
 
 
 @dataclass(frozen=True)
@@ -65,7 +65,9 @@ def open_csv(path: Path, head: bytes, is_known_header: HeaderPredicate) -> CsvTa
     encoding = detect_encoding(path, head)
     control_count = len(head) - len(head.translate(None, _CONTROL_BYTES))
     if not encoding.startswith("utf-16") and control_count > max(8, len(head) // 20):
-        raise UnreadableFileError("{name} is not a text file: {export_hint}.", name=path.name, export_hint=_EXPORT_HINT)
+        raise UnreadableFileError(
+            "{name} is not a text file: open it in the original program and export it as CSV.", name=path.name
+        )
     with path.open(encoding=encoding, errors="replace", newline="") as file:
         sample = file.read(_SAMPLE_CHARS)
     first_line = next((line for line in sample.splitlines() if line.strip()), "").casefold()
@@ -123,10 +125,13 @@ def _score_delimiter(sample: str, delimiter: str) -> tuple[int, int]:
     return rows, width
 
 
-def _describe_csv_error(error: csv.Error, first_line: int, last_line: int) -> str:
-    if "field larger" in str(error):
-        return (
-            f"lines {first_line} to {last_line} form one field of more than {csv.field_size_limit()} "
-            "characters; a closing quotation mark is probably missing"
+def _describe_csv_error(error: csv.Error, first_line: int, last_line: int) -> Message:
+    if "field larger" in str(error):  # the csv module has no error codes
+        return Message(
+            "lines {first_line} to {last_line} form one field of more than {limit} characters; a closing quotation "
+            "mark is probably missing",
+            first_line=first_line,
+            last_line=last_line,
+            limit=csv.field_size_limit(),
         )
-    return f"is not valid CSV ({error})"
+    return Message("is not valid CSV ({reason})", reason=error)

@@ -6,6 +6,7 @@ import codecs
 from pathlib import Path
 from typing import NoReturn
 
+from coopnode.common.i18n import Message
 from coopnode.inventory.importers import archives
 from coopnode.inventory.importers.archives import ArchiveSource
 from coopnode.inventory.importers.csv_reader import count_lines, open_csv
@@ -22,15 +23,14 @@ ImportSource = TableSource | XmlSource | JsonSource | NdjsonSource | ArchiveSour
 _HEAD_BYTES = 65_536
 _SPREADSHEET_MAGIC = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
 """ZIP (xlsx, ods) and OLE2 (xls)."""
-_UNSUPPORTED_MAGIC: tuple[tuple[bytes, str], ...] = (
-    (b"%PDF", "is a PDF document, not a product list"),
-    (b"SQLite format 3", "is a database, not a product list"),
-    (b"7z\xbc\xaf", "is a 7z archive and must be extracted first"),
-    (b"Rar!", "is a RAR archive and must be extracted first"),
-    (b"\x89PNG", "is an image, not a product list"),
-    (b"\xff\xd8\xff", "is an image, not a product list"),
+_UNSUPPORTED_MAGIC: tuple[tuple[bytes, Message], ...] = (
+    (b"%PDF", Message("is a PDF document, not a product list")),
+    (b"SQLite format 3", Message("is a database, not a product list")),
+    (b"7z\xbc\xaf", Message("is a 7z archive and must be extracted first")),
+    (b"Rar!", Message("is a RAR archive and must be extracted first")),
+    (b"\x89PNG", Message("is an image, not a product list")),
+    (b"\xff\xd8\xff", Message("is an image, not a product list")),
 )
-_EXPORT_HINT = "open it in the original program and export it as CSV"
 
 
 def open_source(path: Path, is_known_header: HeaderPredicate, *, allow_archive: bool = True) -> ImportSource:
@@ -44,10 +44,12 @@ def open_source(path: Path, is_known_header: HeaderPredicate, *, allow_archive: 
             raise UnreadableFileError(
                 "{name} is empty. Export it again with a header row and your products.", name=path.name
             )
-        for magic, problem in _UNSUPPORTED_MAGIC:
+        for magic, reason in _UNSUPPORTED_MAGIC:
             if head.startswith(magic):
                 raise UnreadableFileError(
-                    "{name} {reason}: {export_hint}.", name=path.name, reason=problem, export_hint=_EXPORT_HINT
+                    "{name} {reason}: open it in the original program and export it as CSV.",
+                    name=path.name,
+                    reason=reason,
                 )
         if head.startswith(archives.GZIP_MAGIC) or (
             head.startswith(archives.ZIP_MAGIC) and not archives.is_spreadsheet(path)
@@ -79,8 +81,8 @@ def _open_archive(path: Path, head: bytes, is_known_header: HeaderPredicate, *, 
     if len(members) == 1:
         return open_source(members[0], is_known_header, allow_archive=False)
     sources = [open_source(member, is_known_header, allow_archive=False) for member in members]
-    tx = tuple(member for member in sources if isinstance(member, TableSource))
-    return ArchiveSource(path, tx) if len(tx) == len(sources) else _reject_multiple_files(path, members)
+    tables = tuple(member for member in sources if isinstance(member, TableSource))
+    return ArchiveSource(path, tables) if len(tables) == len(sources) else _reject_multiple_files(path, members)
 
 
 def _reject_multiple_files(path: Path, members: list[Path]) -> NoReturn:

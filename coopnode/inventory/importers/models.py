@@ -1,10 +1,13 @@
-"""Format-independent results of importing a row of an inventory file."""
+"""The interface that each import format implements, and the results that it yields for the rows of a file."""
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
-from typing import Any, TypeAlias
+from typing import Any, Protocol, TypeAlias, TypeVar
 
+from coopnode.common.errors import ParseError
+from coopnode.common.i18n import Message
 from coopnode.protocol.catalog import records
 
 
@@ -73,34 +76,76 @@ class ImportedStockUpdate:
 
 
 @dataclass(frozen=True, slots=True)
-class BadRow:
-    """A row that cannot be imported.
+class _OmittedRow:
+    """A row that is not imported, and why.
 
     `row` is the spreadsheet row number (the header is row 1). `line` is the row's first line in the file, set only if
     quoted line breaks make it differ from `row`.
     """
 
     row: int
-    cause: str
+    cause: Message
     line: int | None = None
 
     def __str__(self) -> str:
-        return f"{format_row_position(self.row, self.line)}: {self.cause}"
+        return str(self.describe())
+
+    def describe(self) -> Message:
+        """Return the row's position and the cause, for the import report."""
+        return Message("{position}: {cause}", position=describe_row_position(self.row, self.line), cause=self.cause)
 
 
 @dataclass(frozen=True, slots=True)
-class SkippedRow:
+class BadRow(_OmittedRow):
+    """A row that cannot be imported."""
+
+
+@dataclass(frozen=True, slots=True)
+class SkippedRow(_OmittedRow):
     """A valid row that is deliberately not imported, such as a draft product."""
-
-    row: int
-    cause: str
-    line: int | None = None
-
-    def __str__(self) -> str:
-        return f"{format_row_position(self.row, self.line)}: {self.cause}"
 
 
 RowResult: TypeAlias = ImportedListing | ImportedStockUpdate | BadRow | SkippedRow
+
+
+@dataclass(frozen=True, slots=True)
+class ImportFormat:
+    """An inventory file format: how to detect it and how to read it."""
+
+    name: str
+    """The value accepted by `--format`."""
+    description: Message
+    """A human-readable name, such as "Shopify product export"."""
+    required_fields: tuple[str, ...]
+    """The required columns or elements, spelled as the exporting program does."""
+    source_type: type | tuple[type, ...]
+    """The source class or classes that `read` accepts."""
+    matches: Callable[[frozenset[str]], bool]
+    """Returns whether a file with these names (lowercase columns, elements or keys) has this format."""
+    read: Callable[[Any, str], Iterator[RowResult]]
+    """Yields the source's listings. The second argument is the default currency."""
+
+
+class SourceRow(Protocol):
+    """A table row or an XML element that has not been parsed yet."""
+
+    def to_bad_row(self, cause: Message) -> BadRow:
+        """Report this row as invalid."""
+
+
+SourceRowT = TypeVar("SourceRowT", bound=SourceRow)
+
+
+def parse_rows(rows: Iterable[SourceRowT | BadRow], parse: Callable[[SourceRowT], RowResult]) -> Iterator[RowResult]:
+    """Parse each row, turning a ParseError into a bad row. Rows that are already bad are passed through."""
+    for row in rows:
+        if isinstance(row, BadRow):
+            yield row
+            continue
+        try:
+            yield parse(row)
+        except ParseError as error:
+            yield row.to_bad_row(error.message)
 
 
 def _encode_stock_records(
@@ -115,6 +160,6 @@ def _encode_stock_records(
     return encoded
 
 
-def format_row_position(row: int, line: int | None) -> str:
-    """Format a row's position for a message."""
-    return f"row {row}" if line is None else f"row {row} (line {line})"
+def describe_row_position(row: int, line: int | None) -> Message:
+    """Return how a report refers to a row."""
+    return Message("row {row}", row=row) if line is None else Message("row {row} (line {line})", row=row, line=line)

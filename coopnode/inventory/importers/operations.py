@@ -6,19 +6,29 @@ it is current.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Iterator
 from typing import Any
 
-from coopnode.catalog import publication_status
+from coopnode.catalog.publication_status import get_publication_status
 from coopnode.common.errors import InvalidInputError
-from coopnode.common.money import format_milli, format_minor
-from coopnode.common.schemas import Json
+from coopnode.common.money import format_milli
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import PublisherPhase
-from coopnode.core.rpc import LegacyOperation
+from coopnode.core.rpc import mutation, query
+from coopnode.inventory.operations import get_listing_price
+from coopnode.inventory.rpc_schemas import (
+    AddImportRows,
+    BeginImport,
+    FinishImport,
+    ImportPreview,
+    ImportProgress,
+    ImportPublished,
+    ListingChange,
+    ListingChangeKind,
+    PreviewImport,
+)
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, STOCK
@@ -33,17 +43,15 @@ MAX_EXAMPLES = 50
 """The number of example listings reported for each kind of change. All are counted."""
 
 
-def begin_import(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
+def begin_import(tx: Transaction, context: NodeContext, request: BeginImport) -> tuple[ImportProgress, PostCommit]:
     """Start an import, discarding any unfinished one."""
     tx.pending_edits.begin_draft()
-    return {}, PostCommit()
+    return ImportProgress(0), PostCommit()
 
 
-def add_import_rows(
-    tx: Transaction, context: NodeContext, *, rows: Sequence[tuple[str, bytes, bytes | None]]
-) -> tuple[Json, PostCommit]:
-    """Validate records ([collection, key, encoded value]) and add them to the import."""
-    for row, (collection, key, value) in enumerate(rows, 1):
+def add_import_rows(tx: Transaction, context: NodeContext, request: AddImportRows) -> tuple[ImportProgress, PostCommit]:
+    """Validate records and add them to the import."""
+    for row, (collection, key, value) in enumerate(request.rows, 1):
         if value is not None:
             try:
                 records.check_collection(collection)
@@ -51,20 +59,20 @@ def add_import_rows(
             except ProtocolError as error:
                 raise InvalidInputError("Record {row} is invalid: {detail}.", row=row, detail=error.detail) from error
     own_records.check_disk_quota(context)
-    tx.pending_edits.add_to_draft(rows)
-    return {"rows": len(rows)}, PostCommit()
+    tx.pending_edits.add_to_draft(request.rows)
+    return ImportProgress(len(request.rows)), PostCommit()
 
 
-def compare_import(tx: Transaction, context: NodeContext, *, shown: int = MAX_EXAMPLES) -> tuple[Json, PostCommit]:
+def preview_import(tx: Transaction, context: NodeContext, request: PreviewImport) -> ImportPreview:
     """Return counts and examples of the listings that are new, changed, unchanged or missing in the import."""
     stream = StreamId(context.member_id, STREAM_PUBLIC)
-    diff = ImportDiff(shown)
+    diff = ImportDiff(MAX_EXAMPLES)
     is_stock_only = not tx.pending_edits.has_draft(LISTING)
     for pair in diff_draft(tx, stream, LISTING, include_untouched=not is_stock_only):
         diff.add_listing(pair)
     for pair in diff_draft(tx, stream, STOCK):
         if is_stock_only and pair.published is None and not _has_listing(tx, stream, pair.key):
-            diff.unknown += 1
+            diff.unknown_skus += 1
         else:
             diff.add_stock(pair)
     for change in diff.iter_examples():
@@ -73,25 +81,22 @@ def compare_import(tx: Transaction, context: NodeContext, *, shown: int = MAX_EX
             value = tx.catalogs.get(stream, LISTING, key)
             if value is not None:
                 change.title = records.decode_record(LISTING, key, value)["title"]
-    return diff.as_json(), PostCommit()
+    return diff.to_preview()
 
 
-def finish_import(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
-    """Publish the import atomically.
-
-    In the result, `said` counts the records published and `unknown` the stock records skipped for lack of a listing.
-    """
+def finish_import(tx: Transaction, context: NodeContext, request: FinishImport) -> tuple[ImportPublished, PostCommit]:
+    """Publish the import atomically."""
     stream = StreamId(context.member_id, STREAM_PUBLIC)
-    unknown = 0
+    unknown_skus = 0
     is_stock_only = not tx.pending_edits.has_draft(LISTING)
     # If the local catalog may be outdated, publish every record so that all are applied to the newer version.
     is_catalog_current = context.publisher.phase is PublisherPhase.READY and not tx.pending_edits.count()
 
     def iter_changed_records(collection: str) -> Iterator[tuple[str, bytes, bytes, bytes | None]]:
-        nonlocal unknown
+        nonlocal unknown_skus
         for pair in diff_draft(tx, stream, collection):
             if is_stock_only and pair.published is None and not _has_listing(tx, stream, pair.key):
-                unknown += 1
+                unknown_skus += 1
             elif not is_catalog_current or not _is_up_to_date(collection, pair, context.env.now_ms()):
                 yield collection, pair.key_hash, pair.key, pair.drafted
 
@@ -104,34 +109,10 @@ def finish_import(tx: Transaction, context: NodeContext) -> tuple[Json, PostComm
     own_records.check_listing_quota(tx, context)
     published_count = tx.pending_edits.count()
     post_commit = context.publish(tx)
-    return {
-        **publication_status.legacy_publication_status(tx, context),
-        "said": published_count,
-        "unknown": unknown,
-    }, post_commit
+    return ImportPublished(get_publication_status(tx, context), published_count, unknown_skus), post_commit
 
 
 # Import preview
-
-
-@dataclass(slots=True)
-class ListingChange:
-    """A listing that an import would change. Prices and quantities are formatted, or None if absent."""
-
-    sku: str
-    what: str
-    """"new", "changed" or "missing" (published but not in the file)."""
-    title: str = ""
-    fields: list[str] = field(default_factory=list)
-    price: str | None = None
-    price_before: str | None = None
-    quantity: str | None = None
-    quantity_before: str | None = None
-
-    def as_json(self) -> Json:
-        """Return the non-empty fields."""
-        values = {name: getattr(self, name) for name in self.__slots__}
-        return {name: value for name, value in values.items() if value not in (None, "", [])}
 
 
 class ImportDiff:
@@ -139,13 +120,13 @@ class ImportDiff:
 
     def __init__(self, max_examples: int) -> None:
         self._max_examples = max_examples
-        self._examples: dict[str, dict[str, ListingChange]] = {"new": {}, "changed": {}, "missing": {}}
+        self._examples: dict[ListingChangeKind, dict[str, ListingChange]] = {"new": {}, "changed": {}, "missing": {}}
         self._new: set[bytes] = set()
         self._changed: set[bytes] = set()
         self._listing_count = 0
         self._stock_skus: set[bytes] = set()
         self._missing_count = 0
-        self.unknown = 0
+        self.unknown_skus = 0
 
     def add_listing(self, pair: RecordDiff) -> None:
         """Record the change to a listing."""
@@ -184,18 +165,18 @@ class ImportDiff:
             for sku in sorted(examples)[: self._max_examples]:
                 yield examples[sku]
 
-    def as_json(self) -> Json:
+    def to_preview(self) -> ImportPreview:
         """Return the counts and examples."""
-        return {
-            "new": len(self._new),
-            "changed": len(self._changed),
-            "same": (self._listing_count or len(self._stock_skus)) - len(self._new) - len(self._changed),
-            "missing": self._missing_count,
-            "unknown": self.unknown,
-            "differences": [change.as_json() for change in self.iter_examples()],
-        }
+        return ImportPreview(
+            new=len(self._new),
+            changed=len(self._changed),
+            unchanged=(self._listing_count or len(self._stock_skus)) - len(self._new) - len(self._changed),
+            missing=self._missing_count,
+            unknown_skus=self.unknown_skus,
+            differences=list(self.iter_examples()),
+        )
 
-    def _add_example(self, key: bytes, change_kind: str, pair: RecordDiff | None) -> ListingChange | None:
+    def _add_example(self, key: bytes, change_kind: ListingChangeKind, pair: RecordDiff | None) -> ListingChange | None:
         examples, sku = self._examples[change_kind], key.decode()
         if sku in examples:
             return examples[sku]
@@ -206,7 +187,7 @@ class ImportDiff:
         if pair is not None:
             before, after = _decode_listing(pair.key, pair.published), _decode_listing(pair.key, pair.drafted)
             change.title = (after or before)["title"]
-            change.price_before, change.price = _format_price(before), _format_price(after)
+            change.price_before, change.price = get_listing_price(before), get_listing_price(after)
             if change_kind == "changed":
                 change.fields = sorted(name for name in {*before, *after} if before.get(name) != after.get(name))
                 if change.price == change.price_before:
@@ -216,10 +197,6 @@ class ImportDiff:
 
 def _decode_listing(key: bytes, value: bytes | None) -> dict[str, Any]:
     return {} if value is None else records.decode_record(LISTING, key, value)
-
-
-def _format_price(listing: dict[str, Any]) -> str | None:
-    return format_minor(listing["price_minor"], listing["currency"]) if "price_minor" in listing else None
 
 
 def _format_quantity(key: bytes, value: bytes | None) -> str | None:
@@ -252,8 +229,8 @@ def _has_listing(tx: Transaction, stream: StreamId, stock_key: bytes) -> bool:
 
 
 OPERATIONS = (
-    LegacyOperation("import.begin", begin_import),
-    LegacyOperation("import.rows", add_import_rows),
-    LegacyOperation("import.compare", compare_import, is_read_only=True),
-    LegacyOperation("import.finish", finish_import),
+    mutation(BeginImport, begin_import),
+    mutation(AddImportRows, add_import_rows),
+    query(PreviewImport, preview_import),
+    mutation(FinishImport, finish_import),
 )

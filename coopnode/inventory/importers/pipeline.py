@@ -10,10 +10,11 @@ import tomllib
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from coopnode.common.data_dir import DataDirectory, DirectoryLock, write_durably
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.i18n import Message
 
 if TYPE_CHECKING:
     from coopnode.inventory.importers.column_mapping import ColumnMapping, MappingLookup
@@ -35,18 +36,14 @@ class ImportReport:
 
     imported: int = 0
     skipped: int = 0
-    bad: int = 0
-    bad_rows: list[str] = field(default_factory=list)
+    invalid: int = 0
+    bad_rows: list[Message] = field(default_factory=list)
 
-    def add_bad_row(self, message: str) -> None:
+    def add_bad_row(self, message: Message) -> None:
         """Count a bad row and keep its message, up to the limit."""
-        self.bad += 1
+        self.invalid += 1
         if len(self.bad_rows) < MAX_REPORTED_BAD_ROWS:
             self.bad_rows.append(message)
-
-    def as_json(self) -> dict[str, Any]:
-        """Return the report as JSON."""
-        return {"articles": self.imported, "skipped": self.skipped, "bad": self.bad, "bad_rows": self.bad_rows}
 
 
 def read_records(
@@ -81,7 +78,7 @@ def _iter_valid_records(
             report.imported += 1
             yield from result.encode_records(updated_at_ms)
         elif isinstance(result, BadRow):
-            report.add_bad_row(str(result))
+            report.add_bad_row(result.describe())
         else:
             report.skipped += 1
 

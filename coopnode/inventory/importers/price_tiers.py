@@ -35,6 +35,8 @@ def build_pricing(
     `prices` are (minimum order units, amount in major units per `basis_quantity` order units). One order unit holds
     `content_quantity` of the listing's unit. Raises ParseError.
     """
+    if not basis_quantity:
+        raise ParseError("the price has a base quantity of 0")
     # For duplicate tiers the first price wins; the others are for other countries.
     tiers: dict[Decimal, Fraction] = {}
     for bound, amount in prices:
@@ -48,8 +50,8 @@ def build_pricing(
             float(next(iter(tiers.values()))) / 10 ** currency_exponent(currency),
         )
         raise ParseError(
-            "'{unit_price:g}' has too many decimals: {currency} allows {places}",
-            unit_price=unit_price,
+            "'{text}' has too many decimals: {currency} allows {places}",
+            text=f"{unit_price:g}",
             currency=currency,
             places=places,
         )

@@ -8,8 +8,10 @@ written here. To add a format, write a module and register it in `FORMATS`.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from functools import reduce
 from pathlib import Path
 
+from coopnode.common.i18n import Message
 from coopnode.inventory.importers.archives import ArchiveSource
 from coopnode.inventory.importers.column_mapping import MappingLookup, apply_mapping, suggest_mapping
 from coopnode.inventory.importers.file_type import ImportSource, estimate_row_count, open_source
@@ -32,11 +34,11 @@ from coopnode.inventory.importers.models import (
     ImportedListing,
     ImportedStockLevel,
     ImportedStockUpdate,
+    ImportFormat,
     RowResult,
     SkippedRow,
-    format_row_position,
+    describe_row_position,
 )
-from coopnode.inventory.importers.registry import ImportFormat
 from coopnode.inventory.importers.sku_index import CompactIndex
 from coopnode.inventory.importers.tables import TableSource, UnknownColumnsError, UnreadableFileError, format_columns
 from coopnode.protocol.errors import InternalError, ProtocolError
@@ -154,8 +156,9 @@ def _detect_format(source: ImportSource) -> ImportFormat:
             names=names,
         )
     if not isinstance(source, TableSource):
-        supported = ", ".join(
-            candidate.description for candidate in FORMATS.values() if isinstance(source, candidate.source_type)
+        supported = reduce(
+            lambda first, second: Message("{first}, {second}", first=first, second=second),
+            (candidate.description for candidate in FORMATS.values() if isinstance(source, candidate.source_type)),
         )
         raise UnreadableFileError(
             "{name} is not in a supported format. Supported formats: {supported}.",
@@ -164,10 +167,10 @@ def _detect_format(source: ImportSource) -> ImportFormat:
         )
     prestashop.reject_variants_only(source)
     raise UnknownColumnsError(
-        "{name} has no recognized header row. Its first row is: {source}. Map the columns (--map), or name "
+        "{name} has no recognized header row. Its first row is: {columns}. Map the columns (--map), or name "
         "them {required_fields}, price, quantity.",
         name=source.path.name,
-        source=format_columns(source),
+        columns=format_columns(source),
         required_fields=", ".join(native_csv.REQUIRED_FIELDS),
     )
 
@@ -180,9 +183,9 @@ def _check_unmapped_price(source: ImportSource) -> None:
         for suggestion in suggest_mapping(source):
             if suggestion.field == "price":
                 raise UnknownColumnsError(
-                    "Column '{name}' in {name2} may be the price. Rename it to 'price' or map the columns (--map).",
-                    name=suggestion.name[:40],
-                    name2=source.path.name,
+                    "Column '{column}' in {name} may be the price. Rename it to 'price' or map the columns (--map).",
+                    column=suggestion.name[:40],
+                    name=source.path.name,
                 )
 
 
@@ -224,13 +227,19 @@ def _validate_row(
     key = item.sku if isinstance(item, ImportedListing) else f"{item.sku}\0{item.stock[0].location}"
     first_row = rows_by_sku.get(key)
     if first_row is not None:
-        cause = f"SKU '{item.sku}' in {format_row_position(item.row, item.line)} is already used in row {first_row}"
+        cause = Message(
+            "SKU '{sku}' in {position} is already used in row {first_row}",
+            sku=item.sku,
+            position=describe_row_position(item.row, item.line),
+            first_row=first_row,
+        )
         return BadRow(item.row, cause, item.line)
     try:
         item.encode_records(updated_at_ms)
     except ProtocolError as error:
-        return BadRow(item.row, error.detail, item.line)
+        return BadRow(item.row, Message("{detail}", detail=error.detail), item.line)
     except InternalError:  # caused by the input: NDJSON passes unknown fields through unchanged
-        return BadRow(item.row, "contains an unsupported value, such as a fraction or a very large number", item.line)
+        cause = Message("contains an unsupported value, such as a fraction or a very large number")
+        return BadRow(item.row, cause, item.line)
     rows_by_sku.add(key, item.row)
     return item

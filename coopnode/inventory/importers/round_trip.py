@@ -10,11 +10,11 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
-from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import LegacyOperation
+from coopnode.core.rpc import mutation
 from coopnode.inventory.exporters.operations import InventorySnapshot, get_seller_info
+from coopnode.inventory.rpc_schemas import ImportProgress, KeepUneditedRecords
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, STOCK
@@ -25,11 +25,13 @@ EXPORT_FORMATS = {"google": ("google", "google-tsv"), "dfc": ("dfc",), "ubl": ("
 """Import format -> the export formats that it reads."""
 
 
-def recognize_own_export(tx: Transaction, context: NodeContext, *, form: str) -> tuple[Json, PostCommit]:
+def keep_unedited_records(
+    tx: Transaction, context: NodeContext, request: KeepUneditedRecords
+) -> tuple[ImportProgress, PostCommit]:
     """Keep the published records wherever the import equals our own export in the same format."""
-    unchanged = find_unchanged_records(tx, context, form)
+    unchanged = find_unchanged_records(tx, context, request.format_name)
     keep_published_records(tx, context, unchanged)
-    return {"recognised": len(unchanged)}, PostCommit()
+    return ImportProgress(len(unchanged)), PostCommit()
 
 
 def find_unchanged_records(tx: Transaction, context: NodeContext, format_name: str) -> list[tuple[str, bytes]]:
@@ -88,4 +90,4 @@ def _without_timestamp(collection: str, key: bytes, value: bytes) -> bytes:
     return records.encode_record(STOCK, key, records.decode_record(STOCK, key, value) | {"updated_at_ms": 0})
 
 
-OPERATIONS = (LegacyOperation("import.recognise", recognize_own_export),)
+OPERATIONS = (mutation(KeepUneditedRecords, keep_unedited_records),)

@@ -46,7 +46,7 @@ def extract_sheets(path: Path, directory: Path, remaining_bytes: int) -> WorkerE
     except PasswordError:
         return WorkerExitCode.PROTECTED
     for number in range(min(len(workbook.sheet_names), MAX_SHEETS)):
-        sheet, partial_file = workbook.get_sheet_by_index(number), directory / "begun"
+        sheet, partial_file = workbook.get_sheet_by_index(number), directory / "partial"
         try:
             with partial_file.open("wb") as file:
                 for line in _encode_rows(sheet):

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from coopnode.common.errors import TranslatableError
+from coopnode.common.i18n import Message
 from coopnode.inventory.importers.cells import unescape_formula
 from coopnode.inventory.importers.models import BadRow, ImportedListing, ImportedStockLevel, SkippedRow
 from coopnode.protocol.validation import is_control
@@ -51,11 +52,11 @@ class TableRow:
         """Return a listing located at this row."""
         return ImportedListing(sku, listing, stock, self.number, self.line_if_different())
 
-    def to_bad_row(self, cause: str) -> BadRow:
+    def to_bad_row(self, cause: Message) -> BadRow:
         """Report this row as invalid."""
         return BadRow(self.number, cause, self.line_if_different())
 
-    def to_skipped_row(self, cause: str) -> SkippedRow:
+    def to_skipped_row(self, cause: Message) -> SkippedRow:
         """Report this row as skipped."""
         return SkippedRow(self.number, cause, self.line_if_different())
 
@@ -131,21 +132,28 @@ class TableSource(ABC):
         pairs = zip(reversed(self.columns), reversed(cells[: len(self.columns)]), strict=True)
         return TableRow(number, line, {column: unescape_formula(cell.strip()) for column, cell in pairs})
 
-    def _validate_cells(self, cells: list[str], line_breaks: int) -> str:
+    def _validate_cells(self, cells: list[str], line_breaks: int) -> Message | None:
         expected, actual = len(self.columns), len(cells)
+        if actual < expected and line_breaks:
+            return Message(
+                "has {actual} columns but the header has {expected}; a closing quotation mark may be missing",
+                actual=actual,
+                expected=expected,
+            )
         if actual < expected:
-            hint = "; a closing quotation mark may be missing" if line_breaks else ""
-            return f"has {actual} columns but the header has {expected}{hint}"
+            return Message("has {actual} columns but the header has {expected}", actual=actual, expected=expected)
         if any(cells[expected:]):
-            return (
-                f"has {actual} columns but the header has {expected}; a value containing the delimiter may be unquoted"
+            return Message(
+                "has {actual} columns but the header has {expected}; a value containing the delimiter may be unquoted",
+                actual=actual,
+                expected=expected,
             )
         for cell in cells:
             if not cell.isascii() and "\ufffd" in cell:
-                return "contains an invalid character; save the file as UTF-8"
+                return Message("contains an invalid character; save the file as UTF-8")
             if "\0" in cell:
-                return "contains a NUL character; the file may be damaged"
-        return ""
+                return Message("contains a NUL character; the file may be damaged")
+        return None
 
 
 def find_header(rows: Sequence[tuple[int, list[str]]], is_known_header: HeaderPredicate) -> TableHeader | None:

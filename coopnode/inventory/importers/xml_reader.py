@@ -17,6 +17,7 @@ from typing import Any
 from xml.etree.ElementTree import Element
 from xml.parsers import expat
 
+from coopnode.common.i18n import Message
 from coopnode.inventory.importers.models import BadRow, ImportedListing, ImportedStockLevel, SkippedRow
 from coopnode.inventory.importers.tables import UnreadableFileError
 
@@ -43,11 +44,11 @@ class XmlRecord:
         """Return a listing located at this element."""
         return ImportedListing(sku, listing, stock, self.number, self.line)
 
-    def to_skipped_row(self, cause: str) -> SkippedRow:
+    def to_skipped_row(self, cause: Message) -> SkippedRow:
         """Report this element as skipped."""
         return SkippedRow(self.number, cause, self.line)
 
-    def to_bad_row(self, cause: str) -> BadRow:
+    def to_bad_row(self, cause: Message) -> BadRow:
         """Report this element as invalid."""
         return BadRow(self.number, cause, self.line)
 
@@ -95,7 +96,7 @@ def open_xml(path: Path) -> XmlSource:
     except expat.ExpatError as error:
         if not reader.names:
             raise UnreadableFileError(
-                "{name} is not valid XML (line {lineno}). Export it again.", name=path.name, lineno=error.lineno
+                "{name} is not valid XML (line {line}). Export it again.", name=path.name, line=error.lineno
             ) from error
     except (LookupError, ValueError) as error:
         raise UnreadableFileError("{name} uses an unsupported encoding. Save it as UTF-8.", name=path.name) from error
@@ -223,5 +224,5 @@ def _ignore_external_entity(*_args: object) -> int:
     return 1
 
 
-def _describe_xml_error(error: expat.ExpatError) -> str:
-    return f"the XML is malformed or truncated here ({expat.ErrorString(error.code)})"
+def _describe_xml_error(error: expat.ExpatError) -> Message:
+    return Message("the XML is malformed or truncated here ({reason})", reason=expat.ErrorString(error.code))

@@ -9,6 +9,9 @@ import sqlite3
 from dataclasses import dataclass
 from enum import StrEnum
 
+from coopnode.common.i18n import Message
+from coopnode.storage.tables.feeds import decode_error, encode_error
+
 RETENTION_MS = 400 * 24 * 60 * 60 * 1_000
 """How long a settled sale is retained for deduplication."""
 
@@ -41,7 +44,7 @@ class FeedSaleRow:
     settled_ms: int = 0
     remaining_stock: str = ""
     """Stock in the external system afterwards; empty if it is not tracked."""
-    last_error: str = ""
+    last_error: Message | None = None
     """The last error, or a note for the operator."""
 
 
@@ -59,7 +62,7 @@ class FeedSaleTable:
         return (
             self._db.execute(
                 "INSERT INTO feed_sales"
-                " SELECT ?, feed, remote_id, ?, ?, ?, ?, 0, 0, 'pending', 0, '', '' FROM feed_records"
+                " SELECT ?, feed, remote_id, ?, ?, ?, ?, 0, 0, 'pending', 0, '', NULL FROM feed_records"
                 " WHERE collection = 'listing' AND key = ?",
                 (reference, sku, location, quantity_change, now_ms, sku.encode()),
             ).rowcount
@@ -83,7 +86,7 @@ class FeedSaleTable:
                 sale.status,
                 sale.settled_ms,
                 sale.remaining_stock,
-                sale.last_error,
+                encode_error(sale.last_error),
                 sale.reference,
             ),
         )
@@ -94,15 +97,16 @@ class FeedSaleTable:
             self._db.execute("SELECT feed, min(next_attempt_ms) FROM feed_sales WHERE status = 'pending' GROUP BY feed")
         )
 
-    def list_failing_feeds(self, min_attempts: int) -> list[tuple[str, int, str]]:
+    def list_failing_feeds(self, min_attempts: int) -> list[tuple[str, int, Message | None]]:
         """Return (feed, pending sales, error) for the feeds on which a sale has failed at least
         *min_attempts* times.
         """
-        return self._db.execute(
+        rows = self._db.execute(
             "SELECT feed, count(*), max(last_error) FROM feed_sales WHERE status = 'pending'"
             " GROUP BY feed HAVING max(attempts) >= ? ORDER BY feed",
             (min_attempts,),
-        ).fetchall()
+        )
+        return [(feed_name, count, decode_error(error)) for feed_name, count, error in rows]
 
     def get_next_due(self, feed_name: str, now_ms: int) -> FeedSaleRow | None:
         """Return a feed's oldest sale that is due to be reported, or None."""
@@ -138,36 +142,6 @@ class FeedSaleTable:
         return [_parse_row(row) for row in rows]
 
 
-def _parse_row(row: tuple[str, str, str, str, str, int, int, int, int, str, int, str, str]) -> FeedSaleRow:
-    (
-        reference,
-        feed_name,
-        remote_id,
-        sku,
-        location,
-        quantity_change,
-        sold_at_ms,
-        next_attempt_ms,
-        attempts,
-        status,
-        settled_ms,
-        remaining_stock,
-        last_error,
-    ) = row
-    return FeedSaleRow(
-        *(
-            reference,
-            feed_name,
-            remote_id,
-            sku,
-            location,
-            quantity_change,
-            sold_at_ms,
-            next_attempt_ms,
-            attempts,
-            FeedSaleStatus(status),
-            settled_ms,
-            remaining_stock,
-            last_error,
-        )
-    )
+def _parse_row(row: tuple[str, str, str, str, str, int, int, int, int, str, int, str, str | None]) -> FeedSaleRow:
+    status, settled_ms, remaining_stock, last_error = row[9:]
+    return FeedSaleRow(*row[:9], FeedSaleStatus(status), settled_ms, remaining_stock, decode_error(last_error))

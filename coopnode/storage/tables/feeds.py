@@ -10,6 +10,10 @@ import sqlite3
 from collections.abc import Container, Iterable, Mapping
 from dataclasses import dataclass
 
+import msgspec
+
+from coopnode.common.i18n import Message
+
 MAX_RUNS_PER_FEED = 200
 """Number of run reports retained per feed."""
 
@@ -28,8 +32,8 @@ class FeedRow:
     """Consecutive failed runs."""
     source_version: str = ""
     """Identifies the source's contents, so that an unchanged source can be skipped."""
-    last_error: str = ""
-    """A one-sentence problem description for the operator."""
+    last_error: Message | None = None
+    """The error or warning of the last run."""
     pending_confirmation: str | None = None
     """Changes from the last run that need the operator's confirmation, as JSON."""
 
@@ -45,16 +49,14 @@ class FeedTable:
     def save(self, row: FeedRow) -> None:
         """Insert or replace a feed."""
         values = (
-            *(
-                row.name,
-                row.settings,
-                row.secret,
-                row.paused,
-                row.next_run_ms,
-                row.failures,
-                row.source_version,
-                row.last_error,
-            ),
+            row.name,
+            row.settings,
+            row.secret,
+            row.paused,
+            row.next_run_ms,
+            row.failures,
+            row.source_version,
+            encode_error(row.last_error),
             row.pending_confirmation,
         )
         self._db.execute("INSERT OR REPLACE INTO feeds VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)", values)
@@ -179,8 +181,26 @@ class FeedTable:
         return [row[0] for row in rows]
 
 
-def _parse_row(row: tuple[str, str, bytes | None, int, int, int, str, str, str | None]) -> FeedRow:
+def encode_error(message: Message | None) -> str | None:
+    """Return the value of a `last_error` column."""
+    return None if message is None else msgspec.json.encode(message).decode()
+
+
+def decode_error(text: str | None) -> Message | None:
+    """Parse the value of a `last_error` column."""
+    return None if text is None else msgspec.json.decode(text, type=Message)
+
+
+def _parse_row(row: tuple[str, str, bytes | None, int, int, int, str, str | None, str | None]) -> FeedRow:
     name, settings, secret, paused, next_run_ms, failures, source_version, last_error, pending_confirmation = row
     return FeedRow(
-        name, settings, secret, bool(paused), next_run_ms, failures, source_version, last_error, pending_confirmation
+        name,
+        settings,
+        secret,
+        bool(paused),
+        next_run_ms,
+        failures,
+        source_version,
+        decode_error(last_error),
+        pending_confirmation,
     )

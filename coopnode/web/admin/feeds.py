@@ -11,15 +11,15 @@ from aiohttp import web
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import _, translate_message
-from coopnode.common.schemas import Json
 from coopnode.inventory.feeds.models import FeedKind, MissingProductPolicy
-from coopnode.inventory.feeds.run_log import FeedTrigger
+from coopnode.inventory.feeds.rpc_schemas import AddFeed, GetFeedLog, ListFeeds, PauseFeed, RemoveFeed
+from coopnode.inventory.feeds.run_log import FeedRunResult, FeedTrigger
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 
 FEEDS_PATH = "/admin/feeds"
 RUNS_SHOWN = 30
 _NAME_PATTERN = "{name:[a-z0-9-]+}"
-_FIELDS = ("name", "address", "kind", "missing")
+_FIELDS = ("name", "source", "kind", "missing_policy")
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -33,53 +33,52 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def render_list(
         request: web.Request, form: Form, error_message: str, status: int = 200
     ) -> web.StreamResponse:
-        result = await admin.run_operation("feed.list")
-        fields = {name: form.get(name, "") for name in _FIELDS}
+        result = await node.execute(ListFeeds())
         values = {
-            **result,
-            "one": fields,
+            "feeds": result.feeds,
+            "form_values": {name: form.get(name, "") for name in _FIELDS},
             "error_message": error_message,
             "kinds": get_source_labels(),
-            "missing": get_missing_policy_labels(),
+            "missing_policies": get_missing_policy_labels(),
         }
         return await admin.render_page(request, "admin/feeds.html", lambda *_: values, status=status)
 
     async def add_feed(request: web.Request, form: Form) -> web.StreamResponse:
         """Add a feed and start its first run."""
-        fields = {name: form.get(name, "").strip() for name in _FIELDS}
+        name, source, kind, missing_policy, secret = (form.get(field, "").strip() for field in (*_FIELDS, "secret"))
         try:
             # The browser may be remote, so it must not gain access to this machine's files or local network.
-            await admin.run_operation("feed.add", secret=form.get("secret", "").strip(), near=False, **fields)
+            await node.execute(
+                AddFeed(name, source, kind, missing_policy=missing_policy, secret=secret, allow_private=False)
+            )
         except NodeError as error:
             return await render_list(request, form, translate_message(error), 400)
-        node.feeds.wake(fields["name"], FeedTrigger.MANUAL)
-        return see_other(f"{FEEDS_PATH}/{fields['name']}", done="reading")
+        node.feeds.wake(name, FeedTrigger.MANUAL)
+        return see_other(f"{FEEDS_PATH}/{name}", done="reading")
 
     async def show_feed(request: web.Request) -> web.StreamResponse:
         """Show a feed and its run log."""
-        return await render_feed(request, {"tried": None})
+        return await render_feed(request)
 
-    async def render_feed(request: web.Request, extra: Json) -> web.StreamResponse:
-        result = await admin.run_operation("feed.log", name=request.match_info["name"], limit=RUNS_SHOWN)
-        values = {"feed": result, "kinds": get_source_labels(), "missing": get_missing_policy_labels(), **extra}
+    async def render_feed(request: web.Request, preview: FeedRunResult | None = None) -> web.StreamResponse:
+        feed = await node.execute(GetFeedLog(request.match_info["name"], RUNS_SHOWN))
+        values = {"feed": feed, "preview": preview}
         return await admin.render_page(request, "admin/feed.html", lambda *_: values)
 
     async def handle_feed_action(request: web.Request, form: Form) -> web.StreamResponse:
-        """Dry-run, run, accept, pause, resume or remove a feed, according to the `do` field."""
-        name, action = request.match_info["name"], form.get("do", "")
-        if action == "try":
-            return await render_feed(
-                request, {"tried": (await node.feeds.run(name, FeedTrigger.MANUAL, dry_run=True)).to_json()}
-            )
+        """Dry-run, run, accept, pause, resume or remove a feed, according to the `action` field."""
+        name, action = request.match_info["name"], form.get("action", "")
+        if action == "preview":
+            return await render_feed(request, await node.feeds.run(name, FeedTrigger.MANUAL, dry_run=True))
         if action in ("run", "accept"):
             node.feeds.wake(name, FeedTrigger.MANUAL, accept=action == "accept")
             return see_other(f"{FEEDS_PATH}/{name}", done="reading")
-        if action in ("pause", "go"):
-            await admin.run_operation("feed.pause", name=name, paused=action == "pause")
+        if action in ("pause", "resume"):
+            await node.execute(PauseFeed(name, paused=action == "pause"))
             node.feeds.wake()
             return see_other(f"{FEEDS_PATH}/{name}")
         if action == "remove":
-            await admin.run_operation("feed.remove", name=name)
+            await node.execute(RemoveFeed(name))
             return see_other(FEEDS_PATH, done="forgotten")
         raise InvalidInputError("Unknown form action.")
 

@@ -16,6 +16,7 @@ from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.images import MAX_IMAGE_BYTES
 from coopnode.common.schemas import Json
 from coopnode.core import own_records
+from coopnode.inventory.rpc_schemas import AddListing, GetInventoryItem
 from coopnode.storage.image_store import MB, ImageStore
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 from coopnode.web.middleware import csrf
@@ -68,9 +69,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return see_other(LISTING_FORM_PATH, sku=form.get("sku", ""), done="saved")
 
     async def set_listing_images(sku: str, image_fields: Json) -> None:
-        listing = (await admin.run_operation("stock.show", sku=sku))["listing"]
+        listing = (await admin.node.execute(GetInventoryItem(sku))).listing
         other_fields = {name: value for name, value in listing.items() if name not in _IMAGE_FIELDS}
-        await admin.run_operation("stock.add", sku=sku, listing=other_fields | image_fields)
+        await admin.node.execute(AddListing(sku, other_fields | image_fields))
 
     yield web.post("/admin/stock/image", upload_listing_image)
     yield web.post("/admin/storefronts/logo", upload_logo)

@@ -7,7 +7,6 @@ are preserved.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Any
 
 from aiohttp import web
 
@@ -21,6 +20,14 @@ from coopnode.common.i18n import Message, translate_message
 from coopnode.common.schemas import Json
 from coopnode.common.text import slugify
 from coopnode.inventory.importers import fields
+from coopnode.inventory.rpc_schemas import (
+    AddListing,
+    GetInventoryItem,
+    InventoryItemDetails,
+    ListInventory,
+    RemoveListing,
+    SetStock,
+)
 from coopnode.storage import Transaction
 from coopnode.web.admin import inventory_export
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
@@ -37,19 +44,24 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """List the inventory. Query parameters: `q`, `offset`."""
         text = catalog.parse_search_text(request).strip()
         offset = catalog.parse_int_param(request, "offset", 0, 0, catalog.MAX_ROW_OFFSET)
-        result = await admin.run_operation("stock.list", limit=LISTINGS_PER_PAGE, offset=offset, text=text)
+        page = await admin.node.execute(ListInventory(LISTINGS_PER_PAGE, offset, text))
         return await admin.render_page(
             request,
             "admin/inventory.html",
-            lambda *_: {**result, "q": text, "limit": LISTINGS_PER_PAGE, "exports": inventory_export.EXPORT_CHOICES},
+            lambda *_: {
+                "inventory": page,
+                "q": text,
+                "limit": LISTINGS_PER_PAGE,
+                "exports": inventory_export.EXPORT_CHOICES,
+            },
         )
 
     async def set_quantity(request: web.Request, form: Form) -> web.StreamResponse:
         """Set a listing's stock quantity. Returns JSON to scripts and a redirect to forms."""
         sku = form.get("sku", "")
-        await admin.run_operation("stock.set", sku=sku, **parse_stock_quantity(form.get("quantity", "")))
+        await admin.node.execute(SetStock(sku, parse_stock_quantity(form.get("quantity", ""))))
         if "application/json" in request.headers.get("Accept", ""):
-            return web.json_response({"done": True})
+            return web.json_response({"saved": True})
         return see_other(INVENTORY_PATH, done="saved", q=form.get("q", ""), offset=form.get("offset", "0"))
 
     async def show_listing_form(request: web.Request) -> web.StreamResponse:
@@ -69,7 +81,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 request, defaults | _prefill_from_product(product_info), is_new=True, product_info=product_info
             )
         return await render_listing_form(
-            request, _to_form_values(await admin.run_operation("stock.show", sku=sku)), is_new=False
+            request, _to_form_values(await admin.node.execute(GetInventoryItem(sku))), is_new=False
         )
 
     async def look_up_gtin(gtin: str) -> BarcodeLookupResult:
@@ -89,14 +101,14 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     ) -> web.StreamResponse:
         form_values = {name: values.get(name, "") for name in FIELDS}
 
-        def build(_tables: Transaction, catalog: CatalogReader) -> Json:
+        def build(_tx: Transaction, catalog: CatalogReader) -> Json:
             listing = None if is_new else catalog.get_listing(admin.node.context.member_id, form_values["sku"])
             return {
-                "one": form_values,
+                "form_values": form_values,
                 "is_new": is_new,
                 "error_message": error_message,
-                "shown": listing,
-                "found": product_info,
+                "listing": listing,
+                "barcode_lookup": product_info,
             }
 
         return await admin.render_page(request, "admin/product_form.html", build, status=status)
@@ -106,13 +118,13 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         is_new = form.get("is_new") == "1"
         sku = form.get("sku", "").strip()
         try:
-            before = {} if is_new else (await admin.run_operation("stock.show", sku=sku))["listing"]
+            before = {} if is_new else (await admin.node.execute(GetInventoryItem(sku))).listing
             if is_new and sku and await _listing_exists(admin, sku):
                 raise InvalidInputError("You already have a product with this SKU.")
             listing = _parse_listing_form(form, before)
             quantity = form.get("quantity", "").strip()
-            stock = parse_stock_quantity(quantity) if quantity else {}
-            await admin.run_operation("stock.add", sku=sku or slugify(listing["title"]), listing=listing, **stock)
+            quantity_milli = parse_stock_quantity(quantity) if quantity else None
+            await admin.node.execute(AddListing(sku or slugify(listing["title"]), listing, quantity_milli))
         except (NodeError, ParseError) as error:
             error_message = Message("{reason:sentence}", reason=error).translate()
             return await render_listing_form(
@@ -122,7 +134,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def remove_listing(_: web.Request, form: Form) -> web.StreamResponse:
         """Delete a listing."""
-        await admin.run_operation("stock.remove", sku=form.get("sku", ""))
+        await admin.node.execute(RemoveListing(form.get("sku", "")))
         return see_other(INVENTORY_PATH, done="removed")
 
     yield admin.page_route(INVENTORY_PATH, list_inventory)
@@ -142,30 +154,30 @@ FIELDS = (
 
 async def _listing_exists(admin: AdminAuth, sku: str) -> bool:
     try:
-        await admin.run_operation("stock.show", sku=sku)
+        await admin.node.execute(GetInventoryItem(sku))
     except NodeError:
         return False
     return True
 
 
-def parse_stock_quantity(text: str) -> dict[str, Any]:
-    """Parse a stock quantity into `{"quantity_milli": ...}`. Raises InvalidInputError."""
+def parse_stock_quantity(text: str) -> int:
+    """Parse a stock quantity into thousandths. Raises InvalidInputError."""
     try:
-        return {"quantity_milli": money.parse_quantity(text.strip())}
+        return money.parse_quantity(text.strip())
     except ParseError as error:
         raise InvalidInputError("Enter the stock quantity as a number, such as 12 or 2.5.") from error
 
 
-def _to_form_values(item: Json) -> Json:
+def _to_form_values(item: InventoryItemDetails) -> Json:
     """Return the form values for a listing."""
-    listing = item["listing"]
-    price = money.format_minor(listing["price_minor"], listing["currency"]).partition(" ")[0] if item["price"] else ""
+    listing = item.listing
+    price = money.format_amount(item.price.minor, item.price.currency) if item.price else ""
     return {
-        "sku": item["sku"],
+        "sku": item.sku,
         "title": listing["title"],
         "price": price,
         "currency": listing.get("currency", ""),
-        "quantity": item["quantity"] or "",
+        "quantity": item.quantity or "",
         "text": listing.get("text", ""),
         "category": " > ".join(listing.get("category", ())),
         "brand": listing.get("brand", ""),

@@ -10,8 +10,8 @@ from pathlib import Path
 from aiohttp import web
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.inventory.exporters import operations as export_operations
 from coopnode.inventory.exporters.registry import FORMATS
+from coopnode.inventory.rpc_schemas import ExportInventory
 from coopnode.web.admin.auth import AdminAuth
 
 EXPORT_CHOICES = (("csv", "CSV"), ("ndjson", "NDJSON"), ("google", "Google Merchant"), ("dfc", "DFC"), ("ubl", "UBL"))
@@ -30,7 +30,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             raise InvalidInputError("Unknown format. Available formats: {formats}.", formats=", ".join(FORMATS))
         with tempfile.TemporaryDirectory() as temp_dir:
             file = Path(temp_dir) / f"stock{export_format.extension}"
-            await node.read(export_operations.export_inventory, node.context, file=str(file), form=export_format.name)
+            await node.execute(ExportInventory(str(file), export_format.name))
             response = web.StreamResponse(
                 headers={
                     "Content-Type": f"{export_format.media_type}; charset=utf-8",

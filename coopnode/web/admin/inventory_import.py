@@ -23,6 +23,14 @@ from coopnode.inventory.importers import column_mapping
 from coopnode.inventory.importers import pipeline as import_pipeline
 from coopnode.inventory.importers.pipeline import ImportReport
 from coopnode.inventory.importers.reader import UnknownColumnsError, UnreadableFileError, has_vendor_format, open_table
+from coopnode.inventory.rpc_schemas import (
+    AddImportRows,
+    BeginImport,
+    FinishImport,
+    ImportPreview,
+    KeepUneditedRecords,
+    PreviewImport,
+)
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.middleware import csrf
 
@@ -35,7 +43,7 @@ _DEFAULT_CONTEXT: Json = {
     "report": None,
     "error_message": "",
     "imported": False,
-    "found": None,
+    "preview": None,
     "columns": None,
     "file": "",
 }
@@ -51,7 +59,7 @@ class UploadOptions:
     @classmethod
     def from_form(cls, form: Form) -> UploadOptions:
         """Read the options from a form."""
-        return cls(form.get("look") == "1", form.get("keep_going") == "1")
+        return cls(form.get("preview") == "1", form.get("skip_bad_rows") == "1")
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -113,7 +121,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         report = ImportReport()
         values: Json = {"report": report, "file": file.name}
         try:
-            values["imported"], values["found"] = await run_import(file, report, options)
+            values["imported"], values["preview"] = await run_import(file, report, options)
             if options.preview:
                 values |= await asyncio.to_thread(_get_column_mapping, admin, file)
         except UnknownColumnsError:
@@ -125,10 +133,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             await asyncio.to_thread(_remove_upload_dir, get_upload_dir())
         return await render(request, values)
 
-    async def run_import(file: Path, report: ImportReport, options: UploadOptions) -> tuple[bool, Json | None]:
+    async def run_import(file: Path, report: ImportReport, options: UploadOptions) -> tuple[bool, ImportPreview | None]:
         """Import a file. Returns whether it was applied and, for a preview, what would change."""
         with import_pipeline.acquire_import_lock(node.context.data_dir):
-            await admin.run_operation("import.begin")
+            await node.execute(BeginImport())
             try:
                 updated_at_ms, currency = node.context.env.now_ms(), node.context.config.currency
                 saved_mappings = await asyncio.to_thread(import_pipeline.load_column_mappings, node.context.data_dir)
@@ -143,26 +151,28 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 )
                 batches = import_pipeline.batch_records(records)
                 while batch := await asyncio.to_thread(next, batches, None):
-                    if options.skip_bad_rows or not report.bad:
-                        await admin.run_operation("import.rows", rows=batch)
-                own_format = await asyncio.to_thread(
+                    if options.skip_bad_rows or not report.invalid:
+                        await node.execute(AddImportRows(batch))
+                lossy_format = await asyncio.to_thread(
                     import_pipeline.detect_lossy_format, file, lookup_mapping=saved_mappings
                 )
-                if own_format:
-                    await admin.run_operation("import.recognise", form=own_format)
-                preview = await admin.run_operation("import.compare") if options.preview else None
-                if not options.preview and report.imported and (options.skip_bad_rows or not report.bad):
-                    await admin.run_operation("import.finish")
+                if lossy_format:
+                    await node.execute(KeepUneditedRecords(lossy_format))
+                preview = None
+                if options.preview:
+                    preview = await node.execute(PreviewImport())
+                elif report.imported and (options.skip_bad_rows or not report.invalid):
+                    await node.execute(FinishImport())
                     return True, None
             except BaseException:
-                await admin.run_operation("import.begin")
+                await node.execute(BeginImport())
                 raise
-            await admin.run_operation("import.begin")
+            await node.execute(BeginImport())
             return False, preview
 
     yield admin.page_route("/admin/stock/import", show_upload_form)
     yield web.post("/admin/stock/import", upload_file)
-    yield admin.form_route("/admin/stock/import/go-on", continue_import)
+    yield admin.form_route("/admin/stock/import/continue", continue_import)
 
 
 def _get_column_mapping(admin: AdminAuth, file: Path) -> Json:

@@ -9,12 +9,14 @@ from aiohttp import web
 from coopnode.catalog.models import SearchQuery
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import translate_message
+from coopnode.inventory.rpc_schemas import ListReorderRules, RemoveReorderRule, SetReorderRule
 from coopnode.shopping.models import ShoppingList
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 from coopnode.web.admin.inventory import parse_stock_quantity
 from coopnode.web.services.shopping import ShoppingService
 
 PATH = "/admin/reorder"
+_FIELDS = ("sku", "reorder_point", "quantity", "line")
 
 
 def create_routes(admin: AdminAuth, shopping: ShoppingService) -> Iterator[web.RouteDef]:
@@ -23,15 +25,23 @@ def create_routes(admin: AdminAuth, shopping: ShoppingService) -> Iterator[web.R
     async def render(
         request: web.Request, submitted: Form | None = None, error_message: str = "", status: int = 200
     ) -> web.StreamResponse:
-        result = await admin.run_operation("reorder.list")
-        shopping_list = ShoppingList(result["list"])
+        result = await admin.node.execute(ListReorderRules())
+        shopping_list = ShoppingList(result.shopping_list)
         matches = await shopping.match_list(
             shopping_list, SearchQuery(excluded_seller=admin.node.context.member_id), for_member=True
         )
         sku = request.query.get("sku", "")
-        rule = submitted or next((listing for listing in result["articles"] if listing["sku"] == sku), {"sku": sku})
-        fields = {name: rule.get(name, "") for name in ("sku", "point", "lot", "line")}
-        values = {**result, "matches": matches, "one": fields, "error_message": error_message}
+        rule = next((rule for rule in result.rules if rule.sku == sku), None)
+        defaults = (
+            {"sku": sku} if rule is None else {"sku": sku, "reorder_point": rule.reorder_point, "line": rule.line}
+        )
+        values = {
+            "rules": result.rules,
+            "shopping_list": result.shopping_list,
+            "matches": matches,
+            "form_values": {name: (submitted or defaults).get(name, "") for name in _FIELDS},
+            "error_message": error_message,
+        }
         return await admin.render_page(request, "admin/reorder.html", lambda *_unused: values, status=status)
 
     async def show_low_stock(request: web.Request) -> web.StreamResponse:
@@ -41,19 +51,19 @@ def create_routes(admin: AdminAuth, shopping: ShoppingService) -> Iterator[web.R
     async def save_reorder_rule(request: web.Request, form: Form) -> web.StreamResponse:
         """Set a product's reorder point and quantity."""
         try:
-            quantity = form.get("lot", "").strip() or "1"
+            quantity = form.get("quantity", "").strip() or "1"
             if not (quantity.isascii() and quantity.isdigit() and len(quantity) <= 9):
                 raise InvalidInputError("Enter the reorder quantity as a whole number.")
-            point_milli = parse_stock_quantity(form.get("point", ""))["quantity_milli"]
-            rule = {"point_milli": point_milli, "lot": int(quantity), "line": form.get("line", "").strip()}
-            await admin.run_operation("reorder.set", sku=form.get("sku", "").strip(), **rule)
+            reorder_point_milli = parse_stock_quantity(form.get("reorder_point", ""))
+            sku, line = form.get("sku", "").strip(), form.get("line", "").strip()
+            await admin.node.execute(SetReorderRule(sku, reorder_point_milli, int(quantity), line))
         except NodeError as error:
             return await render(request, form, translate_message(error), 400)
         return see_other(PATH, done="watched")
 
     async def remove_reorder_rule(_: web.Request, form: Form) -> web.StreamResponse:
         """Delete a product's reorder rule."""
-        await admin.run_operation("reorder.remove", sku=form.get("sku", ""))
+        await admin.node.execute(RemoveReorderRule(form.get("sku", "")))
         return see_other(PATH, done="gone")
 
     yield admin.page_route(PATH, show_low_stock)

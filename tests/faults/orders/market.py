@@ -22,7 +22,7 @@ from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import RECOVER_SINCE_KEY, PublisherPhase
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import AddListing, SetStock
 from coopnode.p2p.messaging.mailbox import MessageBox, MessageThread
 from coopnode.protocol.catalog.records import STOCK, decode_record, make_stock_key
 from coopnode.protocol.messaging import messages
@@ -36,6 +36,7 @@ from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders.buyer import PriceLimit
 from coopnode.storage import Transaction
 from tests.support.members import FakeClock, InMemoryCoop
+from tests.support.rpc import rpc
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
 
 SHOP_NAMES = ("anna", "bert", "cora", "dora")
@@ -64,9 +65,7 @@ def _create_template(shop_count: int) -> tuple[Path, FakeClock]:
     for name in names:
         for sku, quantity in INITIAL_STOCK.items():
             listing = {"title": sku, "price_minor": 100, "currency": "EUR", "tax_bp": 700}
-            net.run_operation(
-                name, inventory_operations.add_listing, sku=sku, listing=listing, quantity_milli=quantity * 1_000
-            )
+            net.run_operation(name, rpc(AddListing), sku=sku, listing=listing, quantity_milli=quantity * 1_000)
     net.close()
     if MANUAL_ACCEPT_SHOP in names:
         file = net.get_data_dir(MANUAL_ACCEPT_SHOP).config
@@ -219,10 +218,7 @@ class SimulatedMarket:
         if core.publisher.phase is not PublisherPhase.READY or self.is_recovering(name):
             return
         new_quantity = self.get_stock(name)[sku] + quantity
-        if (
-            self._try_action(name, inventory_operations.set_stock, sku=sku, quantity_milli=new_quantity * 1_000)
-            is not None
-        ):
+        if self._try_action(name, rpc(SetStock), sku=sku, quantity_milli=new_quantity * 1_000) is not None:
             self.physical[name, sku] += quantity
             self.supply[name, sku] += quantity
 

@@ -69,7 +69,7 @@ class NodeCli:
 
     def list_skus(self) -> list[str]:
         """Return the SKUs in the inventory."""
-        return [product["sku"] for product in self.run_json("stock", "list")["articles"]]
+        return [product["sku"] for product in self.run_json("stock", "list")["listings"]]
 
     def spawn(self, *args: str, **options: Any) -> subprocess.Popen[str]:
         """Start a command as a subprocess."""

@@ -61,7 +61,7 @@ def test_invalid_backup_arguments_are_reported(member: NodeCli) -> None:
 def test_keys_are_encrypted_and_decrypted(member: NodeCli) -> None:
     assert member.run_json("key", "protect", **PASSPHRASE_ENV) == {"is_encrypted": True}
     assert "are encrypted" in member.run_failing("stock", "list")
-    assert member.run_json("stock", "list", **PASSPHRASE_ENV)["articles"]
+    assert member.run_json("stock", "list", **PASSPHRASE_ENV)["listings"]
     changed = member.invoke("key", "protect", stdin="flour\nflour\n", **PASSPHRASE_ENV)
     assert "Existing backups are not affected" in changed.stdout
     assert "Wrong passphrase" in member.run_failing("key", "unprotect", **PASSPHRASE_ENV)

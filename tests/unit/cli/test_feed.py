@@ -47,15 +47,17 @@ def test_credentials_come_from_environment_and_are_never_printed(member: NodeCli
 def test_running_node_follows_file_changes(member: NodeCli) -> None:
     file = member.write_file(VALID_CSV)
     with member.run_node():
-        member.invoke("feed", "add", "till", file, "--every", "1")
+        member.invoke("feed", "add", "till", file, "--interval", "1")
         assert "A1" in member.invoke("feed", "run", "till", "--dry-run").stdout
         wait_until(lambda: member.list_skus() == ["A1", "B2"])
         member.write_file(CSV_HEADER + "A1,Bread,0.04,EUR,12\nB2,Flour,0.01,EUR,2.5\n")
         wait_until(lambda: "needs confirmation" in member.invoke("feed", "list").stdout)
         assert "prices have dropped" in member.invoke("status").stdout
+        (listed,) = member.run_json("feed", "list")["feeds"]
+        assert listed["error_message"] == "2 of 2 prices have dropped by 90 % or more."
         assert "coopnode feed accept till" in member.invoke("feed", "log", "till").stderr
         assert "Published: 0 new, 2 changed, 0 removed" in member.invoke("feed", "accept", "till").stdout
-    assert member.run_json("feed", "log", "till")["runs"][0]["outcome"] == "done"
+    assert member.run_json("feed", "log", "till")["runs"][0]["status"] == "published"
 
 
 @contextmanager
@@ -84,9 +86,9 @@ def test_node_with_encrypted_keys_imports_shop_and_reports_sales(tmp_path: Path)
         assert member.invoke(*args, COOPNODE_FEED_CREDENTIALS=KEYS).exit_code == 0
         member.invoke("feed", "run", "shop")
         assert member.list_skus() == ["W1", "W2"]
-        assert member.invoke("feed", "sold", "shop", "W1", "2").stdout == "W1: 3 left.\n"
+        assert member.invoke("feed", "report-sale", "shop", "W1", "2").stdout == "W1: 3 left.\n"
         assert shop.products[0]["stock_quantity"] == 3
-        assert "has not imported" in member.run_failing("feed", "sold", "shop", "W9", "1")
+        assert "has not imported" in member.run_failing("feed", "report-sale", "shop", "W9", "1")
         details = member.run_json("feed", "webhook", "shop")
-        assert re.fullmatch(r"http://127\.0\.0\.1:\d+/webhooks/[0-9a-f]{32}", details["address"])
+        assert re.fullmatch(r"http://127\.0\.0\.1:\d+/webhooks/[0-9a-f]{32}", details["url"])
         assert "Secret: " in member.invoke("feed", "webhook", "shop").stdout

@@ -8,7 +8,9 @@ import pytest
 
 from coopnode.cli.rpc_local import LocalRpcClient
 from coopnode.common.data_dir import DataDirectory
+from coopnode.common.rpc import RpcRequest
 from coopnode.inventory.importers import pipeline as import_pipeline
+from coopnode.inventory.rpc_schemas import FinishImport
 from tests.unit.cli.runner import CSV_HEADER, INVALID_CSV, VALID_CSV, NodeCli
 
 EXAMPLE_INVENTORIES = Path(__file__).parents[3] / "examples" / "stocks"
@@ -53,7 +55,7 @@ def test_keep_going_imports_valid_rows(member: NodeCli) -> None:
 
 def test_json_report(member: NodeCli) -> None:
     report = member.run_json("stock", "import", member.write_file(INVALID_CSV), "--keep-going")
-    assert (report["articles"], report["bad"], report["imported"]) == (2, 2, True)
+    assert (report["listing_count"], report["invalid"], report["imported"]) == (2, 2, True)
     assert report["bad_rows"][0].startswith("row 3: ")
     result = member.invoke("stock", "import", member.write_file(INVALID_CSV), "--json")
     assert result.exit_code == 1
@@ -79,26 +81,37 @@ def test_dry_run_shows_old_and_new_values(member: NodeCli) -> None:
         CSV_HEADER + "A1,Bread,4.50,EUR,12\nB2,Fine flour,1.10,EUR,3\nD4,Oil,9.90,EUR,4\nE5,Tea,3,EUR,1\n"
     )
     report = member.run_json("stock", "import", path, "--dry-run")
-    assert [report[name] for name in ("new", "changed", "same", "missing")] == [1, 2, 1, 1]
+    assert [report[name] for name in ("new", "changed", "unchanged", "missing")] == [1, 2, 1, 1]
     assert report["differences"] == [
-        {"sku": "E5", "what": "new", "title": "Tea", "price": "3.00 EUR", "quantity": "1"},
+        {
+            "sku": "E5",
+            "kind": "new",
+            "title": "Tea",
+            "price": {"minor": 300, "currency": "EUR", "text": "3.00 EUR"},
+            "quantity": "1",
+        },
         {
             "sku": "A1",
-            "what": "changed",
+            "kind": "changed",
             "title": "Bread",
             "fields": ["price_minor"],
-            "price": "4.50 EUR",
-            "price_before": "4.20 EUR",
+            "price": {"minor": 450, "currency": "EUR", "text": "4.50 EUR"},
+            "price_before": {"minor": 420, "currency": "EUR", "text": "4.20 EUR"},
         },
         {
             "sku": "B2",
-            "what": "changed",
+            "kind": "changed",
             "title": "Fine flour",
             "fields": ["title"],
             "quantity": "3",
             "quantity_before": "2.5",
         },
-        {"sku": "C3", "what": "missing", "title": "Salt", "price_before": "0.99 EUR"},
+        {
+            "sku": "C3",
+            "kind": "missing",
+            "title": "Salt",
+            "price_before": {"minor": 99, "currency": "EUR", "text": "0.99 EUR"},
+        },
     ]
     assert "4.20 EUR -> 4.50 EUR" in member.invoke("stock", "import", path, "--dry-run").stdout
 
@@ -106,7 +119,7 @@ def test_dry_run_shows_old_and_new_values(member: NodeCli) -> None:
 def test_import_replaces_matching_skus_and_keeps_others(member: NodeCli) -> None:
     member.invoke("stock", "import", member.write_file(VALID_CSV))
     member.invoke("stock", "import", member.write_file(CSV_HEADER + "B2,Fine flour,1.20,EUR,9\nC3,Salt,0.99,EUR,1\n"))
-    products = member.run_json("stock", "list")["articles"]
+    products = member.run_json("stock", "list")["listings"]
     assert [(product["sku"], product["title"]) for product in products] == [
         ("A1", "Bread"),
         ("B2", "Fine flour"),
@@ -151,9 +164,9 @@ def test_missing_file_is_reported(member: NodeCli) -> None:
 def test_configured_currency_is_the_default(member: NodeCli) -> None:
     path = member.write_file("sku,title,price\nA1,Bread,420\n")
     member.invoke("stock", "import", path, COOPNODE_CURRENCY="JPY")
-    assert member.run_json("stock", "list")["articles"][0]["price"] == "420 JPY"
+    assert member.run_json("stock", "list")["listings"][0]["price"]["text"] == "420 JPY"
     member.invoke("stock", "import", path, "--currency", "KWD")
-    assert member.run_json("stock", "list")["articles"][0]["price"] == "420.000 KWD"
+    assert member.run_json("stock", "list")["listings"][0]["price"]["text"] == "420.000 KWD"
 
 
 def test_batches_are_limited_by_records_and_bytes(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -175,15 +188,15 @@ def test_interrupted_import_leaves_no_changes(member: NodeCli, monkeypatch: pyte
     class PowerCutError(BaseException):
         pass
 
-    call = LocalRpcClient.call
+    execute = LocalRpcClient.execute
 
-    def interrupted(self: LocalRpcClient, name: str, /, **arguments: object) -> object:
-        if name == "import.finish":
+    def interrupted(self: LocalRpcClient, request: RpcRequest[object]) -> object:
+        if isinstance(request, FinishImport):
             raise PowerCutError
-        return call(self, name, **arguments)
+        return execute(self, request)
 
     with monkeypatch.context() as patch:
-        patch.setattr(LocalRpcClient, "call", interrupted)
+        patch.setattr(LocalRpcClient, "execute", interrupted)
         with pytest.raises(PowerCutError):
             member.invoke("stock", "import", member.write_file(VALID_CSV))
     assert member.list_skus() == []
@@ -194,8 +207,8 @@ def test_interrupted_import_leaves_no_changes(member: NodeCli, monkeypatch: pyte
 @pytest.mark.parametrize("path", sorted(EXAMPLE_INVENTORIES.glob("*.csv")), ids=lambda path: path.stem)
 def test_example_inventories_import_cleanly(member: NodeCli, path: Path) -> None:
     report = member.run_json("stock", "import", str(path))
-    assert report["bad"] == 0
-    assert member.run_json("stock", "list")["total"] == report["articles"] > 50
+    assert report["invalid"] == 0
+    assert member.run_json("stock", "list")["total"] == report["listing_count"] > 50
 
 
 @pytest.mark.parametrize("extension", ["csv", "ndjson", "xml", "tsv", "jsonld", "ubl.xml"])
@@ -207,8 +220,8 @@ def test_export_import_round_trip_changes_nothing(member: NodeCli, extension: st
     written = member.invoke("stock", "export", str(file)).stdout
     assert written == f"{len(member.list_skus())} products written to {file}.\n"
     differences = member.run_json("stock", "import", str(file), "--dry-run")
-    assert (differences["new"], differences["changed"], differences["missing"], differences["bad"]) == (0, 0, 0, 0)
-    assert differences["same"] == len(member.list_skus()) > 50
+    assert (differences["new"], differences["changed"], differences["missing"], differences["invalid"]) == (0, 0, 0, 0)
+    assert differences["unchanged"] == len(member.list_skus()) > 50
     member.invoke("stock", "import", str(file))
     assert member.run_json("status")["published_version"] == before
 
@@ -248,7 +261,7 @@ def test_sidecar_file_defines_column_mapping(member: NodeCli) -> None:
     assert "one column must be mapped to the product name" in member.run_failing("stock", "import", path)
     member.write_file('"X" = "sku"\n"Y" = "title"\n"z" = "price"\n', "stock.csv.columns.toml")
     assert member.invoke("stock", "import", path).exit_code == 0
-    assert member.run_json("stock", "list")["articles"][0]["price"] == "4.20 EUR"
+    assert member.run_json("stock", "list")["listings"][0]["price"]["text"] == "4.20 EUR"
     member.write_file("=", "stock.csv.columns.toml")
     assert "Cannot read stock.csv.columns.toml" in member.run_failing("stock", "import", path)
 
@@ -259,8 +272,8 @@ def test_inventory_file_sets_quantities_of_imported_products(member: NodeCli) ->
     assert "3 quantities skipped: unknown SKU." in result.stderr
     assert member.list_skus() == []
     member.invoke("stock", "import", products)
-    assert member.run_json("stock", "import", inventory)["said"] == 3
-    assert {product["sku"]: product["quantity"] for product in member.run_json("stock", "list")["articles"]} == {
+    assert member.run_json("stock", "import", inventory)["published_records"] == 3
+    assert {product["sku"]: product["quantity"] for product in member.run_json("stock", "list")["listings"]} == {
         "SH-M": "5",
         "SH-L": "3",
     }
@@ -270,8 +283,8 @@ def test_inventory_file_sets_quantities_of_imported_products(member: NodeCli) ->
 def test_every_format_can_be_imported(member: NodeCli, path: Path) -> None:
     if path.name not in (POS_EXPORT.name, "shopify-inventory.csv", "quantities.csv"):
         report = member.run_json("stock", "import", str(path))
-        assert report["bad"] == 0
-        assert member.run_json("stock", "list")["total"] == report["articles"] > 0
+        assert report["invalid"] == 0
+        assert member.run_json("stock", "list")["total"] == report["listing_count"] > 0
 
 
 def test_invalid_currency_is_rejected(member: NodeCli) -> None:

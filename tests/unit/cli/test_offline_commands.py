@@ -67,21 +67,21 @@ def test_products_stay_unpublished_until_there_is_a_coop(member: NodeCli) -> Non
     result = member.invoke("stock", "import", member.write_file(VALID_CSV))
     assert result.exit_code == 0
     assert "a co-op yet" in result.stderr
-    assert [entry["waits"] for entry in member.run_json("stock", "list")["articles"]] == [True, True]
+    assert [entry["is_pending"] for entry in member.run_json("stock", "list")["listings"]] == [True, True]
     member.invoke("coop", "create", "Valley")
     listed = member.run_json("stock", "list")
-    assert listed["waiting"] == 0
-    assert [entry["waits"] for entry in listed["articles"]] == [False, False]
+    assert listed["publication"]["pending_records"] == 0
+    assert [entry["is_pending"] for entry in listed["listings"]] == [False, False]
 
 
 def test_stock_import_list_set_remove(member: NodeCli) -> None:
     member.init_node()
     report = member.run_json("stock", "import", member.write_file(VALID_CSV))
-    assert (report["articles"], report["imported"], report["waiting"]) == (2, True, 0)
+    assert (report["listing_count"], report["imported"], report["publication"]["pending_records"]) == (2, True, 0)
     assert member.list_skus() == ["A1", "B2"]
     for entered, expected in (("7", "7"), ("2,5", "2.5"), ("0", "0"), ("out", ""), ("in", "")):
         assert member.invoke("stock", "set", "A1", entered).exit_code == 0
-        product = member.run_json("stock", "list")["articles"][0]
+        product = member.run_json("stock", "list")["listings"][0]
         assert (product["quantity"] or "") == expected
         assert product["available"] is (entered not in ("0", "out"))
     assert "Removed A1" in member.invoke("stock", "remove", "A1").stdout
@@ -95,7 +95,7 @@ def test_invalid_quantities_are_rejected(member: NodeCli, quantity: str) -> None
     member.init_node()
     member.invoke("stock", "import", member.write_file(VALID_CSV))
     assert "Enter a number" in member.run_failing("stock", "set", "A1", "--", quantity.removeprefix("-- "))
-    assert member.run_json("stock", "list")["articles"][0]["quantity"] == "12"
+    assert member.run_json("stock", "list")["listings"][0]["quantity"] == "12"
 
 
 def test_stock_add_parses_values_like_an_import(member: NodeCli) -> None:
@@ -145,7 +145,7 @@ def test_control_characters_are_replaced_in_output(member: NodeCli) -> None:
     output = member.invoke("stock", "list").stdout + member.invoke("search").stdout
     assert "\u202e" not in output
     assert output.count("Nice \ufffdprice\ufffd \u05dc\u05d7\u05dd 🥐") == 2
-    assert member.run_json("stock", "list")["articles"][0]["title"].startswith("Nice \u202eprice")
+    assert member.run_json("stock", "list")["listings"][0]["title"].startswith("Nice \u202eprice")
     assert "control" in member.run_failing("stock", "add", "A\x1b1", "Bread")
     error = member.run_failing("stock", "set", "\x1b[2J", "3")
     assert "\x1b" not in error

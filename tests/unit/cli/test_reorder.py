@@ -18,12 +18,12 @@ def test_low_stock_becomes_a_shopping_list(tmp_path: Path) -> None:
     assert f"reorder: 24 x {GTIN}" in member.invoke("reorder", "set", "PEN", "5.5", "--quantity", "24").stdout
     assert member.invoke("reorder", "set", "OAT", "0").exit_code == 0
     assert "0 of 3 products to reorder." in member.invoke("reorder", "list").stdout
-    assert member.run_json("reorder", "list")["list"] == ""
+    assert member.run_json("reorder", "list")["shopping_list"] == ""
     for sku in ("RYE", "PEN"):
         assert member.invoke("stock", "set", sku, "5").exit_code == 0
-    assert member.invoke("reorder", "list", "--only-list").stdout == f"24 x {GTIN}\n25 kg rye flour\n"
+    assert member.invoke("reorder", "list", "--shopping-list").stdout == f"24 x {GTIN}\n25 kg rye flour\n"
     assert member.invoke("stock", "set", "OAT", "out").exit_code == 0
-    assert member.run_json("reorder", "list")["list"].splitlines()[0] == "1 x Oats", (
+    assert member.run_json("reorder", "list")["shopping_list"].splitlines()[0] == "1 x Oats", (
         "an untracked product marked out of stock is reordered"
     )
     assert member.invoke("reorder", "remove", "OAT").exit_code == 0

@@ -12,9 +12,10 @@ from coopnode.cli.commands.room import room
 from coopnode.cli.context import CliContext
 from coopnode.common.data_dir import DataDirectory
 from coopnode.goal_rooms import operations as room_operations
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.sales.cart import checkout
 from coopnode.sales.cart.checkout import SellerOrderDraft
+from tests.support.rpc import rpc
 from tests.unit.goal_rooms.room_environment import create_environment
 
 ACCESS_TOKEN = "L" * 28
@@ -25,9 +26,7 @@ def data_dir(tmp_path: Path) -> DataDirectory:
     """Return the data directory of a stopped node that has a room and an order."""
     house = create_environment(tmp_path, "bakery", "solar")
     listing = {"title": "Panel", "price_minor": 200, "currency": "EUR"}
-    house.net.run_operation(
-        "solar", inventory_operations.add_listing, sku="panel", listing=listing, quantity_milli=50_000
-    )
+    house.net.run_operation("solar", rpc(AddListing), sku="panel", listing=listing, quantity_milli=50_000)
     room_id = house.open_room("bakery", "solar")
     house.perform("bakery", room_id, "save_task", {"title": "Mount", "supplies": "2 panels\n20 screws"})
     drafts = [SellerOrderDraft(house.net["solar"].member_id, (("panel", 1),), None)]

@@ -60,11 +60,12 @@ def test_node_stops_when_stdin_closes(member: NodeCli) -> None:
 def test_stock_commands_use_the_running_node(member: NodeCli) -> None:
     with member.run_node():
         response = member.run_json("stock", "import", member.write_file(VALID_CSV))
-        assert (response["articles"], response["waiting"], response["publishing"]) == (2, 0, "ready")
+        publication = response["publication"]
+        assert (response["listing_count"], publication["pending_records"], publication["state"]) == (2, 0, "ready")
         wait_until(lambda: member.run_json("status")["runtime"]["is_searchable"])
         assert [entry["sku"] for entry in member.run_json("search", "bread")["listings"]] == ["A1"]
         assert member.invoke("stock", "set", "A1", "2.5").exit_code == 0
-        assert member.run_json("stock", "list")["articles"][0]["quantity"] == "2.5"
+        assert member.run_json("stock", "list")["listings"][0]["quantity"] == "2.5"
         assert "Product 'Q9' is not in your inventory" in member.run_failing("stock", "set", "Q9", "1")
         assert "2 invalid rows" in member.run_failing("stock", "import", member.write_file(INVALID_CSV))
         assert member.list_skus() == ["A1", "B2"]

@@ -10,13 +10,14 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.goal_rooms import orders
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.sales.cart import checkout
 from coopnode.sales.cart.checkout import SellerOrderDraft
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders.buyer import PriceLimit
 from coopnode.sales.shipping import operations as shipping_operations
 from coopnode.shopping import models as shopping_models
+from tests.support.rpc import rpc
 from tests.unit.goal_rooms.room_environment import RoomEnvironment, create_environment
 
 PANEL = {"title": "Solar panel", "price_minor": 20_000, "currency": "EUR"}
@@ -33,7 +34,7 @@ def room_env(tmp_path: Path) -> Iterator[RoomEnvironment]:
 
 
 def set_up_seller(house: RoomEnvironment, name: str) -> None:
-    house.net.run_operation(name, inventory_operations.add_listing, sku="panel", listing=PANEL, quantity_milli=50_000)
+    house.net.run_operation(name, rpc(AddListing), sku="panel", listing=PANEL, quantity_milli=50_000)
     house.net.run_operation(
         name, shipping_operations.set_shipping_method, way="parcel", data={"fee_minor": 0, "currency": "EUR"}
     )

@@ -10,7 +10,7 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.governance import brands
 from coopnode.governance.rpc_schemas import GrantBrandLicense, ListBrands, RemoveBrand, RevokeBrandLicense, SetBrand
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import AddListing
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 
@@ -24,7 +24,7 @@ def coop(net: InMemoryCoop) -> InMemoryCoop:
     for shop in net.members.values():
         offices: Any = shop.context.require_membership().roster.offices
         offices["steward"] = ((net["anna"].member_id, 2**50),)
-    net.run_operation("bert", inventory_operations.add_listing, sku="loaf", listing=LOAF)
+    net.run_operation("bert", rpc(AddListing), sku="loaf", listing=LOAF)
     net.run_operation("anna", rpc(SetBrand), name="Valley Bread", description="Baked here.")
     return net
 

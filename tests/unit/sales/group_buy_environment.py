@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.node.rpc_schemas import SetProfile
 from coopnode.sales.group_buys import operations as group_buy_operations
 from coopnode.sales.orders import operations as order_operations
@@ -70,7 +70,7 @@ def create_environment(folder: Path, *extra_members: str) -> GroupBuyEnvironment
     net.create_coop("anna", "bert", "cora", "dora", *extra_members)
     post = FakeTransport(net)
     post.publish_contacts()
-    net.run_operation("anna", inventory_operations.add_listing, sku="oil", listing=OIL, quantity_milli=9_000)
+    net.run_operation("anna", rpc(AddListing), sku="oil", listing=OIL, quantity_milli=9_000)
     net.run_operation(
         "anna", shipping_operations.set_shipping_method, way="parcel", data={"fee_minor": 500, "currency": "EUR"}
     )

@@ -6,10 +6,11 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.shipping import operations as shipping_operations
 from tests.support.members import InMemoryCoop
+from tests.support.rpc import rpc
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
 
 CUSTOMER = {"name": "Clara Muster", "address": "Mill Lane 3", "postcode": "6000", "city": "Lucerne", "country": "CH"}
@@ -56,7 +57,7 @@ def create_environment(folder: Path, *, auto_accept: bool = True) -> OrderEnviro
         core = net["anna"].context
         core.config = replace(core.config, accept_orders=False)
     for sku, listing in (("flour", FLOUR), ("salt", SALT)):
-        net.run_operation("anna", inventory_operations.add_listing, sku=sku, listing=listing, quantity_milli=50_000)
+        net.run_operation("anna", rpc(AddListing), sku=sku, listing=listing, quantity_milli=50_000)
     net.run_operation(
         "anna", shipping_operations.set_shipping_method, way="parcel", data={"fee_minor": 0, "currency": "EUR"}
     )

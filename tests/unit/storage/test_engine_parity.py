@@ -18,6 +18,7 @@ from typing import Any
 
 import pytest
 
+from coopnode.common.i18n import Message
 from coopnode.storage import Database, StorageError, Transaction, database, open_database
 from coopnode.storage.tables.messages import MAX_INT64
 from tests.support import postgres
@@ -83,6 +84,8 @@ def random_value(kind: Any, rng: random.Random) -> Any:
         return rng.choice(AMOUNTS)
     if kind in (str, Any):
         return rng.choice(NAMES)
+    if kind is Message:
+        return Message("{name}", name=rng.choice(NAMES))
     if kind is bytes:
         return bytes([rng.randrange(4)]) * 32
     if isinstance(kind, type) and issubclass(kind, Enum):

@@ -14,7 +14,7 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.protocol.governance.parameters import PolicyValue
 from coopnode.protocol.governance.state import PolicyEntry
@@ -38,7 +38,7 @@ def transport(net: InMemoryCoop) -> FakeTransport:
     net.create_coop("anna", "bert", "cara")
     transport = FakeTransport(net)
     transport.publish_contacts()
-    net.run_operation("anna", inventory_operations.add_listing, sku="flour", listing=FLOUR, quantity_milli=100_000)
+    net.run_operation("anna", rpc(AddListing), sku="flour", listing=FLOUR, quantity_milli=100_000)
     buy_flour(transport, "bert", 2)
     return transport
 

@@ -9,7 +9,7 @@ import pytest
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.sales.invoices import operations as invoice_operations
 from coopnode.sales.orders import buyer
@@ -49,7 +49,7 @@ def transport(net: InMemoryCoop) -> FakeTransport:
     set_policy(net, "central_billing", "yes")
     set_policy(net, "fee_bp", 200)
     for name in ("anna", "bert", "cara"):
-        net.run_operation(name, inventory_operations.add_listing, sku="flour", listing=FLOUR, quantity_milli=100_000)
+        net.run_operation(name, rpc(AddListing), sku="flour", listing=FLOUR, quantity_milli=100_000)
     return transport
 
 

@@ -14,12 +14,12 @@ from typing import Any
 from xml.etree.ElementTree import Element
 
 from coopnode.common.errors import ParseError
+from coopnode.common.i18n import Message
 from coopnode.common.money import parse_number
 from coopnode.inventory.importers import fields
 from coopnode.inventory.importers.html_to_text import html_to_text
-from coopnode.inventory.importers.models import BadRow, ImportedListing, RowResult
+from coopnode.inventory.importers.models import BadRow, ImportFormat, RowResult, parse_rows
 from coopnode.inventory.importers.price_tiers import build_pricing
-from coopnode.inventory.importers.registry import ImportFormat
 from coopnode.inventory.importers.sku_index import CompactIndex
 from coopnode.inventory.importers.xml_reader import XmlRecord, XmlSource, find_all_texts, find_text
 
@@ -68,16 +68,7 @@ class _CatalogHeader:
 def read_listings(source: XmlSource, currency: str) -> Iterator[RowResult]:
     """Yield the listings. Prices default to the catalog's currency, then to `currency`."""
     catalog = _read_catalog_header(source, currency)
-    for record in source.iter_records("ARTICLE", "PRODUCT"):
-        if isinstance(record, BadRow):
-            yield record
-        elif record.element.get("mode") == "delete":
-            yield record.to_skipped_row("marked as deleted in the catalog")
-        else:
-            try:
-                yield _parse_listing(record, catalog)
-            except ParseError as error:
-                yield record.to_bad_row(str(error))
+    yield from parse_rows(source.iter_records("ARTICLE", "PRODUCT"), lambda record: _parse_listing(record, catalog))
 
 
 def _read_catalog_header(source: XmlSource, currency: str) -> _CatalogHeader:
@@ -119,8 +110,10 @@ def _assign_group(catalog: _CatalogHeader, sku: str, group: str) -> None:
     catalog.group_index.add(sku, len(catalog.group_ids) - 1)
 
 
-def _parse_listing(record: XmlRecord, catalog: _CatalogHeader) -> ImportedListing:
+def _parse_listing(record: XmlRecord, catalog: _CatalogHeader) -> RowResult:
     element = record.element
+    if element.get("mode") == "delete":
+        return record.to_skipped_row(Message("marked as deleted in the catalog"))
     tag_prefix = element.tag  # ARTICLE in 1.2, PRODUCT in 2005
     sku = find_text(element, "SUPPLIER_AID") or find_text(element, "SUPPLIER_PID")
     if not sku:
@@ -248,4 +241,4 @@ def _parse_factor(element: Element | None, name: str) -> Decimal:
     return parse_number(find_text(element, name) or "1", decimal=".") or Decimal(1)
 
 
-FORMAT = ImportFormat("bmecat", "BMEcat catalog", REQUIRED_FIELDS, XmlSource, matches_format, read_listings)
+FORMAT = ImportFormat("bmecat", Message("BMEcat catalog"), REQUIRED_FIELDS, XmlSource, matches_format, read_listings)

@@ -13,12 +13,12 @@ from typing import Any
 
 from coopnode.common import units
 from coopnode.common.errors import ParseError
+from coopnode.common.i18n import Message
 from coopnode.common.money import parse_price, parse_quantity
 from coopnode.inventory.importers import fields
 from coopnode.inventory.importers.html_to_text import html_to_text
 from coopnode.inventory.importers.json_reader import JsonSource
-from coopnode.inventory.importers.models import BadRow, ImportedListing, ImportedStockLevel, RowResult
-from coopnode.inventory.importers.registry import ImportFormat
+from coopnode.inventory.importers.models import BadRow, ImportedListing, ImportedStockLevel, ImportFormat, RowResult
 
 REQUIRED_FIELDS = ("@context", "@graph", "dfc-b:SuppliedProduct")
 _NAMESPACES = (
@@ -51,7 +51,7 @@ def read_listings(source: JsonSource, currency: str) -> Iterator[RowResult]:
         try:
             yield _parse_listing(number, product, graph, currency)
         except ParseError as error:
-            yield BadRow(number, str(error))
+            yield BadRow(number, error.message)
 
 
 class _Graph:
@@ -208,5 +208,5 @@ def _custom_prefixes(content: Any) -> Iterator[str]:
 
 
 FORMAT = ImportFormat(
-    "dfc", "Data Food Consortium catalog (JSON-LD)", REQUIRED_FIELDS, JsonSource, matches_format, read_listings
+    "dfc", Message("Data Food Consortium catalog (JSON-LD)"), REQUIRED_FIELDS, JsonSource, matches_format, read_listings
 )

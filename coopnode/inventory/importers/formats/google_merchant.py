@@ -12,11 +12,11 @@ from typing import Any
 from xml.etree.ElementTree import Element
 
 from coopnode.common.errors import ParseError
+from coopnode.common.i18n import Message
 from coopnode.common.money import parse_price, parse_quantity
 from coopnode.inventory.importers import fields
 from coopnode.inventory.importers.html_to_text import html_to_text
-from coopnode.inventory.importers.models import BadRow, ImportedListing, ImportedStockLevel, RowResult
-from coopnode.inventory.importers.registry import ImportFormat
+from coopnode.inventory.importers.models import ImportedListing, ImportedStockLevel, ImportFormat, RowResult, parse_rows
 from coopnode.inventory.importers.tables import TableRow, TableSource
 from coopnode.inventory.importers.xml_reader import XmlRecord, XmlSource, find_text
 
@@ -47,19 +47,12 @@ def matches_format(names: frozenset[str]) -> bool:
 
 def read_listings(source: TableSource | XmlSource, currency: str) -> Iterator[RowResult]:
     """Yield the feed's listings. Prices default to `currency`."""
-    entries = source.iter_rows() if isinstance(source, TableSource) else source.iter_records("item", "entry")
-    for entry in entries:
-        if isinstance(entry, BadRow):
-            yield entry
-            continue
-        try:
-            yield _parse_listing(
-                entry,
-                _fields_from_row(entry) if isinstance(entry, TableRow) else _fields_from_element(entry.element),
-                currency,
-            )
-        except ParseError as error:
-            yield entry.to_bad_row(str(error))
+    if isinstance(source, TableSource):
+        return parse_rows(source.iter_rows(), lambda row: _parse_listing(row, _fields_from_row(row), currency))
+    return parse_rows(
+        source.iter_records("item", "entry"),
+        lambda record: _parse_listing(record, _fields_from_element(record.element), currency),
+    )
 
 
 def _fields_from_row(row: TableRow) -> FeedItemFields:
@@ -149,5 +142,10 @@ def _parse_stock(availability: str, quantity: str) -> tuple[ImportedStockLevel, 
 
 
 FORMAT = ImportFormat(
-    "google", "Google Merchant product feed", REQUIRED_FIELDS, (TableSource, XmlSource), matches_format, read_listings
+    "google",
+    Message("Google Merchant product feed"),
+    REQUIRED_FIELDS,
+    (TableSource, XmlSource),
+    matches_format,
+    read_listings,
 )

@@ -13,6 +13,7 @@ from itertools import islice
 from typing import Any
 
 from coopnode.common.errors import ParseError
+from coopnode.common.i18n import Message
 from coopnode.common.money import detect_decimal_separator, parse_price, parse_quantity
 from coopnode.common.text import slugify
 from coopnode.inventory.importers import fields
@@ -23,10 +24,10 @@ from coopnode.inventory.importers.models import (
     ImportedListing,
     ImportedStockLevel,
     ImportedStockUpdate,
+    ImportFormat,
     RowResult,
     SkippedRow,
 )
-from coopnode.inventory.importers.registry import ImportFormat
 from coopnode.inventory.importers.tables import TableRow, TableSource, UnreadableFileError
 
 REQUIRED_FIELDS = ("sku", "title")
@@ -205,11 +206,11 @@ def _map_columns(table: TableSource) -> ColumnsByField:
             continue
         if name in columns:
             raise UnreadableFileError(
-                "{name} has two columns for the {name2}: '{columns}' and '{column}'. Remove or rename one of them.",
+                "{name} has two columns for the {field}: '{first}' and '{second}'. Remove or rename one of them.",
                 name=table.path.name,
-                name2=name,
-                columns=columns[name],
-                column=column,
+                field=name,
+                first=columns[name],
+                second=column,
             )
         columns[name] = column
     return columns
@@ -243,7 +244,7 @@ class _RowParser:
         try:
             sku = self._get_cell(row, "sku")
             if not sku and self._get_cell(row, "title").strip(" :").casefold() in _TOTALS:
-                return row.to_skipped_row("a totals row")
+                return row.to_skipped_row(Message("a totals row"))
             if _SCIENTIFIC_NOTATION.fullmatch(sku):
                 raise ParseError(
                     "'{sku}' was rounded by a spreadsheet: format the column as text and enter the value again", sku=sku
@@ -255,7 +256,7 @@ class _RowParser:
                 raise ParseError("has no SKU")
             return ImportedListing(sku, listing, self._parse_stock(row), row.number, row.line_if_different())
         except ParseError as error:
-            return row.to_bad_row(str(error))
+            return row.to_bad_row(error.message)
 
     def parse_stock_update(self, row: TableRow) -> ImportedStockUpdate | BadRow | None:
         """Parse a stock-only row, or return None if it has no stock value."""
@@ -265,7 +266,7 @@ class _RowParser:
                 raise ParseError("has no SKU")
             return ImportedStockUpdate(sku, stock, row.number, row.line_if_different()) if stock else None
         except ParseError as error:
-            return row.to_bad_row(str(error))
+            return row.to_bad_row(error.message)
 
     def _parse_fields(self, row: TableRow) -> dict[str, Any]:
         listing: dict[str, Any] = {"title": fields.parse_title(self._get_cell(row, "title"))}
@@ -336,8 +337,8 @@ class _RowParser:
         code = self._get_cell(row, "currency").upper() or self._currency
         if len(code) != 3 or not (code.isascii() and code.isalpha()):
             raise ParseError(
-                "{currency}: '{code}' is not a currency code such as EUR",
-                currency=self._columns.get("currency", "currency"),
+                "{column}: '{code}' is not a currency code such as EUR",
+                column=self._columns.get("currency", "currency"),
                 code=code[:40],
             )
         return code
@@ -360,7 +361,7 @@ class _RowParser:
         try:
             return parse_cell(cell)
         except ParseError as error:
-            raise ParseError("{columns}: {reason}", columns=self._columns[name], reason=error) from error
+            raise ParseError("{column}: {reason}", column=self._columns[name], reason=error) from error
 
 
 def _parse_attributes(cell: str) -> dict[str, str]:
@@ -403,8 +404,18 @@ _LISTING_FIELD = {"pack": "pack_milli", "image_hashes": "images", "tax_percent":
 
 
 FORMAT = ImportFormat(
-    "plain", "plain table with one product per row", REQUIRED_FIELDS, TableSource, matches_format, read_listings
+    "plain",
+    Message("plain table with one product per row"),
+    REQUIRED_FIELDS,
+    TableSource,
+    matches_format,
+    read_listings,
 )
 STOCK_ONLY_FORMAT = ImportFormat(
-    "quantities", "table of quantities by SKU", ("sku", "quantity"), TableSource, is_stock_only, read_stock_updates
+    "quantities",
+    Message("table of quantities by SKU"),
+    ("sku", "quantity"),
+    TableSource,
+    is_stock_only,
+    read_stock_updates,
 )

@@ -11,9 +11,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from coopnode.common.i18n import Message
 from coopnode.common.text import parse_json
-from coopnode.inventory.importers.models import BadRow, ImportedListing, ImportedStockLevel
-from coopnode.inventory.importers.registry import ImportFormat
+from coopnode.inventory.importers.models import BadRow, ImportedListing, ImportedStockLevel, ImportFormat
 
 REQUIRED_FIELDS = ("sku", "listing")
 MAX_LINE_CHARS = 200_000
@@ -59,7 +59,9 @@ def _parse_line(number: int, line: str) -> ImportedListing | BadRow:
     except (ValueError, TypeError, KeyError, AttributeError, RecursionError):
         return BadRow(
             number,
-            'is not a valid JSON listing: "sku" and "listing" are required, as written by `coopnode stock export`',
+            Message(
+                'is not a valid JSON listing: "sku" and "listing" are required, as written by `coopnode stock export`'
+            ),
         )
 
 
@@ -70,5 +72,10 @@ def _parse_stock(
 
 
 FORMAT = ImportFormat(
-    "ndjson", "NDJSON file from `coopnode stock export`", REQUIRED_FIELDS, NdjsonSource, matches_format, read_listings
+    "ndjson",
+    Message("NDJSON file from `coopnode stock export`"),
+    REQUIRED_FIELDS,
+    NdjsonSource,
+    matches_format,
+    read_listings,
 )

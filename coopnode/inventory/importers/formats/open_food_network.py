@@ -10,12 +10,12 @@ from typing import Any
 
 from coopnode.common import units
 from coopnode.common.errors import ParseError
+from coopnode.common.i18n import Message
 from coopnode.common.money import parse_price, parse_quantity
 from coopnode.common.text import slugify
 from coopnode.inventory.importers import fields
 from coopnode.inventory.importers.html_to_text import html_to_text
-from coopnode.inventory.importers.models import BadRow, ImportedListing, ImportedStockLevel, RowResult
-from coopnode.inventory.importers.registry import ImportFormat
+from coopnode.inventory.importers.models import ImportedListing, ImportedStockLevel, ImportFormat, RowResult, parse_rows
 from coopnode.inventory.importers.tables import TableRow, TableSource
 
 REQUIRED_FIELDS = ("producer", "name", "units", "unit_type", "price", "on_hand")
@@ -30,14 +30,7 @@ def matches_format(columns: frozenset[str]) -> bool:
 
 def read_listings(table: TableSource, currency: str) -> Iterator[RowResult]:
     """Yield the table's listings. The file names no currency, so prices are in `currency`."""
-    for row in table.iter_rows():
-        if isinstance(row, BadRow):
-            yield row
-            continue
-        try:
-            yield _parse_listing(row, currency)
-        except ParseError as error:
-            yield row.to_bad_row(str(error))
+    return parse_rows(table.iter_rows(), lambda row: _parse_listing(row, currency))
 
 
 def _parse_listing(row: TableRow, currency: str) -> ImportedListing:
@@ -90,7 +83,7 @@ def _parse_stock(row: TableRow) -> tuple[ImportedStockLevel, ...]:
 
 FORMAT = ImportFormat(
     "openfood",
-    "Open Food Network product list or inventory",
+    Message("Open Food Network product list or inventory"),
     REQUIRED_FIELDS,
     TableSource,
     matches_format,

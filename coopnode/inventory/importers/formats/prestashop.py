@@ -14,14 +14,21 @@ from decimal import ROUND_HALF_UP, Decimal
 from typing import Any
 
 from coopnode.common.errors import ParseError
-from coopnode.common.money import currency_exponent, parse_number, parse_price, parse_quantity
+from coopnode.common.i18n import Message
+from coopnode.common.money import currency_exponent, parse_number, parse_price, parse_quantity, to_decimal
 from coopnode.common.text import slugify
 from coopnode.inventory.importers import fields
 from coopnode.inventory.importers.archives import ArchiveSource
 from coopnode.inventory.importers.formats.prestashop_headers import ENGLISH_NAMES, PRICE_COLUMNS
 from coopnode.inventory.importers.html_to_text import html_to_text
-from coopnode.inventory.importers.models import BadRow, ImportedListing, ImportedStockLevel, RowResult, SkippedRow
-from coopnode.inventory.importers.registry import ImportFormat
+from coopnode.inventory.importers.models import (
+    BadRow,
+    ImportedListing,
+    ImportedStockLevel,
+    ImportFormat,
+    RowResult,
+    SkippedRow,
+)
 from coopnode.inventory.importers.tables import TableRow, TableSource, UnreadableFileError
 
 REQUIRED_FIELDS = ("Product ID", "Active (0/1)", "Name", "Price tax excluded", "Reference")
@@ -98,7 +105,8 @@ def _join_variants(products: TableSource, variants: TableSource, currency: str) 
             yield _try_parse(product, product.parse)
     for orphans in variants_by_product.values():
         yield from (
-            orphan.row.to_bad_row("this variant's product is missing from the product table") for orphan in orphans
+            orphan.row.to_bad_row(Message("this variant's product is missing from the product table"))
+            for orphan in orphans
         )
 
 
@@ -122,7 +130,7 @@ def _try_parse(product: _ProductRow, parse: Callable[[], RowResult]) -> RowResul
     try:
         return parse()
     except ParseError as error:
-        return product.row.to_bad_row(str(error))
+        return product.row.to_bad_row(error.message)
 
 
 def _normalize_column(column: str) -> str:
@@ -157,9 +165,9 @@ class _ProductRow:
 
     def _build_listing(self, product: _ProductRow, options: dict[str, str]) -> ImportedListing | SkippedRow:
         if product.get("active", "status", "enabled").casefold() in ("0", "no", "false", "disabled"):
-            return self.row.to_skipped_row("not published in the shop")
+            return self.row.to_skipped_row(Message("not published in the shop"))
         if product.get("visibility").casefold() == "none":
-            return self.row.to_skipped_row("hidden from the shop's catalog")
+            return self.row.to_skipped_row(Message("hidden from the shop's catalog"))
         product_id = product.get("product id", "id")
         parent = product.get("reference") or (f"ps-{product_id}" if product_id else "")
         if not parent:
@@ -191,8 +199,8 @@ class _ProductRow:
         values = next((candidate for candidate in candidates if len(candidate) == len(groups)), None)
         if values is None:
             raise ParseError(
-                "the number of values in '{raw_values}' does not match the number of attributes",
-                raw_values=raw_values[:60],
+                "the number of values in '{text}' does not match the number of attributes",
+                text=raw_values[:60],
             )
         return {name: _POSITION_SUFFIX.sub("", value.strip()) for name, value in zip(groups, values, strict=True)}
 
@@ -266,7 +274,7 @@ class _ProductRow:
         """Parse a price. PrestaShop's database stores six decimals."""
         if _HIGH_PRECISION_PRICE.fullmatch(text):
             return Decimal(text.replace(",", "."))
-        return Decimal(parse_price(text, self.currency)).scaleb(-currency_exponent(self.currency))
+        return to_decimal(parse_price(text, self.currency), self.currency)
 
     def _apply_discount(self, price: Decimal, *, is_net: bool) -> Decimal:
         if self.get("discount from") not in _NO_DATE or self.get("discount to") not in _NO_DATE:
@@ -309,11 +317,11 @@ class _ProductRow:
 
 
 FORMAT = ImportFormat(
-    "prestashop", "PrestaShop product table", REQUIRED_FIELDS, TableSource, matches_format, read_listings
+    "prestashop", Message("PrestaShop product table"), REQUIRED_FIELDS, TableSource, matches_format, read_listings
 )
 VARIANTS_FORMAT = ImportFormat(
     "prestashop-variants",
-    "ZIP of PrestaShop product and variant (combination) tables",
+    Message("ZIP of PrestaShop product and variant (combination) tables"),
     REQUIRED_VARIANT_FIELDS,
     ArchiveSource,
     lambda columns: matches_format(columns) and has_variant_columns(columns),

@@ -11,12 +11,12 @@ from itertools import groupby
 from typing import Any
 
 from coopnode.common.errors import ParseError
+from coopnode.common.i18n import Message
 from coopnode.common.money import parse_number, parse_price, parse_quantity
 from coopnode.common.text import slugify
 from coopnode.inventory.importers import fields
 from coopnode.inventory.importers.html_to_text import html_to_text
-from coopnode.inventory.importers.models import BadRow, ImportedListing, ImportedStockLevel, RowResult
-from coopnode.inventory.importers.registry import ImportFormat
+from coopnode.inventory.importers.models import BadRow, ImportedListing, ImportedStockLevel, ImportFormat, RowResult
 from coopnode.inventory.importers.tables import TableRow, TableSource
 
 REQUIRED_FIELDS = ("Handle or URL handle", "Title", "Variant Price or Price")
@@ -58,7 +58,7 @@ def read_listings(table: TableSource, currency: str) -> Iterator[RowResult]:
             if isinstance(row, BadRow):
                 yield row
             elif not handle:
-                yield row.to_bad_row("has no handle, so its product is unknown")
+                yield row.to_bad_row(Message("has no handle, so its product is unknown"))
             else:
                 rows.append(row)
         if rows:
@@ -97,17 +97,17 @@ class ShopifyProduct:
             try:
                 yield row.to_skipped_row(reason) if reason else self.parse_variant(row, has_siblings=len(variants) > 1)
             except ParseError as error:
-                yield row.to_bad_row(str(error))
+                yield row.to_bad_row(error.message)
 
-    def get_skip_reason(self) -> str:
-        """Return why the product is skipped, or ""."""
+    def get_skip_reason(self) -> Message | None:
+        """Return why the product is skipped, or None."""
         first = self._rows[0]
         status = self._get_cell(first, "status").casefold()
         if status and status != "active":
-            return f"the product's status is '{status}'"
+            return Message("the product's status is '{status}'", status=status)
         if self._get_cell(first, "published").casefold() == "false":
-            return "not published in the online store"
-        return ""
+            return Message("not published in the online store")
+        return None
 
     def parse_variant(self, row: TableRow, *, has_siblings: bool) -> ImportedListing:
         """Parse one variant. Raises ParseError."""
@@ -177,4 +177,6 @@ class ShopifyProduct:
         return _first_cell(row, self._columns[name])
 
 
-FORMAT = ImportFormat("shopify", "Shopify product export", REQUIRED_FIELDS, TableSource, matches_format, read_listings)
+FORMAT = ImportFormat(
+    "shopify", Message("Shopify product export"), REQUIRED_FIELDS, TableSource, matches_format, read_listings
+)

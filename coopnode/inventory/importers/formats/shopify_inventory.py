@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from coopnode.common.errors import ParseError
+from coopnode.common.i18n import Message
 from coopnode.common.money import parse_quantity
 from coopnode.common.text import slugify
 from coopnode.inventory.importers.html_to_text import truncate_utf8
-from coopnode.inventory.importers.models import BadRow, ImportedStockLevel, ImportedStockUpdate, RowResult
-from coopnode.inventory.importers.registry import ImportFormat
+from coopnode.inventory.importers.models import BadRow, ImportedStockLevel, ImportedStockUpdate, ImportFormat, RowResult
 from coopnode.inventory.importers.tables import TableRow, TableSource
 from coopnode.protocol.limits import MAX_LOCATION_BYTES
 
@@ -38,7 +38,7 @@ def read_stock_updates(table: TableSource, _currency: str) -> Iterator[RowResult
         try:
             yield _parse_stock_update(row, default_location)
         except ParseError as error:
-            yield row.to_bad_row(str(error))
+            yield row.to_bad_row(error.message)
 
 
 def _parse_stock_update(row: TableRow, default_location: str) -> RowResult:
@@ -47,7 +47,7 @@ def _parse_stock_update(row: TableRow, default_location: str) -> RowResult:
     sku = row.get("sku").lstrip("'") or slugify(row.get("handle"), *option_values)
     quantity = next(filter(None, map(row.get, _QUANTITY_COLUMNS)), "")
     if not quantity or quantity.casefold() == "not stocked":
-        return row.to_skipped_row("not stocked at this location")
+        return row.to_skipped_row(Message("not stocked at this location"))
     location = "" if row.get("location") == default_location else truncate_utf8(row.get("location"), MAX_LOCATION_BYTES)
     quantity_milli = 0 if quantity.startswith("-") else parse_quantity(quantity, decimal=".")
     return ImportedStockUpdate(
@@ -56,5 +56,10 @@ def _parse_stock_update(row: TableRow, default_location: str) -> RowResult:
 
 
 FORMAT = ImportFormat(
-    "shopify-inventory", "Shopify inventory export", REQUIRED_FIELDS, TableSource, matches_format, read_stock_updates
+    "shopify-inventory",
+    Message("Shopify inventory export"),
+    REQUIRED_FIELDS,
+    TableSource,
+    matches_format,
+    read_stock_updates,
 )

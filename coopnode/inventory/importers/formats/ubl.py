@@ -11,17 +11,29 @@ from decimal import Decimal
 from typing import Any
 from xml.etree.ElementTree import Element
 
-from coopnode.common.errors import ParseError
-from coopnode.common.money import parse_number
+from coopnode.common.i18n import Message
 from coopnode.inventory.importers import fields
-from coopnode.inventory.importers.html_to_text import html_to_text
-from coopnode.inventory.importers.models import BadRow, ImportedListing, ImportedStockLevel, RowResult
+from coopnode.inventory.importers.formats.line_items import (
+    ItemPaths,
+    parse_factor,
+    parse_item,
+    parse_tax,
+    parse_unit,
+    require_item,
+)
+from coopnode.inventory.importers.models import ImportedStockLevel, ImportFormat, RowResult, parse_rows
 from coopnode.inventory.importers.price_tiers import build_pricing, recover_gross_price
-from coopnode.inventory.importers.registry import ImportFormat
 from coopnode.inventory.importers.xml_reader import XmlRecord, XmlSource, find_all_texts, find_text
 
 REQUIRED_FIELDS = ("CatalogueLine or OrderLine", "Item", "Name", "SellersItemIdentification")
 _LINE_TAGS = ("CatalogueLine", "LineItem", "InvoiceLine", "CreditNoteLine")
+_ITEM_PATHS = ItemPaths(
+    sku="SellersItemIdentification/ID",
+    gtin="StandardItemIdentification/ID",
+    brands=("BrandName", "ManufacturerParty/PartyName/Name"),
+    attributes="AdditionalItemProperty",
+    attribute_name="Name",
+)
 _CUSTOM_LIST_ID = "ZZZ"
 """The list ID of a mutually defined classification, whose code is the category path itself."""
 
@@ -33,49 +45,26 @@ def matches_format(names: frozenset[str]) -> bool:
 
 def read_listings(source: XmlSource, currency: str) -> Iterator[RowResult]:
     """Yield a listing for each line. Amounts default to `currency`."""
-    for record in source.iter_records(*_LINE_TAGS):
-        if isinstance(record, BadRow):
-            yield record
-        elif find_text(record.element, "ActionCode").casefold() in ("delete", "3"):
-            yield record.to_skipped_row("marked as deleted in the catalog")
-        else:
-            try:
-                yield _parse_listing(record, currency)
-            except ParseError as error:
-                yield record.to_bad_row(str(error))
+    return parse_rows(source.iter_records(*_LINE_TAGS), lambda record: _parse_listing(record, currency))
 
 
-def _parse_listing(record: XmlRecord, currency: str) -> ImportedListing:
+def _parse_listing(record: XmlRecord, currency: str) -> RowResult:
     line = record.element
-    item = line.find("Item")
-    if item is None:
-        raise ParseError("has no title")
-    gtin = find_text(item, "StandardItemIdentification/ID")
-    sku = find_text(item, "SellersItemIdentification/ID") or gtin
-    if not sku:
-        raise ParseError("has no SKU")
+    if find_text(line, "ActionCode").casefold() in ("delete", "3"):
+        return record.to_skipped_row(Message("marked as deleted in the catalog"))
+    item = require_item(line, "Item")
     documents = [_parse_attachment(element) for element in item.findall("ItemSpecificationDocumentReference")]
     category, codes = _parse_classification(item)
-    properties = (
-        (find_text(element, "Name"), find_text(element, "Value")) for element in item.findall("AdditionalItemProperty")
+    sku, listing = parse_item(item, _ITEM_PATHS, codes)
+    listing |= _parse_pricing(line, currency) | fields.drop_empty(
+        {
+            "mpn": find_text(item, "ManufacturersItemIdentification/ID"),
+            "tags": fields.parse_tags("\n".join(find_all_texts(item, "Keyword")), "\n"),
+            "category": category,
+            "image_urls": fields.filter_urls(url for is_image, url in documents if is_image),
+            "url": next(iter(fields.filter_urls(url for is_image, url in documents if not is_image)), ""),
+        }
     )
-    listing = {
-        "title": fields.parse_title(find_text(item, "Name")),
-        **_parse_pricing(line, currency),
-        **fields.drop_empty(
-            {
-                "text": html_to_text("\n".join(find_all_texts(item, "Description"))),
-                "brand": (find_text(item, "BrandName") or find_text(item, "ManufacturerParty/PartyName/Name"))[:100],
-                "mpn": find_text(item, "ManufacturersItemIdentification/ID"),
-                "tags": fields.parse_tags("\n".join(find_all_texts(item, "Keyword")), "\n"),
-                "category": category,
-                "image_urls": fields.filter_urls(link for is_image, link in documents if is_image),
-                "url": next(iter(fields.filter_urls(link for is_image, link in documents if not is_image)), ""),
-                "attributes": fields.build_attributes([*properties, *codes]),
-            }
-        ),
-    }
-    fields.apply_barcode(gtin, listing)
     orderable = find_text(line, "OrderableIndicator").casefold()
     stock = (ImportedStockLevel(available=orderable != "false"),) if orderable else ()
     return record.to_listing(sku, listing, stock)
@@ -84,34 +73,34 @@ def _parse_listing(record: XmlRecord, currency: str) -> ImportedListing:
 def _parse_pricing(line: Element, currency: str) -> dict[str, Any]:
     """Parse price, tiers, pack size and tax. Only catalogs have price tiers."""
     tiers = [
-        (_parse_factor(element, "MinimumQuantity"), element) for element in line.findall("RequiredItemLocationQuantity")
+        (parse_factor(element, "MinimumQuantity"), element) for element in line.findall("RequiredItemLocationQuantity")
     ]
     prices = [
         (min_quantity, price)
         for min_quantity, element in tiers or [(Decimal(1), line)]
         if (price := element.find("Price")) is not None and find_text(price, "PriceAmount")
     ]
-    rate = find_text(line, "Item/ClassifiedTaxCategory/Percent")
-    tax = {"tax_bp": fields.parse_tax_bp(rate, decimal="."), "tax_included": False} if rate else {}
+    tax = parse_tax(find_text(line, "Item/ClassifiedTaxCategory/Percent"))
     currencies = [amount.get("currencyID", "") for _, price in prices for amount in price.findall("PriceAmount")]
     currency = next(filter(None, currencies), currency).upper()
-    if prices and tax and not tiers and _parse_factor(prices[0][1], "BaseQuantity") == 1:
-        gross_minor = recover_gross_price(_parse_factor(prices[0][1], "PriceAmount"), currency, tax["tax_bp"])
+    if prices and tax and not tiers and parse_factor(prices[0][1], "BaseQuantity") == 1:
+        gross_minor = recover_gross_price(parse_factor(prices[0][1], "PriceAmount"), currency, tax["tax_bp"])
         if gross_minor is not None:
-            return {"price_minor": gross_minor, "currency": currency, **_parse_unit(line), **tax, "tax_included": True}
+            return {
+                "price_minor": gross_minor,
+                "currency": currency,
+                **parse_unit(_find_unit_code(line)),
+                **tax,
+                "tax_included": True,
+            }
     pricing = build_pricing(
-        ((min_quantity, _parse_factor(price, "PriceAmount")) for min_quantity, price in prices),
+        ((min_quantity, parse_factor(price, "PriceAmount")) for min_quantity, price in prices),
         currency,
-        basis_quantity=_parse_factor(prices[0][1], "BaseQuantity") if prices else Decimal(1),
-        content_quantity=_parse_factor(line, "ContentUnitQuantity"),
-        min_quantity=_parse_factor(line, "MinimumOrderQuantity"),
+        basis_quantity=parse_factor(prices[0][1], "BaseQuantity") if prices else Decimal(1),
+        content_quantity=parse_factor(line, "ContentUnitQuantity"),
+        min_quantity=parse_factor(line, "MinimumOrderQuantity"),
     )
-    return pricing | _parse_unit(line) | tax
-
-
-def _parse_unit(line: Element) -> dict[str, str]:
-    unit = _find_unit_code(line)
-    return {"unit": fields.parse_unit_code(unit)} if unit else {}
+    return pricing | parse_unit(_find_unit_code(line)) | tax
 
 
 def _find_unit_code(line: Element) -> str:
@@ -144,9 +133,6 @@ def _parse_attachment(document: Element) -> tuple[bool, str]:
     return "IMAGE" in kind.upper() or url.casefold().endswith((".jpg", ".jpeg", ".png", ".webp")), url
 
 
-def _parse_factor(element: Element, name: str) -> Decimal:
-    """Parse a number that defaults to 1."""
-    return parse_number(find_text(element, name) or "1", decimal=".")
-
-
-FORMAT = ImportFormat("ubl", "UBL catalog, order or invoice", REQUIRED_FIELDS, XmlSource, matches_format, read_listings)
+FORMAT = ImportFormat(
+    "ubl", Message("UBL catalog, order or invoice"), REQUIRED_FIELDS, XmlSource, matches_format, read_listings
+)

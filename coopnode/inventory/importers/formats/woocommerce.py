@@ -14,12 +14,19 @@ from decimal import Decimal
 from typing import Any
 
 from coopnode.common.errors import ParseError
+from coopnode.common.i18n import Message
 from coopnode.common.money import parse_number, parse_price, parse_quantity
 from coopnode.inventory.importers import fields
 from coopnode.inventory.importers.formats.woocommerce_headers import is_full_export, translate_columns, translate_table
 from coopnode.inventory.importers.html_to_text import html_to_text
-from coopnode.inventory.importers.models import BadRow, ImportedListing, ImportedStockLevel, RowResult, SkippedRow
-from coopnode.inventory.importers.registry import ImportFormat
+from coopnode.inventory.importers.models import (
+    BadRow,
+    ImportedListing,
+    ImportedStockLevel,
+    ImportFormat,
+    RowResult,
+    SkippedRow,
+)
 from coopnode.inventory.importers.tables import TableRow, TableSource
 
 REQUIRED_FIELDS = ("ID", "Type", "SKU", "Name", "Regular price")
@@ -44,7 +51,7 @@ class _VariableProduct:
 
     sku: str
     listing: dict[str, Any]
-    skip_reason: str
+    skip_reason: Message | None
     is_in_stock: bool
 
 
@@ -87,7 +94,7 @@ class WooCommerceRowParser:
                 row, _parse_sku(row), self._parse_fields(row, fields.parse_title(row.get("name"))), _parse_stock(row)
             )
         except ParseError as error:
-            return row.to_bad_row(str(error))
+            return row.to_bad_row(error.message)
 
     def _register_parent(self, row: TableRow) -> SkippedRow:
         sku, skip_reason = _parse_sku(row), _get_skip_reason(row, {"simple"})
@@ -97,12 +104,16 @@ class WooCommerceRowParser:
         self.parents[sku] = parent
         # The export refers to a parent without a SKU by its ID.
         self.parents[f"id:{row.get('id')}"] = parent
-        return row.to_skipped_row(skip_reason or "a variable product is sold through its variations")
+        return row.to_skipped_row(skip_reason or Message("a variable product is sold through its variations"))
 
     def _parse_variation(self, row: TableRow) -> ImportedListing | BadRow | SkippedRow:
         parent = self.parents.get(row.get("parent"))
         if parent is None:
-            return row.to_bad_row(f"the variable product '{row.get('parent')}' of this variation is not in the file")
+            return row.to_bad_row(
+                Message(
+                    "the variable product '{parent}' of this variation is not in the file", parent=row.get("parent")
+                )
+            )
         skip_reason = parent.skip_reason or _get_skip_reason(row, {"simple"})
         if skip_reason:
             return row.to_skipped_row(skip_reason)
@@ -150,19 +161,19 @@ def _parse_types(row: TableRow) -> set[str]:
     return {part.strip() for part in row.get("type").casefold().split(",")}
 
 
-def _get_skip_reason(row: TableRow, types: set[str]) -> str:
-    """Return why the row is skipped, or ""."""
+def _get_skip_reason(row: TableRow, types: set[str]) -> Message | None:
+    """Return why the row is skipped, or None."""
     if row.get("published") in ("0", "-1"):
-        return "not published in the shop"
+        return Message("not published in the shop")
     if row.get("visibility in catalog").casefold() == "hidden":
-        return "hidden from the shop's catalog"
+        return Message("hidden from the shop's catalog")
     if "grouped" in types:
-        return "a grouped product: its parts are listed separately"
+        return Message("a grouped product: its parts are listed separately")
     if "external" in types:
-        return "an external product: another shop sells it"
+        return Message("an external product: another shop sells it")
     if "simple" not in types:
-        return f"unsupported product type '{row.get('type')[:40]}'"
-    return ""
+        return Message("unsupported product type '{type}'", type=row.get("type")[:40])
+    return None
 
 
 def _parse_sku(row: TableRow) -> str:
@@ -207,5 +218,5 @@ def _unescape_newlines(text: str) -> str:
 
 
 FORMAT = ImportFormat(
-    "woocommerce", "WooCommerce product export", REQUIRED_FIELDS, TableSource, matches_format, read_listings
+    "woocommerce", Message("WooCommerce product export"), REQUIRED_FIELDS, TableSource, matches_format, read_listings
 )

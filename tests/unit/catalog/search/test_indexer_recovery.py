@@ -17,7 +17,7 @@ from coopnode.catalog.search import indexer
 from coopnode.catalog.search.indexer import SearchIndexer
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import RemoveListing
 from coopnode.protocol.catalog.chunks import decode_chunk, encode_chunk
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, STOCK
@@ -26,6 +26,7 @@ from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage import Transaction
 from tests.support.members import InMemoryCoop
 from tests.support.network import wait_until
+from tests.support.rpc import rpc
 
 
 @pytest.fixture
@@ -223,7 +224,7 @@ async def test_stock_updates_do_not_commit_index_until_idle(anna: NodeContext, m
 
 def test_removed_listing_is_not_found(net: InMemoryCoop, anna: NodeContext) -> None:
     publish_rows(anna, {b"a": encode_title("flour"), b"b": encode_title("flour")})
-    net.run_operation("anna", inventory_operations.remove_listing, sku="a")
+    net.run_operation("anna", rpc(RemoveListing), sku="a")
     search_indexer = open_indexer(anna)
     assert search_skus(search_indexer, "flour") == ["b"]
     search_indexer.index.close()

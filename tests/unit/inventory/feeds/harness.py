@@ -14,16 +14,18 @@ from aiohttp import web
 
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.inventory import operations as inventory_operations
-from coopnode.inventory.feeds import FeedScheduler
-from coopnode.inventory.feeds import operations as feed_operations
 from coopnode.inventory.feeds.http_client import FeedHttpClient
+from coopnode.inventory.feeds.operations import get_feed_log
 from coopnode.inventory.feeds.requests import ConnectorSteps, FeedRequest, FeedResponse, ProductBatch
-from coopnode.inventory.feeds.run_log import FeedRunResult, FeedRunStatus, FeedTrigger
+from coopnode.inventory.feeds.rpc_schemas import AddFeed, GetFeedLog, RemoveFeed
+from coopnode.inventory.feeds.run_log import FeedRunResult, FeedTrigger
+from coopnode.inventory.feeds.scheduler import FeedScheduler
 from coopnode.inventory.importers import reader as import_reader
+from coopnode.inventory.rpc_schemas import GetInventoryItem, ListInventory
 from coopnode.storage import Transaction
 from coopnode.storage.tables.feed_sales import FeedSaleRow, FeedSaleStatus
 from tests.support.members import FakeClock, InMemoryCoop
+from tests.support.rpc import rpc
 
 T = TypeVar("T")
 HEADER = "sku,title,price,quantity\n"
@@ -63,12 +65,12 @@ class FeedHarness:
     def execute(self, operation: Callable[..., tuple[Any, PostCommit]], **arguments: Any) -> Any:
         return self.context.write(operation, self.context, **arguments)[0]
 
-    def add_feed(self, address: str | Path, name: str = "till", **options: Any) -> Any:
-        return self.execute(feed_operations.add_feed, name=name, address=str(address), **options)
+    def add_feed(self, source: str | Path, name: str = "till", **options: Any) -> Any:
+        return self.execute(rpc(AddFeed), name=name, source=str(source), **options)
 
     def remove_feed(self, name: str) -> None:
         """Remove a feed, keeping its listings."""
-        self.execute(feed_operations.remove_feed, name=name)
+        self.execute(rpc(RemoveFeed), name=name)
 
     async def tick(self, seconds: int = 0) -> None:
         """Advance the clock, run the scheduler once and wait for the runs it starts."""
@@ -79,22 +81,21 @@ class FeedHarness:
     async def run_scheduled(self, name: str) -> FeedRunResult:
         """Advance to the feed's next scheduled run and return its log entry."""
         await self.tick(30 * 60)
-        latest = self.run_log(name)[0]
-        return FeedRunResult(**latest | {"outcome": FeedRunStatus(latest["outcome"])})
+        return self.run_log(name)[0]
 
     async def sell(self, sku: str, quantity: int, location: str = "", sale: str = "") -> str:
         """Record a sale and return the quantity left in the source, or the write-back status if it was not sent."""
         sale = sale or f"sale {next(self.sale_ids)}"
-        assert await self.scheduler.queue_sale(sku, location, -quantity, sale=sale)
+        assert await self.scheduler.queue_sale(sku, location, -quantity, reference=sale)
         await self.tick()
         record = self.last_sale(sku)
         return record.remaining_stock if record.status is FeedSaleStatus.REPORTED else record.status.value
 
     def last_sale(self, sku: str) -> FeedSaleRow:
         """Return the most recent sale of a SKU."""
-        origin = self.context.database.read(lambda tables: tables.feeds.get_origin(sku))
+        origin = self.context.database.read(lambda tx: tx.feeds.get_origin(sku))
         assert origin is not None
-        sales = self.context.database.read(lambda tables: tables.feed_sales.list_recent(origin[0], 100))
+        sales = self.context.database.read(lambda tx: tx.feed_sales.list_recent(origin[0], 100))
         return next(item for item in sales if item.sku == sku)
 
     async def run_feed(self, name: str = "till", **options: bool) -> FeedRunResult:
@@ -107,13 +108,13 @@ class FeedHarness:
 
     def stock(self) -> dict[str, str | None]:
         """Return the quantity of each SKU as shown to the seller."""
-        listings = self.context.database.read(inventory_operations.list_listings, self.context)[0]["articles"]
+        listings = self.context.database.read(rpc(ListInventory), self.context)[0]["listings"]
         return {item["sku"]: item["quantity"] for item in listings}
 
     def taxes(self) -> dict[str, tuple[int | None, bool | None]]:
         """Return the tax rate in basis points and the tax-included flag of each SKU, where set."""
         listings = (
-            self.context.database.read(inventory_operations.show_listing, self.context, sku=sku)[0]["listing"]
+            self.context.database.read(rpc(GetInventoryItem), self.context, sku=sku)[0]["listing"]
             for sku in self.stock()
         )
         return {
@@ -121,11 +122,8 @@ class FeedHarness:
             for sku, item in zip(self.stock(), listings, strict=True)
         }
 
-    def run_log(self, name: str = "till") -> list[dict[str, Any]]:
-        runs: list[dict[str, Any]] = self.context.database.read(feed_operations.show_feed_log, self.context, name=name)[
-            0
-        ]["runs"]
-        return runs
+    def run_log(self, name: str = "till") -> list[FeedRunResult]:
+        return self.context.database.read(get_feed_log, self.context, GetFeedLog(name)).runs
 
 
 def make_rows(count: int, *, price: str = "10.00", start: int = 0) -> list[str]:

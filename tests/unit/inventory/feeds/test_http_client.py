@@ -10,7 +10,6 @@ from aiohttp import web
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.inventory.feeds import file_source, http_client, requests
-from coopnode.inventory.feeds import operations as feed_operations
 from coopnode.inventory.feeds.http_client import FeedHttpClient
 from coopnode.inventory.feeds.requests import (
     ConnectorSteps,
@@ -20,9 +19,11 @@ from coopnode.inventory.feeds.requests import (
     FeedSourceError,
     with_retries,
 )
+from coopnode.inventory.feeds.rpc_schemas import GetFeedLog, ListFeeds
 from coopnode.inventory.feeds.run_log import FeedRunStatus, FeedTrigger
 from coopnode.p2p.address_policy import AddressKind, AddressPolicy
 from coopnode.storage import Transaction
+from tests.support.rpc import rpc
 from tests.unit.inventory.feeds.harness import HEADER, FeedHarness, make_rows, serve_http
 
 FILE = (HEADER + "\n".join(make_rows(3))).encode()
@@ -42,11 +43,11 @@ async def test_unchanged_file_is_not_downloaded_again(member: FeedHarness) -> No
     async with serve_http(shop) as url:
         member.add_feed(f"{url}/export/stock.csv?key=0815")
         assert (await member.scheduler.run("till", FeedTrigger.SCHEDULE)).new == 3
-        assert (await member.scheduler.run("till", FeedTrigger.SCHEDULE)).outcome is FeedRunStatus.UNCHANGED
+        assert (await member.scheduler.run("till", FeedTrigger.SCHEDULE)).status is FeedRunStatus.UNCHANGED
         assert (await member.run_feed()).read == 3  # A manual run always downloads.
     assert etags == [None, '"one"', None]
     assert keys == {"0815"}
-    assert "0815" not in str(member.context.database.read(feed_operations.list_feeds, member.context))
+    assert "0815" not in str(member.context.database.read(rpc(ListFeeds), member.context))
     assert b"0815" not in b"".join(path.read_bytes() for path in member.context.data_dir.path.glob("node.db*"))
 
 
@@ -62,11 +63,11 @@ async def test_busy_source_is_retried_and_failure_reported(member: FeedHarness) 
         assert (await member.run_feed()).new == 3
         assert member.waited_s == [7, 4]
         run = await member.run_feed()
-    assert (run.outcome, run.error_message) == (
+    assert (run.status, str(run.error_message)) == (
         FeedRunStatus.FAILED,
         "Nothing was found at this URL. Check that it is correct.",
     )
-    assert (await member.run_feed()).error_message.startswith("The source is not responding")
+    assert str((await member.run_feed()).error_message).startswith("The source is not responding")
     assert len(member.waited_s) == 2 + requests.MAX_ATTEMPTS - 1
     assert len(member.stock()) == 3
 
@@ -98,7 +99,7 @@ async def test_credentials_do_not_follow_cross_origin_redirect(
 
 async def test_credentials_are_encrypted_and_never_shown(member: FeedHarness) -> None:
     member.add_feed("https://shop.example/stock.csv", secret=SECRET)
-    shown = member.context.database.read(feed_operations.show_feed_log, member.context, name="till")[0]
+    shown = member.context.database.read(rpc(GetFeedLog), member.context, name="till")[0]
     assert shown["has_credentials"]
     assert "loaves" not in str(shown)
     database_bytes = b"".join(path.read_bytes() for path in member.context.data_dir.path.glob("node.db*"))
@@ -114,11 +115,11 @@ async def test_credentials_are_bound_to_their_feed(member: FeedHarness) -> None:
     async with serve_http(thief) as url:
         member.add_feed(f"{url}/stock.csv", name="thief")
 
-        def steal(tables: Transaction) -> None:
-            tables.connection.execute("UPDATE feeds SET secret = (SELECT secret FROM feeds WHERE name = 'till')")
+        def steal(tx: Transaction) -> None:
+            tx.connection.execute("UPDATE feeds SET secret = (SELECT secret FROM feeds WHERE name = 'till')")
 
         await member.write(steal)
-        assert "Enter them again" in (await member.run_feed("thief")).error_message
+        assert "Enter them again" in str((await member.run_feed("thief")).error_message)
 
 
 async def test_size_redirect_and_page_limits_are_enforced(member: FeedHarness, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -130,9 +131,9 @@ async def test_size_redirect_and_page_limits_are_enforced(member: FeedHarness, m
     monkeypatch.setattr(http_client, "MAX_FILE_BYTES", 1_000)
     async with serve_http(shop) as url:
         member.add_feed(f"{url}/stock.csv")
-        assert "MiB in one response" in (await member.run_feed()).error_message
+        assert "MiB in one response" in str((await member.run_feed()).error_message)
         member.add_feed(f"{url}/circle", name="circle")
-        assert "redirects too many times" in (await member.run_feed("circle")).error_message
+        assert "redirects too many times" in str((await member.run_feed("circle")).error_message)
 
     def endless() -> ConnectorSteps:
         while True:
@@ -174,12 +175,12 @@ async def test_feed_added_in_browser_cannot_reach_private_network(
         monkeypatch.setattr(AddressPolicy, "check_ip", lambda *_: None)
     async with serve_http(private_host) as url:
         for name, address in (("number", url), ("name", url.replace("127.0.0.1", "localhost"))):
-            member.add_feed(f"{address}/stock.csv", name=name, near=False)
+            member.add_feed(f"{address}/stock.csv", name=name, allow_private=False)
             run = await member.run_feed(name)
-            assert ("points to your node's private network" in run.error_message) is is_protected
+            assert ("points to your node's private network" in str(run.error_message)) is is_protected
     assert bool(member.stock()) is not is_protected
     with pytest.raises(InvalidInputError, match="File feeds must be added on your node's machine"):
-        member.add_feed("/etc/passwd", name="file", near=False)
+        member.add_feed("/etc/passwd", name="file", allow_private=False)
 
 
 async def test_public_url_cannot_redirect_to_private_network(
@@ -198,7 +199,7 @@ async def test_public_url_cannot_redirect_to_private_network(
                 http_client, "classify_url", lambda _: AddressKind.PUBLIC
             )  # Treat the local server as a public host.
             member.add_feed(f"{url}/stock.csv")
-            assert "points to your node's private network" in (await member.run_feed()).error_message
+            assert "points to your node's private network" in str((await member.run_feed()).error_message)
 
 
 @pytest.mark.parametrize(
@@ -229,6 +230,6 @@ async def test_stalled_source_times_out(member: FeedHarness, monkeypatch: pytest
     async with serve_http(shop) as url:
         for name in ("never", "half"):
             member.add_feed(f"{url}/{name}.csv", name=name)
-            assert "is not responding" in (await member.run_feed(name)).error_message
+            assert "is not responding" in str((await member.run_feed(name)).error_message)
         finished.set()
     assert member.stock() == {}

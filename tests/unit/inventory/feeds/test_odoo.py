@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from coopnode.inventory import operations as inventory_operations
 from coopnode.inventory.feeds import odoo
+from coopnode.inventory.rpc_schemas import GetInventoryItem
+from tests.support.rpc import rpc
 from tests.unit.inventory.feeds.fake_odoo import KEY, FakeOdoo, make_product, make_quant
 from tests.unit.inventory.feeds.harness import FeedHarness, serve_http
 
@@ -24,9 +25,9 @@ async def test_products_are_read_with_free_quantity(member: FeedHarness) -> None
         member.add_feed(url, name="erp", kind="odoo", secret=KEY, database="mill")
         assert (await member.run_feed("erp")).new == 5
         member.add_feed(url, name="wrong", kind="odoo", secret="other", database="mill")
-        assert "Enter them again" in (await member.run_feed("wrong")).error_message
+        assert "Enter them again" in str((await member.run_feed("wrong")).error_message)
     assert member.stock() == {"O1": "5", "O3": "2.5", "O4": None, "O6": "5", "odoo-2": "0"}
-    first = member.context.database.read(inventory_operations.show_listing, member.context, sku="O1")[0]["listing"]
+    first = member.context.database.read(rpc(GetInventoryItem), member.context, sku="O1")[0]["listing"]
     assert first == {
         "title": "Thing 1",
         "text": "Fine.\nWhite.",
@@ -37,7 +38,7 @@ async def test_products_are_read_with_free_quantity(member: FeedHarness) -> None
         "unit": "C62",
         "gtin": "4006381333931",
     }
-    last = member.context.database.read(inventory_operations.show_listing, member.context, sku="O6")[0]["listing"]
+    last = member.context.database.read(rpc(GetInventoryItem), member.context, sku="O6")[0]["listing"]
     assert last["attributes"] == {"Unit": "Pallet of 12"}
 
 
@@ -88,7 +89,7 @@ async def test_incremental_run_reads_only_changes(member: FeedHarness) -> None:
         quants[4].update(write_date=later)
         shop.products[5].update(active=False, write_date=later)
         run = await member.run_scheduled("erp")
-        assert (run.is_part, run.read, run.changed, run.gone) == (
+        assert (run.is_incremental, run.read, run.changed, run.removed) == (
             True,
             3,
             2,
@@ -96,7 +97,7 @@ async def test_incremental_run_reads_only_changes(member: FeedHarness) -> None:
         )  # Includes the previously newest product.
         del shop.products[0]
         run = await member.run_scheduled("erp")
-        assert (run.is_part, run.gone) == (False, 1)
+        assert (run.is_incremental, run.removed) == (False, 1)
 
 
 async def test_taxes_are_imported(member: FeedHarness) -> None:

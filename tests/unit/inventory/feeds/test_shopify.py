@@ -96,7 +96,7 @@ async def test_client_credentials_are_exchanged_for_token(member: FeedHarness) -
         assert (await member.run_feed("app")).new == 5
         for name, secret in (("old", "shpat_wrong"), ("other", "client-id:wrong")):
             member.add_feed(url, name=name, kind="shopify", secret=secret)
-            assert "Enter them again" in (await member.run_feed(name)).error_message
+            assert "Enter them again" in str((await member.run_feed(name)).error_message)
 
 
 async def test_sale_is_deducted_from_correct_location(member: FeedHarness) -> None:
@@ -108,10 +108,10 @@ async def test_sale_is_deducted_from_correct_location(member: FeedHarness) -> No
         assert await member.sell("S4", 1) == "3"
         assert await member.sell("S5", 1) == ""
         assert await member.sell("S4", 1, "south") == "pending"
-        assert "does not stock this product at location 'south'" in member.last_sale("S4").last_error
+        assert "does not stock this product at location 'south'" in str(member.last_sale("S4").last_error)
         shop.can_write = False
         assert await member.sell("S4", 1) == "pending"
-        assert "write_inventory" in member.last_sale("S4").last_error
+        assert "write_inventory" in str(member.last_sale("S4").last_error)
     assert list(shop.idempotency_keys.values()) == [-2, -1]
 
 
@@ -129,14 +129,14 @@ async def test_incremental_run_reads_only_changes(member: FeedHarness) -> None:
         shop.variants[1]["product"] = shirt["product"]
         shop.variants[10]["product"] |= {"status": "DRAFT", "updatedAt": later}
         run = await member.run_scheduled("shop")
-        assert (run.is_part, run.read, run.changed, run.gone) == (
+        assert (run.is_incremental, run.read, run.changed, run.removed) == (
             True,
             3,
             2,
             1,
         )  # Includes the previously newest product.
         del shop.variants[20]
-        assert (await member.run_scheduled("shop")).gone == 1
+        assert (await member.run_scheduled("shop")).removed == 1
 
 
 async def test_tax_exclusive_prices_are_flagged(member: FeedHarness) -> None:
@@ -154,4 +154,4 @@ async def test_unexpected_response_is_logged(member: FeedHarness) -> None:
     async with serve_http(handle) as url:
         member.add_feed(url, name="shop", kind="shopify", secret="shpat_1")
         await member.run_feed("shop")
-    assert "sent an unexpected response" in member.run_log("shop")[0]["error_message"]
+    assert "sent an unexpected response" in str(member.run_log("shop")[0].error_message)

@@ -10,15 +10,17 @@ import zipfile
 import pytest
 from aiohttp import web
 
+from coopnode.catalog.publication_status import list_feed_warnings
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
-from coopnode.inventory import operations as inventory_operations
+from coopnode.common.i18n import Message, use_locale
 from coopnode.inventory.exporters import operations as export_operations
 from coopnode.inventory.exporters.registry import FORMATS
 from coopnode.inventory.feeds import file_source, safety_checks
-from coopnode.inventory.feeds import operations as feed_operations
 from coopnode.inventory.feeds.models import MINUTE_S, build_feed_config
+from coopnode.inventory.feeds.rpc_schemas import GetFeedLog, PauseFeed, RemoveFeed
 from coopnode.inventory.feeds.run_log import FeedRunStatus
 from coopnode.inventory.importers import pipeline as import_pipeline
+from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.node.rpc_schemas import GetStatus
 from coopnode.storage import Transaction
 from tests.support.rpc import rpc
@@ -28,21 +30,27 @@ from tests.unit.inventory.feeds.harness import HEADER, FeedHarness, make_rows, s
 async def test_only_changes_are_published(member: FeedHarness) -> None:
     member.add_feed(member.write_csv(*make_rows(10)))
     first = await member.run_feed()
-    assert (first.outcome, first.read, first.new, first.changed, first.gone) == (FeedRunStatus.PUBLISHED, 10, 10, 0, 0)
+    assert (first.status, first.read, first.new, first.changed, first.removed) == (
+        FeedRunStatus.PUBLISHED,
+        10,
+        10,
+        0,
+        0,
+    )
     member.published.clear()
-    assert (await member.run_feed()).outcome is FeedRunStatus.UNCHANGED
+    assert (await member.run_feed()).status is FeedRunStatus.UNCHANGED
     assert member.published == []
     member.write_csv(*make_rows(9), "a009,Article 9,11.00,10", "b,New,1.00,1")
     second = await member.run_feed()
-    assert (second.new, second.changed, second.gone) == (1, 1, 0)
+    assert (second.new, second.changed, second.removed) == (1, 1, 0)
     assert member.published == [3]  # One changed listing, and one new listing with its stock.
-    assert [item["price"] for item in second.differences] == ["1.00 EUR", "11.00 EUR"]
+    assert [item.price.text for item in second.differences if item.price] == ["1.00 EUR", "11.00 EUR"]
 
 
 async def test_dry_run_reports_changes_without_applying_them(member: FeedHarness) -> None:
     member.add_feed(member.write_csv(*make_rows(3)))
     dry_run = await member.run_feed(dry_run=True)
-    assert (dry_run.outcome, dry_run.new, len(dry_run.differences)) == (FeedRunStatus.DRY_RUN, 3, 3)
+    assert (dry_run.status, dry_run.new, len(dry_run.differences)) == (FeedRunStatus.DRY_RUN, 3, 3)
     assert member.stock() == {}
     assert member.run_log() == []
 
@@ -56,16 +64,16 @@ EXPECTED_STOCK = {
 
 @pytest.mark.parametrize("missing", EXPECTED_STOCK)
 async def test_missing_products_follow_configured_action(member: FeedHarness, missing: str) -> None:
-    member.add_feed(member.write_csv(*make_rows(4)), missing=missing)
+    member.add_feed(member.write_csv(*make_rows(4)), missing_policy=missing)
     await member.run_feed()
     member.write_csv(*make_rows(3))
-    assert (await member.run_feed()).gone == (missing != "keep")
+    assert (await member.run_feed()).removed == (missing != "keep")
     assert member.stock() == EXPECTED_STOCK[missing]
-    assert (await member.run_feed()).outcome is FeedRunStatus.UNCHANGED  # The product is counted as missing only once.
+    assert (await member.run_feed()).status is FeedRunStatus.UNCHANGED  # The product is counted as missing only once.
 
 
 async def test_manually_added_product_is_never_removed(member: FeedHarness) -> None:
-    member.execute(inventory_operations.add_listing, sku="mine", listing={"title": "Repairs"}, quantity_milli=1_000)
+    member.execute(rpc(AddListing), sku="mine", listing={"title": "Repairs"}, quantity_milli=1_000)
     member.add_feed(member.write_csv(*make_rows(2)))
     await member.run_feed()
     assert member.stock() == {"a000": "1", "a001": "2", "mine": "1"}
@@ -76,9 +84,9 @@ async def test_product_belongs_to_first_feed_that_imports_it(member: FeedHarness
     await member.run_feed()
     member.add_feed(member.write_csv("a000,Other,1.00,99", "z,New,1.00,5", name="second.csv"), name="second")
     second = await member.run_feed("second")
-    assert (second.new, second.others) == (1, 2)
+    assert (second.new, second.foreign_records) == (1, 2)
     assert member.stock()["a000"] == "1"
-    member.execute(feed_operations.remove_feed, name="till")
+    member.execute(rpc(RemoveFeed), name="till")
     assert member.stock()["a000"] == "1"  # The feed's products remain.
     await member.run_feed("second")
     assert member.stock()["a000"] == "99"
@@ -102,8 +110,8 @@ async def test_broken_export_requires_confirmation(member: FeedHarness, case: st
     before = member.stock()
     member.write_csv(*BROKEN_EXPORTS[case])
     run = await member.run_feed()
-    assert run.outcome is FeedRunStatus.NEEDS_CONFIRMATION
-    assert run.error_message.endswith(".")
+    assert run.status is FeedRunStatus.NEEDS_CONFIRMATION
+    assert str(run.error_message).endswith(".")
     assert member.stock() == before
     (note,) = member.context.database.read(rpc(GetStatus), member.context)[0]["warnings"]
     assert note.startswith(f"Feed till is paused and needs confirmation: {run.error_message}")
@@ -117,20 +125,20 @@ async def test_broken_export_is_published_without_safety_checks(
     """Control for the previous test."""
     member.add_feed(member.write_csv(*make_rows(10)))
     await member.run_feed()
-    monkeypatch.setattr("coopnode.inventory.feeds.apply.check_impact", lambda *_: "")
+    monkeypatch.setattr("coopnode.inventory.feeds.apply.check_impact", lambda *_: None)
     member.write_csv(*BROKEN_EXPORTS[case])
-    assert (await member.run_feed()).outcome is FeedRunStatus.PUBLISHED
+    assert (await member.run_feed()).status is FeedRunStatus.PUBLISHED
 
 
 async def test_confirmation_covers_only_the_reported_changes(member: FeedHarness) -> None:
     member.add_feed(member.write_csv(*make_rows(10)))
     await member.run_feed()
     member.write_csv(*make_rows(5))
-    assert (await member.run_feed()).outcome is FeedRunStatus.NEEDS_CONFIRMATION
+    assert (await member.run_feed()).status is FeedRunStatus.NEEDS_CONFIRMATION
     member.write_csv(*make_rows(1))  # Removes more than the seller was asked to confirm.
-    assert (await member.run_feed(accept=True)).outcome is FeedRunStatus.NEEDS_CONFIRMATION
+    assert (await member.run_feed(accept=True)).status is FeedRunStatus.NEEDS_CONFIRMATION
     assert len(member.stock()) == 10
-    assert (await member.run_feed(accept=True)).outcome is FeedRunStatus.PUBLISHED
+    assert (await member.run_feed(accept=True)).status is FeedRunStatus.PUBLISHED
     assert len(member.stock()) == 1
     assert member.context.database.read(rpc(GetStatus), member.context)[0]["warnings"] == []
 
@@ -140,15 +148,15 @@ async def test_nothing_is_removed_after_invalid_rows(member: FeedHarness) -> Non
     await member.run_feed()
     member.write_csv(*make_rows(8), "a008,,1.00,1")
     run = await member.run_feed()
-    assert (run.outcome, run.bad, run.gone) == (FeedRunStatus.UNCHANGED, 1, 0)
-    assert "row 10: " in run.bad_rows[0]
-    assert "Correct them in the source" in run.error_message
+    assert (run.status, run.invalid, run.removed) == (FeedRunStatus.UNCHANGED, 1, 0)
+    assert "row 10: " in str(run.bad_rows[0])
+    assert "Correct them in the source" in str(run.error_message)
     assert len(member.stock()) == 10
 
 
 def test_small_changes_need_no_confirmation() -> None:
-    assert not safety_checks.check_impact(safety_checks.FeedImpact(before=4, read=2, gone=2))
-    assert safety_checks.check_impact(safety_checks.FeedImpact(before=1, read=1, gone=1))
+    assert not safety_checks.check_impact(safety_checks.FeedImpact(before=4, read=2, removed=2))
+    assert safety_checks.check_impact(safety_checks.FeedImpact(before=1, read=1, removed=1))
     assert not safety_checks.check_impact(safety_checks.FeedImpact(read=5))
 
 
@@ -170,7 +178,7 @@ async def test_file_is_read_once_it_stops_changing(member: FeedHarness) -> None:
             file.flush()
             assert await tick_and_count() == 3
     assert [await tick_and_count(), await tick_and_count()] == [6, 6]
-    assert [run["cause"] for run in member.run_log()] == ["change", "change"]
+    assert [run.trigger for run in member.run_log()] == ["file_change", "file_change"]
 
 
 async def test_partial_file_is_read_without_stability_check(member: FeedHarness) -> None:
@@ -211,21 +219,32 @@ async def test_failures_back_off_exponentially(member: FeedHarness) -> None:
     member.add_feed(path)
     waits = []
     for _ in range(4):
-        assert (await member.run_feed()).outcome is FeedRunStatus.FAILED
-        shown = member.context.database.read(feed_operations.show_feed_log, member.context, name="till")[0]
-        waits.append((shown["next_ms"] - member.clock.now_us // 1_000) // 1_000)
+        assert (await member.run_feed()).status is FeedRunStatus.FAILED
+        shown = member.context.database.read(rpc(GetFeedLog), member.context, name="till")[0]
+        waits.append((shown["next_run_ms"] - member.clock.now_us // 1_000) // 1_000)
     assert waits == [MINUTE_S, 2 * MINUTE_S, 4 * MINUTE_S, 8 * MINUTE_S]
     assert len(member.run_log()) == 1  # Identical failures share one log entry.
     (note,) = member.context.database.read(rpc(GetStatus), member.context)[0]["warnings"]
     assert note == f"Feed till is failing: File {path} does not exist. Check the path."
     path.write_text("sku,title\nA,Bread\n", "utf-8")
-    assert (await member.run_feed()).outcome is FeedRunStatus.PUBLISHED
+    assert (await member.run_feed()).status is FeedRunStatus.PUBLISHED
     assert member.context.database.read(rpc(GetStatus), member.context)[0]["warnings"] == []
+
+
+async def test_stored_errors_are_translated_when_shown(member: FeedHarness) -> None:
+    path = member.directory / "later.csv"
+    member.add_feed(path)
+    await member.run_feed()
+    with use_locale("de"):
+        (warning,) = member.context.database.read(list_feed_warnings)
+        expected = Message("File {path} does not exist. Check the path.", path=path).translate()
+    assert "does not exist" not in expected
+    assert warning.endswith(expected)
 
 
 async def test_paused_feed_is_not_scheduled(member: FeedHarness) -> None:
     member.add_feed(member.write_csv(*make_rows(3)))
-    member.execute(feed_operations.pause_feed, name="till")
+    member.execute(rpc(PauseFeed), name="till")
     for _ in range(3):
         await member.tick(60)
     assert member.stock() == {}
@@ -246,14 +265,14 @@ async def test_feed_run_and_import_are_mutually_exclusive(member: FeedHarness) -
 
 
 @pytest.mark.parametrize(
-    ("name", "address", "options", "message"),
+    ("name", "source", "options", "message"),
     [
         ("Till 1", "/x", {}, "is not a valid feed name"),
         ("till", "stock.csv", {}, "Use an absolute path"),
         ("till", "/x", {"kind": "sap"}, "Unknown feed kind"),
-        ("till", "/x", {"missing": "burn"}, "remove, sold-out, keep"),
+        ("till", "/x", {"missing_policy": "burn"}, "remove, sold-out, keep"),
         ("till", "/x", {"currency": "euro"}, "not a currency code"),
-        ("till", "https://x.example", {"every_s": 5}, "must be 60 to"),
+        ("till", "https://x.example", {"interval_s": 5}, "must be 60 to"),
         ("till", "ftp://x.example", {"kind": "url"}, "Enter the URL of the shop or file"),
         ("till", "https://me:pass@x.example", {}, "Remove the user name and password"),
         ("till", "http://x.example", {"secret": "a:b"}, "the credentials can be intercepted"),
@@ -261,17 +280,17 @@ async def test_feed_run_and_import_are_mutually_exclusive(member: FeedHarness) -
     ],
 )
 def test_invalid_feed_settings_are_rejected(
-    member: FeedHarness, name: str, address: str, options: dict[str, str], message: str
+    member: FeedHarness, name: str, source: str, options: dict[str, str], message: str
 ) -> None:
     with pytest.raises(InvalidInputError, match=message):
-        member.add_feed(address, name=name, **options)
+        member.add_feed(source, name=name, **options)
 
 
 async def test_feed_names_are_unique(member: FeedHarness) -> None:
     member.add_feed("/x")
     with pytest.raises(InvalidInputError, match="already"):
         member.add_feed("/y")
-    assert member.add_feed("/y", replaces=True)["address"] == "/y"
+    assert member.add_feed("/y", replace=True)["source"] == "/y"
     with pytest.raises(NotFoundError, match="coopnode feed list"):
         await member.run_feed("other")
 
@@ -281,7 +300,7 @@ async def test_webhook_calls_are_coalesced(member: FeedHarness) -> None:
     for _ in range(5):
         member.scheduler.wake("till")
         await member.tick(1)
-    assert [run["cause"] for run in member.run_log()] == ["push"]
+    assert [run.trigger for run in member.run_log()] == ["webhook"]
     await member.tick(10)
     assert len(member.run_log()) == 2
 
@@ -311,7 +330,7 @@ async def test_stock_is_removed_from_dropped_location(member: FeedHarness) -> No
 
     def stock_locations() -> list[str]:
         iter_products = export_operations.InventorySnapshot
-        products = member.context.database.read(lambda tables: list(iter_products(tables, member.context)))
+        products = member.context.database.read(lambda tx: list(iter_products(tx, member.context)))
         return [item.location for item in products[0].stock]
 
     write_locations("", "north")
@@ -339,7 +358,7 @@ async def test_confirmation_stays_pending_while_source_is_unchanged(member: Feed
             await member.tick(1_000)
             (note,) = member.context.database.read(rpc(GetStatus), member.context)[0]["warnings"]
             assert "9 of 10 products have disappeared at once." in note
-    assert [run["outcome"] for run in member.run_log()] == ["asks", "done"]
+    assert [run.status for run in member.run_log()] == ["needs_confirmation", "published"]
 
 
 async def test_feed_removed_during_run_changes_nothing(member: FeedHarness) -> None:
@@ -349,7 +368,7 @@ async def test_feed_removed_during_run_changes_nothing(member: FeedHarness) -> N
 
     async with serve_http(shop) as url:
         member.add_feed(f"{url}/stock.csv")
-        assert "removed during the run" in (await member.run_feed()).error_message
+        assert "removed during the run" in str((await member.run_feed()).error_message)
     assert member.stock() == {}
     member.add_feed(member.write_csv(*make_rows(3)), name="other")
     assert (await member.run_feed("other")).new == 3
@@ -361,12 +380,12 @@ async def test_reimporting_own_export_loses_no_data(member: FeedHarness) -> None
     member.remove_feed("till")
     path = member.directory / "feed.xml"
 
-    def export(tables: Transaction) -> str:
-        products = export_operations.InventorySnapshot(tables, member.context)
-        return "".join(FORMATS["google"].write(products, export_operations.get_seller_info(tables, member.context)))
+    def export(tx: Transaction) -> str:
+        products = export_operations.InventorySnapshot(tx, member.context)
+        return "".join(FORMATS["google"].write(products, export_operations.get_seller_info(tx, member.context)))
 
     path.write_text(member.context.database.read(export), "utf-8")
     before = member.stock()
     member.add_feed(path, "back")
-    assert (await member.run_feed("back")).outcome is FeedRunStatus.UNCHANGED
+    assert (await member.run_feed("back")).status is FeedRunStatus.UNCHANGED
     assert member.stock() == before  # Google feeds carry no quantities.

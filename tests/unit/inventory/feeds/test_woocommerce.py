@@ -89,7 +89,7 @@ async def test_api_matches_csv_export(member: FeedHarness, shop: FakeWooCommerce
     async with serve_http(shop.handle) as url:
         member.add_feed(url, name="shop", kind="woocommerce", secret=KEYS)
         run = await member.run_feed("shop")
-    assert (run.outcome, run.read, run.skipped, run.differences) == (FeedRunStatus.UNCHANGED, 4, 3, [])
+    assert (run.status, run.read, run.skipped, run.differences) == (FeedRunStatus.UNCHANGED, 4, 3, [])
 
 
 async def test_all_pages_are_read(member: FeedHarness, shop: FakeWooCommerce) -> None:
@@ -101,7 +101,7 @@ async def test_all_pages_are_read(member: FeedHarness, shop: FakeWooCommerce) ->
         assert member.waited_s == [3]
         shop.products.append(make_product(350, name=""))
         run = await member.run_feed("shop")
-    assert run.bad_rows == ["product 350: has no title"]
+    assert list(map(str, run.bad_rows)) == ["product 350: has no title"]
 
 
 @pytest.mark.parametrize("vanishing", [0, 2])
@@ -116,18 +116,18 @@ async def test_product_missed_between_pages_is_not_removed(
         shop.products_to_delete = vanishing
         if not vanishing:
             del shop.products[-2:]  # Control: products that were really deleted are removed.
-        assert (await member.run_feed("shop")).gone == (0 if vanishing else 2)
+        assert (await member.run_feed("shop")).removed == (0 if vanishing else 2)
 
 
 async def test_wrong_keys_are_reported_and_product_scope_suffices(member: FeedHarness, shop: FakeWooCommerce) -> None:
     shop.exposes_settings = False
     async with serve_http(shop.handle) as url:
         member.add_feed(url, name="wrong", kind="woocommerce", secret="ck:wrong")
-        assert "Enter them again" in (await member.run_feed("wrong")).error_message
+        assert "Enter them again" in str((await member.run_feed("wrong")).error_message)
         member.add_feed(url, name="shop", kind="woocommerce", secret=KEYS, currency="CHF")
         assert (await member.run_feed("shop")).new == 4
         member.add_feed(f"{url}/elsewhere", name="lost", kind="woocommerce", secret=KEYS)
-        assert "Check" in (await member.run_feed("lost")).error_message
+        assert "Check" in str((await member.run_feed("lost")).error_message)
 
 
 async def test_sale_is_deducted_from_shop_stock(member: FeedHarness, shop: FakeWooCommerce) -> None:
@@ -137,13 +137,13 @@ async def test_sale_is_deducted_from_shop_stock(member: FeedHarness, shop: FakeW
         assert await member.sell("HOOD-B", 2) == "1"
         assert shop.variations[1][0]["stock_quantity"] == 1
         assert await member.sell("W7", 1) == ""  # The shop does not track this product's stock.
-        assert not await member.scheduler.queue_sale("other", "", -1, sale="x")  # The SKU belongs to no feed.
+        assert not await member.scheduler.queue_sale("other", "", -1, reference="x")  # The SKU belongs to no feed.
         assert member.stock()["HOOD-B"] == "1"  # The local stock is updated immediately.
-        assert (await member.run_feed("shop")).outcome is FeedRunStatus.UNCHANGED
+        assert (await member.run_feed("shop")).status is FeedRunStatus.UNCHANGED
     member.add_feed(member.write_csv("x,X,1.00,1"))
     await member.run_feed()
     assert await member.sell("x", 1) == "abandoned"
-    assert "Sales cannot be written back to a file" in member.last_sale("x").last_error
+    assert "Sales cannot be written back to a file" in str(member.last_sale("x").last_error)
 
 
 async def test_sale_write_back_is_idempotent(member: FeedHarness, shop: FakeWooCommerce) -> None:
@@ -184,7 +184,7 @@ async def test_concurrent_sale_in_shop_is_not_lost(
         await member.run_feed("shop")
         shop.concurrent_sales = 1 if takes_differences else 0
         assert await member.sell("HOOD-B", 1) == ("1" if takes_differences else "2")
-        assert ("at the same time" in member.last_sale("HOOD-B").last_error) is takes_differences
+        assert ("at the same time" in str(member.last_sale("HOOD-B").last_error)) is takes_differences
 
 
 async def test_sale_is_written_back_after_outage(member: FeedHarness, shop: FakeWooCommerce) -> None:
@@ -201,7 +201,7 @@ async def test_sale_is_written_back_after_outage(member: FeedHarness, shop: Fake
         assert await member.sell("HOOD-B", 1) == "pending"
         assert await member.sell("W4", 1) == "pending"
         is_open = True
-        assert (await member.run_feed("shop")).outcome is FeedRunStatus.PUBLISHED
+        assert (await member.run_feed("shop")).status is FeedRunStatus.PUBLISHED
         assert member.stock()["HOOD-B"] == "2"  # The shop still reports three; the pending sale is subtracted.
         is_open = False
         for _ in range(9):
@@ -224,14 +224,14 @@ async def test_incremental_run_reads_only_changes(member: FeedHarness, shop: Fak
         assert (await member.run_scheduled("shop")).read == 254
         shop.requests.clear()
         idle = await member.run_scheduled("shop")
-        assert (idle.is_part, idle.read, idle.outcome) == (True, 0, FeedRunStatus.UNCHANGED)
+        assert (idle.is_incremental, idle.read, idle.status) == (True, 0, FeedRunStatus.UNCHANGED)
         assert shop.requests == ["GET products", "GET orders", "GET variations"]
         shop.update_product(shop.products[20], regular_price="11.00")
         shop.update_product(shop.variations[1][0], stock_quantity=9)
         shop.place_order(shop.products[30], 2)
         shop.add_product(make_product(400))
         run = await member.run_scheduled("shop")
-        assert (run.is_part, run.new, run.changed, run.gone) == (True, 1, 3, 0)
+        assert (run.is_incremental, run.new, run.changed, run.removed) == (True, 1, 3, 0)
         assert run.read == 6  # Both variations, and the sold, repriced, new and previously newest products.
         assert len(member.stock()) == 255
 
@@ -244,14 +244,14 @@ async def test_removal_is_detected_by_date_or_count(member: FeedHarness, shop: F
         shop.update_product(shop.products[10], status="draft")
         shop.update_product(shop.products[11], sku="NEW")
         run = await member.run_scheduled("shop")
-        assert (run.is_part, run.new, run.gone) == (True, 1, 2)
+        assert (run.is_incremental, run.new, run.removed) == (True, 1, 2)
         del shop.products[12]
         run = await member.run_scheduled("shop")
-        assert (run.is_part, run.gone) == (False, 1)
+        assert (run.is_incremental, run.removed) == (False, 1)
         # A deletion plus an addition is only detected by the daily full run.
         del shop.products[12]
         shop.add_product(make_product(400))
-        assert [(await member.run_scheduled("shop")).gone for _ in range(50)].count(1) == 1
+        assert [(await member.run_scheduled("shop")).removed for _ in range(50)].count(1) == 1
 
 
 async def test_only_full_run_requires_confirmation(member: FeedHarness, shop: FakeWooCommerce) -> None:
@@ -262,17 +262,17 @@ async def test_only_full_run_requires_confirmation(member: FeedHarness, shop: Fa
         for item in shop.products[10:14]:
             shop.update_product(item, status="draft")
         run = await member.run_scheduled("shop")  # All four products read are gone, but only four of fifty.
-        assert (run.is_part, run.outcome, run.gone) == (True, FeedRunStatus.PUBLISHED, 4)
+        assert (run.is_incremental, run.status, run.removed) == (True, FeedRunStatus.PUBLISHED, 4)
         for item in shop.products[14:18]:
             shop.update_product(item, regular_price="0.90")
         run = await member.run_scheduled("shop")  # All four prices read have dropped, but only four of fifty.
-        assert (run.is_part, run.outcome, run.changed) == (False, FeedRunStatus.PUBLISHED, 4)
+        assert (run.is_incremental, run.status, run.changed) == (False, FeedRunStatus.PUBLISHED, 4)
         for item in shop.products[18:]:
             shop.update_product(item, regular_price="0.10")
         for _ in range(9):
             run = await member.run_scheduled("shop")
-            assert (run.is_part, run.outcome) == (False, FeedRunStatus.NEEDS_CONFIRMATION)
-            assert "prices have dropped" in run.error_message
+            assert (run.is_incremental, run.status) == (False, FeedRunStatus.NEEDS_CONFIRMATION)
+            assert "prices have dropped" in str(run.error_message)
 
 
 async def test_full_run_follows_failure(member: FeedHarness, shop: FakeWooCommerce) -> None:
@@ -280,12 +280,12 @@ async def test_full_run_follows_failure(member: FeedHarness, shop: FakeWooCommer
         member.add_feed(url, name="shop", kind="woocommerce", secret=KEYS)
         await member.run_scheduled("shop")
         shop.requests_to_throttle = 1_000
-        assert (await member.run_scheduled("shop")).outcome is FeedRunStatus.FAILED
+        assert (await member.run_scheduled("shop")).status is FeedRunStatus.FAILED
         shop.requests_to_throttle = 0
         # Simulate a restore from backup: prices change without newer dates.
         shop.products[1].update(regular_price="12.00", sale_price="")
         run = await member.run_scheduled("shop")
-        assert (run.is_part, run.changed) == (False, 1)
+        assert (run.is_incremental, run.changed) == (False, 1)
 
 
 async def test_invalid_product_stays_in_log_until_fixed(member: FeedHarness, shop: FakeWooCommerce) -> None:
@@ -296,7 +296,7 @@ async def test_invalid_product_stays_in_log_until_fixed(member: FeedHarness, sho
         shop.update_product(shop.products[4], status="draft")
         for _ in range(9):
             run = await member.run_scheduled("shop")
-            assert (run.is_part, run.bad_rows) == (True, ["product 4: has no title"])
+            assert (run.is_incremental, list(map(str, run.bad_rows))) == (True, ["product 4: has no title"])
         assert set(member.stock()) == {"HOOD-B", "woo-3", "W4"}  # The invalid product is kept and the draft is removed.
         shop.update_product(shop.products[1], name="Fixed")
         assert (await member.run_scheduled("shop")).bad_rows == []
@@ -309,8 +309,8 @@ async def test_duplicate_sku_triggers_full_run(member: FeedHarness, shop: FakeWo
         await member.run_scheduled("shop")
         shop.update_product(shop.products[5], sku="W4")  # Two products now have the SKU W4.
         run = await member.run_scheduled("shop")
-        assert not run.is_part
-        assert run.bad_rows == ["product 8: SKU 'W4' is already used by product 4"]
+        assert not run.is_incremental
+        assert list(map(str, run.bad_rows)) == ["product 8: SKU 'W4' is already used by product 4"]
 
 
 @pytest.mark.parametrize("older", [True, False])
@@ -320,12 +320,12 @@ async def test_shop_without_variations_endpoint_always_gets_full_run(
     shop.has_variations_endpoint = not older
     async with serve_http(shop.handle) as url:
         member.add_feed(url, name="shop", kind="woocommerce", secret=KEYS)
-        assert [(await member.run_scheduled("shop")).is_part for _ in range(3)] == [False, not older, not older]
+        assert [(await member.run_scheduled("shop")).is_incremental for _ in range(3)] == [False, not older, not older]
 
 
 async def test_unreachable_shop_is_retried(member: FeedHarness) -> None:
     member.add_feed("http://127.0.0.1:9", name="shop", kind="woocommerce", secret=KEYS)
-    assert "is not responding" in (await member.run_feed("shop")).error_message
+    assert "is not responding" in str((await member.run_feed("shop")).error_message)
     assert len(member.waited_s) == requests.MAX_ATTEMPTS - 1
 
 
@@ -372,7 +372,7 @@ async def test_keys_go_in_query_if_auth_header_is_stripped(member: FeedHarness) 
         assert (await member.run_feed("shop")).new == 2
         assert await member.sell("W1", 1) == "4"
         member.add_feed(url, name="wrong", kind="woocommerce", secret="ck_other:cs_other")
-        assert "Enter them again" in (await member.run_feed("wrong")).error_message
+        assert "Enter them again" in str((await member.run_feed("wrong")).error_message)
 
 
 @pytest.mark.parametrize(

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
-from coopnode.inventory.importers.reader import ImportedListing, RowResult, read_listings
+from coopnode.inventory.importers.reader import BadRow, ImportedListing, RowResult, read_listings
 
 ROOT = Path(__file__).parents[4]
 EXAMPLES = ROOT / "examples" / "formats"
@@ -24,6 +25,11 @@ def write_file(directory: Path, name: str, content: str) -> Path:
     path = directory / name
     path.write_text(content, "utf-8")
     return path
+
+
+def summarize_bad_rows(outcomes: Iterable[object]) -> list[object]:
+    """Replace each bad row with the text that the import report shows for it."""
+    return [str(outcome) if isinstance(outcome, BadRow) else outcome for outcome in outcomes]
 
 
 def listings_by_sku(outcomes: list[RowResult]) -> dict[str, dict[str, Any]]:

@@ -12,6 +12,7 @@ from coopnode.inventory.importers.csv_reader import CsvTable
 from coopnode.inventory.importers.file_type import estimate_row_count, open_source
 from coopnode.inventory.importers.models import BadRow
 from coopnode.inventory.importers.tables import TableRow, TableSource, UnreadableFileError
+from tests.unit.inventory.importers.sample_files import summarize_bad_rows
 
 
 def write_file(directory: Path, content: bytes | str, name: str = "stock.csv", encoding: str = "utf-8") -> Path:
@@ -54,7 +55,7 @@ def test_one_corrupt_row_does_not_affect_utf8_detection(tmp_path: Path) -> None:
     good = "".join(f"A{n};Grüße\n" for n in range(5)).encode()
     rows, errors = split_rows_and_errors(open_table(write_file(tmp_path, b"sku;title\n" + good + b"B;Gr\xfc\xdfe\n")))
     assert [row.get("title") for row in rows] == ["Grüße"] * 5
-    assert [(error.row, error.cause) for error in errors] == [
+    assert [(error.row, str(error.cause)) for error in errors] == [
         (7, "contains an invalid character; save the file as UTF-8")
     ]
 
@@ -85,7 +86,7 @@ def test_rows_are_numbered_like_in_a_spreadsheet(tmp_path: Path) -> None:
     content = 'sku,text\nA,"one\ntwo\nthree"\n\nB,x\nC\n'
     rows, errors = split_rows_and_errors(open_table(write_file(tmp_path, content)))
     assert [(row.number, row.line, row.line_if_different()) for row in rows] == [(2, 2, None), (4, 6, 6)]
-    assert errors == [BadRow(5, "has 1 columns but the header has 2", 7)]
+    assert summarize_bad_rows(errors) == ["row 5 (line 7): has 1 columns but the header has 2"]
     assert str(errors[0]) == "row 5 (line 7): has 1 columns but the header has 2"
 
 
@@ -98,13 +99,13 @@ def test_extra_columns_are_reported_unless_empty(tmp_path: Path) -> None:
     rows, errors = split_rows_and_errors(open_table(write_file(tmp_path, "sku,title\nA,b,,\nB,c,d\n")))
     assert [row.get("sku") for row in rows] == ["A"]
     assert [error.row for error in errors] == [3]
-    assert "has 3 columns but the header has 2" in errors[0].cause
+    assert "has 3 columns but the header has 2" in str(errors[0].cause)
 
 
 def test_nul_bytes_are_reported(tmp_path: Path) -> None:
     rows, errors = split_rows_and_errors(open_table(write_file(tmp_path, b"sku,title\nA,b\0c\nB,d\n")))
     assert [row.get("sku") for row in rows] == ["B"]
-    assert [(error.row, "NUL" in error.cause) for error in errors] == [(2, True)]
+    assert [(error.row, "NUL" in str(error.cause)) for error in errors] == [(2, True)]
 
 
 def test_unclosed_quote_is_bounded_and_reported(tmp_path: Path) -> None:
@@ -112,14 +113,14 @@ def test_unclosed_quote_is_bounded_and_reported(tmp_path: Path) -> None:
     rows, errors = split_rows_and_errors(open_table(write_file(tmp_path, content)))
     assert rows[0].get("sku") == "A"
     assert errors[0].row == 3
-    assert "lines 3 to" in errors[0].cause
-    assert "a closing quotation mark is probably missing" in errors[0].cause
+    assert "lines 3 to" in str(errors[0].cause)
+    assert "a closing quotation mark is probably missing" in str(errors[0].cause)
     assert rows[-1].get("sku") == "C"
 
 
 def test_unclosed_quote_near_end_adds_hint(tmp_path: Path) -> None:
     _, errors = split_rows_and_errors(open_table(write_file(tmp_path, 'sku,title,x\nA,"open\nB,c,d\n')))
-    assert [error.cause for error in errors] == [
+    assert [str(error.cause) for error in errors] == [
         "has 2 columns but the header has 3; a closing quotation mark may be missing"
     ]
 

@@ -8,14 +8,15 @@ from typing import Any
 import pytest
 
 from coopnode.core.context import NodeContext
-from coopnode.inventory.importers import operations as import_operations
 from coopnode.inventory.importers.operations import STOCK_REFRESH_MS
+from coopnode.inventory.rpc_schemas import AddImportRows, BeginImport, FinishImport
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage import Transaction
 from tests.support.members import FakeClock, InMemoryCoop, create_data_dir, open_member
+from tests.support.rpc import rpc
 
 Row = tuple[str, bytes, bytes]
 
@@ -44,10 +45,10 @@ class ImportingMember:
         """Import rows. Return the response and the number of records changed by the new head."""
 
         def run(tables: Transaction) -> tuple[dict[str, Any], int]:
-            import_operations.begin_import(tables, self.context)
-            import_operations.add_import_rows(tables, self.context, rows=[row for group in rows for row in group])
-            response, news = import_operations.finish_import(tables, self.context)
-            return response, sum(published.head.delta_op_count for published in news.published)
+            rpc(BeginImport)(tables, self.context)
+            rpc(AddImportRows)(tables, self.context, rows=[row for group in rows for row in group])
+            response, post_commit = rpc(FinishImport)(tables, self.context)
+            return response, sum(published.head.delta_op_count for published in post_commit.published)
 
         return self.context.write(run)
 
@@ -84,7 +85,7 @@ def test_stock_without_listing_is_skipped_and_counted(shop: ImportingMember) -> 
     now_ms = shop.context.env.now_ms()
     shop.run_import(make_rows("A1", 1_000, now_ms))
     response, changed = shop.run_import(make_rows("A1", 3_000, now_ms)[1:], make_rows("B2", 3_000, now_ms)[1:])
-    assert (response["unknown"], changed) == (1, 1)
+    assert (response["unknown_skus"], changed) == (1, 1)
     assert (shop.get_stock("A1")["quantity_milli"], shop.get_stock("B2")) == (3_000, {})
 
 
@@ -94,9 +95,9 @@ def test_import_stays_pending_until_node_joins_a_coop(tmp_path: Path) -> None:
 
     def run(tables: Transaction) -> int:
         for rows in ([*make_rows("A1", 1_000, 5), *make_rows("B2", 1_000, 5)], [*make_rows("A1", 2_000, 6)[1:]]):
-            import_operations.begin_import(tables, member.context)
-            import_operations.add_import_rows(tables, member.context, rows=rows)
-            assert import_operations.finish_import(tables, member.context)[0]["unknown"] == 0
+            rpc(BeginImport)(tables, member.context)
+            rpc(AddImportRows)(tables, member.context, rows=rows)
+            assert rpc(FinishImport)(tables, member.context)[0]["unknown_skus"] == 0
         return tables.pending_edits.count()
 
     assert member.context.write(run) == 4

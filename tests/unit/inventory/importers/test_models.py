@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from coopnode.common.i18n import Message
 from coopnode.inventory.importers.models import BadRow, ImportedListing, ImportedStockLevel, SkippedRow
 from coopnode.protocol.catalog import records
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -51,5 +52,5 @@ def test_invalid_listing_is_rejected(imported: ImportedListing, reason: Rejectio
 
 def test_row_position_is_displayed_but_ignored_in_equality() -> None:
     assert ImportedListing("a", {"title": "x"}, row=3) == ImportedListing("a", {"title": "x"}, row=4)
-    assert str(BadRow(3, "has no sku")) == "row 3: has no sku"
-    assert str(SkippedRow(3, "hidden", 9)) == "row 3 (line 9): hidden"
+    assert str(BadRow(3, Message("has no sku"))) == "row 3: has no sku"
+    assert str(SkippedRow(3, Message("hidden"), 9)) == "row 3 (line 9): hidden"

@@ -21,6 +21,7 @@ from coopnode.inventory.importers.reader import (
 )
 from coopnode.inventory.importers.tables import TableSource
 from coopnode.protocol.catalog import records
+from tests.unit.inventory.importers.sample_files import summarize_bad_rows
 
 STOCKS = Path(__file__).parents[4] / "examples" / "stocks"
 FORMAT_EXAMPLES = STOCKS.parent / "formats"
@@ -156,14 +157,14 @@ def test_missing_file_fails_before_iteration(tmp_path: Path) -> None:
 def test_duplicate_sku_error_names_both_rows(tmp_path: Path) -> None:
     content = 'sku,title,text\nA,a,"two\nlines"\nB,b,\nA,again,\n'
     outcomes: list[RowResult] = list(read_listings(write_csv(tmp_path, content)))
-    assert outcomes[2] == BadRow(4, "SKU 'A' in row 4 (line 5) is already used in row 2", 5)
+    assert summarize_bad_rows([outcomes[2]]) == ["row 4 (line 5): SKU 'A' in row 4 (line 5) is already used in row 2"]
 
 
 def test_protocol_violation_is_an_invalid_row(tmp_path: Path) -> None:
     names = [f"attribute:n{n}" for n in range(33)]
     content = ",".join(["sku", "title", *names]) + "\n" + ",".join(["A", "a", *(["x"] * 33)]) + "\n"
     (bad,) = read_listings(write_csv(tmp_path, content))
-    assert bad == BadRow(2, "'attributes' must have at most 32 entries")
+    assert summarize_bad_rows([bad]) == ["row 2: 'attributes' must have at most 32 entries"]
     content = ",".join(["sku", "title", *names[:32]]) + "\n" + ",".join(["A", "a", *(["é" * 249] * 32)]) + "\n"
     (article,) = read_listings(write_csv(tmp_path, content))
     assert isinstance(article, ImportedListing)
@@ -175,4 +176,4 @@ def test_oversized_record_is_an_invalid_row(tmp_path: Path) -> None:
     content = ",".join(["sku", "title", "text", *names]) + "\n" + ",".join(cells) + "\n"
     (bad,) = read_listings(write_csv(tmp_path, content))
     assert isinstance(bad, BadRow)
-    assert "at most 16384 bytes" in bad.cause
+    assert "at most 16384 bytes" in str(bad.cause)

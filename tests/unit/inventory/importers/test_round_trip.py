@@ -13,7 +13,7 @@ STOCK = "sku,title,price,quantity,tags\nA1,Bread,4.20,12,sour\nB2,Flour,1.10,5,w
 
 
 def get_quantities(member: NodeCli) -> dict[str, str | None]:
-    return {product["sku"]: product["quantity"] for product in member.run_json("stock", "list")["articles"]}
+    return {product["sku"]: product["quantity"] for product in member.run_json("stock", "list")["listings"]}
 
 
 def test_reimport_applies_only_edits_made_in_the_file(tmp_path: Path) -> None:
@@ -23,10 +23,13 @@ def test_reimport_applies_only_edits_made_in_the_file(tmp_path: Path) -> None:
     member.invoke("stock", "export", str(feed))
     feed.write_text(feed.read_text("utf-8").replace("4.20 EUR", "4.50 EUR"), "utf-8")
     preview = member.run_json("stock", "import", str(feed), "--dry-run")
-    assert (preview["changed"], preview["same"]) == (1, 1)
+    assert (preview["changed"], preview["unchanged"]) == (1, 1)
     member.invoke("stock", "import", str(feed))
     assert get_quantities(member) == {"A1": "12", "B2": "5"}  # Google feeds have no quantities
-    assert [product["price"] for product in member.run_json("stock", "list")["articles"]] == ["4.50 EUR", "1.10 EUR"]
+    assert [product["price"]["text"] for product in member.run_json("stock", "list")["listings"]] == [
+        "4.50 EUR",
+        "1.10 EUR",
+    ]
 
 
 def test_reimport_loses_quantities_without_round_trip_detection(

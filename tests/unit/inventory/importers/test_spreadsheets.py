@@ -98,7 +98,7 @@ def test_temporary_files_are_removed(tmp_path: Path, monkeypatch: pytest.MonkeyP
 
 
 def test_full_disk_is_not_reported_as_invalid_file(tmp_path: Path) -> None:
-    (tmp_path / "begun").symlink_to("/dev/full")
+    (tmp_path / "partial").symlink_to("/dev/full")
     assert (
         spreadsheet_worker.extract_sheets(EXAMPLES / "spreadsheet.xlsx", tmp_path, 10_000)
         is spreadsheet_worker.WorkerExitCode.DISK_FULL

@@ -10,9 +10,9 @@ from xml.parsers import expat
 import pytest
 
 from coopnode.inventory.importers import xml_reader
-from coopnode.inventory.importers.reader import BadRow, UnreadableFileError
+from coopnode.inventory.importers.reader import UnreadableFileError
 from coopnode.inventory.importers.xml_reader import XmlRecord, find_all_texts, find_text, open_xml
-from tests.unit.inventory.importers.sample_files import write_file
+from tests.unit.inventory.importers.sample_files import summarize_bad_rows, write_file
 
 BILLION_LAUGHS = '<!DOCTYPE a [<!ENTITY a "ha"><!ENTITY b "&a;&a;&a;&a;&a;&a;&a;&a;">]><a><b>&b;</b></a>'
 EXTERNAL_ENTITY = '<!DOCTYPE a [<!ENTITY s SYSTEM "{secret}">]><a><b>&s;</b></a>'
@@ -22,7 +22,7 @@ PARAMETER_ENTITY = '<!DOCTYPE a [<!ENTITY % more SYSTEM "{secret}">%more;]><a><b
 def read_texts(path: Path, *tags: str) -> list[str]:
     """Return the text of each matching element, or its error message."""
     return [
-        find_text(piece.element) if isinstance(piece, XmlRecord) else piece.cause
+        find_text(piece.element) if isinstance(piece, XmlRecord) else str(piece.cause)
         for piece in open_xml(path).iter_records(*tags)
     ]
 
@@ -78,12 +78,12 @@ def test_element_size_is_limited(tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 
 def test_malformed_xml_is_reported_with_line(tmp_path: Path) -> None:
     path = write_file(tmp_path, "a.xml", "<a>\n<b>1</b>\n<b>2")
-    assert list(open_xml(path).iter_records("b"))[1:] == [
-        BadRow(2, "the XML is malformed or truncated here (no element found)", 3)
+    assert summarize_bad_rows(list(open_xml(path).iter_records("b"))[1:]) == [
+        "row 2 (line 3): the XML is malformed or truncated here (no element found)"
     ]
     path = write_file(tmp_path, "a.xml", "<a>\n<b>1</b>\n</b>")
-    assert list(open_xml(path).iter_records("b"))[1:] == [
-        BadRow(2, "the XML is malformed or truncated here (mismatched tag)", 3)
+    assert summarize_bad_rows(list(open_xml(path).iter_records("b"))[1:]) == [
+        "row 2 (line 3): the XML is malformed or truncated here (mismatched tag)"
     ]
 
 

@@ -9,12 +9,13 @@ import pytest
 
 from coopnode.common.data_dir import DataDirectory
 from coopnode.core import keystore
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.node.doctor.checks import run_checks
 from coopnode.node.doctor.models import CheckResult, CheckStatus
 from coopnode.node.doctor.repair import repair_data_directory
 from coopnode.storage.image_store import ImageStore, get_image_path
 from tests.support.members import FakeClock, InMemoryCoop, make_environment, seeded_random_bytes
+from tests.support.rpc import rpc
 from tests.unit.inventory.test_image_store import make_image
 
 
@@ -69,7 +70,7 @@ def test_missing_and_corrupt_images_are_reported(net: InMemoryCoop, data_dir: Da
     name = image_store.add_own_image(make_image())
     net.start("anna")
     lamp = {"title": "Lamp", "images": [name]}
-    net.run_operation("anna", inventory_operations.add_listing, sku="lamp", listing=lamp)
+    net.run_operation("anna", rpc(AddListing), sku="lamp", listing=lamp)
     net.stop("anna")
     (finding,) = [item for item in get_findings(data_dir, net.clock) if item.component == "images"]
     assert (finding.status, finding.message) == (

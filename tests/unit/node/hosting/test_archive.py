@@ -14,10 +14,11 @@ from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core import high_water_mark
 from coopnode.core.context import open_context
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.node.hosting import archive, archive_encryption
 from coopnode.storage.image_store import ImageStore
 from coopnode.web.middleware import sessions
+from tests.support.rpc import rpc
 from tests.unit.web.harness import LocalCoop
 
 ENV = Environment()
@@ -29,7 +30,7 @@ def exported(tmp_path: Path) -> tuple[DataDirectory, Path, str]:
     """Export a node with a listing and a session. Return its data directory, the archive and the code."""
     coop = LocalCoop(tmp_path)
     (shop,) = coop.create("mill")
-    shop.run_operation(inventory_operations.add_listing, sku="P1", listing={"title": "Blue jug"})
+    shop.run_operation(rpc(AddListing), sku="P1", listing={"title": "Blue jug"})
     shop.core.write(sessions.create_session, ENV, "a browser")
     shop.core.write(sessions.create_login_token, ENV)
     data_dir = shop.core.data_dir

@@ -10,10 +10,16 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.governance.members.rpc_schemas import CreateInvitation
-from coopnode.inventory import operations as inventory_operations
-from coopnode.inventory.feeds import operations as feed_operations
+from coopnode.inventory.feeds.rpc_schemas import AddFeed
 from coopnode.inventory.feeds.run_log import FeedTrigger
-from coopnode.inventory.importers import operations as import_operations
+from coopnode.inventory.rpc_schemas import (
+    AddImportRows,
+    AddListing,
+    BeginImport,
+    FinishImport,
+    ListInventory,
+    RemoveListing,
+)
 from coopnode.node.runtime import NodeRuntime
 from tests.support.rpc import rpc
 from tests.unit.web.harness import LocalCoop, MemberNode, listing_record
@@ -26,44 +32,42 @@ def shop(tmp_path: Path) -> Iterator[MemberNode]:
     (mill,) = coop.create("mill")
     mill.core.config = replace(mill.core.config, max_listings=2, public_url="https://harbour.example/at/mill")
     for sku in ("P1", "P2"):
-        mill.run_operation(inventory_operations.add_listing, sku=sku, listing={"title": "A jug"})
+        mill.run_operation(rpc(AddListing), sku=sku, listing={"title": "A jug"})
     yield mill
     coop.close()
 
 
 def list_skus(shop: MemberNode) -> list[str]:
-    return [row["sku"] for row in shop.run_operation(inventory_operations.list_listings)["articles"]]
+    return [row["sku"] for row in shop.run_operation(rpc(ListInventory))["listings"]]
 
 
 def test_exceeding_listing_limit_is_rejected_atomically(shop: MemberNode) -> None:
     with pytest.raises(InvalidInputError, match="This would bring you to 3 products, but your host allows 2"):
-        shop.run_operation(inventory_operations.add_listing, sku="P3", listing={"title": "A jug"})
-    shop.run_operation(import_operations.begin_import)
-    shop.run_operation(
-        import_operations.add_import_rows, rows=[listing_record(sku, "A jug") for sku in ("P2", "P3", "P4")]
-    )
+        shop.run_operation(rpc(AddListing), sku="P3", listing={"title": "A jug"})
+    shop.run_operation(rpc(BeginImport))
+    shop.run_operation(rpc(AddImportRows), rows=[listing_record(sku, "A jug") for sku in ("P2", "P3", "P4")])
     with pytest.raises(InvalidInputError, match="This would bring you to 4 products"):
-        shop.run_operation(import_operations.finish_import)
+        shop.run_operation(rpc(FinishImport))
     assert list_skus(shop) == ["P1", "P2"]
 
 
 def test_listings_can_be_edited_and_replaced_at_limit(shop: MemberNode) -> None:
-    shop.run_operation(inventory_operations.add_listing, sku="P2", listing={"title": "A blue jug"})
-    shop.run_operation(inventory_operations.remove_listing, sku="P1")
-    shop.run_operation(inventory_operations.add_listing, sku="P3", listing={"title": "A jug"})
+    shop.run_operation(rpc(AddListing), sku="P2", listing={"title": "A blue jug"})
+    shop.run_operation(rpc(RemoveListing), sku="P1")
+    shop.run_operation(rpc(AddListing), sku="P3", listing={"title": "A jug"})
     assert list_skus(shop) == ["P2", "P3"]
 
 
 def test_listings_can_be_edited_above_lowered_limit(shop: MemberNode) -> None:
     shop.core.config = replace(shop.core.config, max_listings=1)
-    shop.run_operation(inventory_operations.add_listing, sku="P2", listing={"title": "A blue jug"})
-    shop.run_operation(inventory_operations.remove_listing, sku="P1")
+    shop.run_operation(rpc(AddListing), sku="P2", listing={"title": "A blue jug"})
+    shop.run_operation(rpc(RemoveListing), sku="P1")
     assert list_skus(shop) == ["P2"]
 
 
 def test_zero_limit_means_unlimited(shop: MemberNode) -> None:
     shop.core.config = replace(shop.core.config, max_listings=0)
-    shop.run_operation(inventory_operations.add_listing, sku="P3", listing={"title": "A jug"})
+    shop.run_operation(rpc(AddListing), sku="P3", listing={"title": "A jug"})
     assert len(list_skus(shop)) == 3
 
 
@@ -80,15 +84,15 @@ async def test_peers_connect_through_host(shop: MemberNode) -> None:
 async def test_disk_quota_applies_to_imports_and_feeds(shop: MemberNode, tmp_path: Path) -> None:
     shop.core.config = replace(shop.core.config, max_listings=0, max_disk_mb=1)
     (shop.core.data_dir.path / "ballast").write_bytes(bytes(1_000_000))
-    shop.run_operation(import_operations.begin_import)
+    shop.run_operation(rpc(BeginImport))
     with pytest.raises(NodeError, match="used up its storage space"):
-        shop.run_operation(import_operations.add_import_rows, rows=[listing_record("P3", "A jug")])
+        shop.run_operation(rpc(AddImportRows), rows=[listing_record("P3", "A jug")])
     (tmp_path / "stock.csv").write_text("sku,title\nP3,A jug\n", "utf-8")
-    shop.run_operation(feed_operations.add_feed, name="till", address=str(tmp_path / "stock.csv"))
+    shop.run_operation(rpc(AddFeed), name="till", source=str(tmp_path / "stock.csv"))
     run = await NodeRuntime(shop.core).feeds.run("till", FeedTrigger.MANUAL)
-    assert "used up its storage space" in run.error_message
-    shop.run_operation(inventory_operations.remove_listing, sku="P1")
+    assert "used up its storage space" in str(run.error_message)
+    shop.run_operation(rpc(RemoveListing), sku="P1")
     assert list_skus(shop) == ["P2"]
     shop.core.config = replace(shop.core.config, max_disk_mb=100)  # Control: succeeds with a larger quota.
-    shop.run_operation(import_operations.add_import_rows, rows=[listing_record("P3", "A jug")])
-    assert shop.run_operation(import_operations.finish_import)["said"] == 1
+    shop.run_operation(rpc(AddImportRows), rows=[listing_record("P3", "A jug")])
+    assert shop.run_operation(rpc(FinishImport))["published_records"] == 1

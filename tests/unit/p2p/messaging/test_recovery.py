@@ -9,11 +9,12 @@ from typing import Any
 import pytest
 
 from coopnode.core.publisher import RECOVER_SINCE_KEY, PublisherPhase
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import AddListing, ListInventory, SetStock
 from coopnode.p2p.messaging import recovery
 from coopnode.p2p.request_handlers import indicates_rollback
 from coopnode.protocol.p2p.messages import ChangesRequest
 from tests.support import members
+from tests.support.rpc import rpc
 from tests.unit.sales import order_environment
 from tests.unit.sales.order_environment import OrderEnvironment
 
@@ -25,9 +26,9 @@ def market(tmp_path: Path) -> Iterator[OrderEnvironment]:
     """Add bread with untracked stock. Selling it publishes nothing."""
     scenario = order_environment.create_environment(tmp_path)
     scenario.net.run_operation(
-        "anna", inventory_operations.add_listing, sku="bread", listing=order_environment.FLOUR | {"title": "Bread"}
+        "anna", rpc(AddListing), sku="bread", listing=order_environment.FLOUR | {"title": "Bread"}
     )
-    scenario.net.run_operation("anna", inventory_operations.set_stock, sku="bread", available=True)
+    scenario.net.run_operation("anna", rpc(SetStock), sku="bread", available=True)
     yield scenario
     scenario.net.close()
 
@@ -60,9 +61,7 @@ def catch_up(market: OrderEnvironment, name: str) -> None:
 
 def stock_quantity(market: OrderEnvironment, sku: str = "flour") -> int:
     (listing,) = [
-        item
-        for item in market.net.run_operation("anna", inventory_operations.list_listings)["articles"]
-        if item["sku"] == sku
+        item for item in market.net.run_operation("anna", rpc(ListInventory))["listings"] if item["sku"] == sku
     ]
     return int(listing["quantity"])
 

@@ -11,7 +11,7 @@ import pytest
 from coopnode.common.environment import Environment
 from coopnode.core.context import NodeContext, open_context
 from coopnode.governance.members.rpc_schemas import CreateInvitation
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.node.rpc_schemas import GetStatus, SetProfile
 from coopnode.p2p.sync import retention
 from coopnode.p2p.sync.retention import find_lagging_heads
@@ -146,9 +146,7 @@ async def test_partial_replica_is_updated_by_deltas(tmp_path: Path) -> None:
         )[:2]
         before = bert.get_stream_state(get_stream(anna))
         bytes_before = anna.get_open_connections()[0].bytes_out
-        await anna.run_operation(
-            inventory_operations.add_listing, sku="A-00007", listing={"title": "Another title"}, quantity_milli=9
-        )
+        await anna.run_operation(rpc(AddListing), sku="A-00007", listing={"title": "Another title"}, quantity_milli=9)
         await wait_for_sync(cluster)
         after = bert.get_stream_state(get_stream(anna))
         assert before is not None

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from coopnode.catalog.queries import CatalogReader
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.node.rpc_schemas import SetProfile
 from coopnode.sales.cart import checkout, estimate
 from coopnode.sales.cart.checkout import SellerOrderDraft
@@ -29,7 +29,7 @@ def add_product(
 ) -> None:
     listing = {"title": sku.capitalize(), "price_minor": price_minor, "currency": "EUR", **fields}
     options = {} if stock is None else {"quantity_milli": stock * 1_000}
-    net.run_operation(name, inventory_operations.add_listing, sku=sku, listing=listing, **options)
+    net.run_operation(name, rpc(AddListing), sku=sku, listing=listing, **options)
 
 
 @pytest.fixture

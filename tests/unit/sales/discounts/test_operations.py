@@ -11,13 +11,14 @@ import pytest
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core import own_records
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.protocol.catalog.discounts import DISCOUNT, MAX_DISCOUNT_RULES
 from coopnode.sales.cart import estimate
 from coopnode.sales.cart.models import CartItem, ShoppingCart
 from coopnode.sales.discounts import operations as discount_operations
 from coopnode.sales.discounts.pricing import MemberPrices
 from coopnode.storage import Transaction
+from tests.support.rpc import rpc
 from tests.unit.sales.order_environment import OrderEnvironment, create_environment
 
 
@@ -130,7 +131,7 @@ def test_removing_unknown_discount_fails(order_env: OrderEnvironment) -> None:
 def test_discounted_yen_price_has_no_decimals(order_env: OrderEnvironment) -> None:
     order_env.net.run_operation(
         "anna",
-        inventory_operations.add_listing,
+        rpc(AddListing),
         sku="tea",
         listing={"title": "Tea", "price_minor": 999, "currency": "JPY"},
     )

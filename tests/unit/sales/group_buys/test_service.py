@@ -11,7 +11,7 @@ import pytest
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.governance.members.rpc_schemas import LeaveCoop
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import AddListing, SetStock
 from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.governance.state import DORMANT
@@ -168,9 +168,7 @@ def test_price_drop_is_passed_on_and_price_rise_cancels(
     group_buy = group_buy_env.open_group_buy(price_each="5.30")  # 24 bottles for 127.20.
     group_buy_env.join(group_buy, cora=24)
     listing = OIL | {"price_minor": price_minor + 100, "price_tiers": [[2, price_minor]]}
-    group_buy_env.net.run_operation(
-        "anna", inventory_operations.add_listing, sku="oil", listing=listing, quantity_milli=9_000
-    )
+    group_buy_env.net.run_operation("anna", rpc(AddListing), sku="oil", listing=listing, quantity_milli=9_000)
     group_buy_env.close_group_buy(group_buy)
     order = group_buy_env.get_share_order("cora", group_buy)
     assert order["status"] == status
@@ -184,7 +182,7 @@ def test_price_drop_is_passed_on_and_price_rise_cancels(
 def test_sold_out_product_cancels_the_group_buy(group_buy_env: GroupBuyEnvironment) -> None:
     group_buy = group_buy_env.open_group_buy()
     group_buy_env.join(group_buy, cora=24)
-    group_buy_env.net.run_operation("anna", inventory_operations.set_stock, sku="oil", quantity_milli=1_000)
+    group_buy_env.net.run_operation("anna", rpc(SetStock), sku="oil", quantity_milli=1_000)
     group_buy_env.close_group_buy(group_buy)
     assert get_share_outcome(group_buy_env, "cora", group_buy) == (
         "refused",

@@ -10,7 +10,7 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.core.publisher import PublisherPhase
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.node.rpc_schemas import SetProfile
 from coopnode.sales.invoices import operations as invoice_operations
 from coopnode.sales.orders import numbering
@@ -263,9 +263,7 @@ def test_export_outside_the_eu_is_tax_exempt(order_env: OrderEnvironment) -> Non
 
 def test_invoice_mixes_reverse_charge_and_taxed_lines(order_env: OrderEnvironment) -> None:
     update_settings(order_env, **INVOICE_SETTINGS, reverse="scrap")
-    order_env.net.run_operation(
-        "anna", inventory_operations.add_listing, sku="salt", listing=SALT | {"tags": ["scrap"]}
-    )
+    order_env.net.run_operation("anna", rpc(AddListing), sku="salt", listing=SALT | {"tags": ["scrap"]})
     order_env.net.run_operation("bert", invoice_operations.update_invoice_settings, data={"vat_id": "DE123456789"})
     order = order_env.buy()
     order_env.send_event("anna", order, "accept")
@@ -303,7 +301,7 @@ def test_unregistered_seller_invoices_outside_the_scope_of_vat(order_env: OrderE
     for sku in ("flour", "salt"):
         order_env.net.run_operation(
             "anna",
-            inventory_operations.add_listing,
+            rpc(AddListing),
             sku=sku,
             listing={"title": sku, "price_minor": 100, "currency": "EUR"},
         )

@@ -8,7 +8,8 @@ from pathlib import Path
 import pytest
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import AddListing
+from tests.support.rpc import rpc
 from tests.unit.sales import order_environment
 from tests.unit.sales.order_environment import CUSTOMER, FLOUR, OrderEnvironment
 
@@ -64,7 +65,7 @@ def test_price_limit_expires(order_env: OrderEnvironment, days: int, status: str
 def test_mixed_currencies_are_not_combined(order_env: OrderEnvironment) -> None:
     order_env.net.run_operation(
         "anna",
-        inventory_operations.add_listing,
+        rpc(AddListing),
         sku="cheese",
         listing=FLOUR | {"currency": "CHF"},
         quantity_milli=5_000,

@@ -9,7 +9,7 @@ import pytest
 
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import ListInventory, SetStock
 from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.protocol.catalog.records import LISTING
 from coopnode.sales.orders import buyer, reservations
@@ -17,6 +17,7 @@ from coopnode.sales.orders.buyer import PriceLimit
 from coopnode.sales.orders.reservations import RESERVATION_COOLDOWN_MS, RESERVATION_TTL_MS
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderTable
+from tests.support.rpc import rpc
 from tests.unit.sales import order_environment
 from tests.unit.sales.order_environment import OrderEnvironment
 
@@ -33,14 +34,12 @@ def order_env(tmp_path: Path) -> Iterator[OrderEnvironment]:
 
 
 def set_flour_stock(market: OrderEnvironment, quantity: int) -> None:
-    market.net.run_operation("anna", inventory_operations.set_stock, sku="flour", quantity_milli=quantity * 1_000)
+    market.net.run_operation("anna", rpc(SetStock), sku="flour", quantity_milli=quantity * 1_000)
 
 
 def get_flour_stock(market: OrderEnvironment) -> str:
     (product,) = [
-        item
-        for item in market.net.run_operation("anna", inventory_operations.list_listings)["articles"]
-        if item["sku"] == "flour"
+        item for item in market.net.run_operation("anna", rpc(ListInventory))["listings"] if item["sku"] == "flour"
     ]
     return str(product["quantity"])
 

@@ -8,11 +8,12 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import AddListing, SetStock
 from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging.messages import DirectMessage
 from coopnode.sales.orders.seller import QUOTE_TTL_MS
+from tests.support.rpc import rpc
 from tests.unit.sales import order_environment
 from tests.unit.sales.order_environment import FLOUR, OrderEnvironment
 
@@ -27,9 +28,7 @@ def order_env(tmp_path: Path) -> Iterator[OrderEnvironment]:
 
 
 def raise_flour_price(market: OrderEnvironment) -> None:
-    market.net.run_operation(
-        "anna", inventory_operations.add_listing, sku="flour", listing=FLOUR | {"price_minor": 300}
-    )
+    market.net.run_operation("anna", rpc(AddListing), sku="flour", listing=FLOUR | {"price_minor": 300})
 
 
 def test_expired_quote_is_requoted_if_the_price_changed(order_env: OrderEnvironment) -> None:
@@ -59,7 +58,7 @@ def test_expired_quote_is_accepted_if_nothing_changed(order_env: OrderEnvironmen
 
 
 def test_insufficient_stock_is_quoted_at_the_available_quantity(order_env: OrderEnvironment) -> None:
-    order_env.net.run_operation("anna", inventory_operations.set_stock, sku="flour", quantity_milli=2_000)
+    order_env.net.run_operation("anna", rpc(SetStock), sku="flour", quantity_milli=2_000)
     details = order_env.view_order("bert", order_env.buy(("flour", 3)))
     assert details["status"] == "quoted", "the buyer has not agreed to a lower quantity"
     assert (details["lines"][0]["packs"], details["quote"]["lacks"]) == (2, [["flour", "fewer"]])

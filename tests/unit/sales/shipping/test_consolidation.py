@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from coopnode.catalog.queries import CatalogReader
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.node.rpc_schemas import SetProfile
 from coopnode.sales.cart import checkout, estimate
 from coopnode.sales.cart.checkout import SellerOrderDraft
@@ -39,7 +39,7 @@ def post(tmp_path: Path) -> Iterator[FakeTransport]:
         net.run_operation(name, rpc(SetProfile), profile={"name": name.capitalize(), "place": place})
     for name in ("anna", "bert"):
         listing = {"title": f"Flour of {name}", "price_minor": 250, "currency": "EUR", "weight_g": 1_000}
-        net.run_operation(name, inventory_operations.add_listing, sku="flour", listing=listing, quantity_milli=10_000)
+        net.run_operation(name, rpc(AddListing), sku="flour", listing=listing, quantity_milli=10_000)
         net.run_operation(name, shipping_operations.set_shipping_method, way="Parcel", data=SHIPPING_TERMS)
     net.run_operation("hub", pickup_operations.set_pickup_route, name="cargo bike", data=BIKE)
     yield transport

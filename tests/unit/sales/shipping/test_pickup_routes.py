@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.node.rpc_schemas import SetProfile
 from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.protocol.catalog.records import POLICY
@@ -114,7 +114,7 @@ def test_route_is_ordered_after_all_sellers_accept(net: InMemoryCoop) -> None:
         net.run_operation(name, rpc(SetProfile), profile=fields)
     for name in ("anna", "bert"):
         listing = {"title": f"Flour of {name}", "price_minor": 250, "currency": "EUR"}
-        net.run_operation(name, inventory_operations.add_listing, sku="flour", listing=listing, quantity_milli=10_000)
+        net.run_operation(name, rpc(AddListing), sku="flour", listing=listing, quantity_milli=10_000)
     net.run_operation(
         "hub",
         lambda tables, core: (

@@ -9,7 +9,7 @@ from typing import Any
 from coopnode.catalog.queries import CatalogReader
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.shipping import operations as shipping_operations
 from coopnode.sales.storefronts import licenses, sections
@@ -17,6 +17,7 @@ from coopnode.sales.storefronts import operations as storefront_operations
 from coopnode.sales.storefronts import views as storefront_views
 from coopnode.storage import Transaction
 from tests.support.members import InMemoryCoop
+from tests.support.rpc import rpc
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
 from tests.unit.sales.order_environment import CUSTOMER, FLOUR, SALT
 
@@ -102,7 +103,7 @@ def create_environment(folder: Path) -> StorefrontEnvironment:
     post = FakeTransport(net)
     post.publish_contacts()
     for sku, listing in (("flour", FLOUR | {"category": ["Food", "Flour"]}), ("salt", SALT)):
-        net.run_operation("anna", inventory_operations.add_listing, sku=sku, listing=listing, quantity_milli=50_000)
+        net.run_operation("anna", rpc(AddListing), sku=sku, listing=listing, quantity_milli=50_000)
     net.run_operation(
         "anna", shipping_operations.set_shipping_method, way="parcel", data={"fee_minor": 500, "currency": "EUR"}
     )

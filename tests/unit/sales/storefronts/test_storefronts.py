@@ -13,7 +13,7 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.node.notifications import orders
 from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -27,6 +27,7 @@ from coopnode.sales.storefronts import earnings, licenses, sections
 from coopnode.sales.storefronts import operations as storefront_operations
 from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel
+from tests.support.rpc import rpc
 from tests.unit.sales.order_environment import FLOUR
 from tests.unit.sales.storefronts import storefront_environment
 from tests.unit.sales.storefronts.storefront_environment import SECTION_NAME, STOREFRONT_KEY, StorefrontEnvironment
@@ -156,7 +157,7 @@ def test_licenses_are_not_transitive(storefront_env: StorefrontEnvironment) -> N
 
 def test_own_products_need_no_license_and_earn_no_commission(storefront_env: StorefrontEnvironment) -> None:
     storefront_env.net.run_operation(
-        "bert", inventory_operations.add_listing, sku="rolls", listing=FLOUR | {"title": "Rolls"}, quantity_milli=9_000
+        "bert", rpc(AddListing), sku="rolls", listing=FLOUR | {"title": "Rolls"}, quantity_milli=9_000
     )
     storefront_env.add_item("rolls", "bert")
     assert storefront_env.get_visible_skus("cleo") == {SECTION_NAME: ["rolls"]}
@@ -249,7 +250,7 @@ def test_storefront_shows_sellers_current_price_and_stock(storefront_env: Storef
     storefront_env.grant_license()
     storefront_env.add_item("flour")
     storefront_env.net.run_operation(
-        "anna", inventory_operations.add_listing, sku="flour", listing=FLOUR | {"price_minor": 300}, quantity_milli=0
+        "anna", rpc(AddListing), sku="flour", listing=FLOUR | {"price_minor": 300}, quantity_milli=0
     )
     (section,) = storefront_env.net.run_operation("bert", sections.list_sections, front=STOREFRONT_KEY)["sections"]
     (product,) = section["articles"]

@@ -15,10 +15,11 @@ import pytest
 from PIL import Image
 
 from coopnode.governance import operations as governance_operations
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import GetInventoryItem, ListInventory
 from coopnode.storage.tables.sessions import SessionTable
 from coopnode.web.admin import inventory_import
 from coopnode.web.middleware import csrf, sessions
+from tests.support.rpc import rpc
 from tests.unit.web.harness import (
     HttpResponse,
     LocalCoop,
@@ -99,7 +100,7 @@ async def member(node: RunningNode) -> AdminSession:
 
 
 async def stock_quantity(node: RunningNode, sku: str) -> Any:
-    (item,) = (await node.perform(inventory_operations.list_listings, text=sku))["articles"]
+    (item,) = (await node.perform(rpc(ListInventory), text=sku))["listings"]
     return item["quantity"]
 
 
@@ -267,7 +268,7 @@ async def test_product_is_created_edited_and_removed(node: RunningNode, member: 
     }
     assert "No products yet" in parse_page(await member.get("/admin/stock")).text
     assert (await member.post_form("/admin/stock/product", is_new="1", **product)).status == 303
-    stored = (await node.perform(inventory_operations.show_listing, sku="rye-bread"))["listing"]
+    stored = (await node.perform(rpc(GetInventoryItem), sku="rye-bread"))["listing"]
     assert stored == {
         "title": "Rye bread",
         "price_minor": 420,
@@ -304,7 +305,7 @@ async def test_fields_missing_from_the_form_are_preserved(node: RunningNode, mem
         listing_record("h", "Hammer", mpn="H-1", image_urls=["https://shop.example/h.jpg"], weight_g=500)
     )
     assert (await member.post_form("/admin/stock/product", sku="h", title="Claw hammer")).status == 303
-    stored = (await node.perform(inventory_operations.show_listing, sku="h"))["listing"]
+    stored = (await node.perform(rpc(GetInventoryItem), sku="h"))["listing"]
     assert stored["title"] == "Claw hammer"
     assert (stored["mpn"], stored["weight_g"], len(stored["image_urls"])) == ("H-1", 500, 1)
 
@@ -330,7 +331,7 @@ async def test_editing_the_title_preserves_tax_fields(
     filled = {"sku": "h", "title": "Claw hammer", "price": "1", "currency": "EUR", **checkbox}
     filled |= {"tax": "19"} if "tax_bp" in tax_fields else {}
     assert (await member.post_form("/admin/stock/product", **filled)).status == 303
-    stored = (await node.perform(inventory_operations.show_listing, sku="h"))["listing"]
+    stored = (await node.perform(rpc(GetInventoryItem), sku="h"))["listing"]
     assert {name: value for name, value in stored.items() if name.startswith("tax")} == expected
 
 
@@ -453,9 +454,9 @@ async def test_import_reports_results(node: RunningNode, member: AdminSession, m
     report = parse_page(await send(upload_form(member, bad))).text
     assert "1 invalid row. No changes were made" in report
     assert "row 20002: has no title" in report
-    assert (await node.perform(inventory_operations.list_listings))["total"] == 0
-    assert "20,000 products imported" in parse_page(await send(upload_form(member, bad, keep_going="1"))).text
-    assert (await node.perform(inventory_operations.list_listings))["total"] == 20_000
+    assert (await node.perform(rpc(ListInventory)))["total"] == 0
+    assert "20,000 products imported" in parse_page(await send(upload_form(member, bad, skip_bad_rows="1"))).text
+    assert (await node.perform(rpc(ListInventory)))["total"] == 20_000
     twice = await asyncio.gather(*(send(upload_form(member, rows[: rows.index(b"n900,")])) for _ in range(2)))
     assert all("products imported" in parse_page(response).text for response in twice), (
         "a duplicate submission is harmless"
@@ -480,17 +481,17 @@ async def test_import_asks_for_column_mapping_and_previews(node: RunningNode, me
     mapping_response = await send("", upload_form(member, b"Nr;Warenbezeichnung;Bem\n1;Brot;frisch\n2;Salz;grob\n"))
     assert "Map columns to fields" in parse_page(mapping_response).text
     assert "a word in the column name matches" in parse_page(mapping_response).text
-    assert (await node.perform(inventory_operations.list_listings))["total"] == 0
+    assert (await node.perform(rpc(ListInventory)))["total"] == 0
 
     name = re.findall(r'name="file" value="([^"]+)"', mapping_response.text)[0]
     form = {"form": member.form, "file": name, "column-0": "sku", "column-1": "", "column-2": ""}
-    assert "One column must be mapped to the product name" in parse_page(await send("/go-on", form), 400).text
-    rendered = parse_page(await send("/go-on", form | {"column-1": "title", "look": "1"})).text
+    assert "One column must be mapped to the product name" in parse_page(await send("/continue", form), 400).text
+    rendered = parse_page(await send("/continue", form | {"column-1": "title", "preview": "1"})).text
     assert "2 new products" in rendered
-    assert (await node.perform(inventory_operations.list_listings))["total"] == 0
-    assert "2 products imported" in parse_page(await send("/go-on", form | {"column-1": "title"})).text
-    assert (await node.perform(inventory_operations.list_listings))["total"] == 2
-    assert "Please upload the file again" in parse_page(await send("/go-on", form), 400).text
+    assert (await node.perform(rpc(ListInventory)))["total"] == 0
+    assert "2 products imported" in parse_page(await send("/continue", form | {"column-1": "title"})).text
+    assert (await node.perform(rpc(ListInventory)))["total"] == 2
+    assert "Please upload the file again" in parse_page(await send("/continue", form), 400).text
 
     # The mapping is remembered for the next file with these columns.
     again = upload_form(member, b"Nr;Warenbezeichnung;Bem\n2;Meersalz;\n", look="1")

@@ -8,8 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.inventory import operations as inventory_operations
-from coopnode.inventory.feeds import operations as feed_operations
+from coopnode.inventory.feeds.rpc_schemas import AddFeed
+from coopnode.inventory.rpc_schemas import ListInventory
+from tests.support.rpc import rpc
 from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node
 from tests.unit.web.shop.test_catalog import parse_page
@@ -34,7 +35,7 @@ def write_csv(path: Path, count: int) -> None:
 
 
 async def count_listings(node: RunningNode) -> int:
-    total: int = (await node.perform(inventory_operations.list_listings))["total"]
+    total: int = (await node.perform(rpc(ListInventory)))["total"]
     return total
 
 
@@ -49,42 +50,42 @@ async def reload_until_shown(member: AdminSession, path: str, text: str) -> str:
 async def test_feed_is_added_run_reviewed_and_removed(member: AdminSession, tmp_path: Path) -> None:
     node, file = member.node, tmp_path / "stock.csv"
     assert (await node.get("/admin/feeds")).status == 303
-    invalid = parse_page(await member.post_form("/admin/feeds", name="My till", address="https://shop.example"), 400)
+    invalid = parse_page(await member.post_form("/admin/feeds", name="My till", source="https://shop.example"), 400)
     assert "is not a valid feed name" in invalid.text
     assert "https://shop.example" in invalid.attribute_values("input", "value")  # the input is preserved
     assert (
         "File feeds must be added on your node's machine"
-        in parse_page(await member.post_form("/admin/feeds", name="till", address=str(file)), 400).text
+        in parse_page(await member.post_form("/admin/feeds", name="till", source=str(file)), 400).text
     )
     response = await member.post_form(
-        "/admin/feeds", name="near", address="http://127.0.0.1:9", missing="keep", secret="a:b c"
+        "/admin/feeds", name="near", source="http://127.0.0.1:9", missing_policy="keep", secret="a:b c"
     )
     assert response.headers["Location"] == "/admin/feeds/near?done=reading"
     assert "a:b c" not in await reload_until_shown(member, "/admin/feeds/near", "private network")
 
     write_csv(file, 10)
-    await node.perform(feed_operations.add_feed, name="till", address=str(file))
-    await member.post_form("/admin/feeds/till", do="run")
+    await node.perform(rpc(AddFeed), name="till", source=str(file))
+    await member.post_form("/admin/feeds/till", action="run")
     page_text = await reload_until_shown(member, "/admin/feeds/till", "Up to date")
     assert "10 new, 0 changed, 0 missing" in page_text
     assert await count_listings(node) == 10
 
     write_csv(file, 2)
-    preview = parse_page(await member.post_form("/admin/feeds/till", do="try")).text
+    preview = parse_page(await member.post_form("/admin/feeds/till", action="preview")).text
     assert "8 of 10 products have disappeared at once." in preview
     assert await count_listings(node) == 10
-    await member.post_form("/admin/feeds/till", do="run")
+    await member.post_form("/admin/feeds/till", action="run")
     await reload_until_shown(member, "/admin/feeds", "Needs review")
     assert "8 of 10 products have disappeared at once." in parse_page(await member.get("/admin/health")).text
-    await member.post_form("/admin/feeds/till", do="accept")
+    await member.post_form("/admin/feeds/till", action="accept")
     await reload_until_shown(member, "/admin/feeds/till", "0 new, 0 changed, 8 missing")
     assert await count_listings(node) == 2
 
-    assert (await member.post_form("/admin/feeds/till", do="pause")).status == 303
+    assert (await member.post_form("/admin/feeds/till", action="pause")).status == 303
     assert "Paused" in parse_page(await member.get("/admin/feeds")).text
-    assert (await member.post_form("/admin/feeds/till", do="go")).status == 303
-    assert (await member.post_form("/admin/feeds/till", do="burn")).status == 400
-    assert (await member.post_form("/admin/feeds/till", do="remove")).headers[
+    assert (await member.post_form("/admin/feeds/till", action="resume")).status == 303
+    assert (await member.post_form("/admin/feeds/till", action="burn")).status == 400
+    assert (await member.post_form("/admin/feeds/till", action="remove")).headers[
         "Location"
     ] == "/admin/feeds?done=forgotten"
     assert (await member.get("/admin/feeds/till")).status == 404

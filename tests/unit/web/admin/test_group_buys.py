@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.node.rpc_schemas import SetProfile
 from coopnode.sales.group_buys import operations as group_buy_operations
 from coopnode.sales.orders import operations as order_operations
@@ -26,7 +26,7 @@ def coop(tmp_path: Path) -> Iterator[LocalCoop]:
     """The mill sells oil and is offline; the corner shop organizes a group buy for it."""
     local_coop = LocalCoop(tmp_path)
     anna, mill, corner = local_coop.create("Anna's Tools", "The Mill", "Corner Shop")
-    mill.run_operation(inventory_operations.add_listing, sku="oil", listing=OIL, quantity_milli=9_000)
+    mill.run_operation(rpc(AddListing), sku="oil", listing=OIL, quantity_milli=9_000)
     for shop in (anna, corner):
         shop.run_operation(rpc(SetProfile), profile={"name": shop.core.config.name, "address": "Quay 1"})
     local_coop.sync()

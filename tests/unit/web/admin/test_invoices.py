@@ -10,13 +10,14 @@ import pytest
 
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.protocol.orders.models import OrderState
 from coopnode.sales.cart import checkout
 from coopnode.sales.cart.checkout import SellerOrderDraft
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders.buyer import PriceLimit
 from coopnode.storage import Transaction
+from tests.support.rpc import rpc
 from tests.unit.sales.invoices import en16931_rules
 from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node
@@ -58,7 +59,7 @@ async def create_order(node: RunningNode) -> str:
     flour = {"title": "Flour", "price_minor": 250, "currency": "EUR", "tax_bp": 700, "price_tiers": [[5, 230]]}
     tin = {"title": "Tin", "price_minor": 11_903, "currency": "EUR", "tax_bp": 1_900}
     for sku, listing in (("flour", flour), ("tin", tin)):
-        await node.perform(inventory_operations.add_listing, sku=sku, listing=listing, quantity_milli=50_000)
+        await node.perform(rpc(AddListing), sku=sku, listing=listing, quantity_milli=50_000)
     return str(await node.perform(place_guest_order))
 
 

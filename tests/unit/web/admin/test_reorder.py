@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.inventory import operations as inventory_operations
-from coopnode.inventory import reorder
+from coopnode.inventory.rpc_schemas import AddListing, GetInventoryItem, SetReorderRule, SetStock
+from tests.support.rpc import rpc
 from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
 from tests.unit.web.harness import LocalCoop, listing_record, running_node, stock_record, wait_until
 from tests.unit.web.shop.test_catalog import parse_page
@@ -58,7 +58,7 @@ async def test_barcode_prefills_from_other_listings(member: AdminSession) -> Non
     fields = {"is_new": "1", "title": "Marker, yellow", "gtin": GTIN, "sku": "PEN", "price": "1.80", "quantity": "3"}
     response = await member.post_form("/admin/stock/product", image="https://pens.example/marker.jpg", **fields)
     assert response.status == 303
-    assert (await member.node.perform(inventory_operations.show_listing, sku="PEN"))["listing"]["image_urls"] == [
+    assert (await member.node.perform(rpc(GetInventoryItem), sku="PEN"))["listing"]["image_urls"] == [
         "https://pens.example/marker.jpg"
     ]
 
@@ -76,10 +76,10 @@ async def test_unknown_or_invalid_barcode_is_reported(member: AdminSession) -> N
 async def test_low_stock_is_listed_with_a_supplier(member: AdminSession) -> None:
     assert "Set a reorder point for a product" in parse_page(await member.get("/admin/reorder")).text
     own_listing = {"title": "Marker yellow", "gtin": GTIN, "price_minor": 100, "currency": "EUR"}
-    await member.node.perform(inventory_operations.add_listing, sku="PEN", listing=own_listing, quantity_milli=3_000)
-    assert (await member.post_form("/admin/reorder", sku="PEN", point="2", lot="10")).status == 303
+    await member.node.perform(rpc(AddListing), sku="PEN", listing=own_listing, quantity_milli=3_000)
+    assert (await member.post_form("/admin/reorder", sku="PEN", reorder_point="2", quantity="10")).status == 303
     assert "No products are low on stock." in parse_page(await member.get("/admin/reorder")).text
-    await member.node.perform(inventory_operations.set_stock, sku="PEN", quantity_milli=2_000)
+    await member.node.perform(rpc(SetStock), sku="PEN", quantity_milli=2_000)
     text = parse_page(await member.get("/admin/reorder?sku=PEN")).text
     assert "1 product is low on stock" in text
     assert f"10 x {GTIN}" in text
@@ -91,13 +91,13 @@ async def test_low_stock_is_listed_with_a_supplier(member: AdminSession) -> None
 
 async def test_invalid_reorder_form_shows_error(member: AdminSession) -> None:
     for fields, expected in (
-        ({"sku": "NONE", "point": "2"}, "is not in your inventory"),
-        ({"sku": "NONE", "point": "few"}, "as a number"),
-        ({"sku": "NONE", "point": "2", "lot": "many"}, "as a whole number"),
+        ({"sku": "NONE", "reorder_point": "2"}, "is not in your inventory"),
+        ({"sku": "NONE", "reorder_point": "few"}, "as a number"),
+        ({"sku": "NONE", "reorder_point": "2", "quantity": "many"}, "as a whole number"),
     ):
         response = await member.post_form("/admin/reorder", **fields)
         assert response.status == 400
         assert expected in response.text
-    await member.node.perform(inventory_operations.add_listing, sku="PEN", listing={"title": "Marker"})
+    await member.node.perform(rpc(AddListing), sku="PEN", listing={"title": "Marker"})
     with pytest.raises(InvalidInputError, match="0 or more"):
-        await member.node.perform(reorder.set_reorder_rule, sku="PEN", point_milli=-1)
+        await member.node.perform(rpc(SetReorderRule), sku="PEN", reorder_point_milli=-1)

@@ -21,7 +21,7 @@ from coopnode.catalog.queries import LISTING_FIELDS, PROFILE_FIELDS
 from coopnode.common.config import NodeConfig
 from coopnode.core import rpc as core_rpc
 from coopnode.governance import operations as governance_operations
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import RemoveListing, SetStock
 from coopnode.node.rpc_schemas import SetProfile
 from coopnode.p2p.connection import PeerConnection
 from coopnode.protocol.catalog import records
@@ -469,14 +469,14 @@ async def test_etag_returns_304_until_data_changes(solo_node: RunningNode) -> No
 async def test_stock_change_is_visible_immediately(solo_node: RunningNode) -> None:
     await solo_node.publish(listing_record("s", "Saw"), stock_record("s", updated_at_ms=1, quantity_milli=1000))
     for quantity in range(5):
-        await solo_node.perform(inventory_operations.set_stock, sku="s", quantity_milli=quantity * 1000)
+        await solo_node.perform(rpc(SetStock), sku="s", quantity_milli=quantity * 1000)
         item = await solo_node.json(f"/api/v1/listings/{own_id(solo_node)}/s")
         assert item["stock"][0]["quantity"] == str(quantity)
 
 
 async def test_removed_listing_disappears(solo_node: RunningNode) -> None:
     await solo_node.publish(listing_record("s", "Saw"), listing_record("t", "Tin saw"))
-    await solo_node.perform(inventory_operations.remove_listing, sku="s")
+    await solo_node.perform(rpc(RemoveListing), sku="s")
     assert_problem(await solo_node.get(f"/api/v1/listings/{own_id(solo_node)}/s"), 404, "not_found")
     await solo_node.wait_for_index()
     assert [item["sku"] for item in (await solo_node.json("/api/v1/listings?q=saw"))["listings"]] == ["t"]

@@ -19,8 +19,9 @@ from multidict import CIMultiDict
 from coopnode.catalog.schemas import ChangeEventSchema, ListingSchema
 from coopnode.common.errors import NodeError
 from coopnode.governance import operations as governance_operations
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import RemoveListing, SetStock
 from coopnode.web.api import streams
+from tests.support.rpc import rpc
 from tests.unit.web.harness import (
     LocalCoop,
     RunningNode,
@@ -119,9 +120,9 @@ async def test_changes_are_streamed_and_replayed_on_reconnect(node: RunningNode)
         await node.publish(listing_record("a", "Axe"))
         first, axe = await anext(changes)
         assert axe == ChangeEventSchema(what="listing", member=me, sku="a")
-        await node.perform(inventory_operations.set_stock, sku="a", quantity_milli=1_000)
+        await node.perform(rpc(SetStock), sku="a", quantity_milli=1_000)
         assert (await anext(changes))[1].sku == "a"
-    await node.perform(inventory_operations.remove_listing, sku="a")
+    await node.perform(rpc(RemoveListing), sku="a")
     poll = await node.perform(governance_operations.create_proposal, title="Van", window_ms=60_000)
     async with asyncio.timeout(20), subscribe(node, first) as changes:
         assert [(await anext(changes))[1].what for _ in range(2)] == ["listing", "listing"]

@@ -10,9 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.inventory.feeds import operations as feed_operations
 from coopnode.inventory.feeds import webhooks
 from coopnode.inventory.feeds.models import FeedKind
+from coopnode.inventory.feeds.rpc_schemas import AddFeed, GetFeedWebhook
+from tests.support.rpc import rpc
 from tests.unit.inventory.feeds.fake_woocommerce import KEYS, FakeWooCommerce, make_product
 from tests.unit.inventory.feeds.harness import serve_http
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node
@@ -40,14 +41,14 @@ def sign(secret: str, body: bytes = BODY) -> str:
 
 async def webhook_endpoint(node: RunningNode, name: str) -> tuple[str, str]:
     """Return a feed's webhook path and secret."""
-    webhook = await node.perform(feed_operations.show_feed_webhook, name=name)
-    return "/webhooks/" + webhook["address"].partition("/webhooks/")[2], webhook["secret"] or ""
+    webhook = await node.perform(rpc(GetFeedWebhook), name=name)
+    return "/webhooks/" + webhook["url"].partition("/webhooks/")[2], webhook["secret"] or ""
 
 
 async def test_signed_webhook_triggers_a_feed_run(node: RunningNode) -> None:
     shop = FakeWooCommerce([make_product(1)])
     async with serve_http(shop.handle) as url:
-        await node.perform(feed_operations.add_feed, name="shop", address=url, kind="woocommerce", secret=KEYS)
+        await node.perform(rpc(AddFeed), name="shop", source=url, kind="woocommerce", secret=KEYS)
         path, secret = await webhook_endpoint(node, "shop")
         for header, status in (("", 401), (sign("guess"), 401), (sign(secret), 204)):
             response = await node.request("POST", path, data=BODY, headers={"X-WC-Webhook-Signature": header})
@@ -59,7 +60,7 @@ async def test_signed_webhook_triggers_a_feed_run(node: RunningNode) -> None:
         async with asyncio.timeout(20):
             while not (runs := await node.node.read(lambda tables: tables.feeds.list_runs("shop", 1))):  # noqa: ASYNC110
                 await asyncio.sleep(0.02)
-    assert '"cause": "push"' in runs[0]
+    assert '"trigger":"webhook"' in runs[0]
 
 
 async def test_without_signature_check_any_caller_is_accepted(
@@ -67,18 +68,14 @@ async def test_without_signature_check_any_caller_is_accepted(
 ) -> None:
     """Control: only the signature distinguishes the shop from others who know the URL."""
     monkeypatch.setattr(webhooks, "SIGNATURE_HEADERS", {})
-    await node.perform(
-        feed_operations.add_feed, name="shop", address="http://127.0.0.1:9", kind="woocommerce", secret=KEYS
-    )
+    await node.perform(rpc(AddFeed), name="shop", source="http://127.0.0.1:9", kind="woocommerce", secret=KEYS)
     assert (await node.request("POST", (await webhook_endpoint(node, "shop"))[0], data=BODY)).status == 204
 
 
 async def test_shopify_webhook_is_signed_with_the_app_secret(node: RunningNode) -> None:
     address = "http://127.0.0.1:9"
-    await node.perform(
-        feed_operations.add_feed, name="app", address=address, kind=FeedKind.SHOPIFY, secret="id:app secret"
-    )
-    await node.perform(feed_operations.add_feed, name="old", address=address, kind=FeedKind.SHOPIFY, secret="shpat_1")
+    await node.perform(rpc(AddFeed), name="app", source=address, kind=FeedKind.SHOPIFY, secret="id:app secret")
+    await node.perform(rpc(AddFeed), name="old", source=address, kind=FeedKind.SHOPIFY, secret="shpat_1")
     path, shown_secret = await webhook_endpoint(node, "app")
     assert shown_secret == ""  # the shop already has the secret, so it is not displayed
     headers = {"X-Shopify-Hmac-Sha256": sign("app secret")}
@@ -90,8 +87,8 @@ async def test_shopify_webhook_is_signed_with_the_app_secret(node: RunningNode) 
 
 
 async def test_webhook_url_is_unguessable_and_body_is_limited(node: RunningNode) -> None:
-    await node.perform(feed_operations.add_feed, name="till", address="/srv/stock.csv")
-    await node.perform(feed_operations.add_feed, name="broken", address="https://x.example", secret="a:b")
+    await node.perform(rpc(AddFeed), name="till", source="/srv/stock.csv")
+    await node.perform(rpc(AddFeed), name="broken", source="https://x.example", secret="a:b")
     await node.node.write(
         lambda tables: tables.connection.execute("UPDATE feeds SET secret = ? WHERE name = 'broken'", (b"\0",)) and None
     )  # an undecryptable secret must not affect other feeds

@@ -10,9 +10,10 @@ import msgspec
 import pytest
 
 from coopnode.catalog.search_service import SearchService
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import SetStock
 from coopnode.web.middleware import response_cache
 from coopnode.web.middleware.response_cache import CachedResponse, ResponseCache
+from tests.support.rpc import rpc
 from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, running_node, stock_record, wait_until
 
 
@@ -73,7 +74,7 @@ async def test_change_invalidates_the_cache(node: RunningNode) -> None:
         return str(product["listing"]["stock"][0]["quantity"])
 
     before = await quantity()
-    await node.perform(inventory_operations.set_stock, sku="a", quantity_milli=7_000)
+    await node.perform(rpc(SetStock), sku="a", quantity_milli=7_000)
     assert (before, await quantity()) == ("1", "7")
 
 

@@ -13,12 +13,13 @@ import pytest
 from coopnode.common.environment import Environment
 from coopnode.common.errors import NotFoundError
 from coopnode.core import keystore
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import ListInventory
 from coopnode.node.hosting import archive_encryption
 from coopnode.node.hosting.supervisor import TenantSupervisor
 from coopnode.node.hosting.tenants import HostedTenant
 from coopnode.web.admin import tenant_export
 from coopnode.web.middleware import rate_limit, sessions, tenant_proxy
+from tests.support.rpc import rpc
 from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, running_node
 
 PUBLIC_PATHS = ("/", "/members", "/votes", "/about", "/policy", "/minutes", "/list", "/rfqs", "/cart", "/nothing")
@@ -137,8 +138,8 @@ async def test_form_post_reaches_the_tenant(nodes: tuple[RunningNode, RunningNod
     saved = await host.request("POST", "/at/mill/admin/stock/product", data=fields, headers=headers)
     assert saved.status == 303
     assert saved.headers["Location"].startswith("/at/mill/admin/stock")
-    inventory, _ = await tenant.node.read(inventory_operations.list_listings, tenant.node.context)
-    assert [item["sku"] for item in inventory["articles"]] == ["P1"]
+    inventory, _ = await tenant.node.read(rpc(ListInventory), tenant.node.context)
+    assert [item["sku"] for item in inventory["listings"]] == ["P1"]
 
 
 async def test_host_cookies_are_not_forwarded(

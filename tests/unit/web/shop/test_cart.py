@@ -9,12 +9,13 @@ from pathlib import Path
 import pytest
 
 from coopnode.catalog.queries import CatalogReader
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.shipping import operations as shipping_operations
 from coopnode.sales.shipping import pickup_operations
 from coopnode.web.middleware import csrf, sessions
 from coopnode.web.services import checkout
+from tests.support.rpc import rpc
 from tests.unit.shopping.builders import create_default_coop
 from tests.unit.web.guest_browser import CUSTOMER, GuestBrowser, hidden_fields, input_elements, member_ids
 from tests.unit.web.harness import RunningNode, running_node
@@ -129,7 +130,7 @@ async def test_price_increase_requires_buyer_confirmation(shop: RunningNode) -> 
     await guest.add_to_cart((members[MILL], "w1", 2))
     form = hidden_fields(await guest.page("/cart/send")) | CUSTOMER
     await shop.perform(
-        inventory_operations.add_listing,
+        rpc(AddListing),
         sku="w1",
         listing={"title": "Wheat flour, 1 kg", "price_minor": 200, "currency": "EUR"},
     )

@@ -10,7 +10,7 @@ import pytest
 
 from coopnode.common.images import LARGE_SIZE_PX, THUMBNAIL_SIZE_PX
 from coopnode.governance.rpc_schemas import GrantBrandLicense, SetBrand
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.storage.image_store import ImageStore
 from tests.support.rpc import rpc
 from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
@@ -114,7 +114,7 @@ async def test_members_only_guide_is_hidden_from_guests(node: RunningNode, membe
 async def test_brand_logo_appears_only_on_licensed_products(node: RunningNode, member: AdminSession) -> None:
     core = node.node.context
     core.require_membership().roster.offices["steward"] = ((core.member_id, 2**50),)  # type: ignore[index]
-    await node.perform(inventory_operations.add_listing, sku="loaf", listing={"title": "Loaf", "brand": "Valley Bread"})
+    await node.perform(rpc(AddListing), sku="loaf", listing={"title": "Loaf", "brand": "Valley Bread"})
     location = f"/listing/{core.member_id.hex()}/loaf"
     await node.perform(
         rpc(SetBrand), name="Valley Bread", description="Baked here.", guide="bread", logo_url="https://v.example/m"

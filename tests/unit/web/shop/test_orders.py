@@ -11,7 +11,7 @@ import aiohttp
 import pytest
 
 from coopnode.core.post_commit import PostCommit
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import SetStock
 from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.protocol.orders.models import OrderState
 from coopnode.sales.cart import checkout as cart_checkout
@@ -19,6 +19,7 @@ from coopnode.sales.cart import guest_retention
 from coopnode.sales.orders import operations as order_operations
 from coopnode.storage import Transaction
 from coopnode.web.services import checkout
+from tests.support.rpc import rpc
 from tests.unit.shopping.builders import create_default_coop
 from tests.unit.web.guest_browser import GuestBrowser, hidden_fields, input_elements, member_ids
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node, wait_until
@@ -161,7 +162,7 @@ async def test_changed_quote_requires_buyer_acceptance(shop: RunningNode) -> Non
     guest, members = GuestBrowser(shop), await member_ids(shop)
     await guest.add_to_cart((members[MILL], "w500", 20))
     form = hidden_fields(await guest.page("/cart/send"))
-    await shop.perform(inventory_operations.set_stock, sku="w500", quantity_milli=3_000)
+    await shop.perform(rpc(SetStock), sku="w500", quantity_milli=3_000)
     await shop.wait_for_index()
     order_path = (await guest.post("/cart/send", form | {"name": "Gil"})).headers["Location"].partition("?")[0]
     page = await guest.page(order_path)

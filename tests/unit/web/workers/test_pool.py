@@ -9,7 +9,8 @@ from pathlib import Path
 import pytest
 
 from coopnode.catalog.search_service import SearchService
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import SetStock
+from tests.support.rpc import rpc
 from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, running_node, stock_record, wait_until
 
 pytestmark = pytest.mark.on_file  # the worker opens the database file; PostgreSQL has its own test module
@@ -49,7 +50,7 @@ def workers_only(monkeypatch: pytest.MonkeyPatch) -> None:
 async def test_worker_response_matches_main_process(node: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
     by_worker = [await node.get(path) for path in PATHS]
     await node.workers.stop()
-    await node.perform(inventory_operations.set_stock, sku="a", quantity_milli=1_000)  # invalidates the response cache
+    await node.perform(rpc(SetStock), sku="a", quantity_milli=1_000)  # invalidates the response cache
     for path, worker_response in zip(PATHS, by_worker, strict=True):
         main_response = await node.get(path)
         assert (main_response.status, main_response.headers["Content-Type"]) == (
@@ -67,7 +68,7 @@ async def test_worker_sees_every_change(node: RunningNode) -> None:
         return int((await node.json(f"/api/v1/products?{query}"))["total"])
 
     assert (await count_products("in_stock=1"), await count_products("q=saw")) == (1, 0)
-    await node.perform(inventory_operations.set_stock, sku="a", quantity_milli=0)
+    await node.perform(rpc(SetStock), sku="a", quantity_milli=0)
     await node.publish(listing_record("s", "Saw"))
     for query, total in {"in_stock=1": 0, "q=saw": 1}.items():
         while await count_products(query) != total:

@@ -9,9 +9,10 @@ import pytest
 
 from coopnode.catalog.search_service import SearchService
 from coopnode.common import config
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import SetStock
 from coopnode.storage import database
 from tests.support import postgres
+from tests.support.rpc import rpc
 from tests.unit.web.harness import LocalCoop, listing_record, running_node, stock_record, wait_until
 
 
@@ -27,7 +28,7 @@ async def test_worker_reads_from_postgresql(tmp_path: Path, monkeypatch: pytest.
         await wait_until(lambda: node.workers.ready_count == 1)
         monkeypatch.setattr(SearchService, "search", None)  # searches fail in the main process
         assert (await node.json("/api/v1/products?q=hammer"))["total"] == 1
-        await node.perform(inventory_operations.set_stock, sku="a", quantity_milli=0)
+        await node.perform(rpc(SetStock), sku="a", quantity_milli=0)
         while (await node.json("/api/v1/products?in_stock=1"))["total"]:
             pass
     assert not folder.database.exists()

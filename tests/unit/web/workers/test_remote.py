@@ -16,11 +16,12 @@ import pytest
 from coopnode.common.config import NodeConfig
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError
-from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import SetStock
 from coopnode.storage import StorageError, database
 from coopnode.web.middleware import connection_limits
 from coopnode.web.workers.pool import WORKER_INFO_META_KEY
 from tests.support import postgres
+from tests.support.rpc import rpc
 from tests.unit.web.harness import LocalCoop, MemberNode, listing_record, running_node, stock_record, wait_until
 
 try:
@@ -88,7 +89,7 @@ async def test_worker_reads_database_and_proxies_the_rest(tmp_path: Path, anna: 
             while await fetch("/readyz") != (200, "ready\n"):
                 pass
             assert await count_products("q=hammer") == 1
-            await node.perform(inventory_operations.set_stock, sku="a", quantity_milli=0)
+            await node.perform(rpc(SetStock), sku="a", quantity_milli=0)
             while await count_products("in_stock=1"):
                 pass
             await node.publish(listing_record("b", "Sledge hammer"))

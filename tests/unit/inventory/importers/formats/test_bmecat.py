@@ -37,7 +37,7 @@ def test_both_versions_import_the_same_listing(version: str) -> None:
     outcomes = read_example(f"bmecat-{version}.xml")
     assert outcomes[0] == ImportedListing("HB-M8X40", BOLT)
     assert isinstance(outcomes[1], SkippedRow)
-    assert outcomes[1].cause == "marked as deleted in the catalog"
+    assert str(outcomes[1].cause) == "marked as deleted in the catalog"
 
 
 def import_modified_example(directory: Path, *replacements: tuple[str, str]) -> dict[str, object]:

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from coopnode.inventory.importers.reader import ImportedListing
-from tests.unit.inventory.importers.sample_files import read_example
+from pathlib import Path
+
+from coopnode.inventory.importers.reader import BadRow, ImportedListing, read_listings
+from tests.unit.inventory.importers.sample_files import EXAMPLES, read_example, write_file
 
 
 def test_invoice_line_with_sub_cent_price_is_imported() -> None:
@@ -24,3 +26,11 @@ def test_invoice_line_with_sub_cent_price_is_imported() -> None:
             },
         )
     ]
+
+
+def test_zero_base_quantity_is_a_bad_row(tmp_path: Path) -> None:
+    content = (EXAMPLES / "invoice.xml").read_text("utf-8")
+    modified = content.replace("</ram:ChargeAmount>", "</ram:ChargeAmount><ram:BasisQuantity>0</ram:BasisQuantity>")
+    (bad_row,) = read_listings(write_file(tmp_path, "a.xml", modified))
+    assert isinstance(bad_row, BadRow)
+    assert str(bad_row.cause) == "the price has a base quantity of 0"

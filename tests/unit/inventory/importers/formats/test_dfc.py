@@ -6,8 +6,8 @@ import json
 from pathlib import Path
 from typing import Any
 
-from coopnode.inventory.importers.reader import BadRow, ImportedListing, ImportedStockLevel, read_listings
-from tests.unit.inventory.importers.sample_files import EXAMPLES, read_example, write_file
+from coopnode.inventory.importers.reader import ImportedListing, ImportedStockLevel, read_listings
+from tests.unit.inventory.importers.sample_files import EXAMPLES, read_example, summarize_bad_rows, write_file
 
 APPLES = ImportedListing(
     "APP-BOS",
@@ -50,7 +50,7 @@ def test_product_without_catalog_item_is_imported(tmp_path: Path) -> None:
     product = {"@id": "https://farm.example/p/7", "@type": "dfc-b:SuppliedProduct", "dfc-b:name": "Pears"}
     assert import_json(tmp_path, {"@context": "x", **product}) == [ImportedListing("7", {"title": "Pears"})]
     del product["dfc-b:name"]
-    assert import_json(tmp_path, {"@context": "x", **product}) == [BadRow(1, "has no title")]
+    assert summarize_bad_rows(import_json(tmp_path, {"@context": "x", **product})) == ["row 1: has no title"]
 
 
 def test_item_without_id_does_not_match_unrelated_offer(tmp_path: Path) -> None:

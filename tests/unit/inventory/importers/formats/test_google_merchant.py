@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from coopnode.inventory.importers.reader import BadRow, ImportedListing, ImportedStockLevel, read_listings
-from tests.unit.inventory.importers.sample_files import listings_by_sku, read_example, write_file
+from coopnode.inventory.importers.reader import ImportedListing, ImportedStockLevel, read_listings
+from tests.unit.inventory.importers.sample_files import listings_by_sku, read_example, summarize_bad_rows, write_file
 
 HONEY: dict[str, Any] = {
     "title": "Lime blossom honey",
@@ -93,7 +93,7 @@ def test_invalid_item_is_reported_with_position(tmp_path: Path) -> None:
     path = write_file(
         tmp_path, "feed.xml", feed + "<g:id>A</g:id><title>a</title><g:price>cheap</g:price></item></channel></rss>"
     )
-    assert list(read_listings(path)) == [
-        BadRow(1, "has no SKU", 2),
-        BadRow(2, "'cheap' is not a price", 3),
+    assert summarize_bad_rows(list(read_listings(path))) == [
+        "row 1 (line 2): has no SKU",
+        "row 2 (line 3): 'cheap' is not a price",
     ]

@@ -17,7 +17,7 @@ from coopnode.inventory.importers.reader import (
     UnreadableFileError,
     read_listings,
 )
-from tests.unit.inventory.importers.sample_files import read_example, write_file
+from tests.unit.inventory.importers.sample_files import read_example, summarize_bad_rows, write_file
 
 
 def import_csv(directory: Path, content: str, currency: str = "EUR") -> list[RowResult]:
@@ -136,7 +136,7 @@ def test_adjacent_location_rows_form_one_listing(tmp_path: Path) -> None:
         ),
         ImportedListing("B", {"title": "b"}, (ImportedStockLevel("yard", quantity_milli=3000),)),
     ]
-    assert outcomes[2:] == [BadRow(5, "SKU 'A' in row 5 is already used in row 2")]
+    assert summarize_bad_rows(outcomes[2:]) == ["row 5: SKU 'A' in row 5 is already used in row 2"]
 
 
 def test_price_uses_exponent_of_row_currency(tmp_path: Path) -> None:
@@ -175,7 +175,7 @@ def test_invalid_row_is_reported_and_import_continues(tmp_path: Path, cells: str
     bad, last = import_csv(tmp_path, content)
     assert isinstance(bad, BadRow)
     assert bad.row == 2
-    assert re.search(message, bad.cause)
+    assert re.search(message, str(bad.cause))
     assert isinstance(last, ImportedListing)
 
 
@@ -207,10 +207,10 @@ def test_quantity_only_table_updates_stock(tmp_path: Path) -> None:
         ImportedStockUpdate("SP-ASH", (ImportedStockLevel(quantity_milli=2_500),)),
     ]
     outcomes = read_listings(write_file(tmp_path, "stock.csv", "sku,in stock\nA,yes\n,no\nB,\nC,perhaps\n"))
-    assert list(outcomes) == [
+    assert summarize_bad_rows(outcomes) == [
         ImportedStockUpdate("A", (ImportedStockLevel(available=True),)),
-        BadRow(3, "has no SKU"),
-        BadRow(5, "in stock: 'perhaps' is not a valid yes/no value"),
+        "row 3: has no SKU",
+        "row 5: in stock: 'perhaps' is not a valid yes/no value",
     ]
     with pytest.raises(
         UnreadableFileError, match="no recognized header row"

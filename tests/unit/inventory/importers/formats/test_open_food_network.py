@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.inventory.importers.reader import BadRow, ImportedListing, ImportedStockLevel, read_listings
-from tests.unit.inventory.importers.sample_files import read_example, write_file
+from coopnode.inventory.importers.reader import ImportedListing, ImportedStockLevel, read_listings
+from tests.unit.inventory.importers.sample_files import read_example, summarize_bad_rows, write_file
 
 HEADER = "producer,sku,name,units,unit_type,price,on_hand\n"
 
@@ -55,4 +55,6 @@ def test_units_are_converted(tmp_path: Path, size: str, unit: str, milli: int) -
 
 def test_unknown_unit_is_an_invalid_row(tmp_path: Path) -> None:
     (outcome,) = read_listings(write_file(tmp_path, "list.csv", f"{HEADER}P,S,N,1,barrel,1,1\n"))
-    assert outcome == BadRow(2, "'barrel' is not an Open Food Network unit: use g, kg, T, mL, L, kL, lb or oz")
+    assert summarize_bad_rows([outcome]) == [
+        "row 2: 'barrel' is not an Open Food Network unit: use g, kg, T, mL, L, kL, lb or oz"
+    ]

@@ -16,6 +16,7 @@ from coopnode.inventory.importers.reader import (
     read_listings,
 )
 from tests.unit.inventory.importers import sample_files
+from tests.unit.inventory.importers.sample_files import summarize_bad_rows
 
 SAMPLE_FILE = sample_files.SHARED / "shopify_apparel.csv"
 OLD_COLUMNS = {
@@ -161,7 +162,7 @@ def test_quantity_is_imported_only_if_tracked(
 def test_skipped_product_has_reason(tmp_path: Path, cells: dict[str, str], message: str) -> None:
     (skipped,) = import_rows(tmp_path, product_row(**cells))
     assert isinstance(skipped, SkippedRow)
-    assert message in skipped.cause
+    assert message in str(skipped.cause)
 
 
 @pytest.mark.parametrize(
@@ -179,7 +180,7 @@ def test_skipped_product_has_reason(tmp_path: Path, cells: dict[str, str], messa
 def test_invalid_row_is_reported_and_import_continues(tmp_path: Path, cells: dict[str, str], message: str) -> None:
     bad, good = import_rows(tmp_path, product_row(**cells), product_row(handle="lock", title="Lock"))
     assert isinstance(bad, BadRow)
-    assert (bad.row, message in bad.cause) == (2, True)
+    assert (bad.row, message in str(bad.cause)) == (2, True)
     assert isinstance(good, ImportedListing)
 
 
@@ -187,7 +188,7 @@ def test_duplicate_variant_sku_error_names_both_rows(tmp_path: Path) -> None:
     outcomes = import_rows(
         tmp_path, product_row(v1="Red", sku="B"), {"handle": "bell", "v1": "Blue", "price": "1", "sku": "B"}
     )
-    assert outcomes[1] == BadRow(3, "SKU 'B' in row 3 is already used in row 2")
+    assert summarize_bad_rows([outcomes[1]]) == ["row 3: SKU 'B' in row 3 is already used in row 2"]
 
 
 def test_numeric_google_category_falls_back_to_type(tmp_path: Path) -> None:

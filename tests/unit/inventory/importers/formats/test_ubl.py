@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from coopnode.inventory.importers.reader import BadRow, ImportedListing, ImportedStockLevel, SkippedRow, read_listings
-from tests.unit.inventory.importers.sample_files import EXAMPLES, read_example, write_file
+from tests.unit.inventory.importers.sample_files import EXAMPLES, read_example, summarize_bad_rows, write_file
 
 
 def test_catalog_is_imported() -> None:
@@ -43,7 +43,9 @@ def test_deleted_item_is_skipped_and_unnamed_item_invalid(tmp_path: Path) -> Non
     (skipped,) = read_listings(write_file(tmp_path, "a.xml", deleted))
     assert isinstance(skipped, SkippedRow)
     nameless = content.replace("<cbc:Name>Rapeseed oil</cbc:Name>", "")
-    assert list(read_listings(write_file(tmp_path, "b.xml", nameless))) == [BadRow(1, "has no title", 9)]
+    assert summarize_bad_rows(list(read_listings(write_file(tmp_path, "b.xml", nameless)))) == [
+        "row 1 (line 9): has no title"
+    ]
 
 
 def test_textual_classification_becomes_category(tmp_path: Path) -> None:
@@ -55,3 +57,11 @@ def test_textual_classification_becomes_category(tmp_path: Path) -> None:
         ["Food", "Oil"],
         {"Origin": "Our own fields"},
     )
+
+
+def test_zero_base_quantity_is_a_bad_row(tmp_path: Path) -> None:
+    content = (EXAMPLES / "ubl-catalogue.xml").read_text("utf-8")
+    modified = content.replace("</cbc:PriceAmount>", "</cbc:PriceAmount><cbc:BaseQuantity>0</cbc:BaseQuantity>")
+    (bad_row,) = read_listings(write_file(tmp_path, "a.xml", modified))
+    assert isinstance(bad_row, BadRow)
+    assert str(bad_row.cause) == "the price has a base quantity of 0"

@@ -92,7 +92,7 @@ def test_variation_inherits_from_parent_in_any_row_order(tmp_path: Path, parent_
     )  # fmt: skip
     blue = build_row(id="2", type="variation", sku="TEE-B", name="ignored", parent="TEE", a1="Colour", v1="Blue")
     outcomes = import_rows(tmp_path, *([parent, blue] if parent_first else [blue, parent]))
-    assert [outcome.cause for outcome in outcomes if isinstance(outcome, SkippedRow)] == [
+    assert [str(outcome.cause) for outcome in outcomes if isinstance(outcome, SkippedRow)] == [
         "a variable product is sold through its variations"
     ]
     assert single_listing([outcome for outcome in outcomes if isinstance(outcome, ImportedListing)]) == ImportedListing(
@@ -168,7 +168,7 @@ def test_dated_sale_price_is_ignored(tmp_path: Path) -> None:
 def test_skipped_product_has_reason(tmp_path: Path, cells: dict[str, str], message: str) -> None:
     (skipped,) = import_rows(tmp_path, build_row(id="1", sku="A", name="a", **cells))
     assert isinstance(skipped, SkippedRow)
-    assert message in skipped.cause
+    assert message in str(skipped.cause)
 
 
 def test_variations_of_unpublished_product_are_skipped(tmp_path: Path) -> None:
@@ -194,7 +194,7 @@ def test_variations_of_unpublished_product_are_skipped(tmp_path: Path) -> None:
 def test_invalid_row_is_reported(tmp_path: Path, cells: dict[str, str], message: str) -> None:
     (bad,) = import_rows(tmp_path, build_row(**({"id": "1", "sku": "A", "name": "a"} | cells)))
     assert isinstance(bad, BadRow)
-    assert message in bad.cause
+    assert message in str(bad.cause)
 
 
 @pytest.mark.skipif(not SAMPLE_FILE.exists(), reason="shared: WooCommerce sample products are not available")
@@ -202,7 +202,7 @@ def test_woocommerce_sample_products() -> None:
     outcomes = list(read_listings(SAMPLE_FILE))
     products = {outcome.sku: outcome for outcome in outcomes if isinstance(outcome, ImportedListing)}
     assert (len(outcomes), len(products)) == (24, 19)
-    assert [(outcome.row, outcome.cause) for outcome in outcomes if isinstance(outcome, SkippedRow)] == [
+    assert [(outcome.row, str(outcome.cause)) for outcome in outcomes if isinstance(outcome, SkippedRow)] == [
         (2, "a variable product is sold through its variations"),
         (3, "a variable product is sold through its variations"),
         (9, "hidden from the shop's catalog"),

@@ -7,23 +7,24 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
+from coopnode.common.i18n import Message
 from coopnode.inventory.feeds.requests import ProductBatch
 from coopnode.inventory.importers.pipeline import ImportReport
 from coopnode.inventory.importers.reader import BadRow, ImportedListing
 from coopnode.protocol.errors import ProtocolError
 
 
-class ProductValidator:
+class ShopProductValidator:
     """Validates the products of one run."""
 
-    def __init__(self, report: ImportReport, previous_errors: Mapping[str, str]) -> None:
+    def __init__(self, report: ImportReport, previous_errors: Mapping[str, Message]) -> None:
         """Carry over `previous_errors`, which still apply to products that an incremental sync does not return."""
         self._report = report
         self._product_by_sku: dict[str, int] = {}
         self._previous_errors = previous_errors
         self.remote_ids: dict[str, str] = {}
         """SKU -> the shop's ID."""
-        self.errors: dict[str, str] = {}
+        self.errors: dict[str, Message] = {}
         """Remote ID -> why the product could not be parsed."""
         self.product_ids: set[str] = set()
         """The IDs of all products that the shop returned."""
@@ -39,7 +40,7 @@ class ProductValidator:
                 continue  # a duplicate caused by shifting pagination
             self._seen.add(remote_id)
             if isinstance(result, BadRow):
-                self._add_error(remote_id, f"product {result.row}: {result.cause}")
+                self._add_error(remote_id, _describe_error(result.row, result.cause))
             elif not isinstance(result, ImportedListing):
                 self._report.skipped += 1
             elif self._validate(result, remote_id):
@@ -55,19 +56,27 @@ class ProductValidator:
     def _validate(self, listing: ImportedListing, remote_id: str) -> bool:
         first = self._product_by_sku.get(listing.sku)
         if first is not None:
-            self._add_error(remote_id, f"product {listing.row}: SKU '{listing.sku}' is already used by product {first}")
+            cause = Message(
+                "SKU '{sku}' is already used by product {product_id}", sku=listing.sku, product_id=str(first)
+            )
+            self._add_error(remote_id, _describe_error(listing.row, cause))
             return False
         try:
             listing.encode_records(0)
         except ProtocolError as error:
-            self._add_error(remote_id, f"product {listing.row}: {error.detail}")
+            self._add_error(remote_id, _describe_error(listing.row, error.detail))
             return False
         self._product_by_sku[listing.sku] = listing.row
         return True
 
-    def _add_error(self, remote_id: str, cause: str) -> None:
+    def _add_error(self, remote_id: str, cause: Message) -> None:
         self._report.add_bad_row(cause)
         self.errors[remote_id] = cause
+
+
+def _describe_error(product_id: int, cause: Message | str) -> Message:
+    # As text, because a shop's IDs may exceed the integer range of MessagePack.
+    return Message("product {product_id}: {cause}", product_id=str(product_id), cause=cause)
 
 
 def get_product_id(remote_id: str) -> str:

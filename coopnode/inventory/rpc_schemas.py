@@ -1,0 +1,250 @@
+"""Requests and results of the RPC operations on the member's inventory, imports, exports and reorder rules."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Literal
+
+from msgspec import Struct
+
+from coopnode.catalog.rpc_schemas import PublishResult
+from coopnode.catalog.schemas import PriceSchema
+from coopnode.common.rpc import RpcRequest
+from coopnode.common.schemas import Json
+
+# Listings and stock
+
+
+class InventoryItem(Struct):
+    """One of the member's listings with its stock at the default location, including unpublished changes."""
+
+    sku: str
+    title: str
+    price: PriceSchema | None
+    quantity: str | None
+    """A decimal number, or None if the quantity is not tracked."""
+    available: bool | None
+    """None if the listing has no stock record."""
+    is_pending: bool
+    """Whether a change is waiting to be published."""
+
+
+class InventoryItemDetails(InventoryItem):
+    """An inventory item with all fields of its listing record."""
+
+    listing: Json
+
+
+class InventoryPage(PublishResult):
+    """A page of the member's inventory."""
+
+    total: int
+    offset: int
+    listings: list[InventoryItem]
+
+
+class ListingChanged(PublishResult):
+    """The listing that was saved or removed."""
+
+    sku: str
+
+
+class StockChanged(ListingChanged):
+    """A listing's new stock level."""
+
+    quantity_milli: int | None
+    available: bool | None
+
+
+class BarcodeSuggestion(Struct):
+    """What other members publish about a product."""
+
+    gtin: str
+    listing: Json
+    """Suggested fields of a listing record; empty if no member sells the product."""
+    sellers: list[str]
+
+
+class SetStock(RpcRequest[StockChanged], tag="stock.set"):
+    """Set a product's stock quantity or availability."""
+
+    sku: str
+    quantity_milli: int | None = None
+    available: bool | None = None
+
+
+class AddListing(RpcRequest[ListingChanged], tag="stock.add"):
+    """Create or replace a listing."""
+
+    sku: str
+    listing: Json
+    """The fields of the listing record, which the protocol layer validates."""
+    quantity_milli: int | None = None
+
+
+class RemoveListing(RpcRequest[ListingChanged], tag="stock.remove"):
+    """Remove a listing and its stock from the catalog."""
+
+    sku: str
+
+
+class GetInventoryItem(RpcRequest[InventoryItemDetails], tag="stock.show"):
+    """Get one of the member's listings."""
+
+    sku: str
+
+
+class ListInventory(RpcRequest[InventoryPage], tag="stock.list"):
+    """List the member's listings in SKU order."""
+
+    limit: int = 1_000
+    offset: int = 0
+    text: str = ""
+    """Filters by SKU or title."""
+
+
+class LookUpBarcode(RpcRequest[BarcodeSuggestion], tag="stock.lookup"):
+    """Suggest listing fields from other members' listings with the same GTIN. Needs a running node."""
+
+    gtin: str
+
+
+# Imports and exports
+
+ListingChangeKind = Literal["new", "changed", "missing"]
+"""A listing is "missing" if it is published but not in the file."""
+
+
+class ListingChange(Struct, omit_defaults=True):
+    """A listing that an import would change. Quantities are decimal numbers, "in" or "out"."""
+
+    sku: str
+    kind: ListingChangeKind
+    title: str = ""
+    fields: list[str] = []
+    """The names of the changed fields."""
+    price: PriceSchema | None = None
+    price_before: PriceSchema | None = None
+    quantity: str | None = None
+    quantity_before: str | None = None
+
+
+class ImportPreview(Struct):
+    """Counts of listings by kind of change, with examples of each kind."""
+
+    new: int
+    changed: int
+    unchanged: int
+    missing: int
+    unknown_skus: int
+    """Stock records that would be skipped for lack of a listing."""
+    differences: list[ListingChange]
+
+
+class ImportProgress(Struct):
+    """The number of draft records that a step of an import wrote."""
+
+    records: int
+
+
+class ImportPublished(PublishResult):
+    """The result of a completed import."""
+
+    published_records: int
+    unknown_skus: int
+    """Stock records that were skipped for lack of a listing."""
+
+
+class ExportedFile(Struct):
+    """The file that an export wrote."""
+
+    file: str
+    format: str
+    listing_count: int
+
+
+class BeginImport(RpcRequest[ImportProgress], tag="import.begin"):
+    """Start an import with an empty draft, discarding any unfinished one."""
+
+
+class AddImportRows(RpcRequest[ImportProgress], tag="import.add_rows"):
+    """Validate records and add them to the draft."""
+
+    is_long_running = True
+    rows: Sequence[tuple[str, bytes, bytes | None]]
+    """(collection, key, encoded value). Not structs, because an import can have millions."""
+
+
+class KeepUneditedRecords(RpcRequest[ImportProgress], tag="import.keep_unedited"):
+    """Keep the published records wherever the draft equals this node's own export in a lossy format."""
+
+    is_long_running = True
+    format_name: str
+
+
+class PreviewImport(RpcRequest[ImportPreview], tag="import.preview"):
+    """Compare the draft with the published catalog."""
+
+    is_long_running = True
+
+
+class FinishImport(RpcRequest[ImportPublished], tag="import.finish"):
+    """Publish the draft atomically."""
+
+    is_long_running = True
+
+
+class ExportInventory(RpcRequest[ExportedFile], tag="stock.export"):
+    """Write all of the member's listings to a file on the node's machine."""
+
+    is_long_running = True
+    file: str
+    format_name: str = "auto"
+
+
+# Reorder rules
+
+
+class ReorderRuleView(Struct):
+    """A product's reorder rule and current stock. Quantities are decimal numbers."""
+
+    sku: str
+    title: str
+    quantity: str | None
+    reorder_point: str
+    line: str
+    """What to buy, as a shopping list line."""
+    is_low: bool
+
+
+class ReorderRuleList(Struct):
+    """All reorder rules, and a shopping list of the products that are low on stock."""
+
+    rules: list[ReorderRuleView]
+    shopping_list: str
+
+
+class ReorderRuleRemoved(Struct):
+    """The product whose reorder rule was removed."""
+
+    sku: str
+
+
+class SetReorderRule(RpcRequest[ReorderRuleView], tag="reorder.set"):
+    """Set a product's reorder point and what to buy when its stock falls to it."""
+
+    sku: str
+    reorder_point_milli: int
+    quantity: int = 1
+    line: str = ""
+    """A shopping list line to buy instead of `quantity` of the same product."""
+
+
+class RemoveReorderRule(RpcRequest[ReorderRuleRemoved], tag="reorder.remove"):
+    """Remove a product's reorder rule."""
+
+    sku: str
+
+
+class ListReorderRules(RpcRequest[ReorderRuleList], tag="reorder.list"):
+    """List the reorder rules."""
