@@ -89,7 +89,7 @@ def render_member_calendar(tx: Transaction, context: NodeContext, token: str) ->
     if not expected or not hmac.compare_digest(expected.encode(), token.encode(errors="replace")):
         raise NotFoundError("Calendar not found. Run `coopnode room calendar` to get your calendar URL.")
     governance, now_ms = GovernanceView(tx, context), context.env.now_ms()
-    unvoted = {poll["id"] for poll in governance.list_awaiting_ballot()}
+    unvoted = {poll.id for poll in governance.list_awaiting_ballot()}
     events = list(calendar.iter_events(governance.list_polls(), now_ms, unvoted))
     for summary in tx.goal_rooms.list_summaries():
         if summary.status != "left":

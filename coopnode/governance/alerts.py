@@ -10,10 +10,9 @@ from collections.abc import Iterator
 
 from coopnode.catalog.member_names import MemberNames
 from coopnode.catalog.queries import CatalogReader
-from coopnode.common.i18n import _
+from coopnode.common.i18n import _, format_datetime
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
-from coopnode.governance import labels
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import effects, statements
 from coopnode.protocol.governance.charter import DAY_MS
@@ -78,7 +77,7 @@ def get_term_end_warning(state: CoopState, now_ms: int) -> str | None:
         "The elected tellers' term ends on {moment}. Unless an election is held before then, the "
         "longest-standing members take over: `coopnode vote propose 'Our tellers' --elect tellers --candidate "
         "NAME ...`.",
-        moment=labels.moment(until_ms),
+        moment=format_datetime(until_ms),
     )
 
 
@@ -112,7 +111,7 @@ def _build_takeover_alert(tx: Transaction, context: NodeContext, proposal: Signe
     state = context.require_membership().roster
     poll = state.polls.get(proposal.statement_id)
     proposer_name = MemberNames(CatalogReader(tx, context), state).get_name(proposal.member_id)
-    until = "" if poll is None else _(", open for voting until {moment}", moment=labels.moment(poll.closes_at_ms))
+    until = "" if poll is None else _(", open for voting until {moment}", moment=format_datetime(poll.closes_at_ms))
     text = _(
         "POSSIBLE TAKEOVER OF YOUR MEMBERSHIP. “{title}”, proposed by {name}{until}, would transfer it to "
         "another key, and this node could no longer act for you. If you did not request this, run `coopnode "

@@ -11,10 +11,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from coopnode.common.schemas import Json
 from coopnode.core import membership as core_membership
 from coopnode.core.context import NodeContext
 from coopnode.core.membership import CoopMembership
+from coopnode.governance.rpc_schemas import AuditFault, MinutesVerification, UnverifiedTally
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import blocks, statements
 from coopnode.protocol.governance.actions import voting
@@ -23,16 +23,6 @@ from coopnode.storage import Transaction
 
 BATCH_SIZE = 500
 """Finality certificates loaded per query."""
-
-
-@dataclass(frozen=True, slots=True)
-class AuditFault:
-    """A problem found by the audit."""
-
-    block: int
-    reason: str
-    """A rejection reason code, or `other_state` if the chain does not lead to the node's state."""
-    detail: str
 
 
 @dataclass(slots=True)
@@ -46,37 +36,35 @@ class AuditReport:
     """Number of tallies recomputed from their ballots."""
     unverified: list[tuple[int, bytes, bytes]] = field(default_factory=list)
     """(slot, poll ID, ballots hash) of closing tallies whose ballots are unavailable."""
-    early_counts: int = 0
+    interim_counts: int = 0
     """Interim tallies that could not be recomputed because ballots have changed since."""
     faults: list[AuditFault] = field(default_factory=list)
 
-    def to_json(self) -> Json:
-        """Return the report as JSON, including its summary."""
-        return {
-            "sound": not self.faults,
-            "text": self.text,
-            "pages": self.block_count,
-            "last": self.last_slot,
-            "recounted": self.recounted,
-            "taken": [
-                {"page": slot, "poll": poll_id.hex(), "ballots": root.hex()} for slot, poll_id, root in self.unverified
-            ],
-            "early": self.early_counts,
-            "faults": [{"page": fault.block, "reason": fault.reason, "detail": fault.detail} for fault in self.faults],
-        }
+    def to_result(self) -> MinutesVerification:
+        """Return the report as an RPC result."""
+        return MinutesVerification(
+            is_valid=not self.faults,
+            text=self.text,
+            block_count=self.block_count,
+            last_block=self.last_slot,
+            recounted=self.recounted,
+            unverified=[UnverifiedTally(slot, poll_id.hex(), root.hex()) for slot, poll_id, root in self.unverified],
+            unverified_interim_counts=self.interim_counts,
+            faults=self.faults,
+        )
 
     @property
     def text(self) -> str:
         """A one-sentence summary of what was and was not verified."""
         parts = [
-            f"{_pluralize(self.block_count, 'page')} verified, including signatures",
+            f"{_pluralize(self.block_count, 'block')} verified, including signatures",
             f"{_pluralize(self.recounted, 'count')} recomputed",
         ]
         if self.unverified:
             parts.append(f"{_pluralize(len(self.unverified), 'count')} accepted as signed: ballots unavailable")
-        if self.early_counts:
+        if self.interim_counts:
             parts.append(
-                f"{_pluralize(self.early_counts, 'count')} before closing accepted as signed: ballots have "
+                f"{_pluralize(self.interim_counts, 'count')} before closing accepted as signed: ballots have "
                 "changed since"
             )
         parts.append(_pluralize(len(self.faults), "fault") if self.faults else "no faults found")
@@ -104,7 +92,7 @@ def audit_chain(tx: Transaction, context: NodeContext) -> AuditReport:
             current = after
     if current.roster.state_hash != membership.roster.state_hash:
         detail = "the chain leads to a different state than the one this node uses: restart the node"
-        report.faults.append(AuditFault(current.roster.slot, "other_state", detail))
+        report.faults.append(AuditFault(current.roster.slot, "state_mismatch", detail))
     return report
 
 
@@ -144,7 +132,7 @@ def _record_tallies(
             if (action["poll"], action["count_index"]) in ballot_source.available:
                 report.recounted += 1
             elif poll is not None and poll.is_interim_count:
-                report.early_counts += 1
+                report.interim_counts += 1
             else:
                 report.unverified.append((block.slot, action["poll"], action["ballots"]))
 

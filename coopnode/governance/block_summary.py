@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass
+from functools import partial
 
-from coopnode.common import i18n
 from coopnode.common.i18n import _
 from coopnode.governance import labels
-from coopnode.governance.labels import Phrase, make_phrase
+from coopnode.governance.labels import NameResolver, Phrase, make_phrase
 from coopnode.protocol.governance import parameters, statements
 from coopnode.protocol.governance.actions import voting
 from coopnode.protocol.governance.blocks import Block
@@ -35,8 +35,8 @@ class BlockChange:
     """One change made by a block."""
 
     kind: str
-    """One of founded, opened, counted, enacted, ended, value, rule, joined, member, fault, returned, office, tellers or
-    vouched.
+    """One of founded, opened, counted, enacted, ended, policy, rule, joined, member, fault, returned, office,
+    tellers or attested.
     """
     phrase: Phrase
     poll: PollState | None = None
@@ -66,21 +66,20 @@ def summarize_block(block: Block, before: CoopState, after: CoopState) -> tuple[
 def _iter_opened_polls(before: CoopState, after: CoopState) -> Iterator[BlockChange]:
     for poll_id, poll in after.polls.items():
         if poll_id not in before.polls:
-            proposal = poll.proposal
-            proposed = make_phrase(
-                "Poll opened: {title}, proposed by {member}", title=_quote_title(poll), member=proposal.member_id
-            )
-            if proposal.fields["effect"]["kind"] != "resolve":
-                proposed += make_phrase(
-                    "; if passed, it {deed}", deed=labels.describe_effect(proposal.fields["effect"])
-                )
-            voters = make_phrase(
-                ". {number} eligible to vote, from {opens} to {closes}.",
-                number=i18n.format_integer(len(poll.voters)),
+            effect = poll.proposal.fields["effect"]
+            opened = make_phrase(
+                "Poll opened: {title}, proposed by {member}{effect}. {number:,} eligible to vote, from "
+                "{opens:datetime} to {closes:datetime}.",
+                title=_quote_title(poll),
+                member=poll.proposal.member_id,
+                effect=""
+                if effect["kind"] == "resolve"
+                else make_phrase("; if passed, it {effect}", effect=labels.describe_effect(effect)),
+                number=len(poll.voters),
                 opens=poll.opens_at_ms,
                 closes=poll.closes_at_ms,
             )
-            yield BlockChange("opened", (*proposed, *voters), poll)
+            yield BlockChange("opened", opened, poll)
 
 
 def _iter_tallies(block: Block, before: CoopState, after: CoopState) -> Iterator[BlockChange]:
@@ -88,48 +87,43 @@ def _iter_tallies(block: Block, before: CoopState, after: CoopState) -> Iterator
         if action["kind"] == "count":
             poll = before.polls[action["poll"]]
             count = voting.decode_count_result(action["result"])
-            turnout = labels.format_turnout(count.voters, len(poll.voters), poll.quorum)
-            text: Phrase = (
-                f"{_quote_title(poll)}: ",
-                *_describe_result(poll, count),
-                f". {turnout}. ",
-                *_describe_consequence(poll, after),
+            text = make_phrase(
+                "{title}: {result}. {turnout}. {consequence}",
+                title=_quote_title(poll),
+                result=partial(_describe_result, poll, count),
+                turnout=labels.format_turnout(count.voters, len(poll.voters), poll.quorum),
+                consequence=_describe_consequence(poll, after),
             )
             yield BlockChange("counted", text, poll, tuple(voting.decode_voter_bitmap(action["voted"], poll)), count)
 
 
-def _describe_result(poll: PollState, count: CountResult) -> Phrase:
-    """Describe a tally. Candidates are kept as member IDs, ignoring the proposer's labels."""
-    fields = poll.proposal.fields
-    if fields["effect"]["kind"] != "elect":
-        return (labels.format_result(count, fields),)
-    candidates = fields["effect"]["candidates"]
-    placeholders = [f"\0{number}\0" for number in range(len(candidates))]
-    parts = labels.format_result(count, {**fields, "options": placeholders}).split("\0")
-    return tuple(candidates[int(part)] if index % 2 else part for index, part in enumerate(parts))
+def _describe_result(poll: PollState, count: CountResult, get_name: NameResolver) -> str:
+    return labels.format_result(count, labels.with_candidate_names(poll.proposal.fields, get_name))
 
 
 def _describe_consequence(poll: PollState, after: CoopState) -> Phrase:
     """Describe what happened to a poll after a tally."""
     outcome, current = after.outcomes.get(poll.poll_id), after.polls.get(poll.poll_id)
     if outcome is not None:
-        return (_describe_poll_result(outcome.result),)
+        return _describe_poll_result(outcome.result)
     assert current is not None, "a counted poll is either open or has an outcome"
     if current.enact_at_ms is not None:
-        return make_phrase("Passed; takes effect on {moment}.", moment=current.enact_at_ms)
+        return make_phrase("Passed; takes effect on {time:datetime}.", time=current.enact_at_ms)
     if current.is_reopened and not poll.is_reopened:
-        return make_phrase("Quorum not reached: the poll is reopened until {moment}.", moment=current.closes_at_ms)
+        return make_phrase("Quorum not reached: the poll is reopened until {time:datetime}.", time=current.closes_at_ms)
     if current.is_extended and not poll.is_extended:
-        return make_phrase("The result changed late: the poll is extended until {moment}.", moment=current.closes_at_ms)
-    return make_phrase("Interim count; the poll stays open until {moment}.", moment=current.closes_at_ms)
+        return make_phrase(
+            "The result changed late: the poll is extended until {time:datetime}.", time=current.closes_at_ms
+        )
+    return make_phrase("Interim count; the poll stays open until {time:datetime}.", time=current.closes_at_ms)
 
 
-def _describe_poll_result(result: PollResult) -> str:
+def _describe_poll_result(result: PollResult) -> Phrase:
     return {
-        PollResult.PASSED: _("Passed."),
-        PollResult.REJECTED: _("Not passed."),
-        PollResult.NO_QUORUM: _("Not passed: the quorum was missed twice."),
-        PollResult.VOID: _("Passed, but it can no longer take effect."),
+        PollResult.PASSED: make_phrase("Passed."),
+        PollResult.REJECTED: make_phrase("Not passed."),
+        PollResult.NO_QUORUM: make_phrase("Not passed: the quorum was missed twice."),
+        PollResult.VOID: make_phrase("Passed, but it can no longer take effect."),
     }[result]
 
 
@@ -161,10 +155,10 @@ def _iter_policy_changes(before: CoopState, after: CoopState) -> Iterator[BlockC
             f"{_capitalize(labels.get_parameter_label(name))}: "
             f"{labels.format_policy_value(name, current.value)}{suffix}"
         )
-        yield BlockChange("value", (labels.ensure_period(text),))
+        yield BlockChange("policy", make_phrase("{text}", text=labels.ensure_period(text)))
     for decision, rule in after.charter.items():
         if rule != before.charter[decision]:
-            text = labels.serialize_rule(rule)["text"]
+            text = labels.serialize_rule(rule).text
             yield BlockChange(
                 "rule", make_phrase("Rule for '{decision}' decisions: {rule}.", decision=decision, rule=text)
             )
@@ -179,9 +173,12 @@ def _iter_membership_changes(before: CoopState, after: CoopState) -> Iterator[Bl
         if previous is entry:
             continue
         if previous is None:
-            sponsor = () if entry.sponsor is None else make_phrase(", invited by {member}", member=entry.sponsor)
-            suffix = make_phrase(" as a non-voting associate.") if entry.status == ASSOCIATE else (".",)
-            yield BlockChange("joined", (*make_phrase("{member} joins", member=member_id), *sponsor, *suffix))
+            inviter = "" if entry.sponsor is None else make_phrase(", invited by {member}", member=entry.sponsor)
+            ending = make_phrase(" as a non-voting associate.") if entry.status == ASSOCIATE else "."
+            yield BlockChange(
+                "joined",
+                make_phrase("{member} joins{inviter}{ending}", member=member_id, inviter=inviter, ending=ending),
+            )
         else:
             for phrase in _describe_member_change(previous, entry):
                 yield BlockChange("member", phrase)
@@ -210,7 +207,9 @@ def _describe_member_change(previous: MemberEntry, entry: MemberEntry) -> Iterat
             EXPELLED: make_phrase("{member} is expelled.", member=member_id),
         }[entry.status]
     if entry.suspended_until_ms > previous.suspended_until_ms:
-        yield make_phrase("{member} is suspended until {moment}.", member=member_id, moment=entry.suspended_until_ms)
+        yield make_phrase(
+            "{member} is suspended until {time:datetime}.", member=member_id, time=entry.suspended_until_ms
+        )
     elif previous.suspended_until_ms and not entry.suspended_until_ms and entry.is_current:
         yield make_phrase("{member} is no longer suspended.", member=member_id)
     if entry.key != previous.key:
@@ -232,13 +231,13 @@ def _iter_attestations(before: CoopState, after: CoopState) -> Iterator[BlockCha
         for attestation in attestations:
             if attestation not in before.attested.get((subject_id, criterion), ()):
                 text = make_phrase(
-                    "{member} attests that {other} meets '{criterion}', valid until {moment}.",
+                    "{member} attests that {other} meets '{criterion}', valid until {time:datetime}.",
                     member=attestation.attester_id,
                     other=subject_id,
                     criterion=criterion,
-                    moment=attestation.until_ms,
+                    time=attestation.until_ms,
                 )
-                yield BlockChange("vouched", text)
+                yield BlockChange("attested", text)
 
 
 # Offices
@@ -250,7 +249,7 @@ def _iter_office_changes(before: CoopState, after: CoopState) -> Iterator[BlockC
         for member_id in sorted(current.keys() - previous.keys()):
             until_ms = current[member_id]
             text = make_phrase(
-                "{member} takes office: {name}, until {moment}.", member=member_id, name=name, moment=until_ms
+                "{member} takes office: {name}, until {time:datetime}.", member=member_id, name=name, time=until_ms
             )
             yield BlockChange("office", text)
         for member_id in sorted(previous.keys() - current.keys()):

@@ -2,42 +2,43 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
 from coopnode.common import i18n
+from coopnode.common.i18n import Message
 from coopnode.common.money import format_minor
-from coopnode.common.schemas import Json
+from coopnode.governance.schemas import ProposalEffectSchema, TallySchema, VotingRuleSchema
 from coopnode.protocol.crypto import signing
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.charter import DAY_MS, SECOND_MS, VotingRule
 from coopnode.protocol.governance.parameters import CRITERION_PREFIX, PolicyValue
 from coopnode.protocol.governance.polls import PollTally
-from coopnode.protocol.governance.simplex import quorum_size
 from coopnode.protocol.governance.tally import CountResult
 
 _ = i18n._
 ngettext = i18n.ngettext
-moment = i18n.format_datetime
 NameResolver = Callable[[bytes], str]
-_PLACEHOLDER = re.compile(r"{(\w+)}")
-Phrase = tuple[str | bytes | int, ...]
-"""A sentence with deferred parts: bytes are member IDs, and ints are Unix timestamps in ms."""
+Phrase = Callable[[NameResolver], Message]
+"""A message whose member names are filled in when it is displayed, because names can change."""
 
 RANKED_BALLOT_WEIGHT = 100_000
 """Initial weight of a ranked ballot; see protocol/spec/voting.md."""
 _MINUTE_MS, _HOUR_MS = 60 * SECOND_MS, 3_600 * SECOND_MS
 
 
-def make_phrase(text: str, /, **values: str | bytes | int | Phrase) -> Phrase:
-    """Translate `text` and fill its `{name}` placeholders with text, member IDs, timestamps or phrases."""
-    parts: list[str | bytes | int] = []
-    for index, part in enumerate(_PLACEHOLDER.split(_(text))):
-        value = values[part] if index % 2 else part
-        parts += value if isinstance(value, tuple) else [value]
-    return tuple(item for item in parts if item != "")
+def make_phrase(text: str, /, **values: str | bytes | int | Callable[[NameResolver], str | Message]) -> Phrase:
+    """Return a phrase for the message ID `text`. Bytes are member IDs, and callables are evaluated on display."""
+
+    def build_message(get_name: NameResolver) -> Message:
+        resolved = {
+            name: get_name(value) if isinstance(value, bytes) else value(get_name) if callable(value) else value
+            for name, value in values.items()
+        }
+        return Message(text, **resolved)
+
+    return build_message
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,28 +46,20 @@ class PhraseRenderer:
     """Renders phrases using the members' current names."""
 
     get_name: NameResolver
-    format_time: Callable[[int], str] = moment
+    format_message: Callable[[Message], str] = Message.translate
 
     def render(self, phrase: Phrase) -> str:
         """Return the phrase as text."""
-        return "".join(map(self._render_part, phrase))
+        return self.format_message(phrase(self.get_name))
 
-    def get_sorted_names(self, members: Iterable[bytes]) -> list[str]:
+    def get_sorted_names(self, members: Iterable[bytes]) -> tuple[str, ...]:
         """Return the members' names in alphabetical order."""
-        return sorted(map(self.get_name, members), key=str.casefold)
-
-    def _render_part(self, part: str | bytes | int) -> str:
-        if isinstance(part, str):
-            return part
-        return self.get_name(part) if isinstance(part, bytes) else self.format_time(part)
+        return tuple(sorted(map(self.get_name, members), key=str.casefold))
 
 
-def join_members(members: Iterable[bytes]) -> Phrase:
-    """Return a phrase that renders as "Anna, Bert, Carl"."""
-    parts: list[bytes | str] = []
-    for member_id in members:
-        parts += [member_id, ", "]
-    return tuple(parts[:-1])
+def join_members(members: Sequence[bytes]) -> Callable[[NameResolver], str]:
+    """Return a phrase value that renders as "Anna, Bert, Carl"."""
+    return lambda get_name: ", ".join(map(get_name, members))
 
 
 def get_parameter_label(name: str) -> str:
@@ -121,8 +114,8 @@ def format_policy_value(name: str, value: PolicyValue) -> str:
     return i18n.format_integer(value)
 
 
-def serialize_rule(rule: VotingRule) -> Json:
-    """Return a decision rule as JSON, including a description."""
+def serialize_rule(rule: VotingRule) -> VotingRuleSchema:
+    """Return a voting rule with its description."""
     threshold = (
         _("more than half of the yes and no votes")
         if rule.threshold_bp == 5_000
@@ -137,24 +130,19 @@ def serialize_rule(rule: VotingRule) -> Json:
         if rule.timelock_ms
         else _("takes effect immediately"),
     ]
-    return {
-        "notice_ms": rule.notice_ms,
-        "window_ms": rule.window_ms,
-        "quorum_bp": rule.quorum_bp,
-        "threshold_bp": rule.threshold_bp,
-        "timelock_ms": rule.timelock_ms,
-        "text": "; ".join(parts),
-    }
+    return VotingRuleSchema(
+        notice_ms=rule.notice_ms,
+        window_ms=rule.window_ms,
+        quorum_bp=rule.quorum_bp,
+        threshold_bp=rule.threshold_bp,
+        timelock_ms=rule.timelock_ms,
+        text="; ".join(parts),
+    )
 
 
-def serialize_teller_quorum(tellers: int) -> Json:
-    """Return how many tellers are needed to finalize a block and how many may be faulty."""
-    return {"tellers": tellers, "quorum": quorum_size(tellers), "may_be_away": tellers - quorum_size(tellers)}
-
-
-def serialize_effect(fields: Mapping[str, Any], get_name: NameResolver) -> Json:
+def serialize_effect(fields: Mapping[str, Any], get_name: NameResolver) -> ProposalEffectSchema:
     """Return the kind and description of a proposal's effect."""
-    return {"what": fields["kind"], "text": PhraseRenderer(get_name).render(describe_effect(fields))}
+    return ProposalEffectSchema(kind=fields["kind"], text=describe_effect(fields)(get_name).translate())
 
 
 def describe_effect(fields: Mapping[str, Any]) -> Phrase:
@@ -180,7 +168,7 @@ def describe_effect(fields: Mapping[str, Any]) -> Phrase:
         case "set_by_median":
             return make_phrase("sets {name} to the median of all ballots", name=get_parameter_label(fields["name"]))
         case "set_rule":
-            text = serialize_rule(VotingRule(*fields["rule"]))["text"]
+            text = serialize_rule(VotingRule(*fields["rule"])).text
             return make_phrase(
                 "changes the rule for '{decision}' decisions: {rule}",
                 decision=fields["decision"],
@@ -207,10 +195,12 @@ def describe_effect(fields: Mapping[str, Any]) -> Phrase:
         case "appeal":
             return make_phrase("overturns an expulsion")
         case "rekey":
-            number = format_key_fingerprint(fields["statement"])
-            return make_phrase("gives {member} a new key with fingerprint {number}", member=member, number=number)
+            fingerprint = format_key_fingerprint(fields["statement"])
+            return make_phrase(
+                "gives {member} a new key with fingerprint {fingerprint}", member=member, fingerprint=fingerprint
+            )
         case _other:
-            return make_phrase("has an effect that this version does not support: {what}", what=kind)
+            return make_phrase("has an effect that this version does not support: {kind}", kind=kind)
 
 
 def format_key_fingerprint(statement: bytes) -> str:
@@ -256,20 +246,18 @@ def format_result(count: CountResult, proposal: Mapping[str, Any]) -> str:
     options: Sequence[str] = proposal["options"]
     parts = []
     if count.rounds:
-        kind, _target, chosen, figures = count.rounds[0]
+        kind, _target, chosen, totals = count.rounds[0]
         if kind == "votes":
-            parts.append(
-                _("{yes} yes, {no} no", yes=i18n.format_integer(figures[0]), no=i18n.format_integer(figures[1]))
-            )
+            parts.append(_("{yes} yes, {no} no", yes=i18n.format_integer(totals[0]), no=i18n.format_integer(totals[1])))
         elif kind == "median":
-            below, same, above = map(i18n.format_integer, figures)
+            below, same, above = map(i18n.format_integer, totals)
             median = format_policy_value(proposal["effect"].get("name", ""), chosen[0])
             text = _("median {median}: {below} below, {same} equal, {above} above")
             parts.append(text.format(median=median, below=below, same=same, above=above))
         else:
             # Ranked ballots have fractional weights, but all are whole in the first round.
             unit = RANKED_BALLOT_WEIGHT if kind == "first" else 1
-            ranked = sorted(zip(figures, options, strict=False), key=lambda item: -item[0])
+            ranked = sorted(zip(totals, options, strict=False), key=lambda item: -item[0])
             listing = ", ".join(f"{option} {i18n.format_integer(votes // unit)}" for votes, option in ranked)
             labels = {"approvals": _("approvals"), "scores": _("points"), "first": _("first choices")}
             parts.append(f"{labels.get(kind, kind)}: {listing}")
@@ -285,7 +273,7 @@ def format_turnout(voters: int, eligible: int, quorum: int) -> str:
     """Describe the turnout and whether the quorum is reached."""
     missing = quorum - voters
     voted = _(
-        "{voters} of {entitled} voted", voters=i18n.format_integer(voters), entitled=i18n.format_integer(eligible)
+        "{voters} of {eligible} voted", voters=i18n.format_integer(voters), eligible=i18n.format_integer(eligible)
     )
     if missing > 0:
         more = _("{number} more needed for the quorum of {quorum}")
@@ -293,19 +281,19 @@ def format_turnout(voters: int, eligible: int, quorum: int) -> str:
     return f"{voted}; {_('quorum of {quorum} reached', quorum=i18n.format_integer(quorum))}"
 
 
-def serialize_tally(tally: PollTally, proposal: Mapping[str, Any]) -> Json:
-    """Return a tally as JSON: turnout, leading options and counting rounds."""
+def serialize_tally(tally: PollTally, proposal: Mapping[str, Any]) -> TallySchema:
+    """Return a tally with its turnout, leading options and counting rounds."""
     count, options = tally.count, proposal["options"]
-    return {
-        "entitled": tally.eligible_count,
-        "voters": count.voters,
-        "abstain": count.abstain,
-        "quorum": tally.quorum,
-        "reached": tally.has_quorum,
-        "carried": tally.is_passed,
-        "doubled": tally.equivocator_count,
-        "chosen": [options[item] if options else item for item in count.chosen],
-        "rounds": [list(item) for item in count.rounds],
-        "text": format_result(count, proposal),
-        "turnout": format_turnout(count.voters, tally.eligible_count, tally.quorum),
-    }
+    return TallySchema(
+        eligible=tally.eligible_count,
+        voters=count.voters,
+        abstentions=count.abstain,
+        quorum=tally.quorum,
+        has_quorum=tally.has_quorum,
+        passed=tally.is_passed,
+        conflicting_ballots=tally.equivocator_count,
+        chosen=tuple(options[item] if options else item for item in count.chosen),
+        rounds=count.rounds,
+        text=format_result(count, proposal),
+        turnout=format_turnout(count.voters, tally.eligible_count, tally.quorum),
+    )

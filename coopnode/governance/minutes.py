@@ -12,11 +12,11 @@ from weakref import WeakKeyDictionary
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common import i18n
-from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.governance import labels
 from coopnode.governance.block_summary import BlockChange, summarize_block
-from coopnode.governance.labels import PhraseRenderer
+from coopnode.governance.labels import NameResolver, PhraseRenderer
+from coopnode.governance.schemas import MinutesBlockSchema, MinutesEntrySchema, TallySchema
 from coopnode.protocol.governance import block_validation, blocks, polls, statements
 from coopnode.protocol.governance.actions.context import BlockContext
 from coopnode.protocol.governance.blocks import Block, FinalityCertificate
@@ -36,7 +36,7 @@ class BlockSummary:
     slot: int
     block_id: bytes
     time_ms: int
-    term: int
+    teller_epoch: int
     leader: bytes | None
     """The member that proposed the block; None for genesis."""
     signers: tuple[bytes, ...]
@@ -129,36 +129,40 @@ def replay_certificate(
 # Rendering
 
 
-def serialize_block(summary: BlockSummary, renderer: PhraseRenderer, *, all_voters: bool = True) -> Json:
-    """Return a block as JSON. Long voter lists are omitted unless `all_voters` is set."""
-    return {
-        "page": summary.slot,
-        "id": summary.block_id.hex(),
-        "time_ms": summary.time_ms,
-        "term": summary.term,
-        "secretary": None if summary.leader is None else summary.leader.hex(),
-        "secretary_name": None if summary.leader is None else renderer.get_name(summary.leader),
-        "signed_by": [renderer.get_name(teller) for teller in summary.signers],
-        "entries": [_serialize_change(change, renderer, all_voters=all_voters) for change in summary.changes],
-    }
-
-
-def _serialize_change(change: BlockChange, renderer: PhraseRenderer, *, all_voters: bool) -> Json:
-    poll, count = change.poll, change.count
-    result: Json = {
-        "what": change.kind,
-        "text": renderer.render(change.phrase),
-        "poll": None if poll is None else poll.poll_id.hex(),
-        "title": None if poll is None else poll.proposal.fields["title"],
-    }
-    if poll is None or count is None:
-        return result
-    result["tally"] = labels.serialize_tally(
-        polls.PollTally(count, len(poll.voters), poll.quorum),
-        labels.with_candidate_names(poll.proposal.fields, renderer.get_name),
+def serialize_block(summary: BlockSummary, renderer: PhraseRenderer, *, all_voters: bool = True) -> MinutesBlockSchema:
+    """Render a block. Long voter lists are omitted unless `all_voters` is set."""
+    return MinutesBlockSchema(
+        block=summary.slot,
+        id=summary.block_id.hex(),
+        time_ms=summary.time_ms,
+        teller_epoch=summary.teller_epoch,
+        leader=None if summary.leader is None else summary.leader.hex(),
+        leader_name=None if summary.leader is None else renderer.get_name(summary.leader),
+        signed_by=tuple(map(renderer.get_name, summary.signers)),
+        entries=tuple(_serialize_change(change, renderer, all_voters=all_voters) for change in summary.changes),
     )
-    if all_voters or len(poll.voters) <= MAX_LISTED_VOTERS:
-        voted = frozenset(change.voted)
-        result["voted"] = renderer.get_sorted_names(voted)
-        result["absent"] = renderer.get_sorted_names(voter for voter in poll.voters if voter not in voted)
-    return result
+
+
+def serialize_recorded_tally(change: BlockChange, get_name: NameResolver) -> TallySchema | None:
+    """Return the tally that a change records, if any."""
+    if change.poll is None or change.count is None:
+        return None
+    tally = polls.PollTally(change.count, len(change.poll.voters), change.poll.quorum)
+    return labels.serialize_tally(tally, labels.with_candidate_names(change.poll.proposal.fields, get_name))
+
+
+def _serialize_change(change: BlockChange, renderer: PhraseRenderer, *, all_voters: bool) -> MinutesEntrySchema:
+    poll, voted, absent = change.poll, None, None
+    if poll is not None and change.count is not None and (all_voters or len(poll.voters) <= MAX_LISTED_VOTERS):
+        voter_ids = frozenset(change.voted)
+        voted = renderer.get_sorted_names(voter_ids)
+        absent = renderer.get_sorted_names(voter for voter in poll.voters if voter not in voter_ids)
+    return MinutesEntrySchema(
+        kind=change.kind,
+        text=renderer.render(change.phrase),
+        poll=None if poll is None else poll.poll_id.hex(),
+        title=None if poll is None else poll.proposal.fields["title"],
+        tally=serialize_recorded_tally(change, renderer.get_name),
+        voted=voted,
+        absent=absent,
+    )

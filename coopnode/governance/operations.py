@@ -1,63 +1,57 @@
-"""Operations to propose, second, vote on, comment on and list decisions."""
+"""Operations on proposals, ballots, policy and the minutes."""
 
 from __future__ import annotations
 
-from typing import Any
+from msgspec.structs import asdict
 
+from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
-from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import LegacyOperation
-from coopnode.governance import ballot_status, calendar, labels, minutes, parsing, proposal_builder, service
-from coopnode.governance.service import ProposalDraft
+from coopnode.core.rpc import mutation, query
+from coopnode.governance import audit, ballot_status, calendar, labels, minutes, parsing, proposal_builder, service
+from coopnode.governance.rpc_schemas import (
+    CastBallot,
+    CastBallotResult,
+    CommentOnProposal,
+    ConcludeProposal,
+    CreateProposal,
+    ExportVoteCalendar,
+    GetMinutes,
+    GetPolicyParameter,
+    GetProposal,
+    ListPolicy,
+    ListProposals,
+    MinutesVerification,
+    MinutesView,
+    PolicyList,
+    PolicyParameterView,
+    ProposalList,
+    ProposalView,
+    RecordedTally,
+    SecondProposal,
+    VerifyMinutes,
+    VoteCalendar,
+)
 from coopnode.governance.views import GovernanceView
-from coopnode.protocol.governance.polls import PollTally
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.storage import Transaction
 
+MAX_BLOCKS = 1_000
 
-def create_proposal(
-    tx: Transaction,
-    context: NodeContext,
-    *,
-    title: str,
-    text: str = "",
-    effect: Json | None = None,
-    method: str = "",
-    options: list[str] | None = None,
-    seats: int = 0,
-    window_ms: int = 0,
-    hidden: bool = False,
-    review_ms: int = 0,
-) -> tuple[Json, PostCommit]:
-    """Create a proposal. `effect` may refer to members by name or ID; omitted fields are derived from it."""
-    requested = {
-        "effect": proposal_builder.build_effect(tx, context, effect or {"kind": "resolve"}),
-        "options": options or [],
-        "method": method,
-        "seats": seats,
-    }
-    fields = proposal_builder.apply_proposal_defaults(tx, context, requested)
-    draft = ProposalDraft(
-        title=title,
-        text=text,
-        effect=fields["effect"],
-        method=fields["method"],
-        options=tuple(fields["options"]),
-        seats=fields["seats"],
-        window_ms=window_ms,
-        is_hidden=hidden,
-        review_ms=review_ms,
-    )
-    proposal, post_commit = service.submit_proposal(tx, context, draft)
+# Proposals
+
+
+def create_proposal(tx: Transaction, context: NodeContext, request: CreateProposal) -> tuple[ProposalView, PostCommit]:
+    """Submit a proposal."""
+    proposal, post_commit = service.submit_proposal(tx, context, proposal_builder.build_draft(tx, context, request))
     post_commit.merge(context.process_pending(tx))
     return serialize_proposal(tx, context, proposal), post_commit
 
 
-def second_proposal(tx: Transaction, context: NodeContext, *, proposal: str) -> tuple[Json, PostCommit]:
+def second_proposal(tx: Transaction, context: NodeContext, request: SecondProposal) -> tuple[ProposalView, PostCommit]:
     """Second a proposal so that it goes to a vote."""
-    statement = find_proposal(tx, context, proposal)
+    statement = find_proposal(tx, context, request.proposal)
     if statement.member_id == context.member_id:
         raise NodeError("You cannot second your own proposal.")
     if GovernanceView(tx, context).get_state(statement.statement_id) != "proposed":
@@ -67,91 +61,73 @@ def second_proposal(tx: Transaction, context: NodeContext, *, proposal: str) -> 
     return serialize_proposal(tx, context, statement), post_commit
 
 
-def cast_ballot(
-    tx: Transaction, context: NodeContext, *, proposal: str, choice: Any, why: str = ""
-) -> tuple[Json, PostCommit]:
+def cast_ballot(tx: Transaction, context: NodeContext, request: CastBallot) -> tuple[CastBallotResult, PostCommit]:
     """Cast or change this member's ballot. A string choice is parsed as user input."""
-    statement = find_proposal(tx, context, proposal)
+    statement = find_proposal(tx, context, request.proposal)
     poll = context.require_membership().roster.polls.get(statement.statement_id)
     if poll is None:
-        state = GovernanceView(tx, context).get_state(statement.statement_id)
-        raise NodeError(
-            "Voting has not started yet. Run `coopnode vote show` to see why."
-            if state == "proposed"
-            else "Voting has ended. Run `coopnode vote show` to see the result."
-        )
-    fields = GovernanceView(tx, context).get_fields(poll.proposal)
+        if GovernanceView(tx, context).get_state(statement.statement_id) == "proposed":
+            raise NodeError("Voting has not started yet. Run `coopnode vote show` to see why.")
+        raise NodeError("Voting has ended. Run `coopnode vote show` to see the result.")
+    fields, choice = GovernanceView(tx, context).get_fields(poll.proposal), request.choice
     if isinstance(choice, str):
         choice = parsing.parse_choice(choice, fields["method"], fields["options"], fields["effect"].get("name", ""))
-    ballot, post_commit = service.cast_ballot(tx, context, poll, choice, why)
-    ballot_info = {"ballot": ballot.statement_id.hex(), "choice": choice, "said": labels.format_choice(choice, fields)}
-    return serialize_proposal(tx, context, statement) | ballot_info, post_commit
+    _ballot, post_commit = service.cast_ballot(tx, context, poll, choice, request.reason)
+    proposal = serialize_proposal(tx, context, statement)
+    return CastBallotResult(**asdict(proposal), choice_text=labels.format_choice(choice, fields)), post_commit
 
 
-def comment_on_proposal(tx: Transaction, context: NodeContext, *, proposal: str, text: str) -> tuple[Json, PostCommit]:
+def comment_on_proposal(
+    tx: Transaction, context: NodeContext, request: CommentOnProposal
+) -> tuple[ProposalView, PostCommit]:
     """Comment on a proposal."""
-    statement = find_proposal(tx, context, proposal)
-    post_commit = service.add_comment(tx, context, statement.statement_id, text)
+    statement = find_proposal(tx, context, request.proposal)
+    post_commit = service.add_comment(tx, context, statement.statement_id, request.text)
     return serialize_proposal(tx, context, statement), post_commit
 
 
-def conclude_proposal(tx: Transaction, context: NodeContext, *, proposal: str, text: str) -> tuple[Json, PostCommit]:
+def conclude_proposal(
+    tx: Transaction, context: NodeContext, request: ConcludeProposal
+) -> tuple[ProposalView, PostCommit]:
     """Publish the proposer's statement on the outcome of a vote."""
-    statement = find_proposal(tx, context, proposal)
-    post_commit = service.publish_outcome(tx, context, statement, text)
+    statement = find_proposal(tx, context, request.proposal)
+    post_commit = service.publish_outcome(tx, context, statement, request.text)
     return serialize_proposal(tx, context, statement), post_commit
 
 
-def show_proposal(tx: Transaction, context: NodeContext, *, proposal: str) -> tuple[Json, PostCommit]:
-    """Return a proposal with its ballots, comments, finalized tally and this member's ballot receipt."""
-    return serialize_proposal(tx, context, find_proposal(tx, context, proposal)), PostCommit()
+def get_proposal(tx: Transaction, context: NodeContext, request: GetProposal) -> ProposalView:
+    """Return a proposal with its ballots, comments, latest finalized tally and the status of this member's ballot."""
+    return serialize_proposal(tx, context, find_proposal(tx, context, request.proposal))
 
 
-def list_proposals(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
+def list_proposals(tx: Transaction, context: NodeContext, request: ListProposals) -> ProposalList:
     """List all proposals and those awaiting this member's ballot."""
     governance = GovernanceView(tx, context)
-    return {"proposals": governance.list_polls(), "waiting_for_you": governance.list_awaiting_ballot()}, PostCommit()
+    return ProposalList(governance.list_polls(), governance.list_awaiting_ballot())
 
 
-def export_vote_calendar(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
+def export_vote_calendar(tx: Transaction, context: NodeContext, request: ExportVoteCalendar) -> VoteCalendar:
     """Return all voting dates as iCalendar, with reminders for polls in which this member has not voted."""
-    governance = GovernanceView(tx, context)
-    missing = {poll["id"] for poll in governance.list_awaiting_ballot()}
-    name = context.require_membership().roster.name
-    return {
-        "calendar": calendar.render_feed(name, governance.list_polls(), context.env.now_ms(), missing)
-    }, PostCommit()
+    governance, now_ms = GovernanceView(tx, context), context.env.now_ms()
+    polls, awaiting_ids = governance.list_polls(), {poll.id for poll in governance.list_awaiting_ballot()}
+    text = calendar.render_feed(context.require_membership().roster.name, polls, now_ms, awaiting_ids)
+    return VoteCalendar(text, event_count=len(list(calendar.iter_events(polls, now_ms))))
 
 
-def serialize_proposal(tx: Transaction, context: NodeContext, proposal: SignedStatement) -> Json:
-    """Return a proposal as this node's operator sees it.
-
-    Adds `receipt`, `counted` (the latest finalized tally) and `may_appeal` (a pending expulsion of this member).
-    """
-    governance = GovernanceView(tx, context)
-    details = governance.serialize_detail(proposal)
-    details["receipt"] = ballot_status.get_ballot_status(tx, context, proposal.statement_id)
-    poll = context.require_membership().roster.polls.get(proposal.statement_id)
-    details["may_appeal"] = (
-        poll is not None and poll.enact_at_ms is not None and _is_expulsion_of(poll.effect, context.member_id)
+def serialize_proposal(tx: Transaction, context: NodeContext, proposal: SignedStatement) -> ProposalView:
+    """Return a proposal as this node's operator sees it."""
+    governance, poll_id, last_count = GovernanceView(tx, context), proposal.statement_id, None
+    if last_tally := minutes.find_last_tally(minutes.get_minutes_cache(context).get_blocks(tx, context), poll_id):
+        block, change = last_tally
+        tally = minutes.serialize_recorded_tally(change, governance.get_member_name)
+        assert tally is not None, "this change is a tally"
+        last_count = RecordedTally(block.slot, block.time_ms, tally)
+    return ProposalView(
+        **asdict(governance.serialize_detail(proposal)),
+        own_ballot=ballot_status.get_ballot_status(tx, context, poll_id),
+        can_appeal=poll_id in proposal_builder.list_own_expulsions(context),
+        last_count=last_count,
     )
-    details["counted"] = None
-    last_count = minutes.find_last_tally(
-        minutes.get_minutes_cache(context).get_blocks(tx, context), proposal.statement_id
-    )
-    if last_count is not None:
-        block, change = last_count
-        assert change.poll is not None, "a tally always belongs to a poll"
-        assert change.count is not None, "this change is a tally"
-        tally = PollTally(change.count, len(change.poll.voters), change.poll.quorum)
-        details["counted"] = {"page": block.slot, "time_ms": block.time_ms} | labels.serialize_tally(
-            tally, governance.get_fields(proposal)
-        )
-    return details
-
-
-def _is_expulsion_of(effect: Json, member_id: bytes) -> bool:
-    return bool(effect["kind"] == "expel" and effect["member"] == member_id)
 
 
 def find_proposal(tx: Transaction, context: NodeContext, text: str) -> SignedStatement:
@@ -173,13 +149,64 @@ def find_proposal(tx: Transaction, context: NodeContext, text: str) -> SignedSta
     return matches[0]
 
 
+# Policy
+
+
+def list_policy(tx: Transaction, context: NodeContext, request: ListPolicy) -> PolicyList:
+    """Return the policy parameters and voting rules."""
+    governance = GovernanceView(tx, context)
+    return PolicyList(governance.list_policy(), governance.list_charter_rules())
+
+
+def get_policy_parameter(tx: Transaction, context: NodeContext, request: GetPolicyParameter) -> PolicyParameterView:
+    """Return a policy parameter with its history and the rule for changing it."""
+    governance = GovernanceView(tx, context)
+    parameter = governance.get_policy_parameter(proposal_builder.resolve_parameter_name(context, request.name))
+    if parameter is None:
+        raise NotFoundError("Unknown policy parameter '{name}'. Run `coopnode policy` to list them.", name=request.name)
+    rule = next((rule for rule in governance.list_charter_rules() if rule.decision == parameter.decision), None)
+    return PolicyParameterView(**asdict(parameter), rule=rule)
+
+
+# Minutes
+
+
+def get_minutes(tx: Transaction, context: NodeContext, request: GetMinutes) -> MinutesView:
+    """Return the latest matching blocks, or a single block."""
+    cache, catalog = minutes.get_minutes_cache(context), CatalogReader(tx, context)
+    blocks = cache.get_blocks(tx, context)
+    renderer = labels.PhraseRenderer(lambda member_id: cache.get_member_name(catalog, member_id))
+    if request.block is not None:
+        blocks = [block for block in blocks if block.slot == request.block]
+        if not blocks:
+            raise NotFoundError(
+                "Block {block} does not exist. Run `coopnode minutes` to see the latest blocks.", block=request.block
+            )
+    matching = [block for block in blocks if block.slot >= request.since_block and block.time_ms >= request.since_ms]
+    latest = matching[-max(1, min(request.limit, MAX_BLOCKS)) :]
+    return MinutesView(
+        coop=context.require_membership().roster.name,
+        total=len(matching),
+        blocks=[minutes.serialize_block(block, renderer, all_voters=request.block is not None) for block in latest],
+    )
+
+
+def verify_minutes(tx: Transaction, context: NodeContext, request: VerifyMinutes) -> MinutesVerification:
+    """Verify the whole chain."""
+    return audit.audit_chain(tx, context).to_result()
+
+
 OPERATIONS = (
-    LegacyOperation("vote.propose", create_proposal),
-    LegacyOperation("vote.second", second_proposal),
-    LegacyOperation("vote.cast", cast_ballot),
-    LegacyOperation("vote.comment", comment_on_proposal),
-    LegacyOperation("vote.conclude", conclude_proposal),
-    LegacyOperation("vote.show", show_proposal, is_read_only=True),
-    LegacyOperation("vote.list", list_proposals, is_read_only=True),
-    LegacyOperation("vote.calendar", export_vote_calendar, is_read_only=True),
+    mutation(CreateProposal, create_proposal),
+    mutation(SecondProposal, second_proposal),
+    mutation(CastBallot, cast_ballot),
+    mutation(CommentOnProposal, comment_on_proposal),
+    mutation(ConcludeProposal, conclude_proposal),
+    query(GetProposal, get_proposal),
+    query(ListProposals, list_proposals),
+    query(ExportVoteCalendar, export_vote_calendar),
+    query(ListPolicy, list_policy),
+    query(GetPolicyParameter, get_policy_parameter),
+    query(GetMinutes, get_minutes),
+    query(VerifyMinutes, verify_minutes),
 )

@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
-from coopnode.common.schemas import Json
 from coopnode.core.membership import CoopMembership
 from coopnode.governance import labels
+from coopnode.governance.schemas import PolicyHistoryEntrySchema
 from coopnode.protocol.governance import parameters, statements
 from coopnode.protocol.governance.parameters import PolicyValue
 from coopnode.protocol.governance.polls import PollResult
 from coopnode.storage import Transaction
 
 
-def get_parameter_history(tx: Transaction, membership: CoopMembership, name: str) -> list[Json]:
+def get_parameter_history(
+    tx: Transaction, membership: CoopMembership, name: str
+) -> tuple[PolicyHistoryEntrySchema, ...]:
     """Return the values of a parameter since genesis, oldest first. Empty if it was never set."""
     initial = membership.genesis.policy.get(name)
     parameter = parameters.PARAMETERS.get(name)
@@ -30,14 +32,16 @@ def get_parameter_history(tx: Transaction, membership: CoopMembership, name: str
             if effect["kind"] in ("set_parameter", "set_by_median") and effect["name"] == name:
                 value = effect["value"] if effect["kind"] == "set_parameter" else outcome.chosen[0]
                 history.append(_build_entry(name, value, outcome.slot, outcome.time_ms, outcome.poll_id))
-    return history
+    return tuple(history)
 
 
-def _build_entry(name: str, value: PolicyValue, slot: int, since_ms: int, poll_id: bytes | None) -> Json:
-    return {
-        "value": value,
-        "text": labels.format_policy_value(name, value),
-        "page": slot,
-        "since_ms": since_ms,
-        "proposal": None if poll_id is None else poll_id.hex(),
-    }
+def _build_entry(
+    name: str, value: PolicyValue, slot: int, since_ms: int, poll_id: bytes | None
+) -> PolicyHistoryEntrySchema:
+    return PolicyHistoryEntrySchema(
+        value=value,
+        text=labels.format_policy_value(name, value),
+        block=slot,
+        since_ms=since_ms,
+        proposal=None if poll_id is None else poll_id.hex(),
+    )

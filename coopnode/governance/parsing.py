@@ -7,9 +7,10 @@ InvalidInputError; for example, a bare `2` for the fee could mean 2% or 0.02%.
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from coopnode.common.errors import InvalidInputError
+from coopnode.common.i18n import Message
 
 SECOND_MS = 1_000
 DAY_MS = 86_400 * SECOND_MS
@@ -51,6 +52,16 @@ def parse_percentage(text: str) -> int:
     return share_bp
 
 
+def parse_rule_changes(values: Mapping[str, str | None]) -> dict[str, int]:
+    """Parse the non-empty parts of a voting rule: {"notice": "1s"} becomes {"notice_ms": 1000}."""
+    durations = {
+        f"{name}_ms": parse_duration(text) for name in ("notice", "window", "timelock") if (text := values.get(name))
+    }
+    return durations | {
+        f"{name}_bp": parse_percentage(text) for name in ("quorum", "threshold") if (text := values.get(name))
+    }
+
+
 def parse_policy_value(name: str, text: str) -> int | str:
     """Parse a policy parameter according to its unit suffix (`_bp` or `_ms`)."""
     stripped = text.strip()
@@ -60,7 +71,7 @@ def parse_policy_value(name: str, text: str) -> int | str:
             return int(match[1])
         if stripped.endswith("%"):
             return parse_percentage(stripped)
-        problem = "is ambiguous" if re.fullmatch(r"[0-9.,]+", stripped) else "is not a percentage"
+        problem = Message("is ambiguous") if re.fullmatch(r"[0-9.,]+", stripped) else Message("is not a percentage")
         raise InvalidInputError(
             "'{text}' {reason}: use a percentage such as 1.5% or basis points such as 150bp.", text=text, reason=problem
         )
@@ -94,7 +105,7 @@ def parse_choice(text: str, method: str, options: Sequence[str], name: str = "")
         parts = stripped.split()
     chosen = [parse_option(part, options) for part in parts if part]
     if len(set(chosen)) < len(chosen) or not chosen:
-        raise InvalidInputError("List each option once, {method}.", method=_format_example(method, options))
+        raise InvalidInputError("List each option once, {example}.", example=_format_example(method, options))
     return chosen if method == "ranked" else sorted(chosen)
 
 
@@ -110,12 +121,12 @@ def parse_option(text: str, options: Sequence[str]) -> int:
     if len(prefix_matches) == 1:
         return prefix_matches[0]
     listing = ", ".join(f"{number} {label}" for number, label in enumerate(options, 1))
-    problem = "matches several options" if prefix_matches or exact else "is not one of the options"
+    problem = Message("matches several options") if prefix_matches or exact else Message("is not one of the options")
     raise InvalidInputError(
-        "'{text}' {reason}: {listing}. Enter the name or the number.",
+        "'{text}' {reason}: {options}. Enter the name or the number.",
         text=text.strip(),
         reason=problem,
-        listing=listing,
+        options=listing,
     )
 
 
@@ -127,25 +138,26 @@ def _parse_scores(text: str, options: Sequence[str]) -> list[int]:
         match = re.match(r"(.+?)\s*[=:]\s*([0-9]+)(?:\s*[,;]\s*|\s+|$)", rest)
         if match is None or int(match[2]) > MAX_SCORE:
             raise InvalidInputError(
-                "'{rest}' is not a valid score: give each option 0 to 5 points, {score}.",
-                rest=rest,
-                score=_format_example("score", options),
+                "'{text}' is not a valid score: give each option 0 to 5 points, {example}.",
+                text=rest,
+                example=_format_example("score", options),
             )
         index = parse_option(match[1], options)
         if index in scores:
-            raise InvalidInputError("'{options}' is scored twice: list each option once.", options=options[index])
+            raise InvalidInputError("'{option}' is scored twice: list each option once.", option=options[index])
         scores[index] = int(match[2])
         rest = rest[match.end() :]
     if not scores:
-        raise InvalidInputError("Give points from 0 to 5, {score}.", score=_format_example("score", options))
+        raise InvalidInputError("Give points from 0 to 5, {example}.", example=_format_example("score", options))
     return [scores.get(index, 0) for index in range(len(options))]
 
 
-def _format_example(method: str, options: Sequence[str]) -> str:
+def _format_example(method: str, options: Sequence[str]) -> Message:
     """Return an example ballot for error messages."""
     sample = [*options[:2]]
     if method in ("score", "star"):
-        return "such as '" + ", ".join(f"{label}={points}" for label, points in zip(sample, (5, 2), strict=False)) + "'"
+        scores = (f"{label}={points}" for label, points in zip(sample, (5, 2), strict=False))
+        return Message("such as '{ballot}'", ballot=", ".join(scores))
     if method == "ranked":
-        return "best first, such as '" + " > ".join(sample) + "'"
-    return "such as '" + ", ".join(sample) + "'"
+        return Message("best first, such as '{ballot}'", ballot=" > ".join(sample))
+    return Message("such as '{ballot}'", ballot=", ".join(sample))

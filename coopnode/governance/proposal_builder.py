@@ -6,18 +6,20 @@ median. Nothing is signed here.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from dataclasses import replace
 from typing import Any
+
+import msgspec
 
 from coopnode.catalog import member_names
 from coopnode.catalog.member_names import MemberNames
 from coopnode.catalog.queries import CatalogReader
-from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
-from coopnode.common.schemas import Json
+from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.governance import labels, parsing
+from coopnode.governance.rpc_schemas import CreateProposal, ElectEffect, MedianEffect, ProposalEffect
+from coopnode.governance.service import ProposalDraft
 from coopnode.protocol.governance import effects, parameters, statements
 from coopnode.protocol.governance.parameters import CRITERION_PREFIX, PARAMETERS
 from coopnode.protocol.governance.statements import SignedStatement
@@ -70,9 +72,32 @@ def get_pending_applications(tx: Transaction) -> list[SignedStatement]:
     )
 
 
-def build_effect(tx: Transaction, context: NodeContext, requested: Json) -> dict[str, Any]:
-    """Return an effect in protocol form (protocol/spec/voting.md). Raises InvalidInputError or NotFoundError."""
-    effect = dict(requested)
+def build_draft(tx: Transaction, context: NodeContext, request: CreateProposal) -> ProposalDraft:
+    """Return the proposal to sign, deriving omitted fields from its effect. Raises NodeError."""
+    effect = _build_effect(tx, context, request.effect)
+    method, options, seats = request.method, request.options, request.seats
+    if isinstance(request.effect, ElectEffect):
+        names = MemberNames(CatalogReader(tx, context), context.require_membership().roster)
+        options = tuple(_truncate_option(names.get_name(candidate)) for candidate in effect["candidates"])
+        method, seats = method or "ranked", seats or _default_seats(context, effect)
+    if not method:
+        method = effects.MEDIAN if isinstance(request.effect, MedianEffect) else "approval" if options else "yes_no"
+    return ProposalDraft(
+        title=request.title,
+        text=request.text,
+        effect=effect,
+        method=method,
+        options=options,
+        seats=seats or 1,
+        window_ms=request.window_ms,
+        is_hidden=request.hidden,
+        review_ms=request.review_ms,
+    )
+
+
+def _build_effect(tx: Transaction, context: NodeContext, requested: ProposalEffect) -> dict[str, Any]:
+    """Return an effect in protocol form (protocol/spec/voting.md)."""
+    effect: dict[str, Any] = msgspec.to_builtins(requested)
     try:
         if effect["kind"] == "rekey" and "member" not in effect:
             effect["member"], effect["statement"] = _resolve_key_claim(context, effect["statement"])
@@ -85,7 +110,7 @@ def build_effect(tx: Transaction, context: NodeContext, requested: Json) -> dict
         if effect["kind"] == "appeal":
             effect["poll"] = _find_own_expulsion(context) if "poll" not in effect else bytes.fromhex(effect["poll"])
         if effect["kind"] in ("set_parameter", "set_by_median"):
-            effect["name"] = _resolve_parameter_name(context, effect["name"])
+            effect["name"] = resolve_parameter_name(context, effect["name"])
         if effect["kind"] == "set_parameter" and isinstance(effect["value"], str):
             effect["value"] = _parse_parameter_value(effect["name"], effect["value"])
         if effect["kind"] == "set_parameter":
@@ -97,28 +122,11 @@ def build_effect(tx: Transaction, context: NodeContext, requested: Json) -> dict
             effect["rule"] = replace(current_rule, **effect["rule"]).to_row()  # unspecified fields keep their values
         if isinstance(effect.get("statement"), str):
             effect["statement"] = bytes.fromhex(effect["statement"])
-    except (TypeError, ValueError, KeyError, AttributeError) as error:
+    except (ValueError, KeyError) as error:
         raise InvalidInputError(
             "Invalid proposal effect. See the API reference for the supported effects and their fields."
         ) from error
     return effect
-
-
-def apply_proposal_defaults(tx: Transaction, context: NodeContext, requested: Json) -> Json:
-    """Return the proposal's fields, deriving omitted ones from its effect."""
-    proposal = dict(requested)
-    effect_kind, fields = proposal["effect"]["kind"], proposal["effect"]
-    if effect_kind == "elect":
-        member_names = MemberNames(CatalogReader(tx, context), context.require_membership().roster)
-        proposal["options"] = [_truncate_option(member_names.get_name(candidate)) for candidate in fields["candidates"]]
-        proposal["method"] = proposal["method"] or "ranked"
-        proposal["seats"] = proposal["seats"] or _default_seats(context, fields)
-    if not proposal["method"]:
-        proposal["method"] = (
-            "number" if effect_kind == "set_by_median" else "approval" if proposal["options"] else "yes_no"
-        )
-    proposal["seats"] = proposal["seats"] or 1
-    return proposal
 
 
 def _default_seats(context: NodeContext, fields: dict[str, Any]) -> int:
@@ -139,9 +147,9 @@ def _resolve_application(tx: Transaction, text: str) -> bytes:
     return next(application.signed.to_bytes() for application in pending if application.member_id == applicant)
 
 
-def _resolve_key_claim(context: NodeContext, line: str) -> tuple[bytes, bytes]:
+def _resolve_key_claim(context: NodeContext, text: str) -> tuple[bytes, bytes]:
     """Return the member ID and identity statement of a key claim. Raises NodeError or InvalidInputError."""
-    claim = keystore.parse_claim(line)
+    claim = keystore.parse_claim(text)
     for entry in context.require_membership().roster.members.values():
         if entry.identity_id == claim.prev and entry.is_current:
             return entry.member_id, claim.signed.to_bytes()
@@ -151,16 +159,22 @@ def _resolve_key_claim(context: NodeContext, line: str) -> tuple[bytes, bytes]:
     )
 
 
+def list_own_expulsions(context: NodeContext) -> list[bytes]:
+    """Return the IDs of the passed polls to expel this member that are not yet in effect, and so can be appealed."""
+    return [
+        poll.poll_id
+        for poll in context.require_membership().roster.polls.values()
+        if poll.effect["kind"] == "expel"
+        and poll.effect["member"] == context.member_id
+        and poll.enact_at_ms is not None
+    ]
+
+
 def _find_own_expulsion(context: NodeContext) -> bytes:
-    """Return the ID of the passed poll to expel this member that is not yet in force."""
-    for poll in context.require_membership().roster.polls.values():
-        if (
-            poll.effect["kind"] == "expel"
-            and poll.effect["member"] == context.member_id
-            and poll.enact_at_ms is not None
-        ):
-            return poll.poll_id
-    raise NodeError("There is nothing to appeal: no vote has decided to expel you.")
+    poll_ids = list_own_expulsions(context)
+    if not poll_ids:
+        raise NodeError("There is nothing to appeal: no vote has decided to expel you.")
+    return poll_ids[0]
 
 
 def _find_sole_office(context: NodeContext, member_id: bytes) -> str:
@@ -168,15 +182,18 @@ def _find_sole_office(context: NodeContext, member_id: bytes) -> str:
     roster = context.require_membership().roster
     offices = [name for name, holders in roster.offices.items() if member_id in dict(holders)]
     offices += [effects.TELLERS_OFFICE] if member_id in roster.elected else []
-    if len(offices) != 1:
-        problem = f"holds {len(offices)} offices: specify which one" if offices else "holds no office"
+    if not offices:
+        raise InvalidInputError("This member holds no office. Run `coopnode coop tellers` to see the officeholders.")
+    if len(offices) > 1:
         raise InvalidInputError(
-            "This member {reason}. Run `coopnode coop tellers` to see the officeholders.", reason=problem
+            "This member holds {count} offices: specify which one. Run `coopnode coop tellers` to see the "
+            "officeholders.",
+            count=len(offices),
         )
     return offices[0]
 
 
-def _resolve_parameter_name(context: NodeContext, text: str) -> str:
+def resolve_parameter_name(context: NodeContext, text: str) -> str:
     """Return a policy parameter's full name: `fee_bp` for "fee", `criterion_local` for "local"."""
     normalized = text.strip().lower().replace(" ", "_").replace("-", "_")
     parameter_names = [*PARAMETERS, *context.require_membership().roster.policy_entries]
@@ -217,8 +234,8 @@ def _resolve_candidate(tx: Transaction, context: NodeContext, text: str) -> byte
     member_id = resolve_member(tx, context, text)
     if not context.require_membership().roster.is_active(member_id):
         raise InvalidInputError(
-            "{tx} currently has no voting rights and cannot hold an office.",
-            tx=get_display_name(tx, context, member_id),
+            "{name} currently has no voting rights and cannot hold an office.",
+            name=get_display_name(tx, context, member_id),
         )
     return member_id
 
@@ -226,12 +243,3 @@ def _resolve_candidate(tx: Transaction, context: NodeContext, text: str) -> byte
 def _truncate_option(name: str) -> str:
     """Truncate a name to the option size limit at a character boundary."""
     return name.encode()[:MAX_OPTION_BYTES].decode(errors="ignore")
-
-
-def find_policy_parameter(context: NodeContext, policy: Iterable[Json], text: str) -> Json:
-    """Return the policy parameter that `text` refers to. Raises NotFoundError."""
-    name = _resolve_parameter_name(context, text)
-    for parameter in policy:
-        if parameter["name"] == name:
-            return parameter
-    raise NotFoundError("Unknown policy parameter '{text}'. Run `coopnode policy` to list them.", text=text)

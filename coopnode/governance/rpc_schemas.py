@@ -6,6 +6,336 @@ from msgspec import Struct
 
 from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.common.rpc import RpcRequest
+from coopnode.governance.parsing import BallotChoice
+from coopnode.governance.schemas import (
+    CharterRuleSchema,
+    MinutesBlockSchema,
+    PolicyHistoryResponse,
+    PolicyParameterSchema,
+    ProposalDetailSchema,
+    ProposalSchema,
+    TallySchema,
+)
+
+# Proposal effects, as entered by a user. Members are given by name or ID. See protocol/spec/voting.md.
+
+
+class BaseEffect(Struct, frozen=True, tag_field="kind", omit_defaults=True, forbid_unknown_fields=True):
+    """What a proposal does if it passes."""
+
+
+class ResolveEffect(BaseEffect, frozen=True, tag="resolve"):
+    """Adopt a resolution, which has no automatic effect."""
+
+
+class SetPolicyEffect(BaseEffect, frozen=True, tag="set_parameter"):
+    """Set a policy parameter. A string is parsed according to the parameter's unit."""
+
+    name: str
+    value: int | str
+
+
+class MedianEffect(BaseEffect, frozen=True, tag="set_by_median"):
+    """Set a numeric policy parameter to the median of all ballots."""
+
+    name: str
+
+
+class RuleChanges(Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True):
+    """Changes to a voting rule. None keeps the current value."""
+
+    notice_ms: int | None = None
+    window_ms: int | None = None
+    quorum_bp: int | None = None
+    threshold_bp: int | None = None
+    timelock_ms: int | None = None
+
+
+class RuleEffect(BaseEffect, frozen=True, tag="set_rule"):
+    """Change the voting rule for a decision class."""
+
+    decision: str
+    rule: RuleChanges | list[int]
+    """The changes, or the whole rule in protocol form."""
+
+
+class ElectEffect(BaseEffect, frozen=True, tag="elect"):
+    """Fill an office."""
+
+    office: str
+    candidates: list[str]
+    term_ms: int
+
+
+class RecallEffect(BaseEffect, frozen=True, tag="recall"):
+    """Remove a member from an office, by default the only one that they hold."""
+
+    member: str
+    office: str | None = None
+
+
+class SpendEffect(BaseEffect, frozen=True, tag="spend"):
+    """Authorize an expense."""
+
+    amount_minor: int
+    currency: str
+    to: str
+
+
+class AdmitEffect(BaseEffect, frozen=True, tag="admit"):
+    """Admit an applicant."""
+
+    application: str
+    """The applicant's name or ID."""
+
+
+class SuspendEffect(BaseEffect, frozen=True, tag="suspend"):
+    """Suspend a member."""
+
+    member: str
+    for_ms: int
+
+
+class ExpelEffect(BaseEffect, frozen=True, tag="expel"):
+    """Expel a member."""
+
+    member: str
+
+
+class AppealEffect(BaseEffect, frozen=True, tag="appeal"):
+    """Overturn an expulsion, by default this member's own."""
+
+    poll: str | None = None
+
+
+class ReinstateEffect(BaseEffect, frozen=True, tag="reinstate"):
+    """Make a suspended, associate or former member a full member."""
+
+    member: str
+
+
+class RekeyEffect(BaseEffect, frozen=True, tag="rekey"):
+    """Assign a new key to a member."""
+
+    statement: str
+    """A key claim or, if `member` is given, an identity statement in hex."""
+    member: str | None = None
+
+
+ProposalEffect = (
+    ResolveEffect
+    | SetPolicyEffect
+    | MedianEffect
+    | RuleEffect
+    | ElectEffect
+    | RecallEffect
+    | SpendEffect
+    | AdmitEffect
+    | SuspendEffect
+    | ExpelEffect
+    | AppealEffect
+    | ReinstateEffect
+    | RekeyEffect
+)
+
+# Proposals
+
+
+class BallotStatus(Struct):
+    """The status of this member's ballot in a poll."""
+
+    can_vote: bool
+    has_voted: bool
+    ballot: str | None
+    """The ID of the latest ballot."""
+    choice: BallotChoice | None
+    block: int | None
+    """The block that counted the ballot."""
+    text: str
+
+
+class RecordedTally(Struct):
+    """A tally and the finalized block that records it."""
+
+    block: int
+    time_ms: int
+    tally: TallySchema
+
+
+class ProposalView(ProposalDetailSchema, frozen=True, kw_only=True):
+    """A proposal as this node's operator sees it."""
+
+    own_ballot: BallotStatus
+    can_appeal: bool
+    """Whether it has decided to expel this member and is not yet in effect."""
+    last_count: RecordedTally | None
+
+
+class CreateProposal(RpcRequest[ProposalView], tag="vote.propose"):
+    """Submit a proposal. The method, options and seats are derived from the effect if omitted."""
+
+    title: str
+    text: str = ""
+    effect: ProposalEffect = ResolveEffect()
+    method: str = ""
+    options: tuple[str, ...] = ()
+    seats: int = 0
+    window_ms: int = 0
+    """The voting period, if longer than the rule requires."""
+    hidden: bool = False
+    """Whether results stay hidden until the poll closes."""
+    review_ms: int = 0
+    """When the decision should be reviewed; 0 if unspecified."""
+
+
+class GetProposal(RpcRequest[ProposalView], tag="vote.show"):
+    """Return a proposal. Here and below, `proposal` is a prefix of its ID."""
+
+    proposal: str
+
+
+class SecondProposal(RpcRequest[ProposalView], tag="vote.second"):
+    """Second a proposal so that it goes to a vote."""
+
+    proposal: str
+
+
+class CastBallotResult(ProposalView, frozen=True, kw_only=True):
+    """A proposal after this member has voted on it."""
+
+    choice_text: str
+
+
+class CastBallot(RpcRequest[CastBallotResult], tag="vote.cast"):
+    """Cast or change this member's ballot."""
+
+    proposal: str
+    choice: BallotChoice
+    """A string is parsed as user input."""
+    reason: str = ""
+
+
+class CommentOnProposal(RpcRequest[ProposalView], tag="vote.comment"):
+    """Comment on a proposal."""
+
+    proposal: str
+    text: str
+
+
+class ConcludeProposal(RpcRequest[ProposalView], tag="vote.conclude"):
+    """Publish the proposer's summary of the outcome."""
+
+    proposal: str
+    text: str
+
+
+class ProposalList(Struct):
+    """All proposals, and the open polls in which this member has not voted."""
+
+    proposals: list[ProposalSchema]
+    awaiting_ballot: list[ProposalSchema]
+
+
+class ListProposals(RpcRequest[ProposalList], tag="vote.list"):
+    """List all proposals."""
+
+
+class VoteCalendar(Struct):
+    """Voting dates in iCalendar format."""
+
+    calendar: str
+    event_count: int
+
+
+class ExportVoteCalendar(RpcRequest[VoteCalendar], tag="vote.calendar"):
+    """Return all voting dates, with reminders for polls in which this member has not voted."""
+
+
+# Policy
+
+
+class PolicyList(Struct):
+    """The policy parameters and the voting rule for each decision class."""
+
+    policy: tuple[PolicyParameterSchema, ...]
+    charter: tuple[CharterRuleSchema, ...]
+
+
+class ListPolicy(RpcRequest[PolicyList], tag="policy.list"):
+    """List the policy parameters and voting rules."""
+
+
+class PolicyParameterView(PolicyHistoryResponse, frozen=True, kw_only=True):
+    """A policy parameter with its history and the rule for changing it."""
+
+    rule: CharterRuleSchema | None
+
+
+class GetPolicyParameter(RpcRequest[PolicyParameterView], tag="policy.show"):
+    """Return a policy parameter. Its name may omit the unit suffix."""
+
+    name: str
+
+
+# Minutes
+
+
+class MinutesView(Struct):
+    """Blocks of the minutes, oldest first."""
+
+    coop: str
+    total: int
+    """The number of matching blocks, before the limit is applied."""
+    blocks: list[MinutesBlockSchema]
+
+
+class GetMinutes(RpcRequest[MinutesView], tag="minutes.show"):
+    """Return the latest `limit` blocks since a block and time, or a single `block` with all its voters."""
+
+    is_long_running = True
+
+    since_block: int = 0
+    since_ms: int = 0
+    limit: int = 20
+    block: int | None = None
+
+
+class AuditFault(Struct):
+    """A problem found by verifying the minutes."""
+
+    block: int
+    reason: str
+    """A rejection reason code, or `state_mismatch` if the chain does not lead to the node's state."""
+    detail: str
+
+
+class UnverifiedTally(Struct):
+    """A closing tally that was accepted as signed because its ballots are unavailable."""
+
+    block: int
+    poll: str
+    ballots_hash: str
+
+
+class MinutesVerification(Struct):
+    """What was and was not verified."""
+
+    is_valid: bool
+    text: str
+    block_count: int
+    last_block: int
+    recounted: int
+    """The number of tallies recomputed from their ballots."""
+    unverified: list[UnverifiedTally]
+    unverified_interim_counts: int
+    faults: list[AuditFault]
+
+
+class VerifyMinutes(RpcRequest[MinutesVerification], tag="minutes.verify"):
+    """Verify all blocks, signatures and tallies. A running node first fetches missing ballots."""
+
+    is_long_running = True
+
 
 # Brands
 

@@ -5,7 +5,7 @@ Members vote through their own node, not through this API.
 
 from __future__ import annotations
 
-from typing import Annotated, Any, Literal
+from typing import Annotated, Literal
 
 from msgspec import Meta
 
@@ -24,9 +24,11 @@ from coopnode.common.schemas import (
 )
 
 PolicyValueField = int | str
+TallyRound = tuple[str, tuple[int, ...], tuple[int, ...], tuple[int, ...]]
 ProposalStateName = Literal[
-    "proposed", "notice", "open", "counting", "carried", "enacted", "rejected", "no_quorum", "void"
+    "proposed", "notice", "open", "counting", "passed", "enacted", "rejected", "no_quorum", "void"
 ]
+MembershipStatusName = Literal["active", "newcomer", "associate", "dormant", "suspended", "left", "expelled"]
 
 
 class MinutesRequest(ApiRequest, frozen=True, kw_only=True):
@@ -39,29 +41,32 @@ class MinutesRequest(ApiRequest, frozen=True, kw_only=True):
 class ProposalEffectSchema(ApiResponse, frozen=True, kw_only=True):
     """What happens if a proposal passes."""
 
-    what: Annotated[str, describe_field("Effect kind, as defined in protocol/spec/voting.md.")]
+    kind: Annotated[str, describe_field("Effect kind, as defined in protocol/spec/voting.md.")]
     text: Annotated[str, describe_field("Description that completes a sentence starting with 'it'.")]
 
 
-class TallySchema(ApiResponse, frozen=True, kw_only=True):
+class TallySchema(ApiResponse, frozen=True, kw_only=True, omit_defaults=True):
     """A vote count. While the result is hidden, only turnout is reported."""
 
-    entitled: Count
+    eligible: Count
     voters: Count
     quorum: int | None = None
     turnout: str = ""
     text: Annotated[str, describe_field("Human-readable result.")] = ""
-    abstain: int | None = None
-    doubled: Annotated[int | None, describe_field("Number of voters whose conflicting ballots were discarded.")] = None
-    reached: Annotated[bool | None, describe_field("Whether the quorum was reached.")] = None
-    carried: bool | None = None
+    abstentions: int | None = None
+    conflicting_ballots: Annotated[
+        int | None, describe_field("Number of voters whose conflicting ballots were discarded.")
+    ] = None
+    has_quorum: bool | None = None
+    passed: bool | None = None
     chosen: Annotated[
-        tuple[PolicyValueField, ...], describe_field("Winning options in order, or the median for a numeric poll.")
-    ] = ()
+        tuple[PolicyValueField, ...] | None,
+        describe_field("Winning options in order, or the median for a numeric poll."),
+    ] = None
     rounds: Annotated[
-        tuple[tuple[Any, ...], ...],
-        describe_field("[word, options, chosen, figures], as defined in protocol/spec/voting.md."),
-    ] = ()
+        tuple[TallyRound, ...] | None,
+        describe_field("[kind, options, chosen, totals], as defined in protocol/spec/voting.md."),
+    ] = None
 
 
 class ProposalSchema(ApiResponse, frozen=True, kw_only=True):
@@ -83,8 +88,8 @@ class ProposalSchema(ApiResponse, frozen=True, kw_only=True):
     opens_ms: int | None
     closes_ms: int | None
     enact_ms: int | None
-    page: Annotated[int | None, describe_field("Number of the block that records the result.")]
-    official: Annotated[bool, describe_field("Whether the result is finalized.")]
+    block: Annotated[int | None, describe_field("Number of the block that records the result.")]
+    is_final: Annotated[bool, describe_field("Whether the result is finalized.")]
     tally: TallySchema | None
 
 
@@ -117,7 +122,7 @@ class BallotSchema(ApiResponse, frozen=True, kw_only=True):
     member: MemberId
     name: str
     choice: str
-    why: str
+    reason: str
 
 
 class ProposalCommentSchema(ApiResponse, frozen=True, kw_only=True):
@@ -129,50 +134,55 @@ class ProposalCommentSchema(ApiResponse, frozen=True, kw_only=True):
     updated_at_ms: TimestampMs
 
 
-class MinutesEntrySchema(ApiResponse, frozen=True, kw_only=True):
+class MinutesEntrySchema(ApiResponse, frozen=True, kw_only=True, omit_defaults=True):
     """One entry in the minutes."""
 
-    what: Annotated[str, describe_field("Machine-readable kind: opened, counted, enacted, value, joined and so on.")]
+    kind: Annotated[str, describe_field("Machine-readable kind: opened, counted, enacted, policy, joined and so on.")]
     text: str
     poll: HexHash | None
     title: str | None
     tally: TallySchema | None = None
-    voted: tuple[str, ...] = ()
-    absent: tuple[str, ...] = ()
+    voted: tuple[str, ...] | None = None
+    absent: tuple[str, ...] | None = None
 
 
 class DatedMinutesEntrySchema(MinutesEntrySchema, frozen=True, kw_only=True):
     """A minutes entry with its block number and time."""
 
-    page: int
+    block: int
     time_ms: TimestampMs
 
 
-class ProposalDetailResponse(ProposalSchema, frozen=True, kw_only=True):
-    """A proposal with its ballots, comments and minutes."""
+class ProposalDetailSchema(ProposalSchema, frozen=True, kw_only=True):
+    """A proposal with its text, ballots and comments."""
 
     text: str
     options: tuple[str, ...]
     seats: int
     rule: Annotated[VotingRuleSchema | None, describe_field("Null once the poll has ended.")]
-    reach: Annotated[tuple[int, ...] | None, describe_field("Minimum and maximum value allowed on a ballot.")]
-    seconds: Annotated[tuple[str, ...], describe_field("Members who seconded the proposal.")]
-    seconds_needed: int
+    allowed_range: Annotated[tuple[int, ...] | None, describe_field("Minimum and maximum value allowed on a ballot.")]
+    seconders: Annotated[tuple[str, ...], describe_field("Members who seconded the proposal.")]
+    required_seconders: int
     ballots: tuple[BallotSchema, ...]
     comments: tuple[ProposalCommentSchema, ...]
     outcome: Annotated[ProposalCommentSchema | None, describe_field("The proposer's outcome statement.")]
+
+
+class ProposalDetailResponse(ProposalDetailSchema, frozen=True, kw_only=True):
+    """A proposal with its ballots, comments and minutes."""
+
     minutes: tuple[DatedMinutesEntrySchema, ...]
 
 
 class MinutesBlockSchema(ApiResponse, frozen=True, kw_only=True):
     """One block, rendered as minutes."""
 
-    page: int
+    block: int
     id: HexHash
     time_ms: TimestampMs
-    term: int
-    secretary: MemberId | None
-    secretary_name: str | None
+    teller_epoch: int
+    leader: Annotated[MemberId | None, describe_field("The teller that proposed the block; null for the charter.")]
+    leader_name: str | None
     signed_by: tuple[str, ...]
     entries: tuple[MinutesEntrySchema, ...]
 
@@ -180,7 +190,7 @@ class MinutesBlockSchema(ApiResponse, frozen=True, kw_only=True):
 class MinutesResponse(PaginatedResponse, frozen=True, kw_only=True):
     """The minutes, newest block first."""
 
-    pages: tuple[MinutesBlockSchema, ...]
+    blocks: tuple[MinutesBlockSchema, ...]
 
 
 class PolicyParameterSchema(ApiResponse, frozen=True, kw_only=True):
@@ -189,16 +199,16 @@ class PolicyParameterSchema(ApiResponse, frozen=True, kw_only=True):
     name: str
     value: PolicyValueField | None
     text: str
-    meaning: str
+    description: str
     decision: Annotated[str, describe_field("The decision class that sets it.")]
-    reach: Annotated[
+    allowed_range: Annotated[
         tuple[int, ...] | None, describe_field("Minimum and maximum value reachable in a single decision.")
     ]
     bounds: Annotated[tuple[int, ...] | None, describe_field("Absolute minimum and maximum value.")]
-    reach_text: tuple[str, ...] | None
+    allowed_range_text: tuple[str, ...] | None
     bounds_text: tuple[str, ...] | None
-    words: Annotated[tuple[str, ...], describe_field("Allowed text values; empty if unrestricted.")]
-    page: Annotated[int | None, describe_field("Number of the block that set the value; null if the default applies.")]
+    choices: Annotated[tuple[str, ...], describe_field("Allowed text values; empty if unrestricted.")]
+    block: Annotated[int | None, describe_field("Number of the block that set the value; null if the default applies.")]
     since_ms: int | None
 
 
@@ -207,7 +217,7 @@ class PolicyHistoryEntrySchema(ApiResponse, frozen=True, kw_only=True):
 
     value: PolicyValueField
     text: str
-    page: int
+    block: int
     since_ms: TimestampMs
     proposal: Annotated[HexHash | None, describe_field("The proposal that set the value; null if the charter did.")]
 
@@ -235,9 +245,9 @@ class MembershipSchema(ApiResponse, frozen=True, kw_only=True):
 
     member: MemberId
     name: str
-    status: Literal["active", "newcomer", "associate", "dormant", "suspended", "left", "expelled"]
+    status: MembershipStatusName
     since_ms: TimestampMs
-    sponsor_name: Annotated[str | None, describe_field("The inviting member; null for a founder.")]
+    invited_by: Annotated[str | None, describe_field("The inviting member; null for a founder.")]
     absent_since_ms: int | None
     votes_from_ms: int | None
     suspended_until_ms: int | None
@@ -258,14 +268,6 @@ class TellerSchema(ApiResponse, frozen=True, kw_only=True):
     elected: bool
 
 
-class TellerQuorumSchema(ApiResponse, frozen=True, kw_only=True):
-    """The number of tellers, the signatures required, and how many tellers may be offline."""
-
-    tellers: int
-    quorum: int
-    may_be_away: int
-
-
 class OfficeHolderSchema(ApiResponse, frozen=True, kw_only=True):
     """An office holder."""
 
@@ -277,9 +279,10 @@ class OfficeHolderSchema(ApiResponse, frozen=True, kw_only=True):
 class TellersResponse(ApiResponse, frozen=True, kw_only=True):
     """The current tellers and office holders."""
 
-    term: int
+    teller_epoch: int
     elected_until_ms: Annotated[int | None, describe_field("End of the elected tellers' term.")]
     warning: Annotated[str | None, describe_field("Set if the term ends soon and no election is in progress.")]
-    needed: TellerQuorumSchema
+    quorum: Annotated[int, describe_field("Number of tellers that must sign a block.")]
+    max_offline: Annotated[int, describe_field("Number of tellers that can be offline without stalling decisions.")]
     tellers: tuple[TellerSchema, ...]
     offices: dict[str, tuple[OfficeHolderSchema, ...]]

@@ -65,8 +65,9 @@ def submit_proposal(tx: Transaction, context: NodeContext, draft: ProposalDraft)
     try:
         voting.create_poll(proposal, replace(membership.roster, time_ms=now_ms))
     except ProtocolError as error:  # the rollback discards the signed statement
-        message = f"This proposal cannot be put to a vote: {error.detail}."
-        raise InvalidInputError(message, code=error.reason.value) from error
+        raise InvalidInputError(
+            "This proposal cannot be put to a vote: {detail}.", detail=error.detail, code=error.reason.value
+        ) from error
     return proposal, PostCommit(own_items=[item])
 
 
@@ -77,11 +78,12 @@ def require_voting_rights(context: NodeContext) -> None:
     if entry is None or entry.is_active or not entry.is_current:
         return  # non-members are reported elsewhere
     if entry.suspended_until_ms:
-        until = labels.moment(entry.suspended_until_ms)
-        raise NodeError("You are suspended until {moment} and cannot vote.", moment=until)
+        raise NodeError("You are suspended until {time:datetime} and cannot vote.", time=entry.suspended_until_ms)
     if entry.status == NEWCOMER:
-        from_ms = labels.moment(state.get_voting_start_ms(entry))
-        raise NodeError("As a new member, you can vote from {moment}. You can already comment.", moment=from_ms)
+        raise NodeError(
+            "As a new member, you can vote from {time:datetime}. You can already comment.",
+            time=state.get_voting_start_ms(entry),
+        )
     if entry.status == DORMANT:
         raise NodeError("Your membership is dormant due to inactivity. Run `coopnode coop reactivate` to vote again.")
     raise NodeError("You are a non-voting associate. Ask a member to propose full membership (`--reinstate`).")

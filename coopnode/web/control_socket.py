@@ -29,6 +29,7 @@ from coopnode.common.schemas import Json
 from coopnode.governance import audit
 from coopnode.governance.members import founding
 from coopnode.governance.members.rpc_schemas import CreatedInvitation, CreateInvitation, JoinCoop, JoinResult
+from coopnode.governance.rpc_schemas import MinutesVerification, VerifyMinutes
 from coopnode.inventory.feeds.rpc_schemas import AcceptFeedChanges, AddFeed, FeedView, ReportFeedSale, RunFeed
 from coopnode.inventory.feeds.run_log import FeedRunResult, FeedTrigger
 from coopnode.inventory.rpc_schemas import BarcodeSuggestion, LookUpBarcode
@@ -105,6 +106,7 @@ class ControlServer:
             # Governance
             JoinCoop: self._join_coop,
             CreateInvitation: self._create_invitation,
+            VerifyMinutes: self._verify_minutes,
             # Feeds
             AddFeed: self._add_feed,
             RunFeed: self._run_feed,
@@ -124,9 +126,7 @@ class ControlServer:
             StopNode: self._request_stop,
             RestartNode: self._request_restart,
         }
-        self._handlers: dict[str, Callable[..., Awaitable[Json]]] = {
-            "minutes.verify": self._verify_chain,
-        }
+        self._handlers: dict[str, Callable[..., Awaitable[Json]]] = {}
 
     async def start(self, data_dir: DataDirectory) -> None:
         """Start listening and record the socket's location in the data directory."""
@@ -280,7 +280,7 @@ class ControlServer:
     async def _accept_feed_changes(self, request: AcceptFeedChanges) -> FeedRunResult:
         return await self._node.feeds.run(request.name, FeedTrigger.MANUAL, accept=True)
 
-    async def _verify_chain(self) -> Json:
+    async def _verify_minutes(self, request: VerifyMinutes) -> MinutesVerification:
         """Verify the chain. If ballots are missing, fetch them from other nodes and verify again."""
         node = self._node
         report = await node.read(audit.audit_chain, node.context)
@@ -288,7 +288,7 @@ class ControlServer:
             await fetch_ballots(node, node.forwarder, poll_id, root)
         if report.unverified:
             report = await node.read(audit.audit_chain, node.context)
-        return report.to_json()
+        return report.to_result()
 
     async def _invite_tenant(self, request: InviteTenant) -> TenantInvitation:
         urls = dict.fromkeys([*self._node.contact_urls, self._node.local_url])

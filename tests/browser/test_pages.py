@@ -18,7 +18,7 @@ import pytest
 from playwright.async_api import Browser, Page, ViewportSize, expect
 
 from coopnode.common.i18n import LANGUAGES
-from coopnode.governance import operations as governance_operations
+from coopnode.governance.rpc_schemas import CreateProposal
 from coopnode.inventory.feeds.rpc_schemas import AddFeed
 from coopnode.inventory.feeds.run_log import FeedTrigger
 from coopnode.protocol.catalog import records
@@ -187,7 +187,7 @@ async def test_member_proposes_and_votes(page: Page, shop: RunningNode, peer_nod
     await expect(page.get_by_role("heading", level=1)).to_have_text("A stand at the fair?")
     await expect(page.get_by_text("Proposal submitted. It is now visible to the other members.")).to_be_visible()
 
-    poll = await shop.perform(governance_operations.create_proposal, title="A van?", window_ms=3_600_000)
+    poll = await shop.perform(rpc(CreateProposal), title="A van?", window_ms=3_600_000)
     await wait_until_poll_opens(shop, f"/votes/{poll['id']}")
     await page.get_by_role("link", name="My shop").click()
     await page.get_by_role("link", name="Vote on “A van?”").click()
@@ -202,7 +202,7 @@ async def all_page_paths(shop: RunningNode) -> dict[str, str]:
     """Return one path for each kind of page, keyed by screenshot name."""
     me = shop.node.context.member_id.hex()
     poll = await shop.perform(
-        governance_operations.create_proposal,
+        rpc(CreateProposal),
         title="Where to meet?",
         options=["Mill", "Shop"],
         method="ranked",

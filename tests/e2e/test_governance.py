@@ -30,7 +30,7 @@ def pass_proposal(shops: list[ShopProcess], choice: Any = "yes", **draft: Any) -
     poll = open_proposal(shops[0], shops, **draft)
     for shop in shops:
         shop.rpc("vote.cast", proposal=poll, choice=choice)
-    wait_for_proposal_state(shops, poll, "enacted", "carried")
+    wait_for_proposal_state(shops, poll, "enacted", "passed")
     return poll
 
 
@@ -51,7 +51,7 @@ def test_governance_survives_crashes_and_partition(network: ProxyNetwork, start_
     wait_for_same_state(shops)
     ids = {shop.home.name: shop.rpc("status")["member"] for shop in shops}
     tellers = shops[0].rpc("coop.tellers")
-    assert (len(tellers["tellers"]), tellers["needed"]["quorum"]) == (7, 5)
+    assert (len(tellers["tellers"]), tellers["quorum"]) == (7, 5)
 
     # Median vote on the fee: with eight values, the lower median wins on every node.
     poll = open_proposal(shops[0], shops, method="number", effect={"kind": "set_by_median", "name": "fee_bp"})
@@ -65,7 +65,7 @@ def test_governance_survives_crashes_and_partition(network: ProxyNetwork, start_
     pass_proposal(shops, effect={"kind": "set_rule", "decision": "expulsion", "rule": rule})
     accused, others = shops[7], shops[:7]
     expulsion = pass_proposal(others, effect={"kind": "expel", "member": ids["h"]})
-    wait_until(lambda: get_proposal_state(accused, expulsion) == "carried", "the accused to see the result")
+    wait_until(lambda: get_proposal_state(accused, expulsion) == "passed", "the accused to see the result")
     appeal = open_proposal(accused, shops, effect={"kind": "appeal", "poll": expulsion})
     for shop in others:
         shop.rpc("vote.cast", proposal=appeal, choice="yes")

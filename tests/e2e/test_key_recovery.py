@@ -39,7 +39,7 @@ def test_lost_member_is_recovered_by_rekey_vote(start_shop: Callable[[str], Shop
         assert [listing["sku"] for listing in new.rpc("stock.list")["listings"]] == ["1", "2"]
         wait_for_sync([new, *others])
         verification = new.rpc("minutes.verify")
-        assert (verification["sound"], verification["recounted"], verification["taken"]) == (True, 1, []), (
+        assert (verification["is_valid"], verification["recounted"], verification["unverified"]) == (True, 1, []), (
             "ballots must be fetched from peers"
         )
     finally:

@@ -60,7 +60,7 @@ def test_five_nodes_agree_on_catalogs_and_tally(start_shop: StartShop, tmp_path:
             ),  # type: ignore[misc]
             "the tallies to match",
         )
-        assert (tally["voters"], tally["abstain"], tally["entitled"]) == (5, 1, 5)
+        assert (tally["voters"], tally["abstentions"], tally["eligible"]) == (5, 1, 5)
     for shop in shops:
         shop.stop()
 

@@ -18,9 +18,9 @@ from typing import Any
 
 from coopnode.core import keystore
 from coopnode.core.publisher import PublisherPhase
-from coopnode.governance import operations as governance_operations
 from coopnode.governance.members import keys
 from coopnode.governance.members.rpc_schemas import RecoverKeys
+from coopnode.governance.rpc_schemas import GetProposal
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.node import backup
 from coopnode.node.operations import snapshot_database
@@ -251,8 +251,8 @@ class RestoreScenario:
 
     def count_voters(self, name: str, poll: str) -> int:
         """Return the number of voters in a finalized poll, or 0 if this node has not finalized it."""
-        proposal = self.net.run_operation(name, governance_operations.show_proposal, proposal=poll)
-        return int(proposal["tally"]["voters"]) if proposal["official"] else 0
+        proposal = self.net.run_operation(name, rpc(GetProposal), proposal=poll)
+        return int(proposal["tally"]["voters"]) if proposal["is_final"] else 0
 
     def get_order_messages(self, name: str, thread_id: str) -> Any:
         order = self.net.run_operation(name, order_operations.show_order, order=thread_id)

@@ -6,7 +6,7 @@ from collections import Counter
 from itertools import combinations
 from typing import Any
 
-from coopnode.governance import operations as governance_operations
+from coopnode.governance.rpc_schemas import CastBallot, CreateProposal, GetProposal
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.actions.members import is_equivocation
 from coopnode.protocol.governance.blocks import decode_certificate
@@ -14,6 +14,7 @@ from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.statements import ACCEPT, BLOCK, FINAL, SKIP, SignedStatement
 from coopnode.protocol.p2p.items import ItemKind
 from tests.support.members import InMemoryCoop
+from tests.support.rpc import rpc
 
 WINDOW_MS = 3_000
 
@@ -28,7 +29,7 @@ def advance_time(net: InMemoryCoop, seconds: int = 7) -> None:
 def open_poll(net: InMemoryCoop, by: str = "anna", /, **fields: Any) -> str:
     """Submit a proposal, wait until its poll opens and return the poll ID."""
     proposal = net.run_operation(
-        by, governance_operations.create_proposal, **{"title": "Open on Mondays?", "window_ms": WINDOW_MS, **fields}
+        by, rpc(CreateProposal), **{"title": "Open on Mondays?", "window_ms": WINDOW_MS, **fields}
     )
     advance_time(net, 1)
     poll: str = proposal["id"]
@@ -38,7 +39,7 @@ def open_poll(net: InMemoryCoop, by: str = "anna", /, **fields: Any) -> str:
 def cast_ballots(net: InMemoryCoop, poll: str, /, **choices: Any) -> None:
     """Cast ballots, given as member name to choice."""
     for name, choice in choices.items():
-        net.run_operation(name, governance_operations.cast_ballot, proposal=poll, choice=choice)
+        net.run_operation(name, rpc(CastBallot), proposal=poll, choice=choice)
 
 
 def run_poll(net: InMemoryCoop, choices: dict[str, Any], by: str = "anna", /, **fields: Any) -> str:
@@ -51,10 +52,8 @@ def run_poll(net: InMemoryCoop, choices: dict[str, Any], by: str = "anna", /, **
 
 def get_poll(net: InMemoryCoop, poll: str) -> dict[str, Any]:
     """Return the view of a poll, asserting that all online nodes agree on it."""
-    views = [
-        net.run_operation(name, governance_operations.show_proposal, proposal=poll) for name in net.get_online_names()
-    ]
-    compared_keys = ("state", "opens_ms", "closes_ms", "enact_ms", "page", "official", "tally")
+    views = [net.run_operation(name, rpc(GetProposal), proposal=poll) for name in net.get_online_names()]
+    compared_keys = ("state", "opens_ms", "closes_ms", "enact_ms", "block", "is_final", "tally")
     for view in views:
         assert [view[name] for name in compared_keys] == [views[0][name] for name in compared_keys]
     return dict(views[0])
@@ -64,7 +63,7 @@ def get_vote_counts(net: InMemoryCoop, poll: str) -> tuple[int, int, int]:
     """Return the provisional (yes, no, abstain) counts of a motion."""
     tally = get_poll(net, poll)["tally"]
     yes, no = tally["rounds"][0][3] if tally["rounds"] else (0, 0)
-    return yes, no, tally["abstain"]
+    return yes, no, tally["abstentions"]
 
 
 def partition_network(net: InMemoryCoop, *groups: str) -> None:

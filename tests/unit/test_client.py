@@ -27,8 +27,9 @@ from coopnode.client import (
     transport,
 )
 from coopnode.common.errors import NodeError
-from coopnode.governance import operations as governance_operations
+from coopnode.governance.rpc_schemas import CreateProposal
 from coopnode.web.api import endpoints
+from tests.support.rpc import rpc
 from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, running_node, stock_record
 
 T = TypeVar("T")
@@ -78,7 +79,7 @@ async def test_single_resources_are_fetched_by_id(node: RunningNode) -> None:
         assert (await call_client(node, lambda api, sku=sku: api.get_listing(status.member, sku))).sku == sku  # type: ignore[misc]
     assert (await call_client(node, lambda api: api.get_member(status.member))).name == "Anna"
     assert [member.name for member in await call_client(node, lambda api: list(api.list_members()))] == ["Anna"]
-    poll = await node.perform(governance_operations.create_proposal, title="Van", window_ms=60_000)
+    poll = await node.perform(rpc(CreateProposal), title="Van", window_ms=60_000)
     assert [proposal.title for proposal in await call_client(node, lambda api: list(api.list_proposals()))] == ["Van"]
     assert (await call_client(node, lambda api: api.get_proposal(poll["id"]))).proposer_name == "Anna"
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import time
-from typing import Any
 
 import click
 
@@ -14,47 +13,50 @@ from coopnode.governance.members.rpc_schemas import (
     AttestMember,
     CallToReconvene,
     GetCoop,
+    GetRoster,
+    GetTellers,
     LeaveCoop,
     ListApplications,
     ReactivateMembership,
 )
+from coopnode.governance.schemas import MembershipSchema
 
 SHORT_ID_LENGTH = 12
 
 
 @click.command("roster")
-@click.option("--all", "everything", is_flag=True, help="Include members who left or were expelled.")
+@click.option("--all", "include_all", is_flag=True, help="Include members who left or were expelled.")
 @json_option
 @with_examples("coopnode coop roster")
 @pass_state
-def show_roster(state: CliContext, *, everything: bool, as_json: bool) -> None:
+def show_roster(state: CliContext, *, include_all: bool, as_json: bool) -> None:
     """List members with their status and attestations."""
-    response = state.call("coop.roster")
+    result = state.execute(GetRoster())
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
         return
-    former = [entry for entry in response["members"] if entry["status"] in ("left", "expelled")]
-    visible = [entry for entry in response["members"] if everything or entry not in former]
+    former = [entry for entry in result.members if entry.status in ("left", "expelled")]
+    visible = [entry for entry in result.members if include_all or entry not in former]
     columns = ("member", "id", "status", "since", "invited by", "attestations")
     output.print_table(columns, [_format_roster_row(entry) for entry in visible])
-    voter_count = sum(entry["status"] == "active" for entry in response["members"])
+    voter_count = sum(entry.status == "active" for entry in result.members)
     output.print_line(
-        f"{output.pluralize(len(response['members']) - len(former), 'member')}, {voter_count:,} eligible to vote."
+        f"{output.pluralize(len(result.members) - len(former), 'member')}, {voter_count:,} eligible to vote."
     )
-    if former and not everything:
+    if former and not include_all:
         output.print_line(f"{output.pluralize(len(former), 'former member')}: `coopnode coop roster --all`.")
 
 
-def _format_roster_row(entry: dict[str, Any]) -> tuple[str, ...]:
+def _format_roster_row(entry: MembershipSchema) -> tuple[str, ...]:
     status = {
         "active": "can vote",
-        "newcomer": f"can vote from {output.format_time(entry['votes_from_ms'] or 0)}",
+        "newcomer": f"can vote from {output.format_time(entry.votes_from_ms or 0)}",
         "associate": "associate, no vote",
         "dormant": "dormant, no vote",
-        "suspended": f"suspended until {output.format_time(entry['suspended_until_ms'] or 0)}",
-    }.get(entry["status"], entry["status"])
-    since, sponsor = output.format_time(entry["since_ms"]), entry["sponsor_name"] or "founder"
-    return entry["name"], entry["member"][:SHORT_ID_LENGTH], status, since, sponsor, ", ".join(entry["criteria"])
+        "suspended": f"suspended until {output.format_time(entry.suspended_until_ms or 0)}",
+    }.get(entry.status, entry.status)
+    since, inviter = output.format_time(entry.since_ms), entry.invited_by or "founder"
+    return entry.name, entry.member[:SHORT_ID_LENGTH], status, since, inviter, ", ".join(entry.criteria)
 
 
 @click.command("tellers")
@@ -63,31 +65,28 @@ def _format_roster_row(entry: dict[str, Any]) -> tuple[str, ...]:
 @pass_state
 def show_tellers(state: CliContext, *, as_json: bool) -> None:
     """Show the tellers, their quorum and other office holders."""
-    response = state.call("coop.tellers")
+    result = state.execute(GetTellers())
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
         return
     rows = [
-        (entry["name"], entry["member"][:SHORT_ID_LENGTH], "elected" if entry["elected"] else "")
-        for entry in response["tellers"]
+        (entry.name, entry.member[:SHORT_ID_LENGTH], "elected" if entry.elected else "") for entry in result.tellers
     ]
     output.print_table(("teller", "id", ""), rows)
-    needed = response["needed"]
-    tolerated = needed["may_be_away"]
-    text = f"{tolerated:,} of them can be offline" if tolerated else "all must be online"
+    text = f"{result.max_offline:,} of them can be offline" if result.max_offline else "all must be online"
     output.print_line(
-        f"A decision is final once {needed['quorum']:,} of {needed['tellers']:,} tellers have signed it: {text}."
+        f"A decision is final once {result.quorum:,} of {len(result.tellers):,} tellers have signed it: {text}."
     )
-    if response["elected_until_ms"]:
-        output.print_line(f"The elected tellers serve until {output.format_time(response['elected_until_ms'])}.")
-    if response["warning"]:
-        output.print_line(response["warning"])
-    if response["offices"]:
+    if result.elected_until_ms:
+        output.print_line(f"The elected tellers serve until {output.format_time(result.elected_until_ms)}.")
+    if result.warning:
+        output.print_line(result.warning)
+    if result.offices:
         output.print_line()
-        offices = [(name, entry) for name, holders in sorted(response["offices"].items()) for entry in holders]
+        offices = [(name, entry) for name, holders in sorted(result.offices.items()) for entry in holders]
         output.print_table(
             ("office", "held by", "until"),
-            [(name, entry["name"], output.format_time(entry["until_ms"])) for name, entry in offices],
+            [(name, entry.name, output.format_time(entry.until_ms)) for name, entry in offices],
         )
 
 

@@ -16,20 +16,21 @@ import click
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.common.errors import InvalidInputError
-from coopnode.common.schemas import Json
 from coopnode.governance import parsing as governance_parsing
+from coopnode.governance.rpc_schemas import GetMinutes, MinutesView, VerifyMinutes
+from coopnode.governance.schemas import MinutesBlockSchema, MinutesEntrySchema
 
 PRINT_CSS = """
 body { font: 11pt/1.4 Georgia, serif; max-width: 42em; margin: 2em auto; padding: 0 1em; }
 h1 { font-size: 1.5em; } h2 { font-size: 1.05em; margin: 1.6em 0 .3em; break-after: avoid; }
 p { margin: .2em 0; } ul { margin: .3em 0; padding-left: 1.2em; } li { margin: .3em 0; break-inside: avoid; }
-.who { color: #555; font-size: .9em; }
+.names { color: #555; font-size: .9em; }
 """
 
 
 @click.group(invoke_without_command=True)
 @click.option("--since", metavar="WHEN", help="Start at this block, date or age: 400, 2027-03-01, 30d.")
-@click.option("--block", "page", type=click.IntRange(0), help="Show one block, with the names of all voters.")
+@click.option("--block", "block_number", type=click.IntRange(0), help="Show one block, with the names of all voters.")
 @click.option(
     "--limit",
     default=20,
@@ -44,7 +45,7 @@ p { margin: .2em 0; } ul { margin: .3em 0; padding-left: 1.2em; } li { margin: .
 @with_examples("coopnode minutes --since 30d", "coopnode minutes --since 2027-01-01 --limit 1000 --html minutes.html")
 @click.pass_context
 def minutes(
-    context: click.Context, *, since: str | None, page: int | None, limit: int, html: Path | None, as_json: bool
+    context: click.Context, *, since: str | None, block_number: int | None, limit: int, html: Path | None, as_json: bool
 ) -> None:
     """Read, print and verify the minutes.
 
@@ -53,72 +54,68 @@ def minutes(
     if context.invoked_subcommand is not None:
         return
     state: CliContext = context.obj
-    query: Json = {"limit": limit, **_parse_since(since)} if page is None else {"page": page}
-    response = state.call("minutes.read", **query)
+    since_block, since_ms = _parse_since(since if block_number is None else None)
+    result = state.execute(GetMinutes(since_block=since_block, since_ms=since_ms, limit=limit, block=block_number))
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
         return
     if html is not None:
-        html.write_text(_render_html(response), "utf-8")
+        html.write_text(_render_html(result), "utf-8")
         output.print_note(
-            f"Wrote {output.pluralize(len(response['pages']), 'block')} to {html}. Open it in a browser to print it."
+            f"Wrote {output.pluralize(len(result.blocks), 'block')} to {html}. Open it in a browser to print it."
         )
         return
-    output.print_line(f"Minutes of {response['coop']}")
-    for block in response["pages"]:
+    output.print_line(f"Minutes of {result.coop}")
+    for block in result.blocks:
         output.print_line()
         output.print_line(_format_title(block))
-        if block["secretary"]:
+        if block.leader:
             output.print_line(f"  {_format_signers(block)}")
-        for entry in block["entries"]:
-            output.print_line(f"  {entry['text']}")
+        for entry in block.entries:
+            output.print_line(f"  {entry.text}")
             for text in _iter_voter_lines(entry):
                 output.print_line(f"    {text}")
-        if not block["entries"]:
+        if not block.entries:
             output.print_line("  No decisions.")
-    remaining = response["total"] - len(response["pages"])
-    if remaining > 0 and page is None:
+    remaining = result.total - len(result.blocks)
+    if remaining > 0 and block_number is None:
         output.print_note(
-            f"{output.pluralize(remaining, 'earlier block')} not shown. Use --limit {min(response['total'], 1000)}."
+            f"{output.pluralize(remaining, 'earlier block')} not shown. Use --limit {min(result.total, 1000)}."
         )
 
 
-def _parse_since(text: str | None) -> Json:
-    """Parse a block number, date or age. Raises InvalidInputError."""
+def _parse_since(text: str | None) -> tuple[int, int]:
+    """Parse a block number, date or age into (first block, earliest time in ms). Raises InvalidInputError."""
     if text is None:
-        return {}
+        return 0, 0
     if re.fullmatch(r"[0-9]{1,15}", text):
-        return {"since": int(text)}
+        return int(text), 0
     if "-" in text:
         try:
-            return {"since_ms": int(datetime.strptime(text, "%Y-%m-%d").replace(tzinfo=UTC).timestamp()) * 1_000}
+            return 0, int(datetime.strptime(text, "%Y-%m-%d").replace(tzinfo=UTC).timestamp()) * 1_000
         except (ValueError, OverflowError) as error:
             raise InvalidInputError("'{text}' is not a valid date: use the format 2027-03-01.", text=text) from error
-    return {"since_ms": int(time.time() * 1_000) - governance_parsing.parse_duration(text)}
+    return 0, int(time.time() * 1_000) - governance_parsing.parse_duration(text)
 
 
-def _format_title(block: Json) -> str:
-    from coopnode.governance.labels import moment
+def _format_title(block: MinutesBlockSchema) -> str:
+    from coopnode.common.i18n import format_datetime
 
-    name = "Charter" if block["secretary"] is None else f"Block {block['page']}"
-    return f"{name}, {moment(block['time_ms'])}"
-
-
-def _format_signers(block: Json) -> str:
-    return (
-        f"Proposed by {block['secretary_name']}, signed by {', '.join(block['signed_by'])}."
-        if block["secretary"]
-        else ""
-    )
+    name = "Charter" if block.leader is None else f"Block {block.block}"
+    return f"{name}, {format_datetime(block.time_ms)}"
 
 
-def _iter_voter_lines(entry: Json) -> Iterator[str]:
-    for name, title in (("voted", "Voted"), ("absent", "Did not vote")):
-        if entry.get(name):
-            yield f"{title}: {', '.join(entry[name])}."
+def _format_signers(block: MinutesBlockSchema) -> str:
+    return f"Proposed by {block.leader_name}, signed by {', '.join(block.signed_by)}." if block.leader else ""
 
 
-def _render_html(response: Json) -> str:
+def _iter_voter_lines(entry: MinutesEntrySchema) -> Iterator[str]:
+    for names, title in ((entry.voted, "Voted"), (entry.absent, "Did not vote")):
+        if names:
+            yield f"{title}: {', '.join(names)}."
+
+
+def _render_html(result: MinutesView) -> str:
     """Render the minutes as a self-contained HTML document."""
     from html import escape
 
@@ -126,19 +123,19 @@ def _render_html(response: Json) -> str:
         return escape(output.sanitize_text(text))
 
     parts = []
-    for block in response["pages"]:
+    for block in result.blocks:
         entries = [
-            f"<li>{clean(entry['text'])}"
-            + "".join(f'<p class="who">{clean(text)}</p>' for text in _iter_voter_lines(entry))
+            f"<li>{clean(entry.text)}"
+            + "".join(f'<p class="names">{clean(text)}</p>' for text in _iter_voter_lines(entry))
             + "</li>"
-            for entry in block["entries"]
+            for entry in block.entries
         ]
         items_html = "\n".join(entries or ["<li>No decisions.</li>"])
         parts.append(
             f"<h2>{clean(_format_title(block))}</h2>\n<p "
-            f'class="who">{clean(_format_signers(block))}</p>\n<ul>\n{items_html}\n</ul>'
+            f'class="names">{clean(_format_signers(block))}</p>\n<ul>\n{items_html}\n</ul>'
         )
-    title = clean(f"Minutes of {response['coop']}")
+    title = clean(f"Minutes of {result.coop}")
     head = f'<meta charset="utf-8">\n<title>{title}</title>\n<style>{PRINT_CSS}</style>'
     return f'<!doctype html>\n<html lang="en">\n{head}\n<h1>{title}</h1>\n' + "\n".join(parts) + "\n</html>\n"
 
@@ -152,12 +149,12 @@ def verify(state: CliContext, *, as_json: bool) -> None:
 
     Exits with code 1 if a fault is found.
     """
-    response = state.call("minutes.verify")
+    result = state.execute(VerifyMinutes())
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
     else:
-        output.print_line(response["text"])
-        for fault in response["faults"]:
-            output.print_line(f"Block {fault['page']} is invalid: {fault['detail']} ({fault['reason']}).")
-    if not response["sound"]:
+        output.print_line(result.text)
+        for fault in result.faults:
+            output.print_line(f"Block {fault.block} is invalid: {fault.detail} ({fault.reason}).")
+    if not result.is_valid:
         raise click.exceptions.Exit(1)

@@ -61,7 +61,7 @@ def verify(context: click.Context, source: str, coop: str | None, *, as_json: bo
     from coopnode.protocol.limits import MAX_MESSAGE_BYTES
     from coopnode.protocol.orders import order_proof
 
-    coop_id = None if coop is None else _parse_hex(coop, 32, "A co-op ID")
+    coop_id = None if coop is None else _parse_coop_id(coop)
     path = _get_proof_path(source) if "://" in source else None
     data = Path(source).read_bytes() if path is None else _fetch_proof(source, path)
     value = decode(data, MAX_MESSAGE_BYTES)
@@ -90,14 +90,14 @@ def _print_claims(
     state_proof: VerifiedState, claims: list[VerifiedClaim], *, is_coop_given: bool, as_json: bool
 ) -> None:
     if as_json:
-        serialized = [{**claim.fields, "text": claim.text, "good": claim.is_positive} for claim in claims]
+        serialized = [{**claim.fields, "text": claim.text, "is_positive": claim.is_positive} for claim in claims]
         source = {
             "coop": state_proof.name,
             "coop_id": state_proof.coop_id.hex(),
-            "page": state_proof.slot,
-            "page_ms": state_proof.time_ms,
+            "block": state_proof.slot,
+            "block_time_ms": state_proof.time_ms,
         }
-        output.print_json({**source, "proved": serialized})
+        output.print_json({**source, "claims": serialized})
         return
     for claim in claims:
         output.print_line(claim.text)
@@ -135,7 +135,7 @@ def _describe_offer(offer_proof: VerifiedOffer) -> VerifiedClaim:
         "name", f"Member {member_id[:12]}"
     )
     fields = {
-        "what": "listing",
+        "kind": "listing",
         "name": f"{member_id}/{offer_proof.sku}",
         "updated_at_ms": offer_proof.head.signed_at_ms,
     }
@@ -174,7 +174,7 @@ def _describe_order(order_proof: OrderProof) -> VerifiedClaim:
         f"; {items}; {total}. Signed by {signers}, last updated {_format_ago(order.history[-1].message.sent_at_ms)}."
     )
     fields = {
-        "what": "order",
+        "kind": "order",
         "name": order_proof.thread_id.hex(),
         "seller": seller,
         "buyer": buyer,
@@ -200,7 +200,7 @@ def _describe_testimonial(testimonial: SignedTestimonial, state_proof: VerifiedS
     if entry is not None and not entry.is_current:
         text += f" {buyer.hex()[:12]} is no longer in the co-op: {entry.status}."
     fields = {
-        "what": "reference",
+        "kind": "reference",
         "name": f"{subject}/{testimonial.key.decode()}",
         "buyer": buyer.hex(),
         "is_guest": is_guest,
@@ -208,7 +208,7 @@ def _describe_testimonial(testimonial: SignedTestimonial, state_proof: VerifiedS
     details = {
         "goal": testimonial.goal,
         "result": testimonial.result.value,
-        "said": testimonial.text,
+        "comment": testimonial.text,
         "minutes": testimonial.minutes,
     }
     return VerifiedClaim(text, True, {**fields, **details, "at_ms": testimonial.at_ms})
@@ -229,7 +229,7 @@ def _describe_state_entry(state_proof: VerifiedState, key: bytes) -> VerifiedCla
 def _describe_member(state_proof: VerifiedState, member_id: bytes) -> VerifiedClaim:
     """Describe whether a member is in good standing."""
     entry, label = state_proof.get_member(member_id), member_id.hex()[:12]
-    fields = {"what": "member", "name": member_id.hex()}
+    fields = {"kind": "member", "name": member_id.hex()}
     if entry is None:
         return VerifiedClaim(f"{label} has never been a member.", False, {**fields, "status": None})
     is_in_good_standing = entry.is_current and not entry.suspended_until_ms
@@ -248,7 +248,7 @@ def _describe_policy_value(state_proof: VerifiedState, name: str) -> VerifiedCla
     from coopnode.governance import labels as governance_labels
     from coopnode.protocol.governance.parameters import PARAMETERS
 
-    parameter, fields = state_proof.get_policy_entry(name), {"what": "policy", "name": name}
+    parameter, fields = state_proof.get_policy_entry(name), {"kind": "policy", "name": name}
     if parameter is None and name not in PARAMETERS:
         return VerifiedClaim(f"The co-op has no policy parameter '{name}'.", False, {**fields, "value": None})
     value = PARAMETERS[name].default if parameter is None else parameter.value
@@ -260,12 +260,12 @@ def _describe_policy_value(state_proof: VerifiedState, name: str) -> VerifiedCla
 
 def _describe_outcome(state_proof: VerifiedState, key: bytes, poll: str) -> VerifiedClaim:
     """Describe the result of a poll."""
-    line, fields = state_proof.get_entry(key), {"what": "outcome", "name": poll}
+    line, fields = state_proof.get_entry(key), {"kind": "outcome", "name": poll}
     if line is None:
-        return VerifiedClaim(f"Vote {poll[:12]} does not exist or has not ended.", False, {**fields, "fate": None})
+        return VerifiedClaim(f"Vote {poll[:12]} does not exist or has not ended.", False, {**fields, "result": None})
     _, result, slot, _, voters, eligible, _ = line
     text = f"Vote {poll[:12]} ended in block {slot:,}: {result.replace('_', ' ')}. {voters:,} of {eligible:,} voted."
-    return VerifiedClaim(text, True, {**fields, "fate": result, "voters": voters, "entitled": eligible})
+    return VerifiedClaim(text, True, {**fields, "result": result, "voters": voters, "eligible": eligible})
 
 
 def _format_ago(time_ms: int) -> str:
@@ -275,14 +275,14 @@ def _format_ago(time_ms: int) -> str:
 # Fetching proofs
 
 
-def _parse_hex(text: str, length: int, label: str) -> bytes:
+def _parse_coop_id(text: str) -> bytes:
     try:
-        data = bytes.fromhex(text)
+        coop_id = bytes.fromhex(text)
     except ValueError:
-        data = b""
-    if len(data) != length:
-        raise InvalidInputError("{label} must have {value} hex digits.", label=label, value=2 * length)
-    return data
+        coop_id = b""
+    if len(coop_id) != 32:
+        raise InvalidInputError("A co-op ID must have 64 hex digits.")
+    return coop_id
 
 
 def _get_proof_path(url: str) -> str:
@@ -304,7 +304,7 @@ def _matches_request(path: str, fields: dict[str, Any]) -> bool:
     sku = parse_qs(parts.query).get("sku", [""])[0]
     kind, _, name = unquote(parts.path.removeprefix(PROOF_PATH_PREFIX)).partition("/")
     name = f"{name}{sku}" if kind == "listing" and name.endswith("/") else name
-    return (kind, name.lower()) == (fields["what"], fields["name"].lower())
+    return (kind, name.lower()) == (fields["kind"], fields["name"].lower())
 
 
 def _fetch_proof(url: str, path: str) -> bytes:
@@ -324,8 +324,10 @@ def _fetch_proof(url: str, path: str) -> bytes:
             data: bytes = response.read(MAX_MESSAGE_BYTES + 1)
     except (OSError, http.client.HTTPException, ValueError) as error:
         raise NodeError(
-            "Cannot fetch a proof from {url}: {reason}.", url=url, reason=error or type(error).__name__
+            "Cannot fetch a proof from {url}: {reason}.", url=url, reason=str(error) or type(error).__name__
         ) from error
     if response.status != 200:
-        raise NodeError("Cannot fetch a proof from {url}: HTTP status {state}.", url=url, state=response.status)
+        raise NodeError(
+            "Cannot fetch a proof from {url}: HTTP status {http_status}.", url=url, http_status=response.status
+        )
     return data

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import sys
 from pathlib import Path
-from typing import Any
 
 import click
 
@@ -12,13 +11,24 @@ from coopnode.cli import output
 from coopnode.cli.commands.vote_output import SHORT_ID_LENGTH, describe_stage, print_effect, print_poll_status
 from coopnode.cli.commands.vote_propose import propose
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.governance.rpc_schemas import (
+    CastBallot,
+    CommentOnProposal,
+    ConcludeProposal,
+    ExportVoteCalendar,
+    GetProposal,
+    ListProposals,
+    ProposalList,
+    SecondProposal,
+)
+from coopnode.governance.schemas import ProposalSchema
 
 STATE_LABELS = {
     "proposed": "proposed",
     "notice": "notice",
     "open": "open",
     "counting": "counting",
-    "carried": "passed",
+    "passed": "passed",
     "enacted": "in effect",
     "rejected": "not passed",
     "no_quorum": "no quorum",
@@ -36,25 +46,25 @@ vote.add_command(propose)
 
 
 @vote.command("list")
-@click.option("--all", "everything", is_flag=True, help="Include finished proposals.")
+@click.option("--all", "include_all", is_flag=True, help="Include finished proposals.")
 @json_option
 @with_examples("coopnode vote list", "coopnode vote list --all")
 @pass_state
-def list_votes(state: CliContext, *, everything: bool, as_json: bool) -> None:
+def list_votes(state: CliContext, *, include_all: bool, as_json: bool) -> None:
     """List active proposals. A star marks those awaiting you."""
-    _print_proposals(state.call("vote.list"), include_finished=everything, as_json=as_json)
+    _print_proposals(state.execute(ListProposals()), include_finished=include_all, as_json=as_json)
 
 
-def _print_proposals(response: dict[str, Any], *, include_finished: bool, as_json: bool) -> None:
+def _print_proposals(result: ProposalList, *, include_finished: bool, as_json: bool) -> None:
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
         return
-    awaiting_ids = {entry["id"] for entry in response["waiting_for_you"]}
-    proposals = response["proposals"]
+    awaiting_ids = {entry.id for entry in result.awaiting_ballot}
+    proposals = result.proposals
     visible = [
         entry
         for entry in proposals
-        if include_finished or entry["state"] in ("proposed", "notice", "open", "counting", "carried")
+        if include_finished or entry.state in ("proposed", "notice", "open", "counting", "passed")
     ]
     if visible:
         output.print_table(
@@ -63,21 +73,21 @@ def _print_proposals(response: dict[str, Any], *, include_finished: bool, as_jso
     output.print_line(_format_summary(len(visible), len(proposals) - len(visible), len(awaiting_ids)))
 
 
-def _format_row(entry: dict[str, Any], awaiting_ids: set[str]) -> tuple[str, ...]:
+def _format_row(entry: ProposalSchema, awaiting_ids: set[str]) -> tuple[str, ...]:
     until = {
-        "notice": entry["opens_ms"],
-        "open": entry["closes_ms"],
-        "counting": entry["closes_ms"],
-        "carried": entry["enact_ms"],
-    }.get(entry["state"])
-    tally = entry["tally"]
-    voted = f"{tally['voters']:,} of {tally['entitled']:,}" if tally else ""
-    star = "*" if entry["id"] in awaiting_ids else ""
+        "notice": entry.opens_ms,
+        "open": entry.closes_ms,
+        "counting": entry.closes_ms,
+        "passed": entry.enact_ms,
+    }.get(entry.state)
+    tally = entry.tally
+    voted = f"{tally.voters:,} of {tally.eligible:,}" if tally else ""
+    star = "*" if entry.id in awaiting_ids else ""
     return (
         star,
-        entry["id"][:SHORT_ID_LENGTH],
-        entry["title"],
-        STATE_LABELS[entry["state"]],
+        entry.id[:SHORT_ID_LENGTH],
+        entry.title,
+        STATE_LABELS[entry.state],
         output.format_time(until) if until else "",
         voted,
     )
@@ -103,40 +113,39 @@ def show_vote(state: CliContext, proposal: str | None, *, as_json: bool) -> None
     PROPOSAL is an ID prefix. Without it, this is the same as `coopnode vote list`.
     """
     if proposal is None:
-        _print_proposals(state.call("vote.list"), include_finished=False, as_json=as_json)
+        _print_proposals(state.execute(ListProposals()), include_finished=False, as_json=as_json)
         return
-    response = state.call("vote.show", proposal=proposal)
+    result = state.execute(GetProposal(proposal))
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
         return
-    output.print_line(response["title"])
+    output.print_line(result.title)
     output.print_line(
-        f"Proposed by {response['proposer_name']} on {output.format_time(response['updated_at_ms'])}. ID: "
-        f"{response['id']}"
+        f"Proposed by {result.proposer_name} on {output.format_time(result.updated_at_ms)}. ID: {result.id}"
     )
-    print_effect(response)
-    if response["text"]:
+    print_effect(result)
+    if result.text:
         output.print_line()
-        output.print_line(response["text"], multiline=True)
+        output.print_line(result.text, multiline=True)
     output.print_line()
-    print_poll_status(response)
-    for number, option in enumerate(response["options"], 1):
+    print_poll_status(result)
+    for number, option in enumerate(result.options, 1):
         output.print_line(f"  {number}  {option}")
-    output.print_line(response["receipt"]["text"])
-    if response["may_appeal"]:
+    output.print_line(result.own_ballot.text)
+    if result.can_appeal:
         output.print_line("You can appeal until it takes effect: coopnode vote propose 'Why I should stay' --appeal")
-    ballots = [(entry["name"], entry["choice"], entry["why"]) for entry in response["ballots"]]
+    ballots = [(entry.name, entry.choice, entry.reason) for entry in result.ballots]
     if ballots:
         output.print_line()
         output.print_table(("member", "ballot", "reason"), ballots)
-    for entry in response["comments"]:
+    for entry in result.comments:
         output.print_line()
-        output.print_line(f"{entry['name']}, {output.format_time(entry['updated_at_ms'])}:")
-        output.print_line(entry["text"], multiline=True)
-    if response["outcome"]:
+        output.print_line(f"{entry.name}, {output.format_time(entry.updated_at_ms)}:")
+        output.print_line(entry.text, multiline=True)
+    if result.outcome:
         output.print_line()
-        output.print_line(f"Outcome, according to {response['outcome']['name']}:")
-        output.print_line(response["outcome"]["text"], multiline=True)
+        output.print_line(f"Outcome, according to {result.outcome.name}:")
+        output.print_line(result.outcome.text, multiline=True)
 
 
 @vote.command("second")
@@ -146,41 +155,40 @@ def show_vote(state: CliContext, proposal: str | None, *, as_json: bool) -> None
 @pass_state
 def second_proposal(state: CliContext, proposal: str, *, as_json: bool) -> None:
     """Second PROPOSAL. This is not a vote in favor."""
-    response = state.call_and_broadcast("vote.second", proposal=proposal)
+    result = state.execute_and_broadcast(SecondProposal(proposal))
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
         return
-    output.print_line(f"You have seconded '{response['title']}'.")
-    output.print_line(describe_stage(response))
+    output.print_line(f"You have seconded '{result.title}'.")
+    output.print_line(describe_stage(result))
 
 
 @vote.command("cast")
 @click.argument("proposal")
 @click.argument("choice", nargs=-1, required=True)
-@click.option("--why", default="", help="Your reason, visible to everyone.")
+@click.option("--reason", default="", help="Your reason, visible to everyone.")
 @json_option
 @with_examples(
-    "coopnode vote cast 3f2a91c0 yes --why 'More customers'",
+    "coopnode vote cast 3f2a91c0 yes --reason 'More customers'",
     "coopnode vote cast 81b6e2d4 1.5%",
     "coopnode vote cast c07d15aa 'Anna > Carl > Bert'",
     "coopnode vote cast 5e90f3b1 Anna=5 Bert=2",
 )
 @pass_state
-def cast_ballot(state: CliContext, proposal: str, choice: tuple[str, ...], why: str, *, as_json: bool) -> None:
+def cast_ballot(state: CliContext, proposal: str, choice: tuple[str, ...], reason: str, *, as_json: bool) -> None:
     """Cast or change your ballot on PROPOSAL.
 
     CHOICE is yes, no or abstain; a number such as 1.5%; or option names or numbers, either ranked with '>' or each with
     its points. Ballots are visible to all members.
     """
-    response = state.call_and_broadcast("vote.cast", proposal=proposal, choice=" ".join(choice), why=why)
+    result = state.execute_and_broadcast(CastBallot(proposal, " ".join(choice), reason))
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
         return
-    output.print_line(f"Your ballot on '{response['title']}': {response['said']}.")
-    output.print_line(response["receipt"]["text"])
-    output.print_line(
-        f"The poll is open until {output.format_time(response['closes_ms'])}. {response['tally']['turnout']}."
-    )
+    output.print_line(f"Your ballot on '{result.title}': {result.choice_text}.")
+    output.print_line(result.own_ballot.text)
+    assert result.tally is not None, "an open poll has a tally"
+    output.print_line(f"The poll is open until {output.format_time(result.closes_ms or 0)}. {result.tally.turnout}.")
 
 
 @vote.command("comment")
@@ -191,11 +199,11 @@ def cast_ballot(state: CliContext, proposal: str, choice: tuple[str, ...], why: 
 @pass_state
 def add_comment(state: CliContext, proposal: str, text: str, *, as_json: bool) -> None:
     """Post a comment on PROPOSAL, visible to all members."""
-    response = state.call_and_broadcast("vote.comment", proposal=proposal, text=text)
+    result = state.execute_and_broadcast(CommentOnProposal(proposal, text))
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
         return
-    output.print_line(f"Posted comment {len(response['comments'])} on '{response['title']}'.")
+    output.print_line(f"Posted comment {len(result.comments)} on '{result.title}'.")
 
 
 @vote.command("conclude")
@@ -209,11 +217,11 @@ def publish_outcome(state: CliContext, proposal: str, text: str, *, as_json: boo
 
     Run the command again to correct it.
     """
-    response = state.call_and_broadcast("vote.conclude", proposal=proposal, text=text)
+    result = state.execute_and_broadcast(ConcludeProposal(proposal, text))
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
         return
-    output.print_line(f"Published the outcome of '{response['title']}'.")
+    output.print_line(f"Published the outcome of '{result.title}'.")
 
 
 @vote.command()
@@ -234,15 +242,15 @@ def remind(state: CliContext, ics: str | None, *, as_json: bool) -> None:
     if ics is not None:
         _write_calendar(state, ics)
         return
-    awaiting = state.call("vote.list")["waiting_for_you"]
+    awaiting = state.execute(ListProposals()).awaiting_ballot
     if as_json:
-        output.print_json({"waiting_for_you": awaiting})
+        output.print_json({"awaiting_ballot": awaiting})
     elif awaiting:
         for entry in awaiting:
             output.print_line(
-                f"'{entry['title']}' is awaiting your ballot until {output.format_time(entry['closes_ms'])}:"
+                f"'{entry.title}' is awaiting your ballot until {output.format_time(entry.closes_ms or 0)}:"
             )
-            output.print_line(f"  coopnode vote cast {entry['id'][:SHORT_ID_LENGTH]} ...")
+            output.print_line(f"  coopnode vote cast {entry.id[:SHORT_ID_LENGTH]} ...")
     elif sys.stdout.isatty():
         output.print_line("No polls are awaiting your ballot.")
     if awaiting:
@@ -250,12 +258,11 @@ def remind(state: CliContext, ics: str | None, *, as_json: bool) -> None:
 
 
 def _write_calendar(state: CliContext, path: str) -> None:
-    text = state.call("vote.calendar")["calendar"]
+    result = state.execute(ExportVoteCalendar())
     if path == "-":
-        click.echo(text.encode(), nl=False)
+        click.echo(result.calendar.encode(), nl=False)
         return
-    Path(path).write_bytes(text.encode())
+    Path(path).write_bytes(result.calendar.encode())
     output.print_note(
-        f"Wrote the dates of {output.pluralize(text.count('BEGIN:VEVENT'), 'vote')} to {path}. Open it with "
-        "your calendar app."
+        f"Wrote the dates of {output.pluralize(result.event_count, 'vote')} to {path}. Open it with your calendar app."
     )

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 from coopnode.cli import output
+from coopnode.governance.rpc_schemas import ProposalView
 
 SHORT_ID_LENGTH = 8
 """Length of the ID prefix that is displayed and accepted."""
@@ -14,63 +13,62 @@ HIDDEN_RESULTS_NOTE = (
 )
 
 
-def print_effect(response: dict[str, Any]) -> None:
+def print_effect(proposal: ProposalView) -> None:
     """Print what a proposal does if it passes."""
-    if response["effect"]["what"] != "resolve":
-        output.print_line(f"If passed, it {response['effect']['text']}.")
+    if proposal.effect.kind != "resolve":
+        output.print_line(f"If passed, it {proposal.effect.text}.")
 
 
-def print_poll_status(response: dict[str, Any]) -> None:
+def print_poll_status(proposal: ProposalView) -> None:
     """Print a proposal's stage, rule, and final or provisional tally."""
-    output.print_line(describe_stage(response))
-    if response["rule"] and response["state"] in ("proposed", "notice", "open"):
-        output.print_line(f"Decision class '{response['decision']}': {response['rule']['text']}.")
-    final_tally, tally = response["counted"], response["tally"]
-    if final_tally:
+    output.print_line(describe_stage(proposal))
+    if proposal.rule and proposal.state in ("proposed", "notice", "open"):
+        output.print_line(f"Decision class '{proposal.decision}': {proposal.rule.text}.")
+    last_count, tally = proposal.last_count, proposal.tally
+    if last_count:
         output.print_line(
-            f"Final count in block {final_tally['page']}: {final_tally['text']}. {final_tally['turnout']}."
+            f"Final count in block {last_count.block}: {last_count.tally.text}. {last_count.tally.turnout}."
         )
-    if response["state"] in ("open", "counting"):
-        if "text" in tally:
+    if tally and proposal.state in ("open", "counting"):
+        if tally.text:
             void_note = (
-                f" {output.pluralize(tally['doubled'], 'ballot')} void due to conflicting duplicates."
-                if tally["doubled"]
+                f" {output.pluralize(tally.conflicting_ballots, 'ballot')} void due to conflicting duplicates."
+                if tally.conflicting_ballots
                 else ""
             )
-            output.print_line(f"Provisional count by this node: {tally['text']}. {tally['turnout']}.{void_note}")
+            output.print_line(f"Provisional count by this node: {tally.text}. {tally.turnout}.{void_note}")
         else:
-            output.print_line(f"{tally['turnout']}.")
-    if response["hidden"] and response["state"] in ("notice", "open"):
+            output.print_line(f"{tally.turnout}.")
+    if proposal.hidden and proposal.state in ("notice", "open"):
         output.print_line(HIDDEN_RESULTS_NOTE)
 
 
-def describe_stage(proposal: dict[str, Any]) -> str:
-    short_id = proposal["id"][:SHORT_ID_LENGTH]
-    match proposal["state"]:
+def describe_stage(proposal: ProposalView) -> str:
+    """Describe the stage that a proposal has reached."""
+    short_id = proposal.id[:SHORT_ID_LENGTH]
+    match proposal.state:
         case "proposed":
-            missing = proposal["seconds_needed"] - len(proposal["seconds"])
+            missing = proposal.required_seconders - len(proposal.seconders)
             if missing <= 0:
                 return "The poll opens with the next block."
             condition = f"{output.pluralize(missing, 'more member')} second{'s' if missing == 1 else ''} it"
             return f"The poll opens when {condition}: coopnode vote second {short_id}"
         case "notice":
             return (
-                f"Voting begins on {output.format_time(proposal['opens_ms'])} and ends on "
-                f"{output.format_time(proposal['closes_ms'])}."
+                f"Voting begins on {output.format_time(proposal.opens_ms or 0)} and ends on "
+                f"{output.format_time(proposal.closes_ms or 0)}."
             )
         case "open":
-            return f"Open until {output.format_time(proposal['closes_ms'])}."
+            return f"Open until {output.format_time(proposal.closes_ms or 0)}."
         case "counting":
-            return f"Closed since {output.format_time(proposal['closes_ms'])}; the tellers are counting."
-        case "carried":
-            return f"Passed; takes effect on {output.format_time(proposal['enact_ms'])}."
+            return f"Closed since {output.format_time(proposal.closes_ms or 0)}; the tellers are counting."
+        case "passed":
+            return f"Passed; takes effect on {output.format_time(proposal.enact_ms or 0)}."
         case "enacted":
-            return f"Passed; in effect since block {proposal['page']}."
+            return f"Passed; in effect since block {proposal.block}."
         case "rejected":
-            return f"Not passed (block {proposal['page']})."
+            return f"Not passed (block {proposal.block})."
         case "no_quorum":
-            return f"Not passed: the quorum was missed twice (block {proposal['page']})."
+            return f"Not passed: the quorum was missed twice (block {proposal.block})."
         case _:
-            return (
-                f"Passed but did not take effect: it was overturned or no longer possible (block {proposal['page']})."
-            )
+            return f"Passed but did not take effect: it was overturned or no longer possible (block {proposal.block})."

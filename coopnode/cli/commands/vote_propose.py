@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterable
+from dataclasses import asdict, dataclass
 from typing import Any
 
 import click
@@ -12,8 +13,25 @@ from coopnode.cli import output
 from coopnode.cli.commands.vote_output import print_effect, print_poll_status
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.common.errors import InvalidInputError
-from coopnode.common.schemas import Json
 from coopnode.governance import parsing as governance_parsing
+from coopnode.governance.rpc_schemas import (
+    AdmitEffect,
+    AppealEffect,
+    CreateProposal,
+    ElectEffect,
+    ExpelEffect,
+    MedianEffect,
+    ProposalEffect,
+    RecallEffect,
+    ReinstateEffect,
+    RekeyEffect,
+    ResolveEffect,
+    RuleChanges,
+    RuleEffect,
+    SetPolicyEffect,
+    SpendEffect,
+    SuspendEffect,
+)
 
 DECISION_CLASSES = (
     "ordinary",
@@ -29,6 +47,34 @@ DECISION_CLASSES = (
 )
 VOTING_METHODS = ("approval", "score", "star", "ranked")
 DEFAULT_TERM = "1y"
+
+
+@dataclass(frozen=True, slots=True)
+class EffectOptions:
+    """The command-line options that describe a proposal's effect."""
+
+    set_: str | None
+    median: str | None
+    elect: str | None
+    candidates: tuple[str, ...]
+    term: str | None
+    recall: str | None
+    office: str | None
+    spend: tuple[str, str] | None
+    to: str | None
+    admit: str | None
+    suspend: str | None
+    for_: str | None
+    expel: str | None
+    appeal: bool
+    reinstate: str | None
+    rekey: str | None
+    rule: str | None
+    notice: str | None
+    window: str | None
+    quorum: str | None
+    threshold: str | None
+    timelock: str | None
 
 
 @click.command()
@@ -92,7 +138,19 @@ DEFAULT_TERM = "1y"
 )
 @pass_state
 def propose(
-    state: CliContext, /, title: str, *, text: str, closes: str | None, review: str | None, as_json: bool, **given: Any
+    state: CliContext,
+    /,
+    title: str,
+    *,
+    text: str,
+    options: tuple[str, ...],
+    method: str | None,
+    seats: int | None,
+    closes: str | None,
+    hidden: bool,
+    review: str | None,
+    as_json: bool,
+    **effect_options: Any,
 ) -> None:
     """Submit the proposal TITLE to the members.
 
@@ -101,48 +159,47 @@ def propose(
     """
     if not title.strip():
         raise InvalidInputError("A proposal needs a title: the question that members vote on.")
-    response = state.call_and_broadcast(
-        "vote.propose",
+    effect = _build_effect(EffectOptions(**effect_options))
+    if options and isinstance(effect, ElectEffect):
+        raise InvalidInputError("--option cannot be used in an election: the candidates are the options.")
+    request = CreateProposal(
         title=title,
         text=text,
-        effect=_build_effect(given),
-        method=given["method"] or "",
-        options=list(given["options"]),
-        seats=given["seats"] or 0,
+        effect=effect,
+        method=method or "",
+        options=options,
+        seats=seats or 0,
         window_ms=0 if closes is None else governance_parsing.parse_duration(closes),
-        hidden=given["hidden"],
+        hidden=hidden,
         review_ms=0 if review is None else int(time.time() * 1000) + governance_parsing.parse_duration(review),
     )
+    result = state.execute_and_broadcast(request)
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
         return
-    output.print_line(f"Proposed: {response['title']}")
-    print_effect(response)
-    if given["rekey"] is not None:
+    output.print_line(f"Proposed: {result.title}")
+    print_effect(result)
+    if isinstance(effect, RekeyEffect):
         output.print_line(
             "The creator of this line will control that member's listings, orders and vote. Do not trust a "
             "message: visit or call the member and have them read the fingerprint to you."
         )
-    print_poll_status(response)
+    print_poll_status(result)
     output.print_line("Proposal ID:")
-    output.print_line(response["id"])
+    output.print_line(result.id)
 
 
-def _build_effect(options: Json) -> Json:
+def _build_effect(options: EffectOptions) -> ProposalEffect:
     """Build the proposal's effect. Raises InvalidInputError for conflicting or incomplete options."""
-    effects = [effect for effect in _iter_effects(options) if effect is not None]
+    effects = list(_iter_effects(options))
     if len(effects) > 1:
         raise InvalidInputError("A proposal can have only one effect. Submit a separate proposal for each.")
-    effect = effects[0] if effects else {"kind": "resolve"}
-    if options["options"] and effect["kind"] == "elect":
-        raise InvalidInputError("--option cannot be used in an election: the candidates are the options.")
-    for kind, names in DEPENDENT_OPTIONS.items():
+    for required, names in DEPENDENT_OPTIONS.items():
         for name in names:
-            if options[name] and effect["kind"] != kind:
-                raise InvalidInputError(
-                    "--{s} requires --{kind}.", s=name.strip("_").removesuffix("s"), kind=kind.removeprefix("set_")
-                )
-    return effect
+            if getattr(options, name) and getattr(options, required) is None:
+                option = name.strip("_").removesuffix("s")
+                raise InvalidInputError("--{option} requires --{required}.", option=option, required=required)
+    return effects[0] if effects else ResolveEffect()
 
 
 DEPENDENT_OPTIONS = {
@@ -152,56 +209,45 @@ DEPENDENT_OPTIONS = {
     "suspend": ("for_",),
     "set_rule": ("notice", "window", "quorum", "threshold", "timelock"),
 }
-"""Options that are only valid together with a given effect."""
+"""Options that are only valid together with another."""
 
 
-def _iter_effects(options: Json) -> Iterable[Json | None]:
-    if options["set_"] is not None:
-        name, separator, value = options["set_"].partition("=")
+def _iter_effects(options: EffectOptions) -> Iterable[ProposalEffect]:
+    if options.set_ is not None:
+        name, separator, value = options.set_.partition("=")
         if not separator or not name.strip():
             raise InvalidInputError("Use --set NAME=VALUE, such as --set fee=1.5%. `coopnode policy` lists the names.")
-        yield {"kind": "set_parameter", "name": name.strip(), "value": value.strip()}
-    if options["median"] is not None:
-        yield {"kind": "set_by_median", "name": options["median"]}
-    if options["elect"] is not None:
-        if not options["candidates"]:
+        yield SetPolicyEffect(name.strip(), value.strip())
+    if options.median is not None:
+        yield MedianEffect(options.median)
+    if options.elect is not None:
+        if not options.candidates:
             raise InvalidInputError("An election needs candidates: add --candidate NAME for each.")
-        term_ms = governance_parsing.parse_duration(options["term"] or DEFAULT_TERM)
-        yield {
-            "kind": "elect",
-            "office": options["elect"],
-            "candidates": list(options["candidates"]),
-            "term_ms": term_ms,
-        }
-    if options["recall"] is not None:
-        yield {"kind": "recall", "member": options["recall"]} | (
-            {"office": options["office"]} if options["office"] else {}
-        )
-    if options["spend"] is not None:
-        yield _build_spend_effect(options["spend"], options["to"])
-    if options["admit"] is not None:
-        yield {"kind": "admit", "application": options["admit"]}
-    if options["suspend"] is not None:
-        if options["for_"] is None:
+        term_ms = governance_parsing.parse_duration(options.term or DEFAULT_TERM)
+        yield ElectEffect(options.elect, list(options.candidates), term_ms)
+    if options.recall is not None:
+        yield RecallEffect(options.recall, options.office or None)
+    if options.spend is not None:
+        yield _build_spend_effect(options.spend, options.to)
+    if options.admit is not None:
+        yield AdmitEffect(options.admit)
+    if options.suspend is not None:
+        if options.for_ is None:
             raise InvalidInputError("--suspend requires a duration of up to 180 days, such as --for 30d.")
-        yield {
-            "kind": "suspend",
-            "member": options["suspend"],
-            "for_ms": governance_parsing.parse_duration(options["for_"]),
-        }
-    if options["expel"] is not None:
-        yield {"kind": "expel", "member": options["expel"]}
-    if options["appeal"]:
-        yield {"kind": "appeal"}
-    if options["reinstate"] is not None:
-        yield {"kind": "reinstate", "member": options["reinstate"]}
-    if options["rekey"] is not None:
-        yield {"kind": "rekey", "statement": options["rekey"]}
-    if options["rule"] is not None:
-        yield _build_rule_effect(options)
+        yield SuspendEffect(options.suspend, governance_parsing.parse_duration(options.for_))
+    if options.expel is not None:
+        yield ExpelEffect(options.expel)
+    if options.appeal:
+        yield AppealEffect()
+    if options.reinstate is not None:
+        yield ReinstateEffect(options.reinstate)
+    if options.rekey is not None:
+        yield RekeyEffect(options.rekey)
+    if options.rule is not None:
+        yield RuleEffect(options.rule, _parse_rule_changes(options))
 
 
-def _build_spend_effect(money: tuple[str, str], recipient: str | None) -> Json:
+def _build_spend_effect(money: tuple[str, str], recipient: str | None) -> SpendEffect:
     from coopnode.common.errors import ParseError
     from coopnode.common.money import parse_price
 
@@ -216,23 +262,13 @@ def _build_spend_effect(money: tuple[str, str], recipient: str | None) -> Json:
         amount_minor = parse_price(amount, currency.upper())
     except ParseError as error:
         raise InvalidInputError("Invalid amount: {reason}.", reason=error) from error
-    return {"kind": "spend", "amount_minor": amount_minor, "currency": currency.upper(), "to": recipient}
+    return SpendEffect(amount_minor, currency.upper(), recipient)
 
 
-def _build_rule_effect(options: Json) -> Json:
-    """Build a rule change containing only the specified fields."""
-    changes = {
-        f"{name}_ms": governance_parsing.parse_duration(options[name])
-        for name in ("notice", "window", "timelock")
-        if options[name]
-    }
-    changes |= {
-        f"{name}_bp": governance_parsing.parse_percentage(options[name])
-        for name in ("quorum", "threshold")
-        if options[name]
-    }
+def _parse_rule_changes(options: EffectOptions) -> RuleChanges:
+    changes = governance_parsing.parse_rule_changes(asdict(options))
     if not changes:
         raise InvalidInputError(
             "--rule requires at least one of --notice, --window, --quorum, --threshold or --timelock."
         )
-    return {"kind": "set_rule", "decision": options["rule"], "rule": changes}
+    return RuleChanges(**changes)

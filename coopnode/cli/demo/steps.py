@@ -31,6 +31,7 @@ from coopnode.client import (
 )
 from coopnode.governance.labels import format_percent
 from coopnode.governance.members.rpc_schemas import CreateCoop, CreateInvitation, JoinCoop
+from coopnode.governance.rpc_schemas import CastBallot, CreateProposal, GetPolicyParameter, MedianEffect
 from coopnode.node.rpc_schemas import GetStatus, SetProfile
 from coopnode.sales.schemas import MoneyInput, OrderItemInput, SellerCartSchema
 from coopnode.shopping.rpc_schemas import PlanShoppingTrip
@@ -229,31 +230,26 @@ class DemoScenario:
         with self._timed_step(
             f"the fee decided by {len(FEE_BALLOTS_BP)} ballots, final and in effect on all five nodes"
         ):
-            effect = {"kind": "set_by_median", "name": "fee_bp"}
-            proposal = self.nodes[-1].call(
-                "vote.propose",
-                title=PROPOSAL_TITLE,
-                method="number",
-                effect=effect,
-                window_ms=self._get_voting_period_ms(),
+            proposal = self.nodes[-1].execute(
+                CreateProposal(PROPOSAL_TITLE, effect=MedianEffect("fee_bp"), window_ms=self._get_voting_period_ms())
             )
-            path = f"/api/v1/proposals/{proposal['id']}"
+            path = f"/api/v1/proposals/{proposal.id}"
             self._wait_for_all_nodes(
                 "nodes where the vote is open", lambda node: (node.get(path) or {}).get("state") == "open"
             )
             for node, fee_bp in zip(self.nodes, FEE_BALLOTS_BP, strict=True):
-                node.call("vote.cast", proposal=proposal["id"], choice=fee_bp)
+                node.execute(CastBallot(proposal.id, fee_bp))
             self._wait_for_all_nodes(
                 "nodes where the result is final", lambda node: node.get_required(path)["state"] == "enacted"
             )
-        fees = [_get_fee(node) for node in self.nodes]
-        require_condition(len({(fee["text"], fee["page"]) for fee in fees}) == 1, "the nodes disagree about the fee")
+        fees = [node.execute(GetPolicyParameter("fee_bp")) for node in self.nodes]
+        require_condition(len({(fee.text, fee.block) for fee in fees}) == 1, "the nodes disagree about the fee")
         output.print_line(
-            f"  {PROPOSAL_TITLE} {', '.join(map(format_percent, FEE_BALLOTS_BP))}: the median is {fees[0]['text']}"
+            f"  {PROPOSAL_TITLE} {', '.join(map(format_percent, FEE_BALLOTS_BP))}: the median is {fees[0].text}"
         )
         output.print_table(
             ("node", ">fee", ">set in block"),
-            [(node.shop.name, fee["text"], str(fee["page"])) for node, fee in zip(self.nodes, fees, strict=True)],
+            [(node.shop.name, fee.text, str(fee.block)) for node, fee in zip(self.nodes, fees, strict=True)],
         )
 
     # Helpers
@@ -345,8 +341,3 @@ def _is_accepted(client: ApiClient, access_token: str, thread_id: str) -> bool:
         next(order for order in client.get_orders(access_token).orders if order.thread == thread_id).status
         == "accepted"
     )
-
-
-def _get_fee(node: DemoNode) -> dict[str, Any]:
-    policy = node.call("coop.policy")["policy"]
-    return next(parameter for parameter in policy if parameter["name"] == "fee_bp")

@@ -1,63 +1,47 @@
-"""Operations on the co-op's roster, policy and minutes, and on members' own statements."""
+"""Operations on the co-op's roster, applications and attestations, and on this node's own membership."""
 
 from __future__ import annotations
 
 from coopnode.catalog.member_names import MemberNames
 from coopnode.catalog.queries import CatalogReader
-from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
-from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import LegacyOperation, mutation, query
-from coopnode.governance import audit, minutes, parameter_history, proposal_builder
+from coopnode.core.rpc import mutation, query
+from coopnode.governance import proposal_builder
 from coopnode.governance import service as governance_service
-from coopnode.governance.labels import PhraseRenderer
 from coopnode.governance.members.rpc_schemas import (
     ApplicationList,
     AttestationView,
     AttestMember,
     CallToReconvene,
+    GetRoster,
+    GetTellers,
     LeaveCoop,
     ListApplications,
+    MemberRoster,
     MembershipApplication,
     MembershipChange,
     ReactivateMembership,
     ReconveneStatus,
 )
+from coopnode.governance.schemas import TellersResponse
 from coopnode.governance.views import GovernanceView
 from coopnode.protocol.governance import block_validation, parameters, statements
 from coopnode.protocol.governance.statements import RECONVENE
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Transaction
 
-MAX_BLOCKS = 1_000
 
-
-def show_policy(tx: Transaction, context: NodeContext, *, name: str | None = None) -> tuple[Json, PostCommit]:
-    """Return the policy parameters and decision rules, or one parameter with its history."""
-    governance = GovernanceView(tx, context)
-    if name is None:
-        return {"policy": governance.list_policy(), "charter": governance.list_charter_rules()}, PostCommit()
-    parameter = proposal_builder.find_policy_parameter(context, governance.list_policy(), name)
-    rule = next(
-        (candidate for candidate in governance.list_charter_rules() if candidate["decision"] == parameter["decision"]),
-        None,
-    )
-    return parameter | {
-        "rule": rule,
-        "history": parameter_history.get_parameter_history(tx, context.require_membership(), parameter["name"]),
-    }, PostCommit()
-
-
-def show_roster(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
+def get_roster(tx: Transaction, context: NodeContext, request: GetRoster) -> MemberRoster:
     """Return the members and their status."""
-    return {"members": GovernanceView(tx, context).list_roster()}, PostCommit()
+    return MemberRoster(GovernanceView(tx, context).list_roster())
 
 
-def show_tellers(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
-    """Return the tellers and officeholders."""
-    return GovernanceView(tx, context).get_tellers(), PostCommit()
+def get_tellers(tx: Transaction, context: NodeContext, request: GetTellers) -> TellersResponse:
+    """Return the tellers and office holders."""
+    return GovernanceView(tx, context).get_tellers()
 
 
 def list_applications(tx: Transaction, context: NodeContext, request: ListApplications) -> ApplicationList:
@@ -85,45 +69,6 @@ def list_applications(tx: Transaction, context: NodeContext, request: ListApplic
             )
         )
     return ApplicationList(parameters.get_choice_parameter(state.policy, "admission"), applications)
-
-
-# Minutes
-
-
-def read_minutes(
-    tx: Transaction,
-    context: NodeContext,
-    *,
-    since: int = 0,
-    since_ms: int = 0,
-    limit: int = 20,
-    page: int | None = None,
-) -> tuple[Json, PostCommit]:
-    """Return the latest `limit` blocks at or after slot `since` and time `since_ms`, or a single block."""
-    chronicle, catalog = minutes.get_minutes_cache(context), CatalogReader(tx, context)
-    blocks = chronicle.get_blocks(tx, context)
-    formatter = PhraseRenderer(lambda member_id: chronicle.get_member_name(catalog, member_id))
-    if page is not None:
-        blocks = [block for block in blocks if block.slot == page]
-        if not blocks:
-            raise NotFoundError(
-                "Block {page} does not exist. Run `coopnode minutes` to see the latest blocks.", page=page
-            )
-    matching = [block for block in blocks if block.slot >= since and block.time_ms >= since_ms]
-    latest = matching[-max(1, min(limit, MAX_BLOCKS)) :]
-    return {
-        "coop": context.require_membership().roster.name,
-        "total": len(matching),
-        "pages": [minutes.serialize_block(block, formatter, all_voters=page is not None) for block in latest],
-    }, PostCommit()
-
-
-def verify_minutes(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
-    """Verify the whole chain."""
-    return audit.audit_chain(tx, context).to_json(), PostCommit()
-
-
-# Member statements
 
 
 def attest_member(tx: Transaction, context: NodeContext, request: AttestMember) -> tuple[AttestationView, PostCommit]:
@@ -178,12 +123,9 @@ def call_to_reconvene(
 
 
 OPERATIONS = (
-    LegacyOperation("coop.policy", show_policy, is_read_only=True),
-    LegacyOperation("coop.roster", show_roster, is_read_only=True),
-    LegacyOperation("coop.tellers", show_tellers, is_read_only=True),
+    query(GetRoster, get_roster),
+    query(GetTellers, get_tellers),
     query(ListApplications, list_applications),
-    LegacyOperation("minutes.read", read_minutes, is_read_only=True),
-    LegacyOperation("minutes.verify", verify_minutes, is_read_only=True),
     mutation(AttestMember, attest_member),
     mutation(LeaveCoop, leave_coop),
     mutation(ReactivateMembership, reactivate_membership),

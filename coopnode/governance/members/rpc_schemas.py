@@ -8,6 +8,7 @@ from msgspec import Struct
 
 from coopnode.catalog.schemas import MemberSchema
 from coopnode.common.rpc import RpcRequest
+from coopnode.governance.schemas import MembershipSchema, TellersResponse
 
 # Creating and joining a co-op
 
@@ -90,6 +91,20 @@ class GetCoop(RpcRequest[CoopView], tag="coop.show"):
 # Membership
 
 
+class MemberRoster(Struct):
+    """All current and former members, in order of joining."""
+
+    members: list[MembershipSchema]
+
+
+class GetRoster(RpcRequest[MemberRoster], tag="coop.roster"):
+    """Return the members and their status."""
+
+
+class GetTellers(RpcRequest[TellersResponse], tag="coop.tellers"):
+    """Return the tellers and office holders."""
+
+
 class MembershipApplication(Struct):
     """A pending membership application."""
 
@@ -113,7 +128,7 @@ class ListApplications(RpcRequest[ApplicationList], tag="coop.applications"):
 
 
 class AttestationView(Struct):
-    """This member's attestation that another meets a criterion."""
+    """An attestation that a member meets a criterion."""
 
     member: str
     name: str
@@ -175,7 +190,7 @@ class KeyClaim(Struct):
 
 
 class KeyStatus(Struct):
-    """This node's signing key and whether the co-op accepts it."""
+    """The node's signing key and whether the co-op accepts it."""
 
     member: str
     key: str

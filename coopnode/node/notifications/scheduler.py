@@ -14,8 +14,8 @@ from dataclasses import dataclass
 import aiohttp
 
 from coopnode.common import i18n
+from coopnode.common.i18n import format_datetime
 from coopnode.core.context import NodeContext
-from coopnode.governance import labels as governance_labels
 from coopnode.governance.alerts import get_alerts, get_term_end_warning
 from coopnode.governance.views import GovernanceView
 from coopnode.node.notifications import orders
@@ -58,26 +58,28 @@ def get_due_reminders(
     sent = _get_sent_ids(tx, channel)
     notifications = [alert for alert in _build_alerts(tx, context, url) if alert.notification_id not in sent]
     for poll in GovernanceView(tx, context).list_awaiting_ballot():
-        soon_ms = poll["closes_ms"] - DAY_MS
-        kind, notification_id = "opened", f"{poll['id']}.opened"
-        if soon_ms > poll["opens_ms"] and context.env.now_ms() >= soon_ms:
+        assert poll.opens_ms is not None, "the poll is open"
+        assert poll.closes_ms is not None
+        soon_ms = poll.closes_ms - DAY_MS
+        kind, notification_id = "opened", f"{poll.id}.opened"
+        if soon_ms > poll.opens_ms and context.env.now_ms() >= soon_ms:
             # The ID includes the closing time, so an extended poll gets another reminder.
-            kind, notification_id = "closes_soon", f"{poll['id']}.{poll['closes_ms']}"
+            kind, notification_id = "closes_soon", f"{poll.id}.{poll.closes_ms}"
         if notification_id in sent:
             continue
-        deadline, vote_url = governance_labels.moment(poll["closes_ms"]), f"{url}/votes/{poll['id']}"
+        deadline, vote_url = format_datetime(poll.closes_ms), f"{url}/votes/{poll.id}"
         body = {
             "id": notification_id,
             "kind": kind,
-            "text": f"{membership.roster.name}: voting on “{poll['title']}” is open until {deadline}. {vote_url}",
+            "text": f"{membership.roster.name}: voting on “{poll.title}” is open until {deadline}. {vote_url}",
             "coop": membership.roster.name,
             "coop_id": membership.coop_id.hex(),
             "member": context.member_id.hex(),
-            "proposal": poll["id"],
-            "title": poll["title"],
-            "effect": poll["effect"]["text"],
-            "opens_ms": poll["opens_ms"],
-            "closes_ms": poll["closes_ms"],
+            "proposal": poll.id,
+            "title": poll.title,
+            "effect": poll.effect.text,
+            "opens_ms": poll.opens_ms,
+            "closes_ms": poll.closes_ms,
         }
         notifications.append(OutgoingNotification(notification_id, body))
     return notifications

@@ -93,9 +93,9 @@ def _get_lowest_fee_bp(tx: Transaction, context: NodeContext, at_ms: int) -> int
     if current is None or current.since_ms <= window_start_ms:
         return parameters.get_int_parameter(membership.roster.policy, FEE_PARAMETER)
     values = parameter_history.get_parameter_history(tx, membership, FEE_PARAMETER)
-    initial = [change for change in values if change["since_ms"] <= window_start_ms][-1:]
-    in_force = [*initial, *(change for change in values if window_start_ms < change["since_ms"] <= at_ms)]
+    initial = [change for change in values if change.since_ms <= window_start_ms][-1:]
+    in_force = [*initial, *(change for change in values if window_start_ms < change.since_ms <= at_ms)]
     return min(
-        (parameters.get_int_parameter({FEE_PARAMETER: change["value"]}, FEE_PARAMETER) for change in in_force),
+        (parameters.get_int_parameter({FEE_PARAMETER: change.value}, FEE_PARAMETER) for change in in_force),
         default=0,
     )

@@ -4,18 +4,29 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from typing import Any
+from dataclasses import dataclass
 
 from aiohttp import web
 
 from coopnode.catalog.queries import CatalogReader
-from coopnode.common.errors import NodeError, NotFoundError
-from coopnode.common.i18n import translate_message
+from coopnode.common.errors import NodeError
+from coopnode.common.i18n import format_scaled, translate_message
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.governance import ballot_status
 from coopnode.governance import parsing as governance_parsing
 from coopnode.governance.members.rpc_schemas import ListApplications
+from coopnode.governance.parsing import BallotChoice
+from coopnode.governance.proposal_builder import list_own_expulsions
+from coopnode.governance.rpc_schemas import (
+    BallotStatus,
+    CastBallot,
+    CommentOnProposal,
+    CreateProposal,
+    GetProposal,
+    ProposalView,
+    SecondProposal,
+)
 from coopnode.governance.views import GovernanceView
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import effects
@@ -25,8 +36,23 @@ from coopnode.web.admin.auth import AdminAuth, Form, see_other
 from coopnode.web.admin.proposal_forms import ProposalForm, ProposalForms
 
 ABSTAIN = "abstain"
-COMMON_FIELDS = ("title", "text", "window_more", "hidden", "review")
+COMMON_FIELDS = ("title", "text", "voting_period", "hidden", "review")
 """Fields shared by all proposal forms."""
+
+
+@dataclass(frozen=True, slots=True)
+class BallotForm:
+    """What the ballot form shows about this member's part in a proposal."""
+
+    status: BallotStatus
+    is_proposer: bool
+    has_seconded: bool
+    parameter: str
+    """The policy parameter that the proposal sets, if any."""
+    number: str
+    """The value entered in a numeric poll."""
+    option_values: list[str]
+    reason: str
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -35,21 +61,21 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def cast_ballot(request: web.Request, form: Form) -> web.StreamResponse:
         """Cast or change the member's ballot."""
         proposal_id = request.match_info["id"]
-        proposal = await admin.run_operation("vote.show", proposal=proposal_id)
+        proposal = await admin.node.execute(GetProposal(proposal_id))
         choice = _parse_ballot(proposal, form)
-        await admin.run_operation("vote.cast", proposal=proposal_id, choice=choice, why=form.get("why", "").strip())
+        await admin.node.execute(CastBallot(proposal_id, choice, form.get("reason", "").strip()))
         return _redirect_to_proposal(proposal_id, "voted")
 
     async def second_proposal(request: web.Request, _: Form) -> web.StreamResponse:
         """Second a proposal."""
-        await admin.run_operation("vote.second", proposal=request.match_info["id"])
+        await admin.node.execute(SecondProposal(request.match_info["id"]))
         return _redirect_to_proposal(request.match_info["id"], "seconded")
 
     async def post_comment(request: web.Request, form: Form) -> web.StreamResponse:
         """Comment on a proposal."""
         text = form.get("text", "").strip().replace("\r\n", "\n")
         if text:
-            await admin.run_operation("vote.comment", proposal=request.match_info["id"], text=text)
+            await admin.node.execute(CommentOnProposal(request.match_info["id"], text))
         return _redirect_to_proposal(request.match_info["id"], "commented")
 
     async def show_proposal_form(request: web.Request) -> web.StreamResponse:
@@ -61,9 +87,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             governance = GovernanceView(tx, admin.node.context, catalog)
-            forms = ProposalForms(governance, applications, _can_appeal(admin.node.context))
+            forms = ProposalForms(governance, applications, can_appeal=bool(list_own_expulsions(admin.node.context)))
             proposal_form = forms.get(form.get("kind", ""))
-            rules = {rule["decision"]: rule["text"] for rule in governance.list_charter_rules()}
+            rules = {rule.decision: rule.text for rule in governance.list_charter_rules()}
             values = {
                 name: form.get(name, "") for name in (*COMMON_FIELDS, *(field.name for field in proposal_form.fields))
             }
@@ -71,7 +97,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "kinds": forms.list_available(),
                 "kind": proposal_form,
                 "rule": rules.get(proposal_form.decision),
-                "one": values,
+                "form": values,
                 "error_message": error_message,
             }
 
@@ -83,24 +109,31 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
         def get_proposal_form(tx: Transaction) -> ProposalForm:
             context = admin.node.context
-            return ProposalForms(GovernanceView(tx, context), applications, _can_appeal(context)).get(
-                form.get("kind", "")
-            )
+            return ProposalForms(
+                GovernanceView(tx, context), applications, can_appeal=bool(list_own_expulsions(context))
+            ).get(form.get("kind", ""))
 
-        text = form.get("text", "").strip().replace("\r\n", "\n")
-        arguments: dict[str, Any] = {"title": form.get("title", "").strip(), "text": text}
-        arguments["hidden"] = form.get("hidden") == "1"
         try:
-            if review := form.get("review", ""):
-                arguments["review_ms"] = admin.node.context.env.now_ms() + governance_parsing.parse_duration(review)
-            if window := form.get("window_more", ""):
-                arguments["window_ms"] = governance_parsing.parse_duration(window)
-            proposal = await admin.run_operation(
-                "vote.propose", **arguments, **(await admin.node.read(get_proposal_form)).to_arguments(form)
+            review, voting_period = form.get("review", ""), form.get("voting_period", "")
+            review_ms = admin.node.context.env.now_ms() + governance_parsing.parse_duration(review) if review else 0
+            window_ms = governance_parsing.parse_duration(voting_period) if voting_period else 0
+            question = (await admin.node.read(get_proposal_form)).parse(form)
+            proposal = await admin.node.execute(
+                CreateProposal(
+                    title=form.get("title", "").strip(),
+                    text=form.get("text", "").strip().replace("\r\n", "\n"),
+                    effect=question.effect,
+                    method=question.method,
+                    options=question.options,
+                    seats=question.seats,
+                    window_ms=window_ms,
+                    hidden=form.get("hidden") == "1",
+                    review_ms=review_ms,
+                )
             )
         except (NodeError, ProtocolError) as error:
             return await render(request, form, translate_message(error))
-        return _redirect_to_proposal(proposal["id"], "proposed")
+        return _redirect_to_proposal(proposal.id, "proposed")
 
     yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/ballot", cast_ballot)
     yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/second", second_proposal)
@@ -109,34 +142,32 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield admin.form_route("/admin/propose", submit_proposal)
 
 
-def get_participation(tx: Transaction, context: NodeContext, governance: GovernanceView, proposal_id: bytes) -> Json:
-    """Return the member's participation in a proposal, for the ballot form. Raises NotFoundError."""
-    proposal = next(
-        (candidate for candidate in governance.list_proposals() if candidate.statement_id == proposal_id), None
-    )
-    if proposal is None:
-        raise NotFoundError("Proposal not found.")
-    details = governance.serialize_detail(proposal)
-    choice, method, options = details["mine"]["choice"], details["method"], details["options"]
-    own_ballots = [ballot for ballot in details["ballots"] if ballot["member"] == context.member_id.hex()]
-    statements = (decode_statement(item.data) for item in tx.gossip_items.list_by_topic(proposal.statement_id))
-    return {
-        **details["mine"],
-        "value": proposal.fields["effect"].get("name", ""),
-        "proposed": proposal.member_id == context.member_id,
-        "seconded": any(
+def build_ballot_form(
+    tx: Transaction, context: NodeContext, governance: GovernanceView, proposal_id: bytes
+) -> BallotForm:
+    """Return the values for a proposal's ballot form. Raises NotFoundError."""
+    proposal = governance.require_proposal(proposal_id)
+    details, status = governance.serialize_detail(proposal), ballot_status.get_ballot_status(tx, context, proposal_id)
+    own_ballot = next((ballot for ballot in details.ballots if ballot.member == context.member_id.hex()), None)
+    parameter = proposal.fields["effect"].get("name", "")
+    number = own_ballot.choice if own_ballot and details.method == effects.MEDIAN else ""
+    if number and isinstance(status.choice, int) and parameter.endswith("_bp"):
+        number = format_scaled(status.choice, 2)  # the field's label has the percent sign
+    statements = (decode_statement(item.data) for item in tx.gossip_items.list_by_topic(proposal_id))
+    return BallotForm(
+        status=status,
+        is_proposer=proposal.member_id == context.member_id,
+        has_seconded=any(
             statement.kind == SECOND and statement.member_id == context.member_id for statement in statements
         ),
-        "said": own_ballots[0]["choice"] if own_ballots and method == effects.MEDIAN else "",
-        "why": own_ballots[0]["why"] if own_ballots else "",
-        "places": _format_option_values(choice, method, len(options)),
-        "receipt": ballot_status.get_ballot_status(tx, context, proposal.statement_id)["text"]
-        if details["state"] == "open"
-        else "",
-    }
+        parameter=parameter,
+        number=number,
+        option_values=_format_option_values(status.choice, details.method, len(details.options)),
+        reason=own_ballot.reason if own_ballot else "",
+    )
 
 
-def _format_option_values(choice: Any, method: str, option_count: int) -> list[str]:
+def _format_option_values(choice: BallotChoice | None, method: str, option_count: int) -> list[str]:
     """Return each option's input value: its score or rank."""
     if not isinstance(choice, list):
         return [""] * option_count
@@ -145,9 +176,9 @@ def _format_option_values(choice: Any, method: str, option_count: int) -> list[s
     return [str(score) for score in choice] if len(choice) == option_count else [""] * option_count
 
 
-def _parse_ballot(proposal: Json, form: Form) -> Any:
+def _parse_ballot(proposal: ProposalView, form: Form) -> BallotChoice:
     """Parse the ballot form. Raises NodeError."""
-    method, options, text = proposal["method"], proposal["options"], form.get("choice", "").strip()
+    method, options, text = proposal.method, proposal.options, form.get("choice", "").strip()
     if method == "approval":
         chosen = sorted({int(value) for value in text.split() if value.isdecimal() and len(value) < 4})
         return chosen or ABSTAIN
@@ -165,13 +196,6 @@ def _parse_ballot(proposal: Json, form: Form) -> Any:
     if len(set(ranks.values())) < len(ranks):
         raise NodeError("Two options have the same rank. Give each a different number.")
     return sorted(ranks, key=lambda index: ranks[index])
-
-
-def _can_appeal(context: NodeContext) -> bool:
-    """Return whether this member's expulsion has passed but not yet taken effect."""
-    polls = context.require_membership().roster.polls.values()
-    expulsions = [poll for poll in polls if poll.effect["kind"] == "expel" and poll.enact_at_ms is not None]
-    return any(poll.effect["member"] == context.member_id for poll in expulsions)
 
 
 def _redirect_to_proposal(proposal_id: str, done: str) -> web.Response:

@@ -1,13 +1,13 @@
 """Form definitions for each kind of proposal.
 
-A form is a list of fields and a function that converts the submitted values to arguments for `vote.propose`, so one
-template renders all of them. That operation does the validation, as it does for the CLI.
+A form is a list of fields and a function that converts the submitted values to a `ProposalQuestion`, so one
+template renders all of them. The `vote.propose` operation does the validation, as it does for the CLI.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 
@@ -15,9 +15,26 @@ from coopnode.catalog.search import tokenizer
 from coopnode.common.errors import InvalidInputError, ParseError
 from coopnode.common.i18n import _
 from coopnode.common.money import parse_price
-from coopnode.common.schemas import Json
 from coopnode.governance import parsing as governance_parsing
 from coopnode.governance.members.rpc_schemas import MembershipApplication
+from coopnode.governance.rpc_schemas import (
+    AdmitEffect,
+    AppealEffect,
+    ElectEffect,
+    ExpelEffect,
+    MedianEffect,
+    ProposalEffect,
+    RecallEffect,
+    ReinstateEffect,
+    RekeyEffect,
+    ResolveEffect,
+    RuleChanges,
+    RuleEffect,
+    SetPolicyEffect,
+    SpendEffect,
+    SuspendEffect,
+)
+from coopnode.governance.schemas import MembershipSchema, OfficeHolderSchema, PolicyParameterSchema, TellerSchema
 from coopnode.governance.views import GovernanceView
 from coopnode.protocol.governance import charter
 from coopnode.protocol.governance.parameters import CRITERION_PREFIX
@@ -45,6 +62,16 @@ class ProposalField:
 
 
 @dataclass(frozen=True, slots=True)
+class ProposalQuestion:
+    """The fields of `CreateProposal` that depend on the kind of proposal."""
+
+    effect: ProposalEffect
+    options: tuple[str, ...] = ()
+    method: str = ""
+    seats: int = 0
+
+
+@dataclass(frozen=True, slots=True)
 class ProposalForm:
     """The form for one kind of proposal."""
 
@@ -56,8 +83,8 @@ class ProposalForm:
     """An example title."""
     decision: str
     """The decision class whose voting rule is displayed, or "" if it depends on the input."""
-    to_arguments: Callable[[Form], Json]
-    """Returns the arguments for `vote.propose` other than title and text. Raises InvalidInputError."""
+    parse: Callable[[Form], ProposalQuestion]
+    """Parses the submitted values. Raises InvalidInputError."""
     fields: tuple[ProposalField, ...] = ()
 
 
@@ -104,7 +131,7 @@ class ProposalForms:
             _("Members vote yes or no. The result is a resolution and has no automatic effect."),
             _("Should we open on Mondays?"),
             charter.ORDINARY,
-            lambda _form: {},
+            lambda _form: ProposalQuestion(ResolveEffect()),
         )
 
     def _options_form(self) -> ProposalForm:
@@ -114,14 +141,19 @@ class ProposalForms:
             _("Members choose among the options you list."),
             _("Which day should the market be held?"),
             charter.ORDINARY,
-            lambda form: {"options": _split_lines(form.get("options", "")), **_parse_voting_method(form)},
+            lambda form: ProposalQuestion(
+                ResolveEffect(),
+                tuple(_split_lines(form.get("options", ""))),
+                form.get("method") or "approval",
+                _parse_seats(form),
+            ),
             (ProposalField("options", _("Options"), _("One per line"), multiple=True), *_voting_method_fields()),
         )
 
     def _number_form(self) -> ProposalForm:
-        numbers = [policy for policy in self._policies if policy["reach"]]
-        fee = [policy for policy in numbers if policy["name"] == "fee_bp"]
-        others = [policy for policy in numbers if policy["decision"] == charter.NUMBER and policy not in fee]
+        numbers = [policy for policy in self._policies if policy.allowed_range]
+        fee = [policy for policy in numbers if policy.name == "fee_bp"]
+        others = [policy for policy in numbers if policy.decision == charter.NUMBER and policy not in fee]
         return ProposalForm(
             "number",
             _("Fee or other number"),
@@ -131,7 +163,7 @@ class ProposalForms:
             ),
             _("Our fee for next year"),
             charter.NUMBER,
-            lambda form: {"effect": {"kind": "set_by_median", "name": form.get("name", "")}},
+            lambda form: ProposalQuestion(MedianEffect(name=form.get("name", ""))),
             (ProposalField("name", _("Number to decide"), choices=_policy_choices(fee + others)),),
         )
 
@@ -142,13 +174,9 @@ class ProposalForms:
             _("If passed, sets one of the co-op's policies to the value you enter."),
             _("Require two seconders for each proposal"),
             "",
-            lambda form: {
-                "effect": {
-                    "kind": "set_parameter",
-                    "name": form.get("name", ""),
-                    "value": form.get("value", "").strip(),
-                }
-            },
+            lambda form: ProposalQuestion(
+                SetPolicyEffect(name=form.get("name", ""), value=form.get("value", "").strip())
+            ),
             (
                 ProposalField("name", _("Policy"), choices=_policy_choices(self._policies)),
                 ProposalField(
@@ -158,7 +186,7 @@ class ProposalForms:
         )
 
     def _spending_form(self) -> ProposalForm:
-        def to_arguments(form: Form) -> Json:
+        def parse(form: Form) -> ProposalQuestion:
             currency = form.get("currency", "").strip().upper()
             try:
                 amount_minor = parse_price(form.get("amount", ""), currency)
@@ -166,8 +194,8 @@ class ProposalForms:
                 raise InvalidInputError(
                     "Enter the amount as a number, such as 500 or 49.90, and its currency."
                 ) from error
-            recipient = form.get("to", "").strip()
-            return {"effect": {"kind": "spend", "amount_minor": amount_minor, "currency": currency, "to": recipient}}
+            recipient = form.get("recipient", "").strip()
+            return ProposalQuestion(SpendEffect(amount_minor=amount_minor, currency=currency, to=recipient))
 
         return ProposalForm(
             "spend",
@@ -175,23 +203,23 @@ class ProposalForms:
             _("Authorizes an expense. The decision is recorded in the minutes and the treasurer makes the payment."),
             _("A second-hand van"),
             charter.SPENDING,
-            to_arguments,
+            parse,
             (
                 ProposalField("amount", _("Amount")),
                 ProposalField("currency", _("Currency"), _("Three-letter code, such as EUR")),
-                ProposalField("to", _("Recipient or purpose")),
+                ProposalField("recipient", _("Recipient or purpose")),
             ),
         )
 
     # Offices
 
     def _election_form(self) -> ProposalForm:
-        def to_arguments(form: Form) -> Json:
+        def parse(form: Form) -> ProposalQuestion:
             candidates = _split_lines(form.get("candidates", ""))
             office = form.get("office", "").strip()
             term_ms = governance_parsing.parse_duration(form.get("term", ""))
-            effect = {"kind": "elect", "office": office, "candidates": candidates, "term_ms": term_ms}
-            return {"effect": effect, **_parse_voting_method(form, "ranked")}
+            effect = ElectEffect(office, candidates, term_ms)
+            return ProposalQuestion(effect, method=form.get("method") or "ranked", seats=_parse_seats(form))
 
         terms = (("1y", _("one year")), ("2y", _("two years")), ("3y", _("three years")), ("183d", _("six months")))
         return ProposalForm(
@@ -200,7 +228,7 @@ class ProposalForms:
             _("Fills an office for a fixed term. Tellers are the members who sign the minutes."),
             _("Our board for the next two years"),
             charter.ELECTION,
-            to_arguments,
+            parse,
             (
                 ProposalField("office", _("Office"), _("For example board, treasurer or tellers")),
                 ProposalField("candidates", _("Candidates"), choices=self._member_choices(ACTIVE), multiple=True),
@@ -212,9 +240,9 @@ class ProposalForms:
     def _recall_form(self) -> ProposalForm:
         holders = [(holder, office) for office, office_holders in self._offices.items() for holder in office_holders]
 
-        def to_arguments(form: Form) -> Json:
+        def parse(form: Form) -> ProposalQuestion:
             member, _space, office = form.get("holder", "").partition(" ")
-            return {"effect": {"kind": "recall", "member": member, "office": office}}
+            return ProposalQuestion(RecallEffect(member=member, office=office))
 
         return ProposalForm(
             "recall",
@@ -222,13 +250,13 @@ class ProposalForms:
             _("Removes a member from office. The seat stays vacant until the next election."),
             _("Recall the treasurer"),
             charter.RECALL,
-            to_arguments,
+            parse,
             (
                 ProposalField(
                     "holder",
                     _("Office holder"),
                     choices=tuple(
-                        (f"{holder['member']} {office}", f"{holder['name']}, {office}") for holder, office in holders
+                        (f"{holder.member} {office}", f"{holder.name}, {office}") for holder, office in holders
                     ),
                 ),
             ),
@@ -244,22 +272,18 @@ class ProposalForms:
             _("If passed, the applicant becomes a member as soon as voting ends."),
             _("Welcome the new dairy"),
             charter.ADMISSION,
-            lambda form: {"effect": {"kind": "admit", "application": form.get("application", "")}},
+            lambda form: ProposalQuestion(AdmitEffect(application=form.get("application", ""))),
             (ProposalField("application", _("Applicant"), choices=applicants),),
         )
 
     def _criterion_form(self) -> ProposalForm:
-        def to_arguments(form: Form) -> Json:
+        def parse(form: Form) -> ProposalQuestion:
             name = re.sub(r"\W+", "_", tokenizer.fold_text(form.get("criterion", ""))).strip("_")
             if not name:
                 raise InvalidInputError("Enter a short name for the criterion, such as local.")
-            return {
-                "effect": {
-                    "kind": "set_parameter",
-                    "name": CRITERION_PREFIX + name,
-                    "value": form.get("asked", "").strip(),
-                }
-            }
+            return ProposalQuestion(
+                SetPolicyEffect(name=CRITERION_PREFIX + name, value=form.get("requirement", "").strip())
+            )
 
         return ProposalForm(
             "criterion",
@@ -267,10 +291,10 @@ class ProposalForms:
             _("Members can then attest that a seller meets it, and buyers can filter by it."),
             _("Add a criterion for local growers"),
             charter.ORDINARY,
-            to_arguments,
+            parse,
             (
                 ProposalField("criterion", _("Short name"), _("For example local, organic or repairs")),
-                ProposalField("asked", _("Requirement"), _("For example: Is most of it grown within 50 km?")),
+                ProposalField("requirement", _("Requirement"), _("For example: Is most of it grown within 50 km?")),
             ),
         )
 
@@ -282,16 +306,14 @@ class ProposalForms:
             _("Temporarily removes the member's vote and hides their products from search."),
             _("Too many orders were not shipped"),
             charter.SUSPENSION,
-            lambda form: {
-                "effect": {
-                    "kind": "suspend",
-                    "member": form.get("member", ""),
-                    "for_ms": governance_parsing.parse_duration(form.get("time", "")),
-                }
-            },
+            lambda form: ProposalQuestion(
+                SuspendEffect(
+                    member=form.get("member", ""), for_ms=governance_parsing.parse_duration(form.get("duration", ""))
+                )
+            ),
             (
                 ProposalField("member", _("Member"), choices=self._member_choices(ACTIVE, ASSOCIATE, DORMANT)),
-                ProposalField("time", _("Duration"), choices=durations),
+                ProposalField("duration", _("Duration"), choices=durations),
             ),
         )
 
@@ -302,7 +324,7 @@ class ProposalForms:
             _("The member can respond first, and can appeal before the decision takes effect."),
             _("Repeated breaches of our rules"),
             charter.EXPULSION,
-            lambda form: {"effect": {"kind": "expel", "member": form.get("member", "")}},
+            lambda form: ProposalQuestion(ExpelEffect(member=form.get("member", ""))),
             (
                 ProposalField(
                     "member", _("Member"), choices=self._member_choices(ACTIVE, ASSOCIATE, DORMANT, "suspended")
@@ -317,7 +339,7 @@ class ProposalForms:
             _("Ends a suspension, gives an associate member a vote, or readmits a former member."),
             _("Welcome back"),
             charter.ADMISSION,
-            lambda form: {"effect": {"kind": "reinstate", "member": form.get("member", "")}},
+            lambda form: ProposalQuestion(ReinstateEffect(member=form.get("member", ""))),
             (
                 ProposalField(
                     "member", _("Member"), choices=self._member_choices("suspended", ASSOCIATE, LEFT, EXPELLED)
@@ -336,10 +358,10 @@ class ProposalForms:
             ),
             _("A new key after the fire"),
             charter.ADMISSION,
-            lambda form: {"effect": {"kind": "rekey", "statement": form.get("line", "").strip()}},
+            lambda form: ProposalQuestion(RekeyEffect(statement=form.get("claim", "").strip())),
             (
                 ProposalField(
-                    "line",
+                    "claim",
                     _("Recovery request from the member"),
                     _("Created with `coopnode key recover`"),
                     multiple=True,
@@ -354,29 +376,17 @@ class ProposalForms:
             _("The members have voted to expel you. Ask them to reverse the decision before it takes effect."),
             _("Why I should stay"),
             charter.APPEAL,
-            lambda _form: {"effect": {"kind": "appeal"}},
+            lambda _form: ProposalQuestion(AppealEffect()),
             # A select field without options hides the form.
             () if self.can_appeal else (ProposalField("", "", choices=()),),
         )
 
     def _rule_form(self) -> ProposalForm:
-        def to_arguments(form: Form) -> Json:
-            values = {
-                name: text for name in (*_DURATION_FIELDS, *_PERCENT_FIELDS) if (text := form.get(name, "").strip())
-            }
-            if not values:
+        def parse(form: Form) -> ProposalQuestion:
+            changes = governance_parsing.parse_rule_changes({name: text.strip() for name, text in form.items()})
+            if not changes:
                 raise InvalidInputError("Change at least one value.")
-            rule = {
-                f"{name}_ms": governance_parsing.parse_duration(text)
-                for name, text in values.items()
-                if name in _DURATION_FIELDS
-            }
-            rule |= {
-                f"{name}_bp": governance_parsing.parse_percentage(text)
-                for name, text in values.items()
-                if name in _PERCENT_FIELDS
-            }
-            return {"effect": {"kind": "set_rule", "decision": form.get("decision", ""), "rule": rule}}
+            return ProposalQuestion(RuleEffect(form.get("decision", ""), RuleChanges(**changes)))
 
         unchanged_hint = _("Leave empty to keep the current value")
         duration_hint = _("For example 12h or 7d. {rest}", rest=unchanged_hint)
@@ -386,7 +396,7 @@ class ProposalForms:
             _("Changes the rules for one class of decision. Open proposals keep the rules they started with."),
             _("Two weeks to vote on spending"),
             charter.CHARTER,
-            to_arguments,
+            parse,
             (
                 ProposalField(
                     "decision",
@@ -409,33 +419,30 @@ class ProposalForms:
         )
 
     @cached_property
-    def _policies(self) -> list[Json]:
+    def _policies(self) -> Sequence[PolicyParameterSchema]:
         return self.governance.list_policy()
 
     @cached_property
-    def _offices(self) -> dict[str, list[Json]]:
+    def _offices(self) -> dict[str, Sequence[OfficeHolderSchema | TellerSchema]]:
         officers = self.governance.get_tellers()
-        elected = [teller for teller in officers["tellers"] if teller["elected"]]
-        return {**officers["offices"], **({"tellers": elected} if elected else {})}
+        elected = [teller for teller in officers.tellers if teller.elected]
+        return {**officers.offices, **({"tellers": elected} if elected else {})}
 
     @cached_property
-    def _roster(self) -> list[Json]:
-        return sorted(self.governance.list_roster(), key=lambda member: (member["name"].casefold(), member["member"]))
+    def _roster(self) -> list[MembershipSchema]:
+        return sorted(self.governance.list_roster(), key=lambda member: (member.name.casefold(), member.member))
 
     def _member_choices(self, *statuses: str) -> Choices:
-        return tuple((member["member"], member["name"]) for member in self._roster if member["status"] in statuses)
-
-
-_DURATION_FIELDS, _PERCENT_FIELDS = ("notice", "window", "timelock"), ("quorum", "threshold")
+        return tuple((member.member, member.name) for member in self._roster if member.status in statuses)
 
 
 def _split_lines(text: str) -> list[str]:
     return [line.strip() for line in text.splitlines() if line.strip()]
 
 
-def _policy_choices(policies: Iterable[Json]) -> Choices:
+def _policy_choices(policies: Iterable[PolicyParameterSchema]) -> Choices:
     """Return the policy parameters as options, labeled with their current values."""
-    return tuple((policy["name"], f"{filters.format_policy_name(policy)} ({policy['text']})") for policy in policies)
+    return tuple((policy.name, f"{filters.format_policy_name(policy)} ({policy.text})") for policy in policies)
 
 
 def _voting_method_fields(default: str = "approval") -> tuple[ProposalField, ProposalField]:
@@ -458,8 +465,8 @@ def _voting_method_fields(default: str = "approval") -> tuple[ProposalField, Pro
     )
 
 
-def _parse_voting_method(form: Form, method: str = "approval") -> Json:
+def _parse_seats(form: Form) -> int:
     seats = form.get("seats", "").strip()
     if seats and not (seats.isascii() and seats.isdigit() and 0 < int(seats[:9]) <= 32):
         raise InvalidInputError("Enter the number of winners as a whole number from 1 to 32.")
-    return {"method": form.get("method", "") or method, "seats": int(seats or 0)}
+    return int(seats or 0)

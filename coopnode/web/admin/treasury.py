@@ -12,7 +12,7 @@ from coopnode.common.errors import NodeError
 from coopnode.common.i18n import translate_message
 from coopnode.common.money import format_amount
 from coopnode.common.schemas import Json
-from coopnode.governance.public_views import GovernanceViews
+from coopnode.governance.public_views import PublicGovernanceView
 from coopnode.protocol.treasury.journal import JournalEntryKind
 from coopnode.storage import Transaction
 from coopnode.treasury.journal_export import JournalFormat
@@ -40,7 +40,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             own_cost = next(filter(None, (totals.node_costs.own for totals in report.currencies)), None)
             return {
                 **asdict(report),
-                "fee": GovernanceViews(tx, node.context, catalog).get_policy("fee_bp"),
+                "fee": PublicGovernanceView(tx, node.context, catalog).get_policy("fee_bp"),
                 "year": report.first_month // 100,
                 "period": period,
                 "own_totals": [

@@ -82,7 +82,7 @@ PATH_PARAMS: dict[str, Any] = {
     "sku": Annotated[str, Meta(min_length=1, max_length=64, description="The seller's SKU; encode a slash as %2F.")],
     "id": Annotated[HexHash, describe_field("Proposal ID.")],
     "poll": Annotated[HexHash, describe_field("Proposal ID.")],
-    "page": Annotated[str, Meta(pattern="^[0-9]+$", description="Block number.")],
+    "block": Annotated[str, Meta(pattern="^[0-9]+$", description="Block number.")],
     "name": Annotated[str, Meta(min_length=1, description="Name of the requested item.")],
     "front": Annotated[str, describe_field("Storefront key.")],
     "number": product_schemas.ProductNumber,
@@ -334,8 +334,8 @@ MINUTES = ApiEndpoint(
     governance_schemas.MinutesRequest,
 )
 MINUTES_BLOCK = ApiEndpoint(
-    "page",
-    "/api/v1/minutes/{page}",
+    "minutes_block",
+    "/api/v1/minutes/{block}",
     "Get the minutes of one block.",
     governance_schemas.MinutesBlockSchema,
     can_return_404=True,

@@ -7,16 +7,17 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 
+import msgspec
 from aiohttp import ETag, web
 
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.schemas import ListingLookupRequest
 from coopnode.common.errors import NotFoundError
-from coopnode.common.schemas import Json, PaginationRequest
+from coopnode.common.schemas import ApiResponse, PaginationRequest
 from coopnode.core.rpc import parse_member_id
 from coopnode.governance import calendar
-from coopnode.governance.public_views import GovernanceViews
-from coopnode.governance.schemas import MinutesRequest
+from coopnode.governance.public_views import PublicGovernanceView
+from coopnode.governance.schemas import CharterResponse, MinutesRequest, PolicyResponse
 from coopnode.governance.views import GovernanceView
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.governance.charter import DEFAULT_RULES
@@ -32,14 +33,14 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
     """Return the governance API routes."""
     proofs = ProofService(node, cache)
 
-    async def respond(request: web.Request, build: Callable[[GovernanceViews], Json]) -> web.Response:
+    async def respond(request: web.Request, build: Callable[[PublicGovernanceView], ApiResponse]) -> web.Response:
         """Respond with the payload that `build` reads from the governance views."""
         require_coop(node)
         return await respond_from_snapshot(
             node,
             cache,
             request,
-            lambda tx, catalog: build(GovernanceViews(tx, node.context, catalog)),
+            lambda tx, catalog: msgspec.to_builtins(build(PublicGovernanceView(tx, node.context, catalog))),
             varies_by_polls=True,
         )
 
@@ -60,12 +61,12 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
 
     async def get_block(request: web.Request) -> web.Response:
         """Return one block of the minutes."""
-        slot = request.match_info["page"]
+        slot = request.match_info["block"]
         return await respond(request, lambda views: views.get_block(slot))
 
     async def list_policies(request: web.Request) -> web.Response:
         """Return all policy parameters."""
-        return await respond(request, lambda views: {"policy": views.governance.list_policy()})
+        return await respond(request, lambda views: PolicyResponse(policy=views.governance.list_policy()))
 
     async def get_policy(request: web.Request) -> web.Response:
         """Return one policy parameter with its history."""
@@ -74,7 +75,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
 
     async def get_charter(request: web.Request) -> web.Response:
         """Return the voting rule for each class of decision."""
-        return await respond(request, lambda views: {"charter": views.governance.list_charter_rules()})
+        return await respond(request, lambda views: CharterResponse(charter=views.governance.list_charter_rules()))
 
     async def get_roster(request: web.Request) -> web.Response:
         """Return the members and their membership status."""

@@ -23,8 +23,9 @@ from coopnode.common.money import format_amount, format_money
 from coopnode.common.schemas import Json
 from coopnode.common.units import BaseUnit
 from coopnode.governance import labels as governance_labels
+from coopnode.governance.schemas import PolicyParameterSchema
 from coopnode.protocol.governance import charter, state
-from coopnode.protocol.governance.parameters import PolicyValue
+from coopnode.protocol.governance.parameters import CRITERION_PREFIX, PolicyValue
 from coopnode.sales.orders import labels as order_labels
 from coopnode.shopping import labels as shopping_labels
 from coopnode.shopping import opening_hours, trip_export
@@ -266,11 +267,23 @@ def format_member_status(status: str) -> str:
     return labels.get(status, status)
 
 
-def format_policy_name(policy: Json) -> str:
-    """Return the display name of a policy parameter."""
-    name = governance_labels.get_parameter_label(policy["name"])
-    text = _(policy["meaning"]) if name.startswith("'") and policy["meaning"] else name.removeprefix("the ").strip("'")
-    return str(text[:1].upper() + text[1:])
+def format_policy_name(policy: PolicyParameterSchema) -> str:
+    """Return the name of a policy parameter for use as a heading."""
+    titles = {
+        "fee_bp": _("Fee on members' sales"),
+        "central_billing": _("Whether members pay each other through the monthly statement"),
+        "admission": _("Who admits new members"),
+        "seconders": _("Number of seconds a proposal needs"),
+        "attesters": _("Number of attestations a new member needs per criterion"),
+        "wait_ms": _("Waiting period before new members can vote"),
+        "poll_extension_ms": _("Poll extension after a late change of result"),
+        "dormant_ms": _("Period of inactivity before a member becomes dormant"),
+        "teller_seats": _("Number of tellers"),
+        "reconvene_ms": _("Time unreachable tellers have to return"),
+        "ballot_grace_ms": _("Grace period for ballots after closing"),
+    }
+    fallback = _(policy.description) if policy.description else policy.name.removeprefix(CRITERION_PREFIX)
+    return titles.get(policy.name, fallback[:1].upper() + fallback[1:])
 
 
 def format_policy_value(value: PolicyValue, name: str) -> str:

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from coopnode.common import i18n
 from coopnode.common.schemas import Json
+from coopnode.governance.schemas import PolicyHistoryEntrySchema, TallySchema
 
 _ = i18n._
 count = i18n.format_integer
@@ -17,28 +18,24 @@ def format_ranked_votes(votes_e5: int) -> str:
     return i18n.format_scaled(votes_e5 // 1_000, 2)
 
 
-def build_rounds_table(tally: Json, options: list[str]) -> Json:
+def build_rounds_table(tally: TallySchema, options: Sequence[str]) -> Json:
     """Return a table with one column per counting round and one row per option.
 
     Exhausted ranked ballots are in the last row.
     """
     columns, cells = [], []
-    for kind, affected, _, figures in tally["rounds"]:
+    for kind, affected, _, counts in tally.rounds or ():
         names = ", ".join(options[option] for option in affected)
         columns.append(_format_round(kind, names))
         is_ranked = kind in ("first", "surplus", "excluded")
-        if kind == "runoff":  # has figures for the two finalists only
-            figures = [
-                figures[affected.index(option)] if option in affected else None for option in range(len(options))
-            ]
+        totals: Sequence[int | None] = counts
+        if kind == "runoff":  # has totals for the two finalists only
+            totals = [counts[affected.index(option)] if option in affected else None for option in range(len(options))]
         cells.append(
-            [
-                "" if figure is None else format_ranked_votes(figure) if is_ranked else count(figure)
-                for figure in figures
-            ]
+            ["" if total is None else format_ranked_votes(total) if is_ranked else count(total) for total in totals]
         )
     rows = [
-        {"name": name, "cells": [column[index] for column in cells], "chosen": name in tally["chosen"]}
+        {"name": name, "cells": [column[index] for column in cells], "chosen": name in (tally.chosen or ())}
         for index, name in enumerate(options)
     ]
     if cells and len(cells[0]) > len(options):
@@ -58,17 +55,17 @@ def _format_round(kind: str, names: str) -> str:
     return labels.get(kind, kind)
 
 
-def build_step_chart(history: list[Json], now_ms: int) -> Json:
-    """Return an SVG path for a value's history as a step chart in a 1000 by 100 box, and the maximum value."""
-    max_value = max(1, *(entry["value"] for entry in history))
-    first_ms = history[0]["since_ms"]
+def build_step_chart(history: Sequence[PolicyHistoryEntrySchema], now_ms: int) -> str:
+    """Return an SVG path for a value's history as a step chart in a 1000 by 100 box."""
+    max_value = max(1, *(int(entry.value) for entry in history))
+    first_ms = history[0].since_ms
     span_ms = max(1, now_ms - first_ms)
     path = ""
     for entry in history:
-        x = 1000 * (entry["since_ms"] - first_ms) // span_ms
-        y = 100 - 100 * entry["value"] // max_value
+        x = 1000 * (entry.since_ms - first_ms) // span_ms
+        y = 100 - 100 * int(entry.value) // max_value
         path += f"H{x}V{y}" if path else f"M0 {y}"
-    return {"path": f"{path}H1000", "greatest": max_value}
+    return f"{path}H1000"
 
 
-FILTERS: dict[str, Callable[..., Any]] = {"stages": build_rounds_table, "steps": build_step_chart}
+FILTERS: dict[str, Callable[..., Any]] = {"rounds_table": build_rounds_table, "step_chart": build_step_chart}

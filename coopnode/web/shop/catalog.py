@@ -22,7 +22,7 @@ from coopnode.common.i18n import _
 from coopnode.common.schemas import Json
 from coopnode.core.rpc import parse_member_id
 from coopnode.governance import brands
-from coopnode.governance.public_views import GovernanceViews
+from coopnode.governance.public_views import PublicGovernanceView
 from coopnode.governance.views import GovernanceView
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
@@ -54,13 +54,13 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
             return await show_search(request)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            views = GovernanceViews(tx, node.context, catalog)
+            views = PublicGovernanceView(tx, node.context, catalog)
             featured = get_search_service().search(tx, SearchQuery(limit=HOME_FEATURED))
             members = sorted(catalog.list_members(), key=lambda member: -member["listings"])
             newcomers = [
                 member
-                for member in views.list_members(catalog_api.MAX_ROWS, 0)["members"]
-                if member["sponsor_name"] is not None
+                for member in views.list_members(catalog_api.MAX_ROWS, 0).members
+                if member.invited_by is not None
             ]
             return {
                 "total": featured.total,
@@ -69,7 +69,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
                 "drawn": format_products(catalog, featured),
                 "members": members[:HOME_MEMBERS],
                 "count": len(members),
-                "polls": views.list_proposals(HOME_POLLS, 0)["proposals"],
+                "polls": views.list_proposals(HOME_POLLS, 0).proposals,
                 "newcomers": newcomers[: -HOME_NEW_MEMBERS - 1 : -1],
             }
 
@@ -197,9 +197,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
         """Return each seller's criteria, shipping methods and distance."""
         if not offers:
             return {}
-        criteria = {
-            entry["member"]: entry["criteria"] for entry in GovernanceView(tx, node.context, catalog).list_roster()
-        }
+        criteria = {entry.member: entry.criteria for entry in GovernanceView(tx, node.context, catalog).list_roster()}
         return {
             member: {
                 "criteria": criteria.get(member, ()),

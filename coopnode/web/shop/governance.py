@@ -9,16 +9,18 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from aiohttp import web
+from msgspec.structs import asdict
 
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.common.schemas import Json
-from coopnode.governance.public_views import GovernanceViews
+from coopnode.governance.public_views import PublicGovernanceView
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.governance import parameters
 from coopnode.storage import Transaction
 from coopnode.web.admin import governance as governance_admin
 from coopnode.web.admin.auth import get_flash_message
 from coopnode.web.api import catalog, governance
+from coopnode.web.rendering.filters import render_message
 from coopnode.web.rendering.templates import render_page
 
 POLLS_PER_PAGE, MEMBERS_PER_PAGE, BLOCKS_PER_PAGE = 20, 200, 25
@@ -29,25 +31,33 @@ CHARTED_POLICY = "fee_bp"
 def create_routes(node: NodeRuntime, cache: CatalogCache) -> list[web.RouteDef]:
     """Return the governance page routes."""
 
-    async def render(request: web.Request, template: str, build: Callable[[GovernanceViews], Json]) -> web.Response:
+    async def render(
+        request: web.Request, template: str, build: Callable[[PublicGovernanceView], Json]
+    ) -> web.Response:
         return await render_page(
-            node, cache, request, template, lambda tx, catalog: build(GovernanceViews(tx, node.context, catalog))
+            node,
+            cache,
+            request,
+            template,
+            lambda tx, catalog: build(PublicGovernanceView(tx, node.context, catalog, render_message)),
         )
 
     async def show_proposals(request: web.Request) -> web.Response:
         """Show the proposals, open ones first."""
         offset = catalog.parse_int_param(request, "offset", 0, 0, catalog.MAX_ROW_OFFSET)
-        return await render(request, "shop/proposals.html", lambda views: views.list_proposals(POLLS_PER_PAGE, offset))
+        return await render(
+            request, "shop/proposals.html", lambda views: asdict(views.list_proposals(POLLS_PER_PAGE, offset))
+        )
 
     async def show_proposal(request: web.Request) -> web.Response:
         """Show a proposal with its ballots and comments."""
         proposal_id = governance.parse_proposal_id(request.match_info["id"])
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            views = GovernanceViews(tx, node.context, catalog)
+            views = PublicGovernanceView(tx, node.context, catalog, render_message)
             return {
-                "one": views.get_proposal(proposal_id),
-                "mine": governance_admin.get_participation(tx, node.context, views.governance, proposal_id),
+                "proposal": views.get_proposal(proposal_id),
+                "ballot_form": governance_admin.build_ballot_form(tx, node.context, views.governance, proposal_id),
                 "done": get_flash_message(request.query.get("done", "")),
             }
 
@@ -57,11 +67,11 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> list[web.RouteDef]:
         """Show the co-op's members and charter."""
         offset = catalog.parse_int_param(request, "offset", 0, 0, catalog.MAX_ROW_OFFSET)
 
-        def build(views: GovernanceViews) -> Json:
+        def build(views: PublicGovernanceView) -> Json:
             membership = catalog.require_coop(node)
             return {
-                **views.list_members(MEMBERS_PER_PAGE, offset),
-                **views.governance.get_tellers(),
+                **asdict(views.list_members(MEMBERS_PER_PAGE, offset)),
+                **asdict(views.governance.get_tellers()),
                 "charter": views.governance.list_charter_rules(),
                 "fee": views.get_policy(CHARTED_POLICY),
                 "criteria": parameters.get_criteria(membership.roster.policy),
@@ -82,18 +92,18 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> list[web.RouteDef]:
     async def show_policy(request: web.Request) -> web.Response:
         """Show one policy parameter with its history."""
         name = request.match_info["name"]
-        return await render(request, "shop/policy_parameter.html", lambda views: {"one": views.get_policy(name)})
+        return await render(request, "shop/policy_parameter.html", lambda views: {"parameter": views.get_policy(name)})
 
     async def show_minutes(request: web.Request) -> web.Response:
         """Show the minutes, newest block first."""
         offset = catalog.parse_int_param(request, "offset", 0, 0, catalog.MAX_ROW_OFFSET)
         limit = catalog.parse_int_param(request, "limit", BLOCKS_PER_PAGE, 1, catalog.MAX_ROWS)
-        return await render(request, "shop/minutes.html", lambda views: views.list_minutes(limit, offset))
+        return await render(request, "shop/minutes.html", lambda views: asdict(views.list_minutes(limit, offset)))
 
     async def show_block(request: web.Request) -> web.Response:
         """Show one block of the minutes."""
-        slot = request.match_info["page"]
-        return await render(request, "shop/minutes_entry.html", lambda views: {"one": views.get_block(slot)})
+        slot = request.match_info["block"]
+        return await render(request, "shop/minutes_entry.html", lambda views: {"minutes_block": views.get_block(slot)})
 
     handlers = [
         ("/votes", show_proposals),
@@ -102,6 +112,6 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> list[web.RouteDef]:
         ("/policy", show_policies),
         ("/policy/{name}", show_policy),
         ("/minutes", show_minutes),
-        ("/minutes/{page}", show_block),
+        ("/minutes/{block}", show_block),
     ]
     return [web.get(path, handler) for path, handler in handlers]

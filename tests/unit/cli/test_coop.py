@@ -138,9 +138,9 @@ def test_minutes_as_text_json_and_html(net: InMemoryCoop, members: dict[str, Net
     last = anna.invoke("minutes", "--limit", "1")
     assert last.stdout.count("UTC\n") == 1
     assert "4 earlier blocks not shown" in last.stderr
-    assert [block["page"] for block in anna.run_json("minutes", "--since", "3")["pages"]] == [3, 4]
-    assert anna.run_json("minutes", "--since", "2027-01-16")["pages"] == []
-    assert len(anna.run_json("minutes", "--since", "2027-01-15")["pages"]) == 5
+    assert [block["block"] for block in anna.run_json("minutes", "--since", "3")["blocks"]] == [3, 4]
+    assert anna.run_json("minutes", "--since", "2027-01-16")["blocks"] == []
+    assert len(anna.run_json("minutes", "--since", "2027-01-15")["blocks"]) == 5
     assert "is not a valid date" in anna.run_failing("minutes", "--since", "2027-02-30")
     assert "use 20s" in anna.run_failing("minutes", "--since", "yesterday")
     path = anna.work_dir / "minutes.html"
@@ -156,9 +156,9 @@ def test_minutes_verify_reports_checks_and_detects_corruption(
 ) -> None:
     anna = members["anna"]
     run_poll(net, YES)
-    expected = "4 pages verified, including signatures; 1 count recomputed; no faults found.\n"
+    expected = "4 blocks verified, including signatures; 1 count recomputed; no faults found.\n"
     assert anna.run_ok("minutes", "verify") == expected
-    assert anna.run_json("minutes", "verify")["sound"] is True
+    assert anna.run_json("minutes", "verify")["is_valid"] is True
     with closing(sqlite3.connect(net["anna"].context.data_dir.database)) as db, db:
         (data,) = db.execute("SELECT data FROM blocks WHERE slot = 3").fetchone()
         middle = len(data) // 2

@@ -67,7 +67,7 @@ def test_policy_parameter_proofs(coop_net: InMemoryCoop) -> None:
     result = run_verify(path, "--coop", get_coop_id(coop_net))
     assert "The fee on members' sales: 0.4 %, since" in result.output
     as_json = json.loads(run_verify(path, "--coop", get_coop_id(coop_net), "--json").stdout)
-    assert (as_json["proved"][0]["value"], as_json["coop"]) == (40, "North")
+    assert (as_json["claims"][0]["value"], as_json["coop"]) == (40, "North")
     unset = run_verify(save_state_proof(coop_net, b"policy/attesters"), "--coop", get_coop_id(coop_net))
     assert (unset.exit_code, "(default)" in unset.output) == (0, True)
     unknown = run_verify(save_state_proof(coop_net, b"policy/motto"), "--coop", get_coop_id(coop_net))
@@ -110,7 +110,7 @@ def test_testimonial_proof(coop_net: InMemoryCoop) -> None:
         get_coop_id(coop_net),
         "--json",
     )
-    (proved,) = json.loads(of_guest.stdout)["proved"]
+    (proved,) = json.loads(of_guest.stdout)["claims"]
     assert proved["text"].startswith(f"A guest of member {bert} about")
     assert (proved["name"], proved["is_guest"]) == (f"{coop_net['anna'].member_id.hex()}/{proved['name'][-16:]}", True)
     coop_net.run_operation("bert", rpc(LeaveCoop))

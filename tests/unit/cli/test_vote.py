@@ -30,8 +30,8 @@ def test_full_voting_cycle(net: InMemoryCoop, members: dict[str, NetworkCliRunne
     poll = open_poll(net, anna, "Open on Mondays?", "--text", "One\nTwo", closes="10s")
     assert anna.run_ok("vote", "list").splitlines()[1].split()[:2] == ["*", poll]
     assert f"coopnode vote cast {poll}" in bert.invoke("vote", "remind").stdout
-    bert.run_ok("vote", "cast", poll, "no", "--why", "Tired")
-    output = bert.run_ok("vote", "cast", poll, "yes", "--why", "Rested")
+    bert.run_ok("vote", "cast", poll, "no", "--reason", "Tired")
+    output = bert.run_ok("vote", "cast", poll, "yes", "--reason", "Rested")
     assert output.startswith("Your ballot on 'Open on Mondays?': yes.\nYour ballot is recorded but not yet counted.")
     carl.run_ok("vote", "cast", poll, "abstain")
     dora.run_ok("vote", "comment", poll, "Who has the key?")
@@ -46,10 +46,10 @@ def test_full_voting_cycle(net: InMemoryCoop, members: dict[str, NetworkCliRunne
     assert "Who has the key?" in details
     advance_time(net, 15)
     details = bert.run_ok("vote", "show", poll)
-    page = anna.run_json("vote", "show", poll)["page"]
-    assert f"Passed; in effect since block {page}." in details
-    assert f"Final count in block {page}: 1 yes, 0 no, 1 abstained." in details
-    assert f"Your ballot is included in the final count in block {page}." in details
+    block = anna.run_json("vote", "show", poll)["block"]
+    assert f"Passed; in effect since block {block}." in details
+    assert f"Final count in block {block}: 1 yes, 0 no, 1 abstained." in details
+    assert f"Your ballot is included in the final count in block {block}." in details
     assert "Provisional" not in details
     assert "You did not vote." in dora.run_ok("vote", "show", poll)
     anna.run_ok("vote", "conclude", poll, "From May on.")
@@ -203,7 +203,7 @@ def test_reminder_is_silent_without_pending_polls(net: InMemoryCoop, members: di
     poll = open_poll(net, anna, "Open on Mondays?")
     waiting = anna.invoke("vote", "remind", "--json")
     assert waiting.exit_code == 1
-    assert [entry["id"][:8] for entry in json.loads(waiting.stdout)["waiting_for_you"]] == [poll]
+    assert [entry["id"][:8] for entry in json.loads(waiting.stdout)["awaiting_ballot"]] == [poll]
     anna.run_ok("vote", "cast", poll, "yes")
     assert anna.invoke("vote", "remind").exit_code == 0
     assert "Awaiting your ballot: 1 vote" in bert.run_ok("status")

@@ -13,8 +13,8 @@ from coopnode.core import high_water_mark
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import HaltReason, PublisherPhase
-from coopnode.governance import operations as governance_operations
 from coopnode.governance.members.rpc_schemas import RotateKey
+from coopnode.governance.rpc_schemas import CreateProposal
 from coopnode.node.rpc_schemas import ForcePublish, TakeOverPublishing
 from coopnode.protocol.catalog import head
 from coopnode.protocol.catalog.head import ZERO_HASH, StreamVersion
@@ -379,7 +379,7 @@ def test_duplicate_nodes_halt_until_one_takes_over(trio: InMemoryCoop) -> None:
     trio.publish_listings("copy", {"rye": "of the copy"})
     assert trio["bert"].get_titles(trio["anna"]) == {"flour": "of anna"}
     with pytest.raises(NodeError, match="takeover"):
-        trio.run_operation("copy", governance_operations.create_proposal, title="T")
+        trio.run_operation("copy", rpc(CreateProposal), title="T")
     restart(trio, "copy")
     assert trio["copy"].phase is PublisherPhase.HALTED, "the halt survives a restart"
     trio.offline.add("anna")

@@ -53,8 +53,8 @@ def test_valid_chain_has_no_faults(three_members: InMemoryCoop) -> None:
         [],
         [],
     )
-    assert report.text == "6 pages verified, including signatures; 2 counts recomputed; no faults found."
-    assert report.to_json()["sound"]
+    assert report.text == "6 blocks verified, including signatures; 2 counts recomputed; no faults found."
+    assert report.to_result().is_valid
 
 
 def test_late_joiner_accepts_tallies_as_signed(three_members: InMemoryCoop) -> None:
@@ -76,7 +76,7 @@ def test_preliminary_tally_is_recomputed_unless_ballots_changed(three_members: I
         cast_ballots(three_members, poll, **later)
         advance_time(three_members, 12)
         report = run_audit(three_members)
-        assert (report.early_counts, report.unverified, report.faults) == (early, [], [])
+        assert (report.interim_counts, report.unverified, report.faults) == (early, [], [])
 
 
 def test_audit_handles_key_rotations(three_members: InMemoryCoop) -> None:
@@ -96,7 +96,7 @@ def test_tampered_block_is_reported_and_stops_audit(three_members: InMemoryCoop)
     corrupt_row(three_members, "anna", "blocks", "slot = 2")
     report = run_audit(three_members)
     assert [(fault.block, fault.reason) for fault in report.faults] == [(2, "bad_signature")]
-    assert (report.last_slot, report.to_json()["sound"]) == (1, False)
+    assert (report.last_slot, report.to_result().is_valid) == (1, False)
 
 
 @pytest.mark.on_file
@@ -129,4 +129,4 @@ def test_in_memory_state_mismatch_is_reported(three_members: InMemoryCoop) -> No
     core = three_members["anna"].context
     membership = core.require_membership()
     core.ingest.membership = replace(membership, roster=replace(membership.roster, elected=(core.member_id,)))
-    assert [fault.reason for fault in run_audit(three_members).faults] == ["other_state"]
+    assert [fault.reason for fault in run_audit(three_members).faults] == ["state_mismatch"]

@@ -5,13 +5,14 @@ from __future__ import annotations
 from typing import Any
 
 from coopnode.governance import calendar
+from coopnode.governance.schemas import ProposalEffectSchema, ProposalSchema
 
 NOW_MS = 1_800_000_000_000
 DAY_MS = 86_400_000
 
 
-def make_proposal(state: str = "open", **overrides: Any) -> dict[str, Any]:
-    return {
+def make_proposal(state: str = "open", **overrides: Any) -> ProposalSchema:
+    fields: dict[str, Any] = {
         "id": "ab" * 32,
         "title": "Open on Mondays?",
         "proposer_name": "Anna",
@@ -19,8 +20,17 @@ def make_proposal(state: str = "open", **overrides: Any) -> dict[str, Any]:
         "opens_ms": NOW_MS + DAY_MS,
         "closes_ms": NOW_MS + 8 * DAY_MS,
         "review_ms": None,
+        "proposer": "cd" * 20,
+        "updated_at_ms": NOW_MS,
+        "method": "yes_no",
+        "effect": ProposalEffectSchema(kind="resolve", text=""),
+        "decision": "ordinary",
+        "hidden": False,
+        "is_final": False,
+        **dict.fromkeys(("enact_ms", "block", "tally")),
         **overrides,
     }
+    return ProposalSchema(**fields)
 
 
 def parse_events(text: str) -> list[dict[str, str]]:
@@ -51,7 +61,7 @@ def test_member_who_has_not_voted_gets_reminder() -> None:
 
 
 def test_events_depend_on_proposal_state() -> None:
-    def get_event_kinds(*proposals: dict[str, Any]) -> list[str]:
+    def get_event_kinds(*proposals: ProposalSchema) -> list[str]:
         return [
             event["UID"].partition("-")[0] for event in parse_events(calendar.render_feed("Valley", proposals, NOW_MS))
         ]

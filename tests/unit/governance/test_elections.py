@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from coopnode.governance import operations as governance_operations
-from coopnode.governance.members import operations as member_operations
+from coopnode.governance.members.rpc_schemas import GetTellers
+from coopnode.governance.rpc_schemas import GetMinutes, GetProposal, ListProposals
 from coopnode.node.notifications.scheduler import get_due_reminders, mark_reminder_sent
 from coopnode.node.rpc_schemas import GetStatus
 from coopnode.protocol.governance import statements
@@ -45,19 +45,19 @@ def test_candidates_are_shown_by_own_name_not_proposers_label(net: InMemoryCoop)
     net.submit_items(
         "anna", None, ItemKind.STATEMENT, sign_statement(net["dora"], statements.PROPOSAL, revision=5, **fields)
     )
-    (proposal,) = net.run_operation("anna", governance_operations.list_proposals)["proposals"]
+    (proposal,) = net.run_operation("anna", rpc(ListProposals))["proposals"]
     advance_time(net, 1)
     cast_ballots(net, proposal["id"], anna="cora > bert", bert="cora", cora="2")
-    view = net.run_operation("anna", governance_operations.show_proposal, proposal=proposal["id"])
+    view = net.run_operation("anna", rpc(GetProposal), proposal=proposal["id"])
     assert view["options"] == ["bert", "cora"]
     assert {ballot["choice"] for ballot in view["ballots"]} == {"cora > bert", "cora"}
     assert view["tally"]["text"] == "first choices: cora 3, bert 0; selected: cora"
     advance_time(net, 9)
     sync_all(net)
     view = get_poll(net, proposal["id"])
-    assert (view["tally"]["chosen"], view["counted"]["chosen"]) == (["cora"], ["cora"])
+    assert (view["tally"]["chosen"], view["last_count"]["tally"]["chosen"]) == (["cora"], ["cora"])
     assert dict(get_coop_state(net).offices["board"]).keys() == {net["cora"].member_id}
-    minutes = json.dumps(net.run_operation("anna", member_operations.read_minutes))
+    minutes = json.dumps(net.run_operation("anna", rpc(GetMinutes)))
     assert "first choices: cora 3, bert 0; selected: cora" in minutes
     assert "cora takes office: board" in minutes
 
@@ -68,7 +68,7 @@ def test_members_are_warned_before_teller_term_ends(net: InMemoryCoop, monkeypat
     latest = max(NINE, key=lambda name: net[name].member_id)
     effect = {"kind": "elect", "office": "tellers", "candidates": [latest], "term_ms": 40 * DAY_MS}
     run_poll(net, dict.fromkeys(NINE, latest), effect=effect)
-    view = net.run_operation("anna", member_operations.show_tellers)
+    view = net.run_operation("anna", rpc(GetTellers))
     assert [teller["name"] for teller in view["tellers"] if teller["elected"]] == [latest]
     assert (view["elected_until_ms"], view["warning"]) == (get_coop_state(net).elected_until_ms, None)
     assert net.run_operation("anna", rpc(GetStatus))["warnings"] == []
@@ -82,11 +82,9 @@ def test_members_are_warned_before_teller_term_ends(net: InMemoryCoop, monkeypat
     core.write(mark_reminder_sent, core, reminder.notification_id)
     assert core.database.read(get_due_reminders, core, "http://anna.test") == []
     open_poll(net, effect=effect, window_ms=DAY_MS)
-    assert net.run_operation("anna", member_operations.show_tellers)["warning"] is None, "an election is in progress"
+    assert net.run_operation("anna", rpc(GetTellers))["warning"] is None, "an election is in progress"
 
     net.clock.tick(30 * 24 * 60)
     advance_time(net, 9)
     assert (get_coop_state(net).elected, net.run_operation("anna", rpc(GetStatus))["warnings"]) == ((), [])
-    assert "the longest-standing members take over" in json.dumps(
-        net.run_operation("anna", member_operations.read_minutes)
-    )
+    assert "the longest-standing members take over" in json.dumps(net.run_operation("anna", rpc(GetMinutes)))

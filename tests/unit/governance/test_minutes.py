@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from typing import Any
 
+import msgspec
 import pytest
 
 from coopnode.catalog.queries import CatalogReader
+from coopnode.common.i18n import MessageFormatter
 from coopnode.governance import minutes
 from coopnode.governance.labels import PhraseRenderer
 from coopnode.governance.minutes import MinutesCache
@@ -24,14 +26,28 @@ def four_members(net: InMemoryCoop) -> InMemoryCoop:
     return net
 
 
-def read_minutes(net: InMemoryCoop, name: str = "anna", chronicle: MinutesCache | None = None) -> list[dict[str, Any]]:
+class TimelessFormatter(MessageFormatter):
+    """Formats every timestamp as "then"."""
+
+    def format_field(self, value: Any, format_spec: str) -> str:
+        return "then" if format_spec == "datetime" else super().format_field(value, format_spec)
+
+
+def to_plain_data(value: object) -> Any:
+    return msgspec.json.decode(msgspec.json.encode(value))
+
+
+def read_minutes(net: InMemoryCoop, name: str = "anna", cache: MinutesCache | None = None) -> list[dict[str, Any]]:
     """Return the minutes of all blocks as seen by `name`."""
-    core, reader = net[name].context, chronicle or MinutesCache()
+    core, reader = net[name].context, cache or MinutesCache()
 
     def read_all(tables: Transaction) -> list[dict[str, Any]]:
         shelf = CatalogReader(tables, core)
-        formatter = PhraseRenderer(lambda member_id: reader.get_member_name(shelf, member_id), lambda time_ms: "then")
-        return [minutes.serialize_block(block, formatter) for block in reader.get_blocks(tables, core)]
+        formatter = PhraseRenderer(
+            lambda member_id: reader.get_member_name(shelf, member_id),
+            lambda message: message.translate(TimelessFormatter()),
+        )
+        return [to_plain_data(minutes.serialize_block(block, formatter)) for block in reader.get_blocks(tables, core)]
 
     return core.database.read(read_all)
 
@@ -42,14 +58,14 @@ def get_entry_texts(blocks: list[dict[str, Any]]) -> list[str]:
 
 def test_minutes_record_founding_and_admissions(four_members: InMemoryCoop) -> None:
     blocks = read_minutes(four_members)
-    assert [block["page"] for block in blocks] == [0, 1, 2, 3]
+    assert [block["block"] for block in blocks] == [0, 1, 2, 3]
     assert get_entry_texts(blocks[:2]) == [
         "The co-op is founded by anna.",
         "bert joins, invited by anna.",
         "The tellers are now anna, bert.",
     ]
-    assert (blocks[0]["secretary"], blocks[0]["signed_by"]) == (None, [])
-    assert blocks[3]["secretary_name"] in blocks[3]["signed_by"]
+    assert (blocks[0]["leader"], blocks[0]["signed_by"]) == (None, [])
+    assert blocks[3]["leader_name"] in blocks[3]["signed_by"]
 
 
 def test_minutes_record_poll_from_opening_to_effect(four_members: InMemoryCoop) -> None:
@@ -67,9 +83,9 @@ def test_minutes_record_poll_from_opening_to_effect(four_members: InMemoryCoop) 
         "The fee on members' sales: 0.8 %, previously 0 %.",
     ]
     entry = counted["entries"][0]
-    assert (entry["what"], entry["poll"], entry["title"]) == ("counted", poll, "Open on Mondays?")
+    assert (entry["kind"], entry["poll"], entry["title"]) == ("counted", poll, "Open on Mondays?")
     assert (entry["voted"], entry["absent"]) == (["anna", "bert", "carl"], ["dora"])
-    assert entry["tally"]["rounds"] == [["votes", (), (), (2, 1)]]
+    assert entry["tally"]["rounds"] == [["votes", [], [], [2, 1]]]
 
 
 def test_minutes_record_suspension_and_expulsion_by_name(four_members: InMemoryCoop) -> None:
@@ -106,9 +122,9 @@ def test_minutes_record_missed_quorum(four_members: InMemoryCoop) -> None:
 
 def test_cached_minutes_are_extended_incrementally(four_members: InMemoryCoop) -> None:
     cache = MinutesCache()
-    before = read_minutes(four_members, chronicle=cache)
+    before = read_minutes(four_members, cache=cache)
     run_poll(four_members, YES)
-    after = read_minutes(four_members, chronicle=cache)
+    after = read_minutes(four_members, cache=cache)
     assert after == read_minutes(four_members)
     assert [block["id"] for block in after] == [block["id"] for block in read_minutes(four_members, "dora")]
     assert after[: len(before)] == before
@@ -121,7 +137,7 @@ def test_long_voter_list_appears_only_in_full_view(four_members: InMemoryCoop, m
 
     def get_tally_entry(tables: Transaction, *, full: bool) -> dict[str, Any]:
         summary = MinutesCache().get_blocks(tables, four_members["anna"].context)[-1]
-        return minutes.serialize_block(summary, PhraseRenderer(bytes.hex), all_voters=full)["entries"][0]  # type: ignore[no-any-return]
+        return to_plain_data(minutes.serialize_block(summary, PhraseRenderer(bytes.hex), all_voters=full))["entries"][0]  # type: ignore[no-any-return]
 
     assert "voted" not in four_members["anna"].context.database.read(lambda tables: get_tally_entry(tables, full=False))
     assert (

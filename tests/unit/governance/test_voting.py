@@ -9,12 +9,13 @@ import pytest
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.core.context import NodeContext
 from coopnode.core.ingest.pipeline import IngestStatus
-from coopnode.governance import operations as governance_operations
+from coopnode.governance.rpc_schemas import CreateProposal, GetProposal
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.governance import statements
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Transaction
 from tests.support.members import InMemoryCoop, sign_statement
+from tests.support.rpc import rpc
 from tests.support.voting import advance_time, cast_ballots, get_poll, get_vote_counts, open_poll, run_poll
 
 FIVE = ("anna", "bert", "cora", "dora", "emil")
@@ -37,10 +38,10 @@ def test_nodes_agree_on_tally_and_block_finalizes_it(five_members: InMemoryCoop)
     assert get_vote_counts(five_members, poll) == (0, 0, 0)
     cast_ballots(five_members, poll, anna="yes", bert="no", cora="yes", dora="abstain")
     assert get_vote_counts(five_members, poll) == (2, 1, 1)
-    assert not get_poll(five_members, poll)["official"], "a tally is provisional until it is in a block"
+    assert not get_poll(five_members, poll)["is_final"], "a tally is provisional until it is in a block"
     advance_time(five_members)
     ended = get_poll(five_members, poll)
-    assert (ended["state"], ended["official"], ended["tally"]["voters"]) == ("enacted", True, 4)
+    assert (ended["state"], ended["is_final"], ended["tally"]["voters"]) == ("enacted", True, 4)
 
 
 def test_voter_can_change_ballot(five_members: InMemoryCoop) -> None:
@@ -82,12 +83,18 @@ def test_conflicting_ballots_are_void_until_superseded(five_members: InMemoryCoo
     for choice in (first, "no" if first == "yes" else "yes"):
         data = sign_ballot(five_members, "bert", poll, choice, 2**60, reason=choice)
         assert five_members.submit_items("cora", None, ItemKind.STATEMENT, data)[0].status is IngestStatus.ACCEPTED
-    assert (get_vote_counts(five_members, poll), get_poll(five_members, poll)["tally"]["doubled"]) == ((1, 0, 0), 1)
+    assert (get_vote_counts(five_members, poll), get_poll(five_members, poll)["tally"]["conflicting_ballots"]) == (
+        (1, 0, 0),
+        1,
+    )
     assert len({member.frontier for member in five_members.members.values()}) == 1
     five_members.submit_items(
         "dora", None, ItemKind.STATEMENT, sign_ballot(five_members, "bert", poll, "no", 2**60 + 1)
     )
-    assert (get_vote_counts(five_members, poll), get_poll(five_members, poll)["tally"]["doubled"]) == ((1, 1, 0), 0)
+    assert (get_vote_counts(five_members, poll), get_poll(five_members, poll)["tally"]["conflicting_ballots"]) == (
+        (1, 1, 0),
+        0,
+    )
 
 
 def test_member_admitted_after_record_date_cannot_vote(five_members: InMemoryCoop) -> None:
@@ -104,10 +111,10 @@ def test_member_admitted_after_record_date_cannot_vote(five_members: InMemoryCoo
         "anna", None, ItemKind.STATEMENT, sign_ballot(five_members, "fine", poll, "yes", 1)
     )[0]
     assert (outcome.status, outcome.reason) == (IngestStatus.REJECTED, RejectionReason.NOT_ENTITLED)
-    assert get_poll(five_members, poll)["tally"]["entitled"] == 5
+    assert get_poll(five_members, poll)["tally"]["eligible"] == 5
     later = open_poll(five_members)
     cast_ballots(five_members, later, fine="yes")
-    assert (get_poll(five_members, later)["tally"]["entitled"], get_vote_counts(five_members, later)[0]) == (6, 1)
+    assert (get_poll(five_members, later)["tally"]["eligible"], get_vote_counts(five_members, later)[0]) == (6, 1)
 
 
 def test_offline_node_reaches_same_tally_after_sync(five_members: InMemoryCoop) -> None:
@@ -159,7 +166,7 @@ def test_unadmitted_applicant_cannot_propose(net: InMemoryCoop) -> None:
     core = net["bert"].context
     core.write(core.import_genesis, bundle, net["anna"].context.require_membership().coop_id)
     with pytest.raises(NodeError, match="the tellers have not finalized a block that admits it"):
-        net.run_operation("bert", governance_operations.create_proposal, title="Open on Mondays?")
+        net.run_operation("bert", rpc(CreateProposal), title="Open on Mondays?")
 
 
 def test_poll_is_listed_once_when_snapshot_lags_a_block(five_members: InMemoryCoop) -> None:
@@ -171,6 +178,6 @@ def test_poll_is_listed_once_when_snapshot_lags_a_block(five_members: InMemoryCo
         topic = proposal.kind.encode()
         columns = proposal.slot, proposal.statement_id, proposal.member_id, proposal.signed.to_bytes()
         tables.gossip_items.save(ItemKind.STATEMENT, *columns, core.env.now_ms(), topic)
-        return governance_operations.show_proposal(tables, core, proposal=poll)
+        return rpc(GetProposal)(tables, core, proposal=poll)
 
     assert five_members.run_operation("anna", show_with_stale_proposal)["id"] == poll

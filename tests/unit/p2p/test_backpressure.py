@@ -14,7 +14,7 @@ import pytest_asyncio
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.core.context import NodeContext, open_context
-from coopnode.governance import operations as governance_operations
+from coopnode.governance.rpc_schemas import CommentOnProposal, CreateProposal
 from coopnode.p2p import connection as p2p_connection
 from coopnode.p2p.connection import SEND_HIGH_WATER_BYTES, PeerConnection
 from coopnode.protocol.limits import MAX_COMMENTS, MAX_REQUESTS_IN_FLIGHT, MAX_RESPONSE_BYTES, MIB
@@ -27,6 +27,7 @@ from coopnode.protocol.p2p.messages import (
     encode_wire_message,
 )
 from tests.support.network import LiveNode, ScriptedPeer, connect_peer, honest_responder, run_cluster, wait_until
+from tests.support.rpc import rpc
 
 REQUEST_COUNT = 2 * MAX_REQUESTS_IN_FLIGHT
 """The maximum number of pending requests a node accepts."""
@@ -40,12 +41,8 @@ async def node_and_peer(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Asyn
         anna, bert = await cluster.create_coop("anna", "bert")
         for number in range(2 * MAX_RESPONSE_BYTES // len(TEXT)):
             if number % MAX_COMMENTS == 0:
-                poll = (
-                    await anna.run_operation(
-                        governance_operations.create_proposal, title=f"{number}", window_ms=3_600_000
-                    )
-                )["id"]
-            await anna.run_operation(governance_operations.comment_on_proposal, proposal=poll, text=TEXT)
+                poll = (await anna.run_operation(rpc(CreateProposal), title=f"{number}", window_ms=3_600_000))["id"]
+            await anna.run_operation(rpc(CommentOnProposal), proposal=poll, text=TEXT)
         await wait_until(lambda: anna.get_frontier() == bert.get_frontier(), "for convergence")
         await cluster.stop("bert")
         core, lock = open_context(DataDirectory(cluster.path / "bert"), Environment(), None)

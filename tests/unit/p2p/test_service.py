@@ -17,7 +17,7 @@ from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.core.context import NodeContext, open_context
 from coopnode.core.publisher import PublisherPhase
-from coopnode.governance import operations as governance_operations
+from coopnode.governance.rpc_schemas import CommentOnProposal, CreateProposal
 from coopnode.node.rpc_schemas import TakeOverPublishing
 from coopnode.p2p.connection import dial_peer
 from coopnode.p2p.request_handlers import handle_request
@@ -558,12 +558,10 @@ async def post_comments(live_node: LiveNode, count: int) -> str:
     """Post `count` comments, which all members store, and return the last poll's ID."""
     for offset in range(0, count, MAX_COMMENTS):
         poll = (
-            await live_node.run_operation(
-                governance_operations.create_proposal, title=f"{live_node.name} {offset}", window_ms=3_600_000
-            )
+            await live_node.run_operation(rpc(CreateProposal), title=f"{live_node.name} {offset}", window_ms=3_600_000)
         )["id"]
         for index in range(min(MAX_COMMENTS, count - offset)):
-            await live_node.run_operation(governance_operations.comment_on_proposal, proposal=poll, text=f"{index}")
+            await live_node.run_operation(rpc(CommentOnProposal), proposal=poll, text=f"{index}")
     return str(poll)
 
 
@@ -624,7 +622,7 @@ async def test_reconciliation_sends_items_only_the_requester_has(
         bert.node.gossiper.broadcaster, "broadcast", lambda *_args, **_how: None
     )  # drop bert's broadcasts
     for text in ("Yes.", "No."):
-        await bert.run_operation(governance_operations.comment_on_proposal, proposal=poll, text=text)
+        await bert.run_operation(rpc(CommentOnProposal), proposal=poll, text=text)
     assert bert.get_frontier() != before == anna.get_frontier()
     bert.context.database.write(lambda tables: tables.peers.clear_cursors())
     (connection,) = bert.get_open_connections()

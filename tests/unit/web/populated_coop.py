@@ -9,7 +9,7 @@ from typing import Any
 
 from coopnode import goal_rooms
 from coopnode.goal_rooms import testimonials
-from coopnode.governance import operations as governance_operations
+from coopnode.governance.rpc_schemas import CommentOnProposal
 from coopnode.node.rpc_schemas import SetProfile
 from coopnode.sales.cart import checkout
 from coopnode.sales.cart.checkout import SellerOrderDraft
@@ -72,7 +72,7 @@ class PopulatedCoop:
             "sku": "H-1",
             "id": self.poll,
             "poll": self.closed_poll,
-            "page": "0",
+            "block": "0",
             "name": name,
             "kind": "charter",
             "number": self.product,
@@ -94,7 +94,7 @@ async def populated_coop(net: InMemoryCoop) -> AsyncIterator[PopulatedCoop]:
     hidden = open_poll(net, title="Hidden", hidden=True)
     cast_ballots(net, hidden, anna="yes")
     poll = open_poll(net, title="Van", window_ms=90_000)
-    net.run_operation("bert", governance_operations.comment_on_proposal, proposal=poll, text="Who drives?")
+    net.run_operation("bert", rpc(CommentOnProposal), proposal=poll, text="Who drives?")
     cast_ballots(net, poll, anna="yes", bert="no")
     async with running_node(MemberNode(net["anna"].context, net["anna"].lock)) as node:
         profile = {"name": "Anna Ltd", "country": "DE", "place": {"lat_e7": 1, "lon_e7": -2}, "languages": ["de"]}

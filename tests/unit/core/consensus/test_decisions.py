@@ -9,8 +9,8 @@ import pytest
 from coopnode.common.errors import NodeError
 from coopnode.core.ingest.pipeline import IngestStatus
 from coopnode.core.publisher import PublisherPhase
-from coopnode.governance import operations as governance_operations
 from coopnode.governance.members.rpc_schemas import LeaveCoop, ReactivateMembership, RotateKey
+from coopnode.governance.rpc_schemas import CreateProposal
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.charter import DAY_MS
@@ -67,7 +67,7 @@ def test_median_fee_takes_effect_everywhere_after_timelock(five_members: InMemor
     run_poll(five_members, YES, effect={"kind": "set_rule", "decision": "number", "rule": [0, 1_000, 0, 5_000, 10_000]})
     fees = dict(zip(FIVE, (10, 80, 50, 100, 40), strict=True))
     poll = run_poll(five_members, fees, method="number", effect={"kind": "set_by_median", "name": "fee_bp"})
-    assert get_poll(five_members, poll)["state"] == "carried"
+    assert get_poll(five_members, poll)["state"] == "passed"
     assert {value for value, _ in get_parameter_versions(five_members, "fee_bp")} == {0}
     five_members.offline = {"emil"}
     advance_time(five_members, 10)
@@ -119,7 +119,7 @@ def test_node_with_old_key_halts(five_members: InMemoryCoop) -> None:
     sync_all(five_members)
     assert five_members["bert"].phase is PublisherPhase.HALTED
     with pytest.raises(NodeError, match="different key on record for this member"):
-        five_members.run_operation("bert", governance_operations.create_proposal, title="Mine!")
+        five_members.run_operation("bert", rpc(CreateProposal), title="Mine!")
     run_poll(five_members, {"anna": "yes"})
     assert_chain_consistent(five_members)
 
@@ -161,7 +161,7 @@ def test_expulsion_follows_failed_appeal_and_can_be_reversed(five_members: InMem
     assert [get_poll(five_members, poll_id)["state"] for poll_id in (poll, appeal)] == ["enacted", "rejected"]
     assert get_statuses(five_members, "emil") == {EXPELLED}
     with pytest.raises(NodeError, match="was expelled"):
-        five_members.run_operation("emil", governance_operations.create_proposal, title="Still here")
+        five_members.run_operation("emil", rpc(CreateProposal), title="Still here")
     five_members.offline = {"emil"}
     run_poll(five_members, others, effect={"kind": "reinstate", "member": emil})
     five_members.offline = set()

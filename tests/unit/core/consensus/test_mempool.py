@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from typing import Any
 
-from coopnode.governance import operations as governance_operations
+from coopnode.governance.rpc_schemas import CreateProposal, SecondProposal
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.p2p.items import ItemKind
 from tests.support.members import InMemoryCoop, sign_statement
+from tests.support.rpc import rpc
 from tests.support.voting import advance_time, run_poll
 
 FIVE = ("anna", "bert", "carl", "dora", "eric")
@@ -46,10 +47,10 @@ def test_invalid_second_does_not_block_proposal(net: InMemoryCoop) -> None:
     net.create_coop(*FIVE)
     pass_motion(net, "suspend", member=net["eric"].member_id.hex(), for_ms=DAY_MS)
     pass_motion(net, "set_parameter", name="seconders", value=1)
-    poll = net.run_operation("anna", governance_operations.create_proposal, title="A new scale")["id"]
+    poll = net.run_operation("anna", rpc(CreateProposal), title="A new scale")["id"]
     inject_statement(net, "eric", statements.SECOND, proposal=bytes.fromhex(poll))
     advance_time(net, 1)
     assert bytes.fromhex(poll) not in get_state(net).polls
-    net.run_operation("bert", governance_operations.second_proposal, proposal=poll)
+    net.run_operation("bert", rpc(SecondProposal), proposal=poll)
     advance_time(net, 1)
     assert bytes.fromhex(poll) in get_state(net).polls

@@ -7,9 +7,14 @@ from typing import Any
 import pytest
 
 from coopnode.catalog.queries import CatalogReader
-from coopnode.governance import operations as governance_operations
-from coopnode.governance.members import operations as member_operations
-from coopnode.governance.members.rpc_schemas import LeaveCoop, RotateKey
+from coopnode.governance.members.rpc_schemas import GetRoster, LeaveCoop, RotateKey
+from coopnode.governance.rpc_schemas import (
+    CommentOnProposal,
+    ConcludeProposal,
+    CreateProposal,
+    GetProposal,
+    SecondProposal,
+)
 from coopnode.protocol.governance import statements
 from coopnode.protocol.limits import COMMENT_WINDOW_MS, EPOCHS_PER_KEY
 from tests.support.members import InMemoryCoop, set_initial_policy
@@ -49,7 +54,7 @@ def count_archived(net: InMemoryCoop, name: str, poll: str, kind: str = statemen
 def test_node_offline_during_tally_converges(five_members: InMemoryCoop) -> None:
     five_members.offline = {"emil"}
     poll = run_poll(five_members, {"anna": "yes", "bert": "no", "cora": "yes"})
-    five_members.run_operation("anna", governance_operations.comment_on_proposal, proposal=poll, text="Good!")
+    five_members.run_operation("anna", rpc(CommentOnProposal), proposal=poll, text="Good!")
     five_members.offline = set()
     sync_all(five_members)
     assert get_poll(five_members, poll)["state"] == "enacted"
@@ -65,12 +70,9 @@ def test_passed_poll_looks_the_same_without_its_ballots(five_members: InMemoryCo
     poll = run_poll(five_members, {"anna": "yes", "bert": "no", "cora": "yes"})
     five_members.offline = set()
     sync_all(five_members)
-    views = [
-        five_members.run_operation(name, governance_operations.show_proposal, proposal=poll)
-        for name in ("anna", "emil")
-    ]
+    views = [five_members.run_operation(name, rpc(GetProposal), proposal=poll) for name in ("anna", "emil")]
     assert [(view["state"], view["tally"]["voters"], view["tally"]["turnout"]) for view in views] == [
-        ("carried", 3, views[0]["tally"]["turnout"])
+        ("passed", 3, views[0]["tally"]["turnout"])
     ] * 2
     assert ["text" in view["tally"] for view in views] == [True, False]
     assert_quiescent(five_members)
@@ -92,8 +94,8 @@ def test_departed_members_ballot_reaches_offline_node(five_members: InMemoryCoop
 
 def test_comments_are_archived_when_discussion_ends(five_members: InMemoryCoop) -> None:
     poll = run_poll(five_members, YES)
-    five_members.run_operation("anna", governance_operations.comment_on_proposal, proposal=poll, text="Good!")
-    five_members.run_operation("anna", governance_operations.conclude_proposal, proposal=poll, text="From Monday on.")
+    five_members.run_operation("anna", rpc(CommentOnProposal), proposal=poll, text="Good!")
+    five_members.run_operation("anna", rpc(ConcludeProposal), proposal=poll, text="From Monday on.")
     five_members.clock.tick(COMMENT_WINDOW_MS / 60_000)
     run_poll(five_members, YES)
     assert (
@@ -102,7 +104,7 @@ def test_comments_are_archived_when_discussion_ends(five_members: InMemoryCoop) 
         )
         == []
     )
-    view = five_members.run_operation("emil", governance_operations.show_proposal, proposal=poll)
+    view = five_members.run_operation("emil", rpc(GetProposal), proposal=poll)
     assert [comment["text"] for comment in (*view["comments"], view["outcome"])] == ["Good!", "From Monday on."]
     assert len(view["ballots"]) == 5
     assert_quiescent(five_members)
@@ -162,10 +164,7 @@ def test_departed_member_keeps_name(five_members: InMemoryCoop) -> None:
     departed_id = five_members["bert"].member_id.hex()
     five_members.run_operation("bert", rpc(LeaveCoop))
     advance_time(five_members, 2)
-    names = {
-        entry["member"]: entry["name"]
-        for entry in five_members.run_operation("anna", member_operations.show_roster)["members"]
-    }
+    names = {entry["member"]: entry["name"] for entry in five_members.run_operation("anna", rpc(GetRoster))["members"]}
     assert (names[departed_id], get_coop_state(five_members).members[five_members["bert"].member_id].status) == (
         "bert",
         "left",
@@ -176,7 +175,7 @@ def test_expelled_members_ballot_and_comments_remain(five_members: InMemoryCoop)
     five_members.publish_listings("bert", {"rye": "Rye bread"})
     poll = open_poll(five_members, window_ms=HOUR_MS)
     cast_ballots(five_members, poll, bert="no")
-    five_members.run_operation("bert", governance_operations.comment_on_proposal, proposal=poll, text="No!")
+    five_members.run_operation("bert", rpc(CommentOnProposal), proposal=poll, text="No!")
     five_members.offline = {"emil"}
     others = {"anna": "yes", "cora": "yes", "dora": "yes"}
     run_poll(five_members, others, effect={"kind": "expel", "member": five_members["bert"].member_id.hex()})
@@ -185,10 +184,7 @@ def test_expelled_members_ballot_and_comments_remain(five_members: InMemoryCoop)
     sync_all(five_members)
     assert get_vote_counts(five_members, poll) == (0, 1, 0)
     assert [
-        comment["text"]
-        for comment in five_members.run_operation("anna", governance_operations.show_proposal, proposal=poll)[
-            "comments"
-        ]
+        comment["text"] for comment in five_members.run_operation("anna", rpc(GetProposal), proposal=poll)["comments"]
     ] == ["No!"]
     assert_quiescent(five_members)
 
@@ -204,14 +200,11 @@ def admit_newcomer(net: InMemoryCoop, name: str) -> None:
 def test_newcomer_converges_after_polls_ended(five_members: InMemoryCoop) -> None:
     for effect in ({"kind": "resolve"}, {"kind": "expel", "member": five_members["emil"].member_id.hex()}):
         poll = run_poll(five_members, YES, effect=effect)
-        five_members.run_operation("cora", governance_operations.comment_on_proposal, proposal=poll, text="I see.")
+        five_members.run_operation("cora", rpc(CommentOnProposal), proposal=poll, text="I see.")
     five_members.stop("emil")
     admit_newcomer(five_members, "fred")
     assert [
-        comment["text"]
-        for comment in five_members.run_operation("fred", governance_operations.show_proposal, proposal=poll)[
-            "comments"
-        ]
+        comment["text"] for comment in five_members.run_operation("fred", rpc(GetProposal), proposal=poll)["comments"]
     ] == ["I see."]
     assert_quiescent(five_members)
 
@@ -223,9 +216,9 @@ def test_seconds_and_comments_are_pruned_with_their_proposal(
     """Otherwise existing nodes would keep items that a newcomer can never accept, and reconcile forever."""
     set_initial_policy(monkeypatch, {"seconders": 2})
     net.create_coop(*FIVE)
-    proposal_id = net.run_operation("bert", governance_operations.create_proposal, title="Open on Mondays?")["id"]
-    net.run_operation("cora", governance_operations.second_proposal, proposal=proposal_id)
-    net.run_operation("dora", governance_operations.comment_on_proposal, proposal=proposal_id, text="Who would open?")
+    proposal_id = net.run_operation("bert", rpc(CreateProposal), title="Open on Mondays?")["id"]
+    net.run_operation("cora", rpc(SecondProposal), proposal=proposal_id)
+    net.run_operation("dora", rpc(CommentOnProposal), proposal=proposal_id, text="Who would open?")
     net.run_operation("bert", rpc(ending))
     advance_time(net, 2)
     if ending is LeaveCoop:

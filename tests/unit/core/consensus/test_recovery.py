@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from coopnode.governance import operations as governance_operations
 from coopnode.governance.members.rpc_schemas import CallToReconvene, ReactivateMembership
+from coopnode.governance.rpc_schemas import CreateProposal
 from coopnode.protocol.governance.state import DORMANT
 from coopnode.protocol.governance.statements import BLOCK, FINAL
 from tests.support.members import InMemoryCoop
@@ -39,7 +39,7 @@ def get_dormant_ids(net: InMemoryCoop) -> set[bytes]:
 def test_two_of_three_reconvene_and_third_reactivates_later(net: InMemoryCoop) -> None:
     net.create_coop(*NAMES[:3])
     net.stop("cora")
-    net.run_operation("anna", governance_operations.create_proposal, title="Open on Mondays?", window_ms=HOUR_MS)
+    net.run_operation("anna", rpc(CreateProposal), title="Open on Mondays?", window_ms=HOUR_MS)
     advance_time(net, 20)
     call_reconvene(net, "anna", "bert")
     advance_time(net, WAIT_S - 1)
@@ -67,7 +67,7 @@ def test_seven_of_ten_reconvene_without_three_lost_tellers(net: InMemoryCoop) ->
     for name in lost:
         net.stop(name)
     rest = [name for name in NAMES if name not in lost]
-    net.run_operation("anna", governance_operations.create_proposal, title="Open on Mondays?", window_ms=HOUR_MS)
+    net.run_operation("anna", rpc(CreateProposal), title="Open on Mondays?", window_ms=HOUR_MS)
     call_reconvene(net, *rest)
     advance_time(net, WAIT_S + 5)
     assert len(get_coop_state(net).polls) == 1
@@ -94,7 +94,7 @@ def test_partially_delivered_call_does_not_fork_chain(net: InMemoryCoop) -> None
     call_reconvene(net, "cora")
     net.offline = {"cora"}
     call_reconvene(net, "anna", "bert")
-    net.run_operation("anna", governance_operations.create_proposal, title="Open on Mondays?", window_ms=HOUR_MS)
+    net.run_operation("anna", rpc(CreateProposal), title="Open on Mondays?", window_ms=HOUR_MS)
     advance_time(net, 4 * WAIT_S)
     assert {proposal.fields["teller_epoch"] for proposal in get_sent_statements(net, BLOCK)} >= {
         get_coop_state(net).teller_epoch + 1_000

@@ -7,13 +7,14 @@ from collections.abc import Iterable
 import pytest
 
 from coopnode.core.publisher import CatalogPublisher
-from coopnode.governance import operations as governance_operations
+from coopnode.governance.rpc_schemas import CreateProposal
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import block_validation
 from coopnode.protocol.governance.statements import ACCEPT, BALLOT, BLOCK, FINAL, RETURN, SKIP
 from coopnode.protocol.limits import SLOT_TIMEOUT_MS
 from coopnode.protocol.p2p.items import ItemKind
 from tests.support.members import InMemoryCoop, sign_statement
+from tests.support.rpc import rpc
 from tests.support.voting import (
     advance_time,
     assert_chain_consistent,
@@ -57,7 +58,7 @@ def test_up_to_three_tellers_recover_their_votes_from_peers(net: InMemoryCoop, m
         run_poll(net, {other: "yes"}, other)
         # Only the teller about to be restored has accepted this block; its vote is in transit.
         net.offline = set(names) - {name, other}
-        net.run_operation(other, governance_operations.create_proposal, title="Open on Mondays?", window_ms=HOUR_MS)
+        net.run_operation(other, rpc(CreateProposal), title="Open on Mondays?", window_ms=HOUR_MS)
         net.stop(name)
         restore_and_start(net, name, f"backup of {name}")
         net.offline = set()
@@ -131,7 +132,7 @@ def test_node_keeps_syncing_when_block_proposal_fails(net: InMemoryCoop, monkeyp
 
     with monkeypatch.context() as broken:
         broken.setattr(block_validation, "build_block", reject)
-        net.run_operation("anna", governance_operations.create_proposal, title="Open on Mondays?", window_ms=HOUR_MS)
+        net.run_operation("anna", rpc(CreateProposal), title="Open on Mondays?", window_ms=HOUR_MS)
         advance_time(net, 5)
         cast_ballots(net, poll, anna="yes")
         net.publish_listings("bert", {"rye": "Rye bread"})

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from coopnode.governance import operations as governance_operations
 from coopnode.governance.members.rpc_schemas import AttestMember, RotateKey
+from coopnode.governance.rpc_schemas import CreateProposal, GetProposal, ListProposals, SecondProposal
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.statements import ATTESTATION, BALLOT, INVITATION, PROPOSAL, SECOND
 from coopnode.protocol.limits import EPOCHS_PER_KEY
@@ -37,9 +37,9 @@ def test_pending_statements_are_resubmitted_with_new_key(net: InMemoryCoop, monk
     set_initial_policy(monkeypatch, {"seconders": 2, "criterion_local": "Is it near?"})
     net.create_coop(*FIVE)
     text = net.create_invitation("bert")
-    other = net.run_operation("cora", governance_operations.create_proposal, title="A stall at the fair?")["id"]
-    net.run_operation("bert", governance_operations.second_proposal, proposal=other)
-    net.run_operation("bert", governance_operations.create_proposal, title="Open on Mondays?")
+    other = net.run_operation("cora", rpc(CreateProposal), title="A stall at the fair?")["id"]
+    net.run_operation("bert", rpc(SecondProposal), proposal=other)
+    net.run_operation("bert", rpc(CreateProposal), title="Open on Mondays?")
     net.offline = set(FIVE)  # keep it out of any block
     net.run_operation("bert", rpc(AttestMember), member=net["cora"].member_id.hex(), criterion="local", until_ms=2**50)
     net.offline = set()
@@ -49,14 +49,12 @@ def test_pending_statements_are_resubmitted_with_new_key(net: InMemoryCoop, monk
     assert get_coop_state(net).members[net["bert"].member_id].epoch == EPOCHS_PER_KEY
     assert get_pending_kinds(net, "emil", "bert") == sorted([INVITATION, PROPOSAL, SECOND])
     assert get_coop_state(net).attested, "the re-signed attestation is in a block"
-    assert [
-        proposal["title"] for proposal in net.run_operation("dora", governance_operations.list_proposals)["proposals"]
-    ].count("Open on Mondays?") == 1
-    net.run_operation("dora", governance_operations.second_proposal, proposal=other)
+    assert [proposal["title"] for proposal in net.run_operation("dora", rpc(ListProposals))["proposals"]].count(
+        "Open on Mondays?"
+    ) == 1
+    net.run_operation("dora", rpc(SecondProposal), proposal=other)
     advance_time(net, 3)
-    assert net.run_operation("dora", governance_operations.show_proposal, proposal=other)["state"] != "proposed", (
-        "both seconds count"
-    )
+    assert net.run_operation("dora", rpc(GetProposal), proposal=other)["state"] != "proposed", "both seconds count"
     net.create_member("fred")
     net.join("fred", text)
     sync_all(net)

@@ -5,11 +5,12 @@ from __future__ import annotations
 import pytest
 
 from coopnode.core.context import NodeContext
-from coopnode.governance import operations as governance_operations
+from coopnode.governance.rpc_schemas import CreateProposal
 from coopnode.protocol.governance.statements import ACCEPT, BLOCK, FINAL, SKIP
 from coopnode.protocol.limits import SLOT_TIMEOUT_MS
 from coopnode.storage import Transaction
 from tests.support.members import InMemoryCoop
+from tests.support.rpc import rpc
 from tests.support.voting import (
     advance_time,
     assert_chain_consistent,
@@ -32,9 +33,7 @@ SLOT_S = SLOT_TIMEOUT_MS // 1_000
 
 def submit_proposal(net: InMemoryCoop, name: str = "anna") -> str:
     """Submit a proposal and return its ID. Its poll opens once it is in a block."""
-    proposal_id: str = net.run_operation(
-        name, governance_operations.create_proposal, title="Open on Mondays?", window_ms=3_600_000
-    )["id"]
+    proposal_id: str = net.run_operation(name, rpc(CreateProposal), title="Open on Mondays?", window_ms=3_600_000)["id"]
     return proposal_id
 
 
@@ -166,7 +165,7 @@ def test_failed_transaction_leaves_no_consensus_state(net: InMemoryCoop) -> None
     core = net["anna"].context
 
     def propose_and_fail(tables: Transaction, core: NodeContext) -> None:
-        governance_operations.create_proposal(tables, core, title="Open on Mondays?")
+        rpc(CreateProposal)(tables, core, title="Open on Mondays?")
         assert core.consensus.advance(tables).statements or get_sent_statements(net, BLOCK)
         raise OSError("the disk is full")
 
@@ -190,9 +189,7 @@ def test_stored_but_unsent_vote_is_sent_after_restart(net: InMemoryCoop) -> None
     leader = get_member_name(net, state.get_leader(state.slot + 1))
     net.offline = {name for name in NAMES[:4] if name != leader}
     core = net[leader].context
-    core.write(
-        governance_operations.create_proposal, core, title="Open on Mondays?", window_ms=3_600_000
-    )  # the post-commit work is lost
+    core.write(rpc(CreateProposal), core, title="Open on Mondays?", window_ms=3_600_000)  # the post-commit work is lost
     net.stop(leader)
     net.offline = set()
     advance_time(net, 1)

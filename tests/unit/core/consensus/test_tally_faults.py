@@ -7,10 +7,11 @@ from collections.abc import Callable, Iterable
 
 import pytest
 
-from coopnode.governance import operations as governance_operations
+from coopnode.governance.rpc_schemas import GetProposal
 from coopnode.protocol.governance import ballot_lists, statements
 from coopnode.protocol.p2p.items import GossipItem, ItemKind
 from tests.support.members import InMemoryCoop, decode_statement, sign_statement
+from tests.support.rpc import rpc
 from tests.support.voting import advance_time, cast_ballots, open_poll, run_poll
 
 FIVE = ("anna", "bert", "carl", "dora", "eric")
@@ -36,7 +37,7 @@ def test_late_ballots_count_when_preliminary_tally_was_missed(net: InMemoryCoop)
         net.start(name)
         net.connect(name)
     advance_time(net, 15)
-    view = net.run_operation("carl", governance_operations.show_proposal, proposal=poll)
+    view = net.run_operation("carl", rpc(GetProposal), proposal=poll)
     assert (view["state"], view["tally"]["voters"]) == ("rejected", 2)
 
 
@@ -74,7 +75,7 @@ def tally_with_byzantine_teller(
                     sign_statement(dora, statements.BALLOT_LIST, revision=revision, **part),
                 )
         advance_time(net, 1)
-    view = net.run_operation("carl", governance_operations.show_proposal, proposal=poll)
+    view = net.run_operation("carl", rpc(GetProposal), proposal=poll)
     return view["state"], view["tally"]["voters"]
 
 
@@ -122,5 +123,5 @@ def test_restored_teller_recovers_ballots_missing_from_its_list(net: InMemoryCoo
     net.connect("carl")
     net.is_lost = lambda source, target, item: False
     advance_time(net, 60)
-    view = net.run_operation("anna", governance_operations.show_proposal, proposal=poll)
+    view = net.run_operation("anna", rpc(GetProposal), proposal=poll)
     assert (view["state"], view["tally"]["voters"]) == ("enacted", 3)

@@ -8,12 +8,13 @@ import pytest
 
 from coopnode.core.consensus.engine import ConsensusEngine
 from coopnode.core.ingest.pipeline import IngestStatus
-from coopnode.governance import operations as governance_operations
+from coopnode.governance.rpc_schemas import CreateProposal
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.governance.statements import ACCEPT, SKIP
 from coopnode.protocol.limits import MAX_PROPOSALS_PER_SLOT, MAX_SLOT_TIMEOUT_MS, MAX_SLOTS_AHEAD
 from coopnode.protocol.p2p.items import ItemKind
 from tests.support.members import InMemoryCoop, sign_statement
+from tests.support.rpc import rpc
 from tests.support.voting import advance_time, assert_chain_consistent, assert_quiescent, get_coop_state
 
 FOUR = ("anna", "bert", "cora", "dora")
@@ -42,7 +43,7 @@ def test_consensus_resumes_after_long_disagreement(net: InMemoryCoop, monkeypatc
     slot = get_coop_state(net).slot
     with monkeypatch.context() as dispute:
         dispute.setattr(ConsensusEngine, "_can_accept", lambda *_: False)
-        net.run_operation("anna", governance_operations.create_proposal, title="Open on Mondays?", window_ms=3_600_000)
+        net.run_operation("anna", rpc(CreateProposal), title="Open on Mondays?", window_ms=3_600_000)
         for _ in range(MAX_SLOTS_AHEAD + 10):
             net.clock.tick(MAX_SLOT_TIMEOUT_MS / 60_000)
             net.run_checks()

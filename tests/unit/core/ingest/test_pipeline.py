@@ -11,7 +11,7 @@ from coopnode.common.metrics import render_metrics
 from coopnode.core import keystore
 from coopnode.core.ingest import pipeline as ingest_pipeline
 from coopnode.core.ingest.pipeline import IngestResult, IngestStatus, get_evidence_slot, get_head_slot, get_object_id
-from coopnode.governance import operations as governance_operations
+from coopnode.governance.rpc_schemas import CreateProposal
 from coopnode.protocol.catalog import head
 from coopnode.protocol.catalog.head import SignedHead, StreamVersion
 from coopnode.protocol.crypto import identity, signing
@@ -31,6 +31,7 @@ from tests.support.members import (
     sign_head,
     sign_statement,
 )
+from tests.support.rpc import rpc
 
 HEAD, STATEMENT, IDENTITY = ItemKind.HEAD, ItemKind.STATEMENT, ItemKind.IDENTITY
 START_US = BEGIN_US + MINUTE_US
@@ -403,7 +404,7 @@ def make_ballot(author: MemberNode, proposal: bytes, choice: str = "yes", revisi
 def test_ballot_is_deferred_until_its_proposal_arrives(net: InMemoryCoop, pair: tuple[MemberNode, MemberNode]) -> None:
     anna, bert = pair
     net.offline.add("bert")
-    view = net.run_operation("anna", governance_operations.create_proposal, title="T")
+    view = net.run_operation("anna", rpc(CreateProposal), title="T")
     early = make_ballot(anna, bytes.fromhex(view["id"]))
     assert ingest_one(bert, STATEMENT, early) == (IngestStatus.DEFERRED, RejectionReason.UNKNOWN_PROPOSAL)
     net.offline.clear()

@@ -10,9 +10,9 @@ import pytest
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.core import keystore
 from coopnode.core.publisher import PublisherPhase
-from coopnode.governance import operations as governance_operations
 from coopnode.governance.members import keys
 from coopnode.governance.members.rpc_schemas import CreateCoop, GetKey, RecoverKeys, RotateKey
+from coopnode.governance.rpc_schemas import CreateProposal
 from coopnode.node.rpc_schemas import GetStatus
 from coopnode.protocol.p2p.items import ItemKind
 from tests.support.members import InMemoryCoop, create_data_dir, seeded_random_bytes
@@ -85,7 +85,7 @@ def test_member_without_keys_is_recovered_by_vote(five_members: InMemoryCoop) ->
     view = get_poll(five_members, poll)
     assert view["effect"]["text"] == f"gives anna a new key with fingerprint {result['claim']['fingerprint']}"
     with pytest.raises(NodeError, match="have not approved your new key yet"):
-        five_members.run_operation("new", governance_operations.create_proposal, title="Let me in")
+        five_members.run_operation("new", rpc(CreateProposal), title="Let me in")
     assert approve_poll(five_members, poll, "bert", "cora", "dora", "emil") == "enacted"
     assert (new.context.is_member, new.phase) == (True, PublisherPhase.READY)
     assert new.get_titles() == {"1": "Bread", "2": "Rolls"}

@@ -14,7 +14,7 @@ import aiohttp
 import pytest
 from PIL import Image
 
-from coopnode.governance import operations as governance_operations
+from coopnode.governance.rpc_schemas import CreateProposal, GetProposal
 from coopnode.inventory.rpc_schemas import GetInventoryItem, ListInventory
 from coopnode.storage.tables.sessions import SessionTable
 from coopnode.web.admin import inventory_import
@@ -529,9 +529,9 @@ PROPOSAL_FORMS = {
     "options": ({"options": "Tree\nBridge\n", "method": "ranked"}, ""),
     "number": ({"name": "fee_bp"}, "sets the fee on members' sales to the median"),
     "set": ({"name": "seconders", "value": "2"}, "to 2"),
-    "spend": ({"amount": "500", "currency": "eur", "to": "Valley Garage"}, "spends 500.00 EUR"),
+    "spend": ({"amount": "500", "currency": "eur", "recipient": "Valley Garage"}, "spends 500.00 EUR"),
     "elect": ({"office": "board", "candidates": "{me}", "term": "1y", "method": "ranked"}, "board"),
-    "criterion": ({"criterion": "Local!", "asked": "Is it grown here?"}, "Is it grown here?"),
+    "criterion": ({"criterion": "Local!", "requirement": "Is it grown here?"}, "Is it grown here?"),
     "rule": ({"decision": "spending", "window": "14d", "quorum": "50"}, "14 days"),
 }
 """For each proposal kind: the form fields, and text expected on the vote page."""
@@ -555,7 +555,7 @@ async def test_every_proposal_kind_has_a_form(node: RunningNode, member: AdminSe
 
 
 async def test_invalid_proposal_shows_error_and_keeps_input(node: RunningNode, member: AdminSession) -> None:
-    spend = {"kind": "spend", "title": "A van", "amount": "much", "currency": "EUR", "to": "Garage"}
+    spend = {"kind": "spend", "title": "A van", "amount": "much", "currency": "EUR", "recipient": "Garage"}
     response = parse_page(await member.post_form("/admin/propose", **spend), 400)
     assert "Enter the amount as a number" in response.text
     assert {"A van", "much", "Garage"} <= set(response.attribute_values("input", "value"))
@@ -578,7 +578,7 @@ async def test_member_votes_and_comments(node: RunningNode, member: AdminSession
     assert "coopnode vote cast" not in rendered.text
     assert "coopnode vote cast" in parse_page(await node.get(path)).text  # for a guest
     admin_path = f"/admin{path}"
-    assert (await member.post_form(f"{admin_path}/ballot", choice="yes", why="We need one")).status == 303
+    assert (await member.post_form(f"{admin_path}/ballot", choice="yes", reason="We need one")).status == 303
     assert (await member.post_form(f"{admin_path}/comment", text="Which color?")).status == 303
     after = parse_page(await member.get(f"{path}?done=voted")).text
     assert "Your ballot has been submitted." in after
@@ -604,13 +604,11 @@ async def test_every_ballot_type_has_a_form(node: RunningNode, member: AdminSess
     arguments: dict[str, Any] = {"options": ["red", "green", "blue"]}
     if method == "number":
         arguments = {"effect": {"kind": "set_by_median", "name": "fee_bp"}}
-    poll = await node.perform(
-        governance_operations.create_proposal, title="?", method=method, window_ms=3_600_000, **arguments
-    )
+    poll = await node.perform(rpc(CreateProposal), title="?", method=method, window_ms=3_600_000, **arguments)
     path = f"/votes/{poll['id']}"
     await wait_until_poll_opens(node, path)
     assert (await member.post_form(f"/admin{path}/ballot", **fields)).status == 303
-    assert (await node.perform(governance_operations.show_proposal, proposal=poll["id"]))["mine"]["choice"] == expected
+    assert (await node.perform(rpc(GetProposal), proposal=poll["id"]))["own_ballot"]["choice"] == expected
     assert "Change vote" in parse_page(await member.get(path)).text
 
 

@@ -20,7 +20,7 @@ from coopnode.catalog import queries as catalog_queries
 from coopnode.catalog.queries import LISTING_FIELDS, PROFILE_FIELDS
 from coopnode.common.config import NodeConfig
 from coopnode.core import rpc as core_rpc
-from coopnode.governance import operations as governance_operations
+from coopnode.governance.rpc_schemas import CastBallot, CommentOnProposal, CreateProposal
 from coopnode.inventory.rpc_schemas import RemoveListing, SetStock
 from coopnode.node.rpc_schemas import SetProfile
 from coopnode.p2p.connection import PeerConnection
@@ -572,10 +572,10 @@ async def test_every_field_and_problem_type_is_documented(solo_node: RunningNode
     await solo_node.publish(
         listing_record("s", "Saw", price_minor=1, currency="EUR"), stock_record("s", updated_at_ms=1, quantity_milli=1)
     )
-    poll = await solo_node.perform(governance_operations.create_proposal, title="Fee", window_ms=60_000)
-    await solo_node.perform(governance_operations.comment_on_proposal, proposal=poll["id"], text="Too low.")
+    poll = await solo_node.perform(rpc(CreateProposal), title="Fee", window_ms=60_000)
+    await solo_node.perform(rpc(CommentOnProposal), proposal=poll["id"], text="Too low.")
     await wait_until_open(solo_node, poll["id"])
-    await solo_node.perform(governance_operations.cast_ballot, proposal=poll["id"], choice="yes")
+    await solo_node.perform(rpc(CastBallot), proposal=poll["id"], choice="yes")
     names = {*LISTING_FIELDS, *PROFILE_FIELDS, *json_keys(await solo_node.json(f"/api/v1/proposals/{poll['id']}"))}
     for path in READ_PATHS:
         names |= json_keys(await solo_node.json(path))

@@ -8,9 +8,10 @@ from typing import Any
 
 import pytest
 
-from coopnode.governance import operations as governance_operations
+from coopnode.governance.rpc_schemas import CommentOnProposal, ConcludeProposal
 from coopnode.protocol.governance import state_proofs
 from tests.support.members import InMemoryCoop
+from tests.support.rpc import rpc
 from tests.support.voting import advance_time, cast_ballots, open_poll, run_poll
 from tests.unit.web.harness import MemberNode, RunningNode, running_node
 
@@ -50,7 +51,7 @@ async def test_open_proposals_are_listed_first_by_deadline(four_members: InMemor
         (lost, "rejected"),
         (old, "enacted"),
     ]
-    assert [proposal["official"] for proposal in listed["proposals"]] == [False, False, True, True]
+    assert [proposal["is_final"] for proposal in listed["proposals"]] == [False, False, True, True]
     assert (subset["total"], [proposal["id"] for proposal in subset["proposals"]]) == (4, [lost])
     assert (detail["tally"]["text"], detail["tally"]["turnout"]) == (
         "2 yes, 1 no",
@@ -61,9 +62,9 @@ async def test_open_proposals_are_listed_first_by_deadline(four_members: InMemor
         ("bert", "no"),
         ("carl", "yes"),
     ]
-    assert [entry["what"] for entry in detail["minutes"]] == ["opened", "counted", "enacted"]
-    assert detail["minutes"][-1]["page"] == detail["page"]
-    assert "mine" not in detail
+    assert [entry["kind"] for entry in detail["minutes"]] == ["opened", "counted", "enacted"]
+    assert detail["minutes"][-1]["block"] == detail["block"]
+    assert "own_ballot" not in detail
 
 
 async def test_hidden_result_is_revealed_after_close(four_members: InMemoryCoop) -> None:
@@ -71,7 +72,7 @@ async def test_hidden_result_is_revealed_after_close(four_members: InMemoryCoop)
     cast_ballots(four_members, poll, anna="yes", bert="no")
     async with serve_member(four_members) as node:
         hidden = await node.json(f"/api/v1/proposals/{poll}")
-        assert set(hidden["tally"]) == {"entitled", "voters", "quorum", "turnout"}
+        assert set(hidden["tally"]) == {"eligible", "voters", "quorum", "turnout"}
         assert (hidden["tally"]["voters"], hidden["ballots"]) == (2, [])
         before = await node.get(f"/api/v1/proposals/{poll}")
         four_members.clock.tick(minutes=1)
@@ -91,7 +92,7 @@ async def test_policy_value_and_history(four_members: InMemoryCoop) -> None:
         assert (await node.get("/api/v1/policy/nothing")).status == 404
     assert (fee["value"], fee["text"], fee["bounds"]) == (10, "0.1 %", [0, 2000])
     assert [(entry["value"], entry["proposal"]) for entry in fee["history"]] == [(0, None), (60, first), (10, second)]
-    assert fee["history"][-1]["page"] == fee["page"]
+    assert fee["history"][-1]["block"] == fee["block"]
     history = fee.pop("history")
     assert history
     assert fee in policies
@@ -104,16 +105,16 @@ async def test_roster_tellers_charter_and_minutes(four_members: InMemoryCoop) ->
         tellers = await node.json("/api/v1/tellers")
         charter = (await node.json("/api/v1/charter"))["charter"]
         minutes = await node.json("/api/v1/minutes?limit=2")
-        block = await node.json(f"/api/v1/minutes/{minutes['pages'][0]['page']}")
+        block = await node.json(f"/api/v1/minutes/{minutes['blocks'][0]['block']}")
         assert (await node.get("/api/v1/minutes/9999")).status == 404
         calendar = await node.get("/api/v1/votes.ics")
     assert (roster["total"], len(roster["members"])) == (4, 3)
     assert {entry["name"] for entry in roster["members"]} < set(MEMBER_NAMES)
     assert roster["members"][0]["status"] == "active"
-    assert (tellers["needed"]["quorum"], len(tellers["tellers"])) == (3, 4)
+    assert (tellers["quorum"], len(tellers["tellers"])) == (3, 4)
     assert {"ordinary", "charter", "expulsion"} <= {entry["decision"] for entry in charter}
-    assert (minutes["total"], len(minutes["pages"])) == (6, 2)
-    assert block == minutes["pages"][0]
+    assert (minutes["total"], len(minutes["blocks"])) == (6, 2)
+    assert block == minutes["blocks"][0]
     assert block["entries"][0]["poll"] == poll
     assert block["entries"][0]["voted"] == list(MEMBER_NAMES)
     assert calendar.headers["Content-Type"] == "text/calendar; charset=utf-8"
@@ -162,10 +163,10 @@ async def test_proof_cache_eviction_keeps_proofs_valid(
 
 async def test_proposal_includes_comments_and_outcome(four_members: InMemoryCoop) -> None:
     poll = open_poll(four_members, title="Van")
-    four_members.run_operation("bert", governance_operations.comment_on_proposal, proposal=poll, text="Who drives?")
+    four_members.run_operation("bert", rpc(CommentOnProposal), proposal=poll, text="Who drives?")
     cast_ballots(four_members, poll, **ALL_YES)
     advance_time(four_members)
-    four_members.run_operation("anna", governance_operations.conclude_proposal, proposal=poll, text="Carl does.")
+    four_members.run_operation("anna", rpc(ConcludeProposal), proposal=poll, text="Carl does.")
     async with serve_member(four_members, "dora") as node:
         detail: dict[str, Any] = await node.json(f"/api/v1/proposals/{poll}")
     assert [(comment["name"], comment["text"]) for comment in detail["comments"]] == [("bert", "Who drives?")]

@@ -18,7 +18,7 @@ from multidict import CIMultiDict
 
 from coopnode.catalog.schemas import ChangeEventSchema, ListingSchema
 from coopnode.common.errors import NodeError
-from coopnode.governance import operations as governance_operations
+from coopnode.governance.rpc_schemas import CreateProposal
 from coopnode.inventory.rpc_schemas import RemoveListing, SetStock
 from coopnode.web.api import streams
 from tests.support.rpc import rpc
@@ -123,7 +123,7 @@ async def test_changes_are_streamed_and_replayed_on_reconnect(node: RunningNode)
         await node.perform(rpc(SetStock), sku="a", quantity_milli=1_000)
         assert (await anext(changes))[1].sku == "a"
     await node.perform(rpc(RemoveListing), sku="a")
-    poll = await node.perform(governance_operations.create_proposal, title="Van", window_ms=60_000)
+    poll = await node.perform(rpc(CreateProposal), title="Van", window_ms=60_000)
     async with asyncio.timeout(20), subscribe(node, first) as changes:
         assert [(await anext(changes))[1].what for _ in range(2)] == ["listing", "listing"]
         for _ in range(5):
@@ -145,7 +145,7 @@ async def test_new_block_announces_the_polls_it_opens(tmp_path: Path) -> None:
     coop = LocalCoop(tmp_path)
     (shop,) = coop.create("Anna")
     async with running_node(shop) as node, asyncio.timeout(30), subscribe(node) as changes:
-        poll = await node.perform(governance_operations.create_proposal, title="Van", window_ms=60_000)
+        poll = await node.perform(rpc(CreateProposal), title="Van", window_ms=60_000)
         for _ in range(5):
             await node.node.run_action(lambda tables: (None, node.node.context.process_pending(tables)))
         (_, vote), (_, block) = await anext(changes), await anext(changes)

@@ -11,7 +11,7 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from coopnode.governance import operations as governance_operations
+from coopnode.governance.rpc_schemas import CastBallot, CommentOnProposal, CreateProposal
 from coopnode.node.rpc_schemas import SetProfile
 from coopnode.web.rendering import filters
 from coopnode.web.rendering.templates import DEFAULT_CSP
@@ -188,7 +188,7 @@ async def test_member_content_is_escaped(coop: LocalCoop) -> None:
         profile={"name": HOSTILE_TEXT, "text": HOSTILE_TEXT, "address": HOSTILE_TEXT, "url": 'http://x/"onclick="y'},
     )
     poll = shop.run_operation(
-        governance_operations.create_proposal,
+        rpc(CreateProposal),
         title=HOSTILE_TEXT,
         text=HOSTILE_TEXT,
         window_ms=60_000,
@@ -196,10 +196,10 @@ async def test_member_content_is_escaped(coop: LocalCoop) -> None:
         options=[HOSTILE_TEXT, "b"],
     )
     coop.advance_time(1)
-    shop.run_operation(governance_operations.comment_on_proposal, proposal=poll["id"], text=HOSTILE_TEXT)
-    shop.run_operation(governance_operations.cast_ballot, proposal=poll["id"], choice=[0], why=HOSTILE_TEXT)
+    shop.run_operation(rpc(CommentOnProposal), proposal=poll["id"], text=HOSTILE_TEXT)
+    shop.run_operation(rpc(CastBallot), proposal=poll["id"], choice=[0], reason=HOSTILE_TEXT)
     rule = {"kind": "set_parameter", "name": "criterion_x", "value": filters.sanitize_text(HOSTILE_TEXT)}
-    shop.run_operation(governance_operations.create_proposal, title="A criterion", effect=rule)
+    shop.run_operation(rpc(CreateProposal), title="A criterion", effect=rule)
     coop.advance_time(2)
     async with running_node(shop) as node:
         me = node.node.context.member_id.hex()
@@ -246,9 +246,7 @@ async def test_no_internal_link_is_broken(solo_node: RunningNode) -> None:
         *(listing_record(sku, f"Article {sku}") for sku in ("a/b", "..", ".", "%2F", "ü ?#&=+", "'\"<>"))
     )
     fee = {"kind": "set_by_median", "name": "fee_bp"}
-    await solo_node.perform(
-        governance_operations.create_proposal, title="Fee", window_ms=60_000, method="number", effect=fee
-    )
+    await solo_node.perform(rpc(CreateProposal), title="Fee", window_ms=60_000, method="number", effect=fee)
     todo, done = ["/"], set()
     while todo:
         path = todo.pop()

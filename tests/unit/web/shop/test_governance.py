@@ -6,9 +6,11 @@ from typing import Any
 
 import pytest
 
-from coopnode.governance import operations as governance_operations
+from coopnode.governance.rpc_schemas import CommentOnProposal, ConcludeProposal
+from coopnode.governance.schemas import PolicyHistoryEntrySchema, TallySchema
 from coopnode.web.rendering import governance
 from tests.support.members import InMemoryCoop
+from tests.support.rpc import rpc
 from tests.support.voting import advance_time, cast_ballots, open_poll, run_poll
 from tests.unit.web.api.test_governance import ALL_YES, MEMBER_NAMES, four_members, serve_member
 from tests.unit.web.shop.test_catalog import parse_page
@@ -21,7 +23,7 @@ async def test_vote_pages_separate_final_from_provisional_results(four_members: 
     run_poll(four_members, {"anna": "yes", "bert": "no", "carl": "yes"}, title="Share a van")
     poll = open_poll(four_members, title="Set the fee", method="number", effect=FEE, window_ms=3 * 3_600_000)
     cast_ballots(four_members, poll, anna=40, bert=60)
-    four_members.run_operation("carl", governance_operations.comment_on_proposal, proposal=poll, text="What for?")
+    four_members.run_operation("carl", rpc(CommentOnProposal), proposal=poll, text="What for?")
     async with serve_member(four_members) as node:
         votes = parse_page(await node.get("/votes")).text
         detail = parse_page(await node.get(f"/votes/{poll}")).text
@@ -44,7 +46,7 @@ async def test_closed_vote_shows_rounds_and_ballots(four_members: InMemoryCoop) 
     poll = open_poll(four_members, title="Where to?", method="ranked", options=options)
     cast_ballots(four_members, poll, anna=[0], bert=[1, 0], carl=[1, 2], dora=[2, 0])
     advance_time(four_members)
-    four_members.run_operation("anna", governance_operations.conclude_proposal, proposal=poll, text="We move in May.")
+    four_members.run_operation("anna", rpc(ConcludeProposal), proposal=poll, text="We move in May.")
     async with serve_member(four_members) as node:
         page = parse_page(await node.get(f"/votes/{poll}"))
     assert "Results final" in page.text
@@ -77,13 +79,13 @@ async def test_every_poll_state_has_a_distinct_label(four_members: InMemoryCoop)
         now_ms = node.node.context.env.now_ms()
         poll = {"opens_ms": now_ms + 60_000, "closes_ms": now_ms + 5 * 3_600_000, "enact_ms": now_ms + 3 * 86_400_000}
         labels = {
-            state: str(macro.standing({**poll, "state": state}, now_ms))
+            state: str(macro.status({**poll, "state": state}, now_ms))
             for state in (
                 "proposed",
                 "notice",
                 "open",
                 "counting",
-                "carried",
+                "passed",
                 "enacted",
                 "rejected",
                 "no_quorum",
@@ -92,7 +94,7 @@ async def test_every_poll_state_has_a_distinct_label(four_members: InMemoryCoop)
         }
     assert "voting opens in 1 min" in labels["notice"]
     assert "closes in 5 h" in labels["open"]
-    assert "takes effect in 3 days" in labels["carried"]
+    assert "takes effect in 3 days" in labels["passed"]
     assert len(set(labels.values())) == len(labels)
 
 
@@ -133,10 +135,12 @@ def test_fractional_vote_counts_are_shortened(parts: int, written: str) -> None:
 
 
 def test_runoff_column_has_two_entries() -> None:
-    tally = {
-        "chosen": ["b"],
-        "rounds": [["scores", [], [0, 1], [9, 8, 1]], ["runoff", [0, 1], [1], [3, 4]]],
-    }
+    tally = TallySchema(
+        eligible=7,
+        voters=7,
+        chosen=("b",),
+        rounds=(("scores", (), (0, 1), (9, 8, 1)), ("runoff", (0, 1), (1,), (3, 4))),
+    )
     table = governance.build_rounds_table(tally, ["a", "b", "c"])
     assert table["columns"] == ["Points", "Preferred by"]
     assert [row["cells"] for row in table["rows"]] == [["9", "3"], ["8", "4"], ["1", ""]]
@@ -144,5 +148,8 @@ def test_runoff_column_has_two_entries() -> None:
 
 
 def test_policy_history_is_drawn_as_steps() -> None:
-    history = [{"value": 0, "since_ms": 0}, {"value": 200, "since_ms": 500}, {"value": 100, "since_ms": 750}]
-    assert governance.build_step_chart(history, 1_000) == {"path": "M0 100H500V0H750V50H1000", "greatest": 200}
+    history = [
+        PolicyHistoryEntrySchema(value=value, text="", block=0, since_ms=since_ms, proposal=None)
+        for value, since_ms in ((0, 0), (200, 500), (100, 750))
+    ]
+    assert governance.build_step_chart(history, 1_000) == "M0 100H500V0H750V50H1000"
