@@ -151,8 +151,8 @@ def get_flash_message(key: str) -> str:
         "passphrase": _("Passphrase set. You can now use it to log in."),
         "no_passphrase": _("Passphrase removed. You can now log in only with a link."),
         "ended": _("That browser has been logged out."),
-        "reading": _("Import started. Reload this page to see the result."),
-        "watched": _("Saved. This page will show when stock runs low."),
+        "feed_started": _("Import started. Reload this page to see the result."),
+        "reorder_rule_saved": _("Saved. This page will show when stock runs low."),
         "stepped": _("Done. The other party has been notified."),
         "erased": _("The name and address have been erased."),
         "text": _("Reply saved."),
@@ -164,7 +164,7 @@ def get_flash_message(key: str) -> str:
         "answered": _("Your response has been sent."),
         "paid": _("Marked as paid."),
         "shown": _("Added to your storefront."),
-        "forgotten": _("Feed removed. Its products were kept."),
+        "feed_removed": _("Feed removed. Its products were kept."),
     }.get(key, "")
 
 

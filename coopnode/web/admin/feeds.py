@@ -54,7 +54,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         except NodeError as error:
             return await render_list(request, form, translate_message(error), 400)
         node.feeds.wake(name, FeedTrigger.MANUAL)
-        return see_other(f"{FEEDS_PATH}/{name}", done="reading")
+        return see_other(f"{FEEDS_PATH}/{name}", done="feed_started")
 
     async def show_feed(request: web.Request) -> web.StreamResponse:
         """Show a feed and its run log."""
@@ -72,14 +72,14 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return await render_feed(request, await node.feeds.run(name, FeedTrigger.MANUAL, dry_run=True))
         if action in ("run", "accept"):
             node.feeds.wake(name, FeedTrigger.MANUAL, accept=action == "accept")
-            return see_other(f"{FEEDS_PATH}/{name}", done="reading")
+            return see_other(f"{FEEDS_PATH}/{name}", done="feed_started")
         if action in ("pause", "resume"):
             await node.execute(PauseFeed(name, paused=action == "pause"))
             node.feeds.wake()
             return see_other(f"{FEEDS_PATH}/{name}")
         if action == "remove":
             await node.execute(RemoveFeed(name))
-            return see_other(FEEDS_PATH, done="forgotten")
+            return see_other(FEEDS_PATH, done="feed_removed")
         raise InvalidInputError("Unknown form action.")
 
     yield admin.page_route(FEEDS_PATH, list_feeds)

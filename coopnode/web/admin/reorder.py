@@ -59,7 +59,7 @@ def create_routes(admin: AdminAuth, shopping: ShoppingService) -> Iterator[web.R
             await admin.node.execute(SetReorderRule(sku, reorder_point_milli, int(quantity), line))
         except NodeError as error:
             return await render(request, form, translate_message(error), 400)
-        return see_other(PATH, done="watched")
+        return see_other(PATH, done="reorder_rule_saved")
 
     async def remove_reorder_rule(_: web.Request, form: Form) -> web.StreamResponse:
         """Delete a product's reorder rule."""

@@ -39,13 +39,13 @@ def images(net: InMemoryCoop) -> ImageStore:
     def listing(name: str) -> bytes:
         return encode({"title": "Lamp", "images": [bytes.fromhex(name)]})
 
-    def publish(tables: Transaction) -> None:
-        tables.pending_edits.add([(LISTING, b"a", listing(PUBLISHED))])
-        tables.pending_edits.add([(STOREFRONT, b"b", encode({"name": "Lamps", "logo": bytes.fromhex(LOGO)}))])
-        anna.publish(tables)
-        assert tables.pending_edits.count() == 0
-        tables.pending_edits.add([(LISTING, b"c", listing(PENDING)), (LISTING, b"d", None)])
-        tables.pending_edits.add_to_draft([(LISTING, b"e", listing(IN_DRAFT))])
+    def publish(tx: Transaction) -> None:
+        tx.pending_edits.add([(LISTING, b"a", listing(PUBLISHED))])
+        tx.pending_edits.add([(STOREFRONT, b"b", encode({"name": "Lamps", "logo": bytes.fromhex(LOGO)}))])
+        anna.publish(tx)
+        assert tx.pending_edits.count() == 0
+        tx.pending_edits.add([(LISTING, b"c", listing(PENDING)), (LISTING, b"d", None)])
+        tx.pending_edits.add_to_draft([(LISTING, b"e", listing(IN_DRAFT))])
 
     anna.write(publish)
     for name in (PUBLISHED, LOGO, PENDING, IN_DRAFT, UNREFERENCED):
@@ -56,8 +56,8 @@ def images(net: InMemoryCoop) -> ImageStore:
 
 def collect_and_list(net: InMemoryCoop, store: ImageStore, now_s: float = NOW_S) -> set[str]:
     """Run garbage collection and return the names of the remaining images."""
-    core = net["anna"].context
-    core.database.read(collect_unused_images, store, core.member_id, now_s)
+    context = net["anna"].context
+    context.database.read(collect_unused_images, store, context.member_id, now_s)
     return {image.path.name for image in store.iter_own_images()}
 
 
@@ -76,16 +76,16 @@ def test_all_old_images_are_deleted_without_references(
 
 
 def test_dereferenced_image_is_kept_for_another_month(net: InMemoryCoop, images: ImageStore) -> None:
-    core = net["anna"].context
+    context = net["anna"].context
     collect_and_list(net, images)
 
-    def remove_references(tables: Transaction) -> None:
-        tables.pending_edits.clear()
-        tables.pending_edits.begin_draft()
-        tables.pending_edits.add([(LISTING, b"a", None)])
-        core.publish(tables)
+    def remove_references(tx: Transaction) -> None:
+        tx.pending_edits.clear()
+        tx.pending_edits.begin_draft()
+        tx.pending_edits.add([(LISTING, b"a", None)])
+        context.publish(tx)
 
-    core.write(remove_references)
+    context.write(remove_references)
     assert PUBLISHED in collect_and_list(net, images, NOW_S + 30 * DAY_S)
     assert collect_and_list(net, images, NOW_S + 41 * DAY_S) == {LOGO}
 

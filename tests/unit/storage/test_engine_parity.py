@@ -116,7 +116,10 @@ def call_method(store: Database, name: str, arguments: dict[str, Any]) -> Any:
 def test_sqlite_and_postgres_return_same_results(tmp_path: Path, seed: int) -> None:
     stores = (open_database(tmp_path / "node.db"), postgres.get_server().open_database(tmp_path / "hub"))
     rng, all_methods, successes = random.Random(seed), list_table_methods(), Counter[str]()
-    for step in range(STEPS):
+    for step in range(5 * STEPS):
+        # Some methods succeed only with an existing key, which can take more steps to hit.
+        if step >= STEPS and all(successes[name] for name in all_methods):
+            break
         name = rng.choice(list(all_methods)) if step >= len(all_methods) else list(all_methods)[step]
         hints = typing.get_type_hints(all_methods[name])
         hints.pop("return", None)

@@ -99,9 +99,9 @@ async def test_credentials_do_not_follow_cross_origin_redirect(
 
 async def test_credentials_are_encrypted_and_never_shown(member: FeedHarness) -> None:
     member.add_feed("https://shop.example/stock.csv", secret=SECRET)
-    shown = member.context.database.read(rpc(GetFeedLog), member.context, name="till")[0]
-    assert shown["has_credentials"]
-    assert "loaves" not in str(shown)
+    feed_log = member.context.database.read(rpc(GetFeedLog), member.context, name="till")[0]
+    assert feed_log["has_credentials"]
+    assert "loaves" not in str(feed_log)
     database_bytes = b"".join(path.read_bytes() for path in member.context.data_dir.path.glob("node.db*"))
     assert b"loaves" not in database_bytes
     assert b64encode(SECRET.encode()) not in database_bytes

@@ -220,8 +220,8 @@ async def test_failures_back_off_exponentially(member: FeedHarness) -> None:
     waits = []
     for _ in range(4):
         assert (await member.run_feed()).status is FeedRunStatus.FAILED
-        shown = member.context.database.read(rpc(GetFeedLog), member.context, name="till")[0]
-        waits.append((shown["next_run_ms"] - member.clock.now_us // 1_000) // 1_000)
+        feed_log = member.context.database.read(rpc(GetFeedLog), member.context, name="till")[0]
+        waits.append((feed_log["next_run_ms"] - member.clock.now_us // 1_000) // 1_000)
     assert waits == [MINUTE_S, 2 * MINUTE_S, 4 * MINUTE_S, 8 * MINUTE_S]
     assert len(member.run_log()) == 1  # Identical failures share one log entry.
     (note,) = member.context.database.read(rpc(GetStatus), member.context)[0]["warnings"]

@@ -291,7 +291,7 @@ async def test_product_is_created_edited_and_removed(node: RunningNode, member: 
     quick = await member.post_form(
         "/admin/stock/quantity", {"Accept": "application/json"}, sku="rye-bread", quantity="2,5"
     )
-    assert quick.json() == {"done": True}
+    assert quick.json() == {"saved": True}
     assert await stock_quantity(node, "rye") == "2.5"
     assert (await member.post_form("/admin/stock/quantity", sku="rye-bread", quantity="many")).status == 400
     assert "Rye bread" in parse_page(await member.get("/admin/stock?q=RYE")).text
@@ -494,7 +494,7 @@ async def test_import_asks_for_column_mapping_and_previews(node: RunningNode, me
     assert "Please upload the file again" in parse_page(await send("/continue", form), 400).text
 
     # The mapping is remembered for the next file with these columns.
-    again = upload_form(member, b"Nr;Warenbezeichnung;Bem\n2;Meersalz;\n", look="1")
+    again = upload_form(member, b"Nr;Warenbezeichnung;Bem\n2;Meersalz;\n", preview="1")
     rendered = parse_page(await send("", again)).text
     assert "1 changed · 0 unchanged · 1 not in the file" in rendered.replace("\n", " ")
 
@@ -503,7 +503,7 @@ async def test_known_formats_need_no_column_mapping(node: RunningNode, member: A
     headers = {"Cookie": member.cookie, "Origin": node.url}
     for name, product_count in (("woocommerce-german.csv", 2), ("bmecat-2005.xml", 1)):
         content = (Path(__file__).parents[4] / "examples" / "formats" / name).read_bytes()
-        form = upload_form(member, content, look="1")
+        form = upload_form(member, content, preview="1")
         rendered = parse_page(await node.request("POST", "/admin/stock/import", data=form, headers=headers)).text
         assert f"{product_count} new product" in rendered
         assert "Map columns to fields" not in rendered

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from coopnode.inventory.feeds.rpc_schemas import AddFeed
+from coopnode.inventory.feeds.run_log import FeedTrigger
 from coopnode.inventory.rpc_schemas import ListInventory
 from tests.support.rpc import rpc
 from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
@@ -60,7 +61,7 @@ async def test_feed_is_added_run_reviewed_and_removed(member: AdminSession, tmp_
     response = await member.post_form(
         "/admin/feeds", name="near", source="http://127.0.0.1:9", missing_policy="keep", secret="a:b c"
     )
-    assert response.headers["Location"] == "/admin/feeds/near?done=reading"
+    assert response.headers["Location"] == "/admin/feeds/near?done=feed_started"
     assert "a:b c" not in await reload_until_shown(member, "/admin/feeds/near", "private network")
 
     write_csv(file, 10)
@@ -87,6 +88,20 @@ async def test_feed_is_added_run_reviewed_and_removed(member: AdminSession, tmp_
     assert (await member.post_form("/admin/feeds/till", action="burn")).status == 400
     assert (await member.post_form("/admin/feeds/till", action="remove")).headers[
         "Location"
-    ] == "/admin/feeds?done=forgotten"
+    ] == "/admin/feeds?done=feed_removed"
     assert (await member.get("/admin/feeds/till")).status == 404
     assert await count_listings(node) == 2
+
+
+async def test_feed_page_shows_bad_rows_price_changes_and_sales(member: AdminSession, tmp_path: Path) -> None:
+    node, file = member.node, tmp_path / "stock.csv"
+    write_csv(file, 3)
+    await node.perform(rpc(AddFeed), name="till", source=str(file))
+    await node.node.feeds.run("till", FeedTrigger.MANUAL)
+    file.write_text("sku,title,price\na0,Nail 0,0.15\na1,Nail 1,0.10\na2,Nail 2,cheap\n", "utf-8")
+    await node.node.feeds.run("till", FeedTrigger.MANUAL)
+    await node.node.feeds.queue_sale("a0", "", -2, reference="receipt 1")
+    text = await reload_until_shown(member, "/admin/feeds/till", "update not sent")
+    assert "row 4: price: 'cheap' is not a price" in text
+    assert "€0.10 €0.15" in text
+    assert "Sales cannot be written back to a file" in text

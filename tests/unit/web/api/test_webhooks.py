@@ -58,7 +58,7 @@ async def test_signed_webhook_triggers_a_feed_run(node: RunningNode) -> None:
         headers = {"X-WC-Webhook-Signature": sign(secret, long)}
         assert (await node.request("POST", path, data=long, headers=headers)).status == 204
         async with asyncio.timeout(20):
-            while not (runs := await node.node.read(lambda tables: tables.feeds.list_runs("shop", 1))):  # noqa: ASYNC110
+            while not (runs := await node.node.read(lambda tx: tx.feeds.list_runs("shop", 1))):  # noqa: ASYNC110
                 await asyncio.sleep(0.02)
     assert '"trigger":"webhook"' in runs[0]
 
@@ -90,7 +90,7 @@ async def test_webhook_url_is_unguessable_and_body_is_limited(node: RunningNode)
     await node.perform(rpc(AddFeed), name="till", source="/srv/stock.csv")
     await node.perform(rpc(AddFeed), name="broken", source="https://x.example", secret="a:b")
     await node.node.write(
-        lambda tables: tables.connection.execute("UPDATE feeds SET secret = ? WHERE name = 'broken'", (b"\0",)) and None
+        lambda tx: tx.connection.execute("UPDATE feeds SET secret = ? WHERE name = 'broken'", (b"\0",)) and None
     )  # an undecryptable secret must not affect other feeds
     path, _ = await webhook_endpoint(node, "till")
     assert len(path) > 32
