@@ -57,9 +57,9 @@ def get_coverage_series(cluster: SimulatedCluster) -> dict[str, Points]:
 def get_traffic_series(cluster: SimulatedCluster) -> dict[str, Points]:
     """Return kilobytes per second for each message group."""
     group_of = {kind: name for name, kinds in MESSAGE_GROUPS.items() for kind in kinds}
-    bytes_by_group: dict[str, Counter[int]] = {name: Counter() for name in ("put", *MESSAGE_GROUPS)}
+    bytes_by_group: dict[str, Counter[int]] = {name: Counter() for name in ("push", *MESSAGE_GROUPS)}
     for (second, number), size in cluster.recorder.traffic_by_second.items():
-        bytes_by_group[group_of.get(KIND_NAMES.get(number, ""), "put")][second] += size
+        bytes_by_group[group_of.get(KIND_NAMES.get(number, ""), "push")][second] += size
     last = max((second for second, _ in cluster.recorder.traffic_by_second), default=0)
     step = max(1, last // 400)
     return {

@@ -136,7 +136,7 @@ class SimulatedCluster:
         if trace.hops[node.number] != NOT_DELIVERED:
             return False
         head = self.coop.cache.decode_head(trace.data)
-        stored = node.tables.gossip_items.get_by_slot(ItemKind.HEAD, get_head_slot(head))
+        stored = node.tx.gossip_items.get_by_slot(ItemKind.HEAD, get_head_slot(head))
         return stored is None or self.coop.cache.decode_head(stored).version < head.version
 
     def count_missing(self, traces: Iterable[BroadcastTrace], nodes: Iterable[SimulatedNode] | None = None) -> int:
@@ -152,4 +152,4 @@ class SimulatedCluster:
     def count_frontiers(self, nodes: Iterable[SimulatedNode] | None = None) -> int:
         """Count the distinct frontiers among the nodes; 1 means that they have converged."""
         candidates = self.get_live_nodes() if nodes is None else nodes
-        return len({node.tables.gossip_items.get_frontier() for node in candidates})
+        return len({node.tx.gossip_items.get_frontier() for node in candidates})

@@ -173,7 +173,7 @@ class SimulatedCoop:
 
     def create_outsider_identity(self, label: bytes) -> MemberIdentity:
         """Return the identity of a non-member."""
-        return self._create_identity(self.derive_bytes("stranger", label.hex()))
+        return self._create_identity(self.derive_bytes("outsider", label.hex()))
 
     def _create_member(self, number: int) -> SimulatedMember:
         seed = self.derive_bytes("member", number)

@@ -106,7 +106,7 @@ class SimulatedWriter:
         incarnation, batches = work
         if not self._node.is_up or incarnation != self._node.incarnation:
             return
-        tx = self._node.tables.as_transaction()
+        tx = self._node.tx.as_transaction()
         ingested = []
         for batch in batches:
             results = [self._ingest(kind, data) for kind, data in batch.items]
@@ -129,7 +129,7 @@ class SimulatedWriter:
     def _ingest(self, kind: ItemKind, data: bytes) -> IngestResult:
         """Ingest an item, and record a violation if an accepted head is not newer than the last."""
         node = self._node
-        result = node.ingest.ingest(node.tables.as_transaction(), kind, data)
+        result = node.ingest.ingest(node.tx.as_transaction(), kind, data)
         if result.status is IngestStatus.ACCEPTED and result.head is not None and result.reason is None:
             version = result.head.version
             previous = self._versions.get(result.head.stream)

@@ -25,10 +25,10 @@ def _check_health(result: dict[str, Any], violations: list[str]) -> None:
         violations.append(f"{health['forged_accepted']} forged items were accepted.")
     if health["older_accepted"]:
         violations.append(f"An older head replaced a newer one {health['older_accepted']} times.")
-    if health["own_untold"]:
-        violations.append(f"{health['own_untold']} own items were not pushed to all peers.")
-    if health["twins"]:
-        violations.append(f"{health['twins']} nodes were falsely reported as duplicates.")
+    if health["own_items_not_pushed"]:
+        violations.append(f"{health['own_items_not_pushed']} own items were not pushed to all peers.")
+    if health["duplicate_node_reports"]:
+        violations.append(f"{health['duplicate_node_reports']} nodes were falsely reported as duplicates.")
     unexpected = {name: count for name, count in health["faults"].items() if not bounds.get("fault " + name)}
     if unexpected:
         details = ", ".join(f"{count} for {name}" for name, count in unexpected.items())
@@ -36,21 +36,21 @@ def _check_health(result: dict[str, Any], violations: list[str]) -> None:
     # One entry per stream, plus one for evidence of equivocation.
     if health["longest_queue"] > bounds.get("longest_queue", 2 * result["nodes"]):
         violations.append(f"A queue grew to {health['longest_queue']} items.")
-    if health["told_twice"] > bounds.get("told_twice", 1 << 60):
-        violations.append(f"{health['told_twice']} items were pushed twice over the same connection.")
-    if health["max_parked"] > MAX_DEFERRED_ITEMS:
-        violations.append(f"A node deferred {health['max_parked']} items.")
+    if health["repeated_pushes"] > bounds.get("repeated_pushes", 1 << 60):
+        violations.append(f"{health['repeated_pushes']} items were pushed twice over the same connection.")
+    if health["max_deferred"] > MAX_DEFERRED_ITEMS:
+        violations.append(f"A node deferred {health['max_deferred']} items.")
     if health["suspected"] > bounds.get("suspected", 1 << 60):
         violations.append(f"{health['suspected']} connections were suspected although no node was offline.")
-    if health["suspected"] < bounds.get("suspected_least", 0):
+    if health["suspected"] < bounds.get("min_suspected", 0):
         violations.append(f"Only {health['suspected']} connections were suspected although many nodes went silent.")
-    connections = result["links"]
-    if connections["most"] > MAX_PEER_CONNECTIONS + MIN_CONNECTIONS:
-        violations.append(f"A node has {connections['most']} connections.")
-    if connections["fewest"] < bounds.get("links_fewest", 1):
-        violations.append(f"A node has only {connections['fewest']} connections.")
-    if connections["own_fewest"] < bounds.get("own_fewest", 0):
-        violations.append(f"A node has only {connections['own_fewest']} outbound connections.")
+    connections = result["connections"]
+    if connections["max"] > MAX_PEER_CONNECTIONS + MIN_CONNECTIONS:
+        violations.append(f"A node has {connections['max']} connections.")
+    if connections["min"] < bounds.get("min_connections", 1):
+        violations.append(f"A node has only {connections['min']} connections.")
+    if connections["min_outbound"] < bounds.get("min_outbound", 0):
+        violations.append(f"A node has only {connections['min_outbound']} outbound connections.")
 
 
 def _check_broadcast(result: dict[str, Any], violations: list[str]) -> None:
@@ -63,47 +63,48 @@ def _check_broadcast(result: dict[str, Any], violations: list[str]) -> None:
         violations.append(f"The payload redundancy is {broadcast['redundancy']}, more than {bounds['redundancy']:.3f}.")
     if broadcast["last_hop"] > bounds.get("last_hop", 1 << 60):
         violations.append(f"An item took {broadcast['last_hop']} hops, more than {bounds['last_hop']:.0f}.")
-    if broadcast["to_all_ms"]["max"] > bounds.get("to_all_ms", 1 << 60):
+    if broadcast["full_delivery_ms"]["max"] > bounds.get("full_delivery_ms", 1 << 60):
         violations.append(
-            f"An item took {broadcast['to_all_ms']['max']} ms to reach all nodes, more than {bounds['to_all_ms']:.0f}."
+            f"An item took {broadcast['full_delivery_ms']['max']} ms to reach all nodes, more than "
+            f"{bounds['full_delivery_ms']:.0f}."
         )
-    deliveries = max(1, broadcast["words"] * (broadcast["living"] - 1))
-    if broadcast["brought_by_anti_entropy"] / deliveries > bounds.get("brought", 1):
+    deliveries = max(1, broadcast["items"] * (broadcast["live_nodes"] - 1))
+    if broadcast["anti_entropy_deliveries"] / deliveries > bounds.get("anti_entropy_share", 1):
         violations.append(
-            f"{broadcast['brought_by_anti_entropy']} of {deliveries} deliveries came by anti-entropy, not by broadcast."
+            f"{broadcast['anti_entropy_deliveries']} of {deliveries} deliveries came by anti-entropy, not by broadcast."
         )
 
 
 def _check_scenario(result: dict[str, Any], violations: list[str]) -> None:
-    scenario_metrics, bounds = result.get("scenario_figures", {}), result["bounds"]
-    violations.extend(dict.fromkeys(scenario_metrics.get("rules_broken", ())))
+    scenario_metrics, bounds = result.get("scenario_metrics", {}), result["bounds"]
+    violations.extend(dict.fromkeys(scenario_metrics.get("failed_checks", ())))
     if scenario_metrics.get("recovered_ms", 0) > bounds.get("recovered_ms", 1 << 60):
         violations.append(
             f"The surviving nodes recovered after {scenario_metrics['recovered_ms']} ms, more than "
             f"{bounds['recovered_ms']:.0f}."
         )
-    if scenario_metrics.get("later_words_to_all_ms", {}).get("max", 0) > bounds.get("later_ms", 1 << 60):
+    if scenario_metrics.get("post_crash_delivery_ms", {}).get("max", 0) > bounds.get("post_crash_delivery_ms", 1 << 60):
         violations.append(
-            f"Long after the crash, an item took {scenario_metrics['later_words_to_all_ms']['max']} ms to reach "
+            f"Long after the crash, an item took {scenario_metrics['post_crash_delivery_ms']['max']} ms to reach "
             "all nodes."
         )
-    if scenario_metrics.get("fewest_living_links", 1 << 60) < bounds.get("fewest_living_links", 0):
+    if scenario_metrics.get("min_live_connections", 1 << 60) < bounds.get("min_live_connections", 0):
         violations.append(
-            f"After the crash, a survivor is connected to only {scenario_metrics['fewest_living_links']} live nodes."
+            f"After the crash, a survivor is connected to only {scenario_metrics['min_live_connections']} live nodes."
         )
-    if "equal_after_s" in scenario_metrics and (
-        scenario_metrics["equal_after_s"] is None or scenario_metrics["equal_after_s"] > bounds["equal_after_s"]
+    if "convergence_s" in scenario_metrics and (
+        scenario_metrics["convergence_s"] is None or scenario_metrics["convergence_s"] > bounds["convergence_s"]
     ):
         violations.append(
-            f"Convergence took {scenario_metrics['equal_after_s']} s; the limit is {bounds['equal_after_s']:.0f}."
+            f"Convergence took {scenario_metrics['convergence_s']} s; the limit is {bounds['convergence_s']:.0f}."
         )
-    if scenario_metrics.get("words_lost"):
-        violations.append(f"The latest head of {scenario_metrics['words_lost']} members is missing on an honest node.")
-    if scenario_metrics.get("calls_to_hidden"):
-        violations.append(f"Unreachable nodes were dialed {scenario_metrics['calls_to_hidden']} times.")
+    if scenario_metrics.get("lost_heads"):
+        violations.append(f"The latest head of {scenario_metrics['lost_heads']} members is missing on an honest node.")
+    if scenario_metrics.get("dials_to_unreachable"):
+        violations.append(f"Unreachable nodes were dialed {scenario_metrics['dials_to_unreachable']} times.")
     if scenario_metrics.get("evidence_missing"):
         violations.append(f"Evidence of equivocation is missing in {scenario_metrics['evidence_missing']} cases.")
-    if scenario_metrics.get("all_delivered_while_they_lied") is False:
+    if scenario_metrics.get("delivered_under_attack") is False:
         violations.append("Not all items were delivered while the Byzantine nodes were active.")
     for name in (
         "no_change",
@@ -111,14 +112,14 @@ def _check_scenario(result: dict[str, Any], violations: list[str]) -> None:
         "changes_cursor_lost",
         "changes_both_cursors_lost",
         "all_changed",
-        "most_lost",
+        "heads_lost",
     ):
         reconnect = scenario_metrics.get(name)
         if reconnect is None:
             continue
-        if not reconnect["cursors_kept"]:
+        if not reconnect["cursors_saved"]:
             violations.append(f"The reconnected nodes ({name}) did not save their cursors.")
-        if not reconnect["equal"]:
+        if not reconnect["converged"]:
             violations.append(f"The reconnected nodes ({name}) did not converge.")
         bound = bounds["reconnect_" + name]
         if reconnect["bytes_after_handshake"] > bound:

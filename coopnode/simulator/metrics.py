@@ -36,18 +36,18 @@ def collect_broadcast_metrics(cluster: SimulatedCluster, traces: Sequence[Broadc
     live_count = len(cluster.get_live_nodes())
     redundancies = [trace.pushes / (trace.reached - 1) - 1 if trace.reached > 1 else 0.0 for trace in traces]
     return {
-        "words": len(traces),
+        "items": len(traces),
         "missed": cluster.count_missing(traces),
-        "reached_least": min((trace.reached for trace in traces), default=0),
-        "living": live_count,
+        "min_reached": min((trace.reached for trace in traces), default=0),
+        "live_nodes": live_count,
         "redundancy": round(sum(redundancies) / max(1, len(traces)), 4),
-        "redundancy_worst": round(max(redundancies, default=0.0), 4),
+        "max_redundancy": round(max(redundancies, default=0.0), 4),
         "last_hop": max((trace.last_hop for trace in traces), default=0),
         "last_hop_mean": round(sum(trace.last_hop for trace in traces) / max(1, len(traces)), 2),
         "delay_ms": summarize_distribution([delay for trace in traces for delay in trace.delays_ms]),
-        "to_all_ms": summarize_distribution([(trace.last_us - trace.published_us) // 1_000 for trace in traces]),
-        "brought_by_anti_entropy": sum(trace.anti_entropy_deliveries for trace in traces),
-        "cut_short": len(traces) and round(sum(trace.last_hop == 0 for trace in traces) / len(traces), 4),
+        "full_delivery_ms": summarize_distribution([(trace.last_us - trace.published_us) // 1_000 for trace in traces]),
+        "anti_entropy_deliveries": sum(trace.anti_entropy_deliveries for trace in traces),
+        "unrelayed_share": len(traces) and round(sum(trace.last_hop == 0 for trace in traces) / len(traces), 4),
     }
 
 
@@ -115,9 +115,9 @@ def collect_connection_metrics(cluster: SimulatedCluster) -> SimulationMetrics:
     ]
     return {
         "mean": round(sum(counts) / max(1, len(counts)), 2),
-        "fewest": min(counts, default=0),
-        "most": max(counts, default=0),
-        "own_fewest": min(outbound_counts, default=0),
+        "min": min(counts, default=0),
+        "max": max(counts, default=0),
+        "min_outbound": min(outbound_counts, default=0),
     }
 
 
@@ -129,15 +129,15 @@ def collect_health_metrics(cluster: SimulatedCluster) -> SimulationMetrics:
         "frontiers": cluster.count_frontiers(),
         "forged_accepted": recorder.forged_accepted,
         "older_accepted": recorder.older_accepted,
-        "own_untold": recorder.own_items_not_pushed,
+        "own_items_not_pushed": recorder.own_items_not_pushed,
         "faults": dict(sorted(recorder.faults.items())),
-        "faults_of_liars": dict(sorted(recorder.byzantine_faults.items())),
-        "refused": dict(sorted(recorder.rejected.items())),
-        "twins": recorder.duplicate_node_reports,
+        "byzantine_faults": dict(sorted(recorder.byzantine_faults.items())),
+        "rejected": dict(sorted(recorder.rejected.items())),
+        "duplicate_node_reports": recorder.duplicate_node_reports,
         "suspected": recorder.suspected,
-        "needless": recorder.redundant_sync_items,
-        "told_twice": recorder.repeated_pushes,
+        "redundant_sync_items": recorder.redundant_sync_items,
+        "repeated_pushes": recorder.repeated_pushes,
         "longest_queue": recorder.longest_queue,
-        "max_parked": max((node.ingest.deferred_count for node in live_nodes), default=0),
+        "max_deferred": max((node.ingest.deferred_count for node in live_nodes), default=0),
         "signatures_verified": cluster.coop.cache.verified_count,
     }

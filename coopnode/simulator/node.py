@@ -86,7 +86,7 @@ class SimulatedNode:
         self.env = env
         self.member = member
         self.number = member.number
-        self.tables = tx
+        self.tx = tx
         self.is_up = False
         self.refuses_connections = False
         """While the node is down: whether its machine refuses connections immediately."""
@@ -151,11 +151,11 @@ class SimulatedNode:
 
     def lose_items(self, share: float) -> None:
         """Lose a *share* of the stored items while down, as with an old backup, invalidating all cursors."""
-        for item_id in self.tables.gossip_items.list_unshared_ids():
+        for item_id in self.tx.gossip_items.list_unshared_ids():
             if self.env.random.random() < share:
-                self.tables.gossip_items.delete(item_id)
-        self.tables.meta.set("store_nonce", self.env.random.randbytes(8))
-        self.tables.peers.clear_cursors()
+                self.tx.gossip_items.delete(item_id)
+        self.tx.meta.set("store_nonce", self.env.random.randbytes(8))
+        self.tx.peers.clear_cursors()
         self._epoch += 1
 
     def has_future_head(self) -> bool:

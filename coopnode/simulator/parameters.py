@@ -21,7 +21,7 @@ class SimulationParameters:
     seed: int = 7
     items: int = 50
     """Number of items published and measured."""
-    warm: int = 50
+    warmup_items: int = 50
     """Number of warm-up items published first, to build the broadcast tree."""
     interval_ms: int = 200
     """Mean interval between items."""
@@ -41,8 +41,8 @@ class SimulationParameters:
     minutes: float = 1.0
     """Duration of the partition, the churn cycle or the measurement."""
     weeks: int = 52
-    """Simulated lifetime of the co-op (`year` scenario)."""
-    held: int = 1_000
+    """Simulated lifetime of the co-op (`soak` scenario)."""
+    stored_heads: int = 1_000
     """Number of heads that both nodes store beforehand (`reconnect` scenario)."""
     heads_per_day: float = 24.0
     """Publishing rate per member (`cost` scenario)."""
@@ -58,7 +58,7 @@ _BOUNDS: dict[str, tuple[float, float]] = {
     "nodes": (2, MAX_NODES),
     "seed": (0, 2**63),
     "items": (1, 1_000_000),
-    "warm": (0, 1_000_000),
+    "warmup_items": (0, 1_000_000),
     "interval_ms": (1, 3_600_000),
     "streams": (1, 10_000),
     "latency_ms": (0, 10_000),
@@ -69,7 +69,7 @@ _BOUNDS: dict[str, tuple[float, float]] = {
     "share": (0, 0.99),
     "minutes": (0, 7 * 24 * 60),
     "weeks": (1, 5_200),
-    "held": (1, 100_000),
+    "stored_heads": (1, 100_000),
     "heads_per_day": (0.01, 100_000),
     "members": (0, 1_000_000),
 }

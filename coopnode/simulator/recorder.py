@@ -29,7 +29,7 @@ MESSAGE_GROUPS = {
     "ping": ("PingMessage", "PongMessage"),
     "session": ("HelloMessage", "AuthMessage", "CloseMessage", "DuplicateNodeMessage"),
 }
-"""Message kinds by purpose. Put is counted separately, as payload or duplicates."""
+"""Message kinds by purpose. Pushes are counted separately, as payload or duplicates."""
 
 
 @dataclass(slots=True)
@@ -156,6 +156,10 @@ class SimulationRecorder:
         bytes_by_group = {
             name: sum(bytes_by_kind.get(kind, 0) for kind in kinds) for name, kinds in MESSAGE_GROUPS.items()
         }
-        puts = bytes_by_kind.get("PushMessage", 0)
+        push_bytes = bytes_by_kind.get("PushMessage", 0)
         share = self.payload_bytes / max(1.0, self.payload_bytes + self.duplicate_bytes)
-        return {"payload": round(puts * share), "duplicates": puts - round(puts * share), **bytes_by_group}
+        return {
+            "payload": round(push_bytes * share),
+            "duplicates": push_bytes - round(push_bytes * share),
+            **bytes_by_group,
+        }

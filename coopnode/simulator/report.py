@@ -20,25 +20,25 @@ def _iter_rows(result: SimulationResult) -> Iterator[tuple[str, str]]:
     yield "virtual time", f"{result['virtual_seconds']:,.0f} s"
     broadcast = result.get("broadcast")
     if broadcast is not None:
-        yield "words", f"{broadcast['words']:,}"
+        yield "items", f"{broadcast['items']:,}"
         yield "missed", f"{broadcast['missed']:,}"
         yield "last hop (max, mean)", f"{broadcast['last_hop']}, {broadcast['last_hop_mean']}"
-        yield "payload redundancy (mean, max)", f"{broadcast['redundancy']:.3f}, {broadcast['redundancy_worst']:.3f}"
+        yield "payload redundancy (mean, max)", f"{broadcast['redundancy']:.3f}, {broadcast['max_redundancy']:.3f}"
         yield "delivery latency (p50, p99, max)", _format_latency(broadcast["delay_ms"])
-        yield "time to reach all nodes (p50, p99, max)", _format_latency(broadcast["to_all_ms"])
-        yield "deliveries by anti-entropy", f"{broadcast['brought_by_anti_entropy']:,}"
+        yield "time to reach all nodes (p50, p99, max)", _format_latency(broadcast["full_delivery_ms"])
+        yield "deliveries by anti-entropy", f"{broadcast['anti_entropy_deliveries']:,}"
     traffic = result.get("traffic")
     if traffic is not None:
         for name, size in traffic["groups"].items():
             yield f"bytes: {name}", f"{size:,}"
         yield "control and duplicate bytes per payload byte", f"{traffic['overhead']:.3f}"
         yield "wire traffic per node per day", f"{traffic['node_wire_bytes_per_day'] / 1e6:,.1f} MB"
-    connections = result["links"]
+    connections = result["connections"]
     yield (
         "connections per node (min, mean, max)",
-        f"{connections['fewest']}, {connections['mean']}, {connections['most']}",
+        f"{connections['min']}, {connections['mean']}, {connections['max']}",
     )
-    for name, value in result.get("scenario_figures", {}).items():
+    for name, value in result.get("scenario_metrics", {}).items():
         if isinstance(value, dict) and "kinds" in value:
             yield f"{name.replace('_', ' ')}: bytes after the handshake", _format_value(value["bytes_after_handshake"])
             yield f"{name.replace('_', ' ')}: round trips of both sides", _format_value(value["rounds_both_sides"])
@@ -48,8 +48,8 @@ def _iter_rows(result: SimulationResult) -> Iterator[tuple[str, str]]:
     machine = result["machine"]
     yield "events per second (full protocol)", f"{machine['events_per_second']:,}"
     yield "events per second (scheduler only)", f"{machine['scheduler_events_per_second']:,}"
-    if machine.get("processor_seconds"):
-        yield "CPU seconds", f"{machine['processor_seconds']:,.1f}"
+    if machine.get("cpu_seconds"):
+        yield "CPU seconds", f"{machine['cpu_seconds']:,.1f}"
     if machine.get("peak_memory_mb") is not None:
         yield "memory", f"{machine['peak_memory_mb']:,.0f} MB"
 
@@ -80,8 +80,8 @@ def build_summary(result: SimulationResult) -> list[str]:
             f"{_format_groups(cost['by_group_per_day'])}. Both directions together use "
             f"{cost['sent_per_day'] * 60 / 1e10:.0%} of a 10 GB monthly data plan."
         )
-    if result["verdict"]:
-        paragraphs.append(f"Invariant violations: {len(result['verdict'])}.")
+    if result["violations"]:
+        paragraphs.append(f"Invariant violations: {len(result['violations'])}.")
     else:
         paragraphs.append("All invariants hold.")
     return paragraphs

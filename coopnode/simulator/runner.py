@@ -6,7 +6,7 @@ Values under `machine` describe the computer that ran it; everything else depend
 from __future__ import annotations
 
 import gc
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import asdict, dataclass
 from typing import Any
 
@@ -15,17 +15,7 @@ from coopnode.simulator.cluster import SimulatedCluster
 from coopnode.simulator.invariants import check_invariants
 from coopnode.simulator.metrics import SimulationMetrics
 from coopnode.simulator.parameters import InvalidSimulationError, SimulationParameters, validate_parameters
-from coopnode.simulator.scenarios import (
-    broadcast,
-    byzantine,
-    chaos,
-    faults,
-    item_violations,
-    session_violations,
-    soak,
-    steady_state,
-    violations,
-)
+from coopnode.simulator.scenarios import broadcast, byzantine, chaos, faults, soak, steady_state
 from coopnode.simulator.scheduler import EventScheduler
 
 SimulationResult = dict[str, Any]
@@ -49,16 +39,15 @@ def _define_scenario(
     return SimulationScenario(description, run, SimulationParameters(name, **defaults))
 
 
-def _run_violations(params: SimulationParameters) -> tuple[SimulatedCluster, SimulationMetrics]:
-    """Run all session and item violation checks."""
-    return violations.run_violation_checks(params, session_violations.SESSION_CHECKS + item_violations.ITEM_CHECKS)
-
-
 SCENARIOS: dict[str, SimulationScenario] = {
     scenario.defaults.scenario: scenario
     for scenario in (
         _define_scenario(
-            "single", "one member publishes repeatedly", broadcast.run_single_publisher, warm=10, interval_ms=1_000
+            "single",
+            "one member publishes repeatedly",
+            broadcast.run_single_publisher,
+            warmup_items=10,
+            interval_ms=1_000,
         ),
         _define_scenario("many", "many members publish in turn", broadcast.run_many_publishers),
         _define_scenario("burst", "many members publish simultaneously", broadcast.run_burst),
@@ -71,9 +60,9 @@ SCENARIOS: dict[str, SimulationScenario] = {
             "churn", "nodes leave and rejoin continuously", faults.run_churn, share=0.3, items=100, interval_ms=1_000
         ),
         _define_scenario("nat", "a share of the nodes accepts no inbound connections", faults.run_nat, share=0.5),
-        _define_scenario("liars", "a share of the nodes is Byzantine", byzantine.run_byzantine, share=0.2),
+        _define_scenario("byzantine", "a share of the nodes is Byzantine", byzantine.run_byzantine, share=0.2),
         _define_scenario(
-            "storm",
+            "chaos",
             "random faults of all kinds at once, followed by recovery",
             chaos.run_chaos,
             nodes=20,
@@ -81,20 +70,16 @@ SCENARIOS: dict[str, SimulationScenario] = {
             loss=0.3,
             skew_ms=24 * 3_600_000,
             items=40,
-            warm=20,
+            warmup_items=20,
         ),
         _define_scenario(
-            "year", "soak test over many weeks of activity", soak.run_soak, nodes=50, skew_ms=60_000, minutes=0.5
+            "soak", "soak test over many weeks of activity", soak.run_soak, nodes=50, skew_ms=60_000, minutes=0.5
         ),
         _define_scenario(
-            "rude",
-            "adversaries violate one protocol rule after another",
-            _run_violations,
-            nodes=violations.HONEST_NODES + violations.ADVERSARY_MEMBERS,
-            loss=0.0,
-        ),
-        _define_scenario(
-            "anti-entropy", "no broadcast; items spread by anti-entropy only", steady_state.run_anti_entropy, warm=0
+            "anti-entropy",
+            "no broadcast; items spread by anti-entropy only",
+            steady_state.run_anti_entropy,
+            warmup_items=0,
         ),
         _define_scenario("reconnect", "two nodes reconnect", steady_state.run_reconnect, nodes=1_002, loss=0.0),
         _define_scenario(
@@ -104,28 +89,30 @@ SCENARIOS: dict[str, SimulationScenario] = {
 }
 
 
-def get_default_parameters(name: str) -> SimulationParameters:
+def get_default_parameters(name: str, scenarios: Mapping[str, SimulationScenario] = SCENARIOS) -> SimulationParameters:
     """Return a scenario's default parameters. Raises InvalidSimulationError for an unknown name."""
-    if name not in SCENARIOS:
-        raise InvalidSimulationError(f"Unknown scenario '{name}'. Choose from: {', '.join(SCENARIOS)}.")
-    return SCENARIOS[name].defaults
+    if name not in scenarios:
+        raise InvalidSimulationError(f"Unknown scenario '{name}'. Choose from: {', '.join(scenarios)}.")
+    return scenarios[name].defaults
 
 
 def run_simulation(
-    params: SimulationParameters, monotonic_ms: Callable[[], int]
+    params: SimulationParameters,
+    monotonic_ms: Callable[[], int],
+    scenarios: Mapping[str, SimulationScenario] = SCENARIOS,
 ) -> tuple[SimulationResult, SimulatedCluster]:
     """Run a scenario. *monotonic_ms* is the real clock, used only to measure speed.
 
     Raises InvalidSimulationError.
     """
-    get_default_parameters(params.scenario)
+    get_default_parameters(params.scenario, scenarios)
     validate_parameters(params)
     start_ms = monotonic_ms()
     # With millions of long-lived objects, garbage collection at the default thresholds takes a sixth of the run time.
     gc_thresholds = gc.get_threshold()
     gc.set_threshold(100_000, 20, 100)
     try:
-        cluster, metrics = SCENARIOS[params.scenario].run(params)
+        cluster, metrics = scenarios[params.scenario].run(params)
     finally:
         gc.set_threshold(*gc_thresholds)
     elapsed_ms = max(1, monotonic_ms() - start_ms)
@@ -141,7 +128,7 @@ def run_simulation(
         "network": asdict(cluster.network.traffic),
         **metrics,
     }
-    result["verdict"] = check_invariants(result)
+    result["violations"] = check_invariants(result)
     result["machine"] = {
         "seconds": elapsed_ms / 1_000,
         "events_per_second": round(cluster.scheduler.event_count * 1_000 / elapsed_ms),

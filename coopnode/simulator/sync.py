@@ -61,9 +61,9 @@ class SimulatedSync:
             return
         connection.peer, connection.instance = opened.identity.member_id, opened.instance
         connection.opened_us = self._node.scheduler.now_us
-        peer_heads = [item.data for item in self._node.tables.gossip_items.list_by_kind(ItemKind.HEAD, connection.peer)]
+        peer_heads = [item.data for item in self._node.tx.gossip_items.list_by_kind(ItemKind.HEAD, connection.peer)]
         roster = self._node.env.coop.membership.roster
-        nonce = self._node.tables.meta.get("store_nonce") or bytes(8)
+        nonce = self._node.tx.meta.get("store_nonce") or bytes(8)
         self._node.send(connection, StatusMessage(roster.slot, roster.block_id, nonce, peer_heads[:16]))
 
     def on_status(self, connection: SimulatedConnection, status: StatusMessage) -> None:
@@ -158,7 +158,7 @@ class SimulatedSync:
         self._respond(connection, request)
 
     def _respond(self, connection: SimulatedConnection, request: PeerRequest) -> None:
-        self._node.send(connection, handle_request(self._node.tables.as_transaction(), request))
+        self._node.send(connection, handle_request(self._node.tx.as_transaction(), request))
 
     # Catch-up
 
@@ -166,7 +166,7 @@ class SimulatedSync:
         if not connection.is_open or connection.peer is None:
             return
         salt = self._node.env.random.randbytes(16)
-        catch_up = start_catch_up(self._node.tables.as_transaction(), connection.peer, connection.store_nonce, salt)
+        catch_up = start_catch_up(self._node.tx.as_transaction(), connection.peer, connection.store_nonce, salt)
         exchange = SimulatedCatchUp(catch_up, catch_up.checkpoint, lambda: self._on_caught_up(connection))
         self._node.recorder.exchanges += 1
         self._continue_exchange(connection, exchange)
@@ -179,17 +179,17 @@ class SimulatedSync:
         if not exchange.pending_requests:
             if catch_up.checkpoint is not None and catch_up.checkpoint != exchange.saved_cursor:
                 exchange.saved_cursor = catch_up.checkpoint
-                self._node.tables.peers.set_cursor(connection.peer, *catch_up.checkpoint)
+                self._node.tx.peers.set_cursor(connection.peer, *catch_up.checkpoint)
             exchange.pending_requests.extend(catch_up.next_requests())
         if exchange.pending_requests:
             request_id = connection.session.send_request(exchange.pending_requests.popleft(), self._node.monotonic_ms())
             connection.exchanges[request_id] = exchange
             self._node.dirty[connection] = None
             return
-        for put in build_put_messages(self._node.tables.as_transaction(), catch_up.local_only_ids):
+        for put in build_put_messages(self._node.tx.as_transaction(), catch_up.local_only_ids):
             self._node.send(connection, put)
         if catch_up.checkpoint is not None and catch_up.checkpoint != exchange.saved_cursor:
-            self._node.tables.peers.set_cursor(connection.peer, *catch_up.checkpoint)
+            self._node.tx.peers.set_cursor(connection.peer, *catch_up.checkpoint)
         self._node.recorder.rounds += catch_up.rounds
         exchange.on_done()
 

@@ -40,7 +40,7 @@ class ScenarioResult:
 def build_chaos_parameters(seed: int) -> SimulationParameters:
     """Return the parameters of a 30-second chaos scenario. The co-op size depends on the seed."""
     return apply_overrides(
-        runner.get_default_parameters("storm"),
+        runner.get_default_parameters("chaos"),
         {"seed": seed, "nodes": COOP_SIZES[seed % len(COOP_SIZES)], "minutes": 0.5},
     )
 
@@ -59,7 +59,7 @@ def run_scenario(parameters: SimulationParameters) -> ScenarioResult:
         metrics, failures = runner.check_scenario(parameters)
     except Exception as error:
         return ScenarioResult(command, (f"{type(error).__name__}: {error}",), {})
-    return ScenarioResult(command, tuple(failures), metrics["scenario_figures"])
+    return ScenarioResult(command, tuple(failures), metrics["scenario_metrics"])
 
 
 def run_chaos_scenarios(first: int, count: int, seconds: float) -> list[ScenarioResult]:
@@ -85,7 +85,7 @@ def summarize_convergence(results: list[ScenarioResult]) -> GuaranteeResult:
     """Report how many chaos scenarios converged, and how quickly."""
     failed = [result for result in results if result.failures]
     seconds = [
-        result.metrics["equal_after_s"] for result in results if result.metrics and result.metrics["equal_after_s"]
+        result.metrics["convergence_s"] for result in results if result.metrics and result.metrics["convergence_s"]
     ]
     worst = max(seconds, default=0.0)
     return GuaranteeResult(
@@ -103,9 +103,9 @@ def summarize_convergence(results: list[ScenarioResult]) -> GuaranteeResult:
 def check_resource_growth(seed: int, seconds: float) -> GuaranteeResult:
     """Report whether the storage and memory of simulated nodes stay bounded."""
     weeks = max(4, min(WEEKS, int(seconds / WEEK_S)))
-    result = run_scenario(apply_overrides(runner.get_default_parameters("year"), {"seed": seed, "weeks": weeks}))
-    items = result.metrics.get("max_items_of_a_node", 0)
-    sizes = list(result.metrics.get("memory_of_a_node_by_quarter", {0: 0, 1: 0}).values())
+    result = run_scenario(apply_overrides(runner.get_default_parameters("soak"), {"seed": seed, "weeks": weeks}))
+    items = result.metrics.get("max_items_per_node", 0)
+    sizes = list(result.metrics.get("node_memory_by_quarter", {0: 0, 1: 0}).values())
     return GuaranteeResult(
         "resource use stays bounded over a year with 50 members and weekly votes",
         f"{WEEKS} simulated weeks with bounded storage and memory per node",

@@ -19,7 +19,7 @@ from coopnode.cli.context import json_option, with_examples
 @click.option("--nodes", type=int, metavar="NUMBER", help="Number of nodes.")
 @click.option("--seed", type=int, metavar="NUMBER", help="Random seed. The same seed gives the same run.")
 @click.option("--items", type=int, metavar="NUMBER", help="Number of items published and measured.")
-@click.option("--warm", type=int, metavar="NUMBER", help="Number of warm-up items published first.")
+@click.option("--warmup-items", type=int, metavar="NUMBER", help="Number of warm-up items published first.")
 @click.option("--interval-ms", type=int, metavar="NUMBER", help="Mean interval between items, in milliseconds.")
 @click.option("--streams", type=int, metavar="NUMBER", help="Maximum number of publishing members.")
 @click.option("--latency-ms", type=float, metavar="NUMBER", help="One-way delay between two regions.")
@@ -32,7 +32,9 @@ from coopnode.cli.context import json_option, with_examples
 )
 @click.option("--minutes", type=float, metavar="NUMBER", help="Duration of the fault or measurement period.")
 @click.option("--weeks", type=int, metavar="NUMBER", help="Simulated lifetime of the co-op, in weeks.")
-@click.option("--held", type=int, metavar="NUMBER", help="Number of heads that both sides share before reconnecting.")
+@click.option(
+    "--stored-heads", type=int, metavar="NUMBER", help="Number of heads that both sides share before reconnecting."
+)
 @click.option("--heads-per-day", type=float, metavar="NUMBER", help="New heads per member per day.")
 @click.option("--members", type=int, metavar="NUMBER", help="Number of members to estimate the cost for.")
 @click.option("--kinds", metavar="NAMES", help="Comma-separated kinds of Byzantine nodes.")
@@ -43,7 +45,9 @@ from coopnode.cli.context import json_option, with_examples
     "coopnode simulate --scenario random --nodes 1000 --seed 7",
     "coopnode simulate --scenario cost --nodes 200 --members 5000 --heads-per-day 24 --chart cost.svg",
 )
-def simulate(scenario: str, chart: Path | None, *, as_list: bool, no_lazy: bool, as_json: bool, **given: Any) -> None:
+def simulate(
+    scenario: str, chart: Path | None, *, as_list: bool, no_lazy: bool, as_json: bool, **overrides: Any
+) -> None:
     """Simulate a co-op in virtual time using the real protocol.
 
     Exits with code 1 if a check fails.
@@ -60,28 +64,28 @@ def simulate(scenario: str, chart: Path | None, *, as_list: bool, no_lazy: bool,
         return
     try:
         parameters = apply_overrides(
-            runner.get_default_parameters(scenario), {**given, "lazy": False if no_lazy else None}
+            runner.get_default_parameters(scenario), {**overrides, "lazy": False if no_lazy else None}
         )
-        result, network = runner.run_simulation(parameters, Environment().monotonic_ms)
+        result, cluster = runner.run_simulation(parameters, Environment().monotonic_ms)
     except InvalidSimulationError as error:
         raise click.UsageError(str(error)) from error
-    result["machine"]["processor_seconds"] = round(os.times().user, 2)
+    result["machine"]["cpu_seconds"] = round(os.times().user, 2)
     result["machine"]["peak_memory_mb"] = get_peak_memory_mb()
     if chart is not None:
         from coopnode.simulator.chart import render_chart
 
-        chart.write_text(render_chart(result, network), "utf-8")
+        chart.write_text(render_chart(result, cluster), "utf-8")
     if as_json:
         output.print_json(result)
     else:
         from coopnode.simulator.report import build_summary, build_table_rows
 
-        output.print_table(("figure", ">value"), build_table_rows(result))
+        output.print_table(("metric", ">value"), build_table_rows(result))
         for paragraph in build_summary(result):
             output.print_line()
             output.print_line(paragraph)
-    if result["verdict"]:
-        for failure in result["verdict"]:
+    if result["violations"]:
+        for failure in result["violations"]:
             output.print_note(f"Check failed: {failure}")
         raise click.exceptions.Exit(1)
 

@@ -29,7 +29,7 @@ def finish_run(
     return {
         "broadcast": metrics.collect_broadcast_metrics(cluster, traces),
         "traffic": traffic_at_delivery or meter.read(),
-        "links": metrics.collect_connection_metrics(cluster),
+        "connections": metrics.collect_connection_metrics(cluster),
         "health": metrics.collect_health_metrics(cluster),
         "bounds": bounds,
     }
@@ -42,7 +42,7 @@ def _run_broadcast(
 ) -> tuple[SimulatedCluster, SimulationMetrics]:
     cluster = SimulatedCluster(params)
     cluster.start()
-    warmup_publishers = list(select_publishers(cluster, params.warm))
+    warmup_publishers = list(select_publishers(cluster, params.warmup_items))
     # Publish one item first: it prunes the all-eager overlay into the tree that later items share.
     cluster.publish_all(warmup_publishers[:1], 0)
     cluster.run_until(lambda: cluster.is_fully_delivered(cluster.recorder.traces.values()), CONVERGENCE_TIMEOUT_S)
@@ -68,12 +68,12 @@ def get_fault_free_bounds(cluster: SimulatedCluster) -> MetricBounds:
         # An author pushes to all its peers, which is significant in small networks.
         "redundancy": 0.3 + mean_connections / node_count,
         "last_hop": 40,
-        "brought": 0.02,
-        "to_all_ms": 15_000,
+        "anti_entropy_share": 0.02,
+        "full_delivery_ms": 15_000,
         "suspected": 0,
         # One outbound connection may be in the middle of a rotation.
-        "own_fewest": 0 if is_full_mesh(node_count) else MIN_OUTBOUND_CONNECTIONS - 1,
-        "links_fewest": node_count - 1 if is_full_mesh(node_count) else MIN_CONNECTIONS - 1,
+        "min_outbound": 0 if is_full_mesh(node_count) else MIN_OUTBOUND_CONNECTIONS - 1,
+        "min_connections": node_count - 1 if is_full_mesh(node_count) else MIN_CONNECTIONS - 1,
     }
 
 

@@ -91,9 +91,9 @@ class _WithholdingSync(SimulatedSync):
     """Claims to have no new items."""
 
     def _respond(self, connection: SimulatedConnection, request: PeerRequest) -> None:
-        nonce = self._node.tables.meta.get("store_nonce") or bytes(8)
+        nonce = self._node.tx.meta.get("store_nonce") or bytes(8)
         if isinstance(request, ChangesRequest):
-            seq = self._node.tables.gossip_items.get_last_seq()
+            seq = self._node.tx.gossip_items.get_last_seq()
             self._node.send(connection, ChangesResponse(request.request, nonce, seq, True, False, [], [], []))
         elif isinstance(request, ItemsRequest):
             self._node.send(connection, ItemsResponse(request.request, [], [], []))
@@ -134,7 +134,7 @@ class _CensoringSync(SimulatedSync):
     """Responds correctly, except that it omits one member's heads."""
 
     def _respond(self, connection: SimulatedConnection, request: PeerRequest) -> None:
-        response = handle_request(self._node.tables.as_transaction(), request)
+        response = handle_request(self._node.tx.as_transaction(), request)
         if isinstance(response, ChangesResponse | ItemsResponse):
             env = self._node.env
             response.heads[:] = [
@@ -215,7 +215,7 @@ class FloodingNode(ByzantineNode):
             data = self.env.coop.sign_head(self.member, rev, self.env.random.randbytes(8))
             for connection in self.get_open_connections():
                 self.send(connection, PushMessage([data], [], []))
-        stored = [item.data for item in self.tables.gossip_items.list_after(len(self.env.coop.members), 200)]
+        stored = [item.data for item in self.tx.gossip_items.list_after(len(self.env.coop.members), 200)]
         for connection in self.get_open_connections():
             self.send(connection, PushMessage(stored, [], []))
 
@@ -279,7 +279,9 @@ def run_byzantine(params: SimulationParameters) -> tuple[SimulatedCluster, Simul
 
     cluster = SimulatedCluster(params, get_node_factory)
     cluster.start()
-    cluster.publish_all([cluster.random.choice(cluster.authors) for _ in range(params.warm)], params.interval_ms)
+    cluster.publish_all(
+        [cluster.random.choice(cluster.authors) for _ in range(params.warmup_items)], params.interval_ms
+    )
     meter = TrafficMeter(cluster)
     traces = cluster.publish_all(
         [cluster.random.choice(cluster.authors) for _ in range(params.items)], params.interval_ms
@@ -289,19 +291,19 @@ def run_byzantine(params: SimulationParameters) -> tuple[SimulatedCluster, Simul
     # Stop the attackers, so that the honest nodes' states can be compared.
     for number in kinds:
         cluster.nodes[number].crash(resets=True)
-    metrics = finish_run(cluster, traces, meter, {"fault timed_out": 1.0, "brought": 0.2})
+    metrics = finish_run(cluster, traces, meter, {"fault timed_out": 1.0, "anti_entropy_share": 0.2})
     metrics["traffic"] = traffic
     evidence_missing = sum(
-        not any(set(pair) == set(evidence) for evidence in node.tables.gossip_items.list_evidence())
+        not any(set(pair) == set(evidence) for evidence in node.tx.gossip_items.list_evidence())
         for pair in cluster.recorder.equivocations.values()
         for node in cluster.get_live_nodes()
     )
-    metrics["scenario_figures"] = {
-        "liars": {name: sum(kind is BYZANTINE_KINDS[name] for kind in kinds.values()) for name in names},
-        "all_delivered_while_they_lied": all_delivered,
+    metrics["scenario_metrics"] = {
+        "byzantine_nodes": {name: sum(kind is BYZANTINE_KINDS[name] for kind in kinds.values()) for name in names},
+        "delivered_under_attack": all_delivered,
         "forged": len(cluster.recorder.forged),
         "forged_accepted": cluster.recorder.forged_accepted,
-        "links_dropped": cluster.recorder.banned_connections,
+        "banned_connections": cluster.recorder.banned_connections,
         "equivocations": len(cluster.recorder.equivocations),
         "evidence_missing": evidence_missing,
         "delay_ms": simulator_metrics.summarize_distribution([delay for trace in traces for delay in trace.delays_ms]),

@@ -36,33 +36,34 @@ class FaultProfile:
 
     loss: float
     """Share of packets that are lost and retransmitted."""
-    replay: float
+    duplicate_rate: float
     """Share of deliveries whose gossip messages are duplicated."""
-    cut_every_s: float
-    cut_lasts_s: float
+    partition_interval_s: float
+    partition_duration_s: float
     one_way: float
     """Share of partitions that block only one direction."""
-    crash_every_s: float
+    crash_interval_s: float
     """Mean time between crashes across all nodes."""
-    away_s: float
-    lost_disks: float
+    downtime_s: float
+    data_loss_rate: float
     """Share of crashes that lose part of the stored items."""
-    liars: int
+    byzantine_nodes: int
 
 
 def draw_fault_profile(params: SimulationParameters) -> FaultProfile:
     """Draw the fault rates from the seed, using the parameters as upper bounds."""
+    # Changing this label changes every run, including the seeds that regression tests rely on.
     rng = Random(f"storm {params.seed}")  # noqa: S311 - (seeded simulation, not for cryptography)
     return FaultProfile(
         loss=round(rng.uniform(0, params.loss), 3),
-        replay=round(rng.uniform(0, MAX_DUPLICATE_RATE), 3),
-        cut_every_s=round(rng.uniform(3, 30), 1),
-        cut_lasts_s=round(rng.uniform(1, 30), 1),
+        duplicate_rate=round(rng.uniform(0, MAX_DUPLICATE_RATE), 3),
+        partition_interval_s=round(rng.uniform(3, 30), 1),
+        partition_duration_s=round(rng.uniform(1, 30), 1),
         one_way=round(rng.random(), 2),
-        crash_every_s=round(rng.uniform(1, 20), 1),
-        away_s=round(rng.uniform(1, 20), 1),
-        lost_disks=round(rng.uniform(0, 0.5), 2),
-        liars=rng.randint(0, int(params.nodes * params.share)),
+        crash_interval_s=round(rng.uniform(1, 20), 1),
+        downtime_s=round(rng.uniform(1, 20), 1),
+        data_loss_rate=round(rng.uniform(0, 0.5), 2),
+        byzantine_nodes=rng.randint(0, int(params.nodes * params.share)),
     )
 
 
@@ -82,11 +83,14 @@ class ChaosInjector:
 
     def start(self) -> None:
         """Start injecting faults."""
-        self.cluster.network.loss, self.cluster.network.duplicate_rate = self._profile.loss, self._profile.replay
+        self.cluster.network.loss, self.cluster.network.duplicate_rate = (
+            self._profile.loss,
+            self._profile.duplicate_rate,
+        )
         for node in self.cluster.nodes:
             node.skew_ms = self._draw_skew_ms()
-        self._schedule(self._profile.cut_every_s, self._partition)
-        self._schedule(self._profile.crash_every_s, self._crash)
+        self._schedule(self._profile.partition_interval_s, self._partition)
+        self._schedule(self._profile.crash_interval_s, self._crash)
 
     def stop(self) -> None:
         """Stop injecting faults: heal the network, correct the clocks and restart crashed nodes."""
@@ -116,10 +120,12 @@ class ChaosInjector:
         one_way = rng.random() < self._profile.one_way
         self.cluster.network.heal()
         self.cluster.network.partition([int(number in isolated) for number in range(node_count)], one_way=one_way)
-        self.counts["one-way cuts" if one_way else "cuts"] += 1
+        self.counts["one-way partitions" if one_way else "partitions"] += 1
         self._partition_count += 1
-        self._schedule(self._profile.cut_lasts_s, lambda number=self._partition_count: self._heal_partition(number))
-        self._schedule(self._profile.cut_every_s, self._partition)
+        self._schedule(
+            self._profile.partition_duration_s, lambda number=self._partition_count: self._heal_partition(number)
+        )
+        self._schedule(self._profile.partition_interval_s, self._partition)
 
     def _heal_partition(self, number: int) -> None:
         if number == self._partition_count:
@@ -132,12 +138,12 @@ class ChaosInjector:
         if node.is_up:
             node.crash(resets=rng.random() < 0.5)
             self.counts["crashes"] += 1
-            if rng.random() < self._profile.lost_disks:
+            if rng.random() < self._profile.data_loss_rate:
                 node.lose_items(rng.random())
                 self.nodes_with_data_loss.add(node.number)
-                self.counts["lost disks"] += 1
-            self._schedule(self._profile.away_s, lambda: self._restart(node))
-        self._schedule(self._profile.crash_every_s, self._crash)
+                self.counts["data losses"] += 1
+            self._schedule(self._profile.downtime_s, lambda: self._restart(node))
+        self._schedule(self._profile.crash_interval_s, self._crash)
 
     def _restart(self, node: SimulatedNode) -> None:
         node.skew_ms = self._draw_skew_ms()
@@ -152,7 +158,7 @@ def run_chaos(params: SimulationParameters) -> tuple[SimulatedCluster, Simulatio
     # For even seeds all Byzantine nodes are of one kind; for odd seeds the kinds are mixed.
     kinds = {
         number: BYZANTINE_KINDS[names[(first + number * (params.seed % 2)) % len(names)]]
-        for number in range(profile.liars)
+        for number in range(profile.byzantine_nodes)
     }
 
     def get_node_factory(number: int) -> NodeFactory:
@@ -161,7 +167,9 @@ def run_chaos(params: SimulationParameters) -> tuple[SimulatedCluster, Simulatio
     cluster = SimulatedCluster(replace(params, skew_ms=NORMAL_SKEW_MS, loss=min(params.loss, 0.001)), get_node_factory)
     cluster.recorder.future_heads_are_forged = False
     cluster.start()
-    cluster.publish_all([cluster.random.choice(cluster.authors) for _ in range(params.warm)], params.interval_ms)
+    cluster.publish_all(
+        [cluster.random.choice(cluster.authors) for _ in range(params.warmup_items)], params.interval_ms
+    )
     cluster.run_until(lambda: cluster.is_fully_delivered(cluster.recorder.traces.values()), CONVERGENCE_TIMEOUT_S)
     meter = TrafficMeter(cluster)
     injector = ChaosInjector(cluster, profile, params.skew_ms)
@@ -183,16 +191,19 @@ def run_chaos(params: SimulationParameters) -> tuple[SimulatedCluster, Simulatio
     health["frontiers"] = count_distinct_views(cluster)
     return cluster, {
         "traffic": meter.read(),
-        "links": metrics.collect_connection_metrics(cluster),
+        "connections": metrics.collect_connection_metrics(cluster),
         "health": health,
-        "bounds": {"fault timed_out": 1.0, "equal_after_s": MAX_CONVERGENCE_S, "links_fewest": 1},
-        "scenario_figures": {
-            "drawn": asdict(profile),
-            "happened": {**dict(sorted(injector.counts.items())), "repeated messages": cluster.network.duplicate_count},
-            "different_views_when_it_ended": views_before_recovery,
-            "members_whose_clock_had_run_ahead": len(ahead),
-            "equal_after_s": convergence_s if converged else None,
-            "words_lost": count_lost_heads(cluster, injector.nodes_with_data_loss),
+        "bounds": {"fault timed_out": 1.0, "convergence_s": MAX_CONVERGENCE_S, "min_connections": 1},
+        "scenario_metrics": {
+            "fault_profile": asdict(profile),
+            "injected_faults": {
+                **dict(sorted(injector.counts.items())),
+                "duplicated messages": cluster.network.duplicate_count,
+            },
+            "views_before_recovery": views_before_recovery,
+            "members_with_future_heads": len(ahead),
+            "convergence_s": convergence_s if converged else None,
+            "lost_heads": count_lost_heads(cluster, injector.nodes_with_data_loss),
         },
     }
 
@@ -202,7 +213,7 @@ def count_distinct_views(cluster: SimulatedCluster) -> int:
     slots = [node.member.member_id + bytes([STREAM_PUBLIC]) for node in cluster.nodes if node.is_honest]
     return len(
         {
-            tuple(node.tables.gossip_items.get_by_slot(ItemKind.HEAD, slot) for slot in slots)
+            tuple(node.tx.gossip_items.get_by_slot(ItemKind.HEAD, slot) for slot in slots)
             for node in cluster.get_live_nodes()
         }
     )
@@ -218,7 +229,7 @@ def count_lost_heads(cluster: SimulatedCluster, nodes_with_data_loss: set[int]) 
 
     def has_latest(node: SimulatedNode, author: int) -> bool:
         slot = cluster.nodes[author].member.member_id + bytes([STREAM_PUBLIC])
-        stored = node.tables.gossip_items.get_by_slot(ItemKind.HEAD, slot)
+        stored = node.tx.gossip_items.get_by_slot(ItemKind.HEAD, slot)
         return stored is not None and decode_head(stored).version >= last[author]
 
     return sum(not all(has_latest(node, author) for node in cluster.get_live_nodes()) for author in last)

@@ -24,7 +24,9 @@ def start_warm_cluster(params: SimulationParameters) -> SimulatedCluster:
     """Return a connected cluster with an established broadcast tree."""
     cluster = SimulatedCluster(params)
     cluster.start()
-    cluster.publish_all([cluster.random.choice(cluster.authors) for _ in range(params.warm)], params.interval_ms)
+    cluster.publish_all(
+        [cluster.random.choice(cluster.authors) for _ in range(params.warmup_items)], params.interval_ms
+    )
     cluster.run_until(lambda: cluster.is_fully_delivered(cluster.recorder.traces.values()), CONVERGENCE_TIMEOUT_S)
     return cluster
 
@@ -46,22 +48,22 @@ def run_crash(params: SimulationParameters) -> tuple[SimulatedCluster, Simulatio
     metrics = finish_run(cluster, traces, meter, {"fault timed_out": 1.0, "last_hop": 60})
     early = [trace for trace in traces if trace.published_us <= crash_us + SECOND]
     recovered_ms = max((trace.last_us - crash_us for trace in early), default=0) // MS
-    metrics["scenario_figures"] = {
+    metrics["scenario_metrics"] = {
         "crashed": len(victims),
         "survivors": len(survivors),
         "recovered_ms": max(0, recovered_ms),
-        "later_words_to_all_ms": simulator_metrics.summarize_distribution(
+        "post_crash_delivery_ms": simulator_metrics.summarize_distribution(
             [(trace.last_us - trace.published_us) // MS for trace in traces if trace not in early]
         ),
     }
-    metrics["bounds"] |= {"recovered_ms": MAX_RECOVERY_MS, "later_ms": MAX_RECOVERY_MS}
-    metrics["bounds"]["fewest_living_links"] = min(MIN_OUTBOUND_CONNECTIONS, len(survivors) - 1)
+    metrics["bounds"] |= {"recovered_ms": MAX_RECOVERY_MS, "post_crash_delivery_ms": MAX_RECOVERY_MS}
+    metrics["bounds"]["min_live_connections"] = min(MIN_OUTBOUND_CONNECTIONS, len(survivors) - 1)
     cluster.run_for(max(0.0, MAX_RECONNECT_S - (cluster.scheduler.now_us - crash_us) / SECOND))
-    metrics["scenario_figures"]["fewest_living_links"] = min(
+    metrics["scenario_metrics"]["min_live_connections"] = min(
         (_count_live_connections(cluster, node) for node in survivors), default=0
     )
     # Half of the crashed nodes went silent, and each of them had connections.
-    metrics["bounds"]["suspected_least"] = len(victims) // 2 if len(survivors) >= len(victims) else 0
+    metrics["bounds"]["min_suspected"] = len(victims) // 2 if len(survivors) >= len(victims) else 0
     return cluster, metrics
 
 
@@ -106,20 +108,20 @@ def run_partition(params: SimulationParameters) -> tuple[SimulatedCluster, Simul
     converged = cluster.run_until(lambda: cluster.count_frontiers() == 1, 2 * MAX_HEAL_S)
     convergence_s = (cluster.scheduler.now_us - healed_us) / SECOND
     traffic = heal_meter.read()
-    metrics = finish_run(cluster, traces, meter, {**ALLOWED_FAULTS, "brought": 1.0})
-    metrics["scenario_figures"] = {
+    metrics = finish_run(cluster, traces, meter, {**ALLOWED_FAULTS, "anti_entropy_share": 1.0})
+    metrics["scenario_metrics"] = {
         "minutes": params.minutes,
-        "words_that_one_side_had_alone": one_side,
-        "equal_after_s": convergence_s if converged else None,
-        "lacked_bytes_once": unique_bytes,
-        "lacked_bytes_all_nodes": missing_bytes,
+        "one_sided_items": one_side,
+        "convergence_s": convergence_s if converged else None,
+        "missing_bytes_unique": unique_bytes,
+        "missing_bytes_total": missing_bytes,
         "crossed_bytes": cluster.network.cross_partition_bytes - crossed_before,
         "item_bytes_after_healing": traffic["groups"]["payload"] + traffic["groups"]["duplicates"],
         "anti_entropy_bytes_after_healing": traffic["groups"]["anti-entropy"],
-        "all_bytes_over_lacked": round(traffic["bytes"] / max(1, missing_bytes), 3),
+        "healing_traffic_ratio": round(traffic["bytes"] / max(1, missing_bytes), 3),
         "exchanges_after_healing": traffic["exchanges"],
     }
-    metrics["bounds"]["equal_after_s"] = MAX_HEAL_S
+    metrics["bounds"]["convergence_s"] = MAX_HEAL_S
     return cluster, metrics
 
 
@@ -150,8 +152,8 @@ def run_churn(params: SimulationParameters) -> tuple[SimulatedCluster, Simulatio
     traces = cluster.publish_all([cluster.random.choice(authors) for _ in range(params.items)], params.interval_ms)
     cluster.run_until(lambda: all(node.is_up for node in cluster.nodes), 600)
     cluster.run_for(20)  # let the last node to rejoin establish its connections
-    metrics = finish_run(cluster, traces, meter, {**ALLOWED_FAULTS, "brought": 1.0})
-    metrics["scenario_figures"] = {"movers": len(churning_nodes), "times_gone": departures[0]}
+    metrics = finish_run(cluster, traces, meter, {**ALLOWED_FAULTS, "anti_entropy_share": 1.0})
+    metrics["scenario_metrics"] = {"churning_nodes": len(churning_nodes), "departures": departures[0]}
     return cluster, metrics
 
 
@@ -162,7 +164,9 @@ def run_nat(params: SimulationParameters) -> tuple[SimulatedCluster, SimulationM
     for number in unreachable:
         cluster.network.reachable[number] = False
     cluster.start()
-    cluster.publish_all([cluster.random.choice(cluster.authors) for _ in range(params.warm)], params.interval_ms)
+    cluster.publish_all(
+        [cluster.random.choice(cluster.authors) for _ in range(params.warmup_items)], params.interval_ms
+    )
     cluster.run_until(lambda: cluster.is_fully_delivered(cluster.recorder.traces.values()), CONVERGENCE_TIMEOUT_S)
     nat_authors = [node for node in cluster.authors if node.number in unreachable]
     public_authors = [node for node in cluster.authors if node.number not in unreachable]
@@ -172,13 +176,13 @@ def run_nat(params: SimulationParameters) -> tuple[SimulatedCluster, SimulationM
         for number in range(params.items)
     ]
     traces = cluster.publish_all(sources, params.interval_ms)
-    bounds = {"brought": 0.05, "to_all_ms": 30_000.0, "suspected": 0.0}
+    bounds = {"anti_entropy_share": 0.05, "full_delivery_ms": 30_000.0, "suspected": 0.0}
     metrics = finish_run(cluster, traces, meter, bounds)
-    metrics["scenario_figures"] = {
-        "hidden": len(unreachable),
-        "words_from_hidden": sum(trace.author in unreachable for trace in traces),
-        "calls_to_hidden": cluster.network.dials_to_unreachable,
-        "delay_to_hidden_ms": simulator_metrics.summarize_distribution(_get_delays(traces, unreachable)),
+    metrics["scenario_metrics"] = {
+        "unreachable_nodes": len(unreachable),
+        "items_from_unreachable": sum(trace.author in unreachable for trace in traces),
+        "dials_to_unreachable": cluster.network.dials_to_unreachable,
+        "delay_to_unreachable_ms": simulator_metrics.summarize_distribution(_get_delays(traces, unreachable)),
     }
     return cluster, metrics
 

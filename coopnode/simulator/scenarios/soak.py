@@ -127,8 +127,8 @@ class SoakWorkload:
         cluster.coop.membership = replace(membership, roster=new_roster)
         for node in cluster.nodes:
             node.ingest.membership = cluster.coop.membership
-            for item in node.tables.gossip_items.list_by_topic(b"" if previous_poll is None else previous_poll.poll_id):
-                node.tables.gossip_items.delete(item.item_id)
+            for item in node.tx.gossip_items.list_by_topic(b"" if previous_poll is None else previous_poll.poll_id):
+                node.tx.gossip_items.delete(item.item_id)
         self._poll = poll
 
     def run_week(self, week: int, seconds: float, skew_ms: int) -> None:
@@ -193,7 +193,7 @@ def run_soak(params: SimulationParameters) -> tuple[SimulatedCluster, Simulation
         ):
             violations.append(f"In week {week}, the nodes had not converged a minute after the last item.")
         worst_s = max(worst_s, (cluster.scheduler.now_us - quiet_us) / SECOND)
-        max_items = max(max_items, *(len(node.tables.gossip_items.list_unshared_ids()) for node in cluster.nodes))
+        max_items = max(max_items, *(len(node.tx.gossip_items.list_unshared_ids()) for node in cluster.nodes))
         cluster.recorder.traces.clear()
         quarter = (week - 1) * len(QUARTERS) // params.weeks
         sizes[quarter] = max(sizes[quarter], *map(measure_node_memory, cluster.nodes[::LONG_LIVED_NODE_STRIDE]))
@@ -209,18 +209,18 @@ def run_soak(params: SimulationParameters) -> tuple[SimulatedCluster, Simulation
         violations.append(f"A node uses {sizes[-1]} bytes of memory at the end, more than {limit}.")
     return cluster, {
         "traffic": meter.read(),
-        "links": metrics.collect_connection_metrics(cluster),
+        "connections": metrics.collect_connection_metrics(cluster),
         "health": metrics.collect_health_metrics(cluster),
         "bounds": {"fault timed_out": 1.0},
-        "scenario_figures": {
+        "scenario_metrics": {
             "weeks": params.weeks,
             "statements": workload.statement_count,
             "restarts": workload.restarts,
-            "longest_until_equal_s": worst_s,
-            "max_items_of_a_node": max_items,
-            "memory_of_a_node_by_quarter": dict(zip(QUARTERS, sizes, strict=True)),
-            "ids_remembered": seen_counts[-1],
-            "rules_broken": violations,
+            "max_convergence_s": worst_s,
+            "max_items_per_node": max_items,
+            "node_memory_by_quarter": dict(zip(QUARTERS, sizes, strict=True)),
+            "seen_cache_size": seen_counts[-1],
+            "failed_checks": violations,
         },
     }
 

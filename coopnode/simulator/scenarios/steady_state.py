@@ -25,13 +25,13 @@ def run_anti_entropy(params: SimulationParameters) -> tuple[SimulatedCluster, Si
     start_us = cluster.scheduler.now_us
     converged = cluster.run_until(lambda: cluster.count_frontiers() == 1, 40 * ANTI_ENTROPY_INTERVAL_MS / 1_000)
     seconds = (cluster.scheduler.now_us - start_us) / SECOND
-    metrics = finish_run(cluster, traces, meter, {"brought": 1.0, "suspected": 0.0})
-    metrics["scenario_figures"] = {
-        "equal_after_s": seconds if converged else None,
+    metrics = finish_run(cluster, traces, meter, {"anti_entropy_share": 1.0, "suspected": 0.0})
+    metrics["scenario_metrics"] = {
+        "convergence_s": seconds if converged else None,
         "rounds_of_30_s": round(seconds / (ANTI_ENTROPY_INTERVAL_MS / 1_000), 1) if converged else None,
         "exchanges": metrics["traffic"]["exchanges"],
     }
-    metrics["bounds"]["equal_after_s"] = 12 * ANTI_ENTROPY_INTERVAL_MS / 1_000
+    metrics["bounds"]["convergence_s"] = 12 * ANTI_ENTROPY_INTERVAL_MS / 1_000
     return cluster, metrics
 
 
@@ -40,15 +40,17 @@ def run_reconnect(params: SimulationParameters) -> tuple[SimulatedCluster, Simul
     cluster = SimulatedCluster(params)
     first, second = cluster.nodes[0], cluster.nodes[1]
     # Exclude their own streams, because own heads are exchanged separately in the status message.
-    streams = cluster.coop.members[2 : 2 + params.held]
-    if len(streams) < params.held:
-        raise InvalidSimulationError(f"Storing {params.held:,} heads requires {params.held + 2:,} nodes (--nodes).")
+    streams = cluster.coop.members[2 : 2 + params.stored_heads]
+    if len(streams) < params.stored_heads:
+        raise InvalidSimulationError(
+            f"Storing {params.stored_heads:,} heads requires {params.stored_heads + 2:,} nodes (--nodes)."
+        )
     for member in streams:
-        data = cluster.coop.sign_head(member, 1_000_000 + member.number, b"held %d" % member.number)
+        data = cluster.coop.sign_head(member, 1_000_000 + member.number, b"stored %d" % member.number)
         for node in (first, second):
             _preload_head(cluster, node, data)
-    seqs = {node: node.tables.gossip_items.get_last_seq() for node in (first, second)}
-    changes = min(100, params.held)
+    seqs = {node: node.tx.gossip_items.get_last_seq() for node in (first, second)}
+    changes = min(100, params.stored_heads)
     results: SimulationMetrics = {}
     cases: tuple[tuple[str, int, tuple[SimulatedNode, ...]], ...]
     cases = (
@@ -56,24 +58,24 @@ def run_reconnect(params: SimulationParameters) -> tuple[SimulatedCluster, Simul
         ("changes", changes, ()),
         ("changes_cursor_lost", changes, (first,)),
         ("changes_both_cursors_lost", changes, (first, second)),
-        ("all_changed", params.held, ()),
-        ("most_lost", 0, (first,)),
+        ("all_changed", params.stored_heads, ()),
+        ("heads_lost", 0, (first,)),
     )
     for name, changed_count, without_cursor in cases:
         for node, peer in ((first, second), (second, first)):
-            nonce = bytes(8) if node in without_cursor else peer.tables.meta.get("store_nonce") or bytes(8)
-            node.tables.peers.set_cursor(peer.member.member_id, nonce, seqs[peer])
+            nonce = bytes(8) if node in without_cursor else peer.tx.meta.get("store_nonce") or bytes(8)
+            node.tx.peers.set_cursor(peer.member.member_id, nonce, seqs[peer])
         for member in streams[:changed_count]:
             rev = 2_000_000_000 + cluster.scheduler.now_us + member.number
             _preload_head(cluster, second, cluster.coop.sign_head(member, rev, b"changed %d" % rev))
-        if name == "most_lost":
-            for item in first.tables.gossip_items.list_by_kind(ItemKind.HEAD)[: params.held * 9 // 10]:
-                first.tables.gossip_items.delete(item.item_id)
+        if name == "heads_lost":
+            for item in first.tx.gossip_items.list_by_kind(ItemKind.HEAD)[: params.stored_heads * 9 // 10]:
+                first.tx.gossip_items.delete(item.item_id)
         results[name] = _measure_reconnect(cluster, first, second)
-        seqs = {node: node.tables.gossip_items.get_last_seq() for node in (first, second)}
+        seqs = {node: node.tx.gossip_items.get_last_seq() for node in (first, second)}
     metrics = collect_pair_metrics(cluster, (first, second))
-    metrics["scenario_figures"] = results
-    item_count = first.tables.gossip_items.count()
+    metrics["scenario_metrics"] = results
+    item_count = first.tx.gossip_items.count()
     metrics["bounds"] |= {
         "reconnect_no_change": 250,
         "reconnect_changes": 300 * changes,
@@ -81,8 +83,8 @@ def run_reconnect(params: SimulationParameters) -> tuple[SimulatedCluster, Simul
         # The node that received all the heads considers its cursor stale and reconciles, since it cannot know that the
         # other was offline. This costs 551 bytes per head up to MAX_ITEMS heads, and 606 beyond, where one more request
         # is needed.
-        "reconnect_all_changed": 650 * params.held + 1_000,
-        "reconnect_most_lost": 400 * params.held + 100_000 * max(1.0, item_count / 10_000),
+        "reconnect_all_changed": 650 * params.stored_heads + 1_000,
+        "reconnect_heads_lost": 400 * params.stored_heads + 100_000 * max(1.0, item_count / 10_000),
         "reconnect_changes_both_cursors_lost": 130_000 * max(1.0, item_count / 10_000),
     }
     return cluster, metrics
@@ -90,7 +92,7 @@ def run_reconnect(params: SimulationParameters) -> tuple[SimulatedCluster, Simul
 
 def _preload_head(cluster: SimulatedCluster, node: SimulatedNode, data: bytes) -> None:
     """Store a head as if it had been received earlier."""
-    node.ingest.ingest(node.tables.as_transaction(), ItemKind.HEAD, data)
+    node.ingest.ingest(node.tx.as_transaction(), ItemKind.HEAD, data)
 
 
 def _measure_reconnect(cluster: SimulatedCluster, first: SimulatedNode, second: SimulatedNode) -> SimulationMetrics:
@@ -107,7 +109,7 @@ def _measure_reconnect(cluster: SimulatedCluster, first: SimulatedNode, second: 
     first.dialer.pause()
     cluster.network.dial(first, second.number, lambda _number: None)
     start_us = cluster.scheduler.now_us
-    cluster.run_until(lambda: first.tables.gossip_items.get_frontier() == second.tables.gossip_items.get_frontier(), 60)
+    cluster.run_until(lambda: first.tx.gossip_items.get_frontier() == second.tx.gossip_items.get_frontier(), 60)
     cluster.run_for(2)
     after = TrafficMeter.difference(before, dict(cluster.recorder.bytes_by_number))
     session_bytes = sum(after.get(name, 0) for name in ("HelloMessage", "AuthMessage", "PingMessage", "PongMessage"))
@@ -117,11 +119,11 @@ def _measure_reconnect(cluster: SimulatedCluster, first: SimulatedNode, second: 
     return {
         "bytes_after_handshake": sum(after.values()) - session_bytes - after.get("CloseMessage", 0),
         "rounds_both_sides": cluster.recorder.rounds - rounds,
-        "needless_items": cluster.recorder.redundant_sync_items - redundant,
+        "redundant_items": cluster.recorder.redundant_sync_items - redundant,
         # Check the node that was behind; what it received since is not new to the other.
-        "cursors_kept": first.tables.peers.get_cursor(second.member.member_id)
-        == (second.tables.meta.get("store_nonce"), second.tables.gossip_items.get_last_seq()),
-        "equal": first.tables.gossip_items.get_frontier() == second.tables.gossip_items.get_frontier(),
+        "cursors_saved": first.tx.peers.get_cursor(second.member.member_id)
+        == (second.tx.meta.get("store_nonce"), second.tx.gossip_items.get_last_seq()),
+        "converged": first.tx.gossip_items.get_frontier() == second.tx.gossip_items.get_frontier(),
         "seconds": round((cluster.scheduler.now_us - start_us) / SECOND - 4, 2),
         "kinds": after,
     }
@@ -132,7 +134,7 @@ def collect_pair_metrics(cluster: SimulatedCluster, nodes: tuple[SimulatedNode, 
     health = metrics.collect_health_metrics(cluster)
     health["frontiers"] = cluster.count_frontiers(nodes)
     return {
-        "links": {"mean": 1.0, "fewest": 1, "most": 1, "own_fewest": 0},
+        "connections": {"mean": 1.0, "min": 1, "max": 1, "min_outbound": 0},
         "health": health,
         "bounds": {"suspected": 0.0},
     }
@@ -158,7 +160,7 @@ def run_cost(params: SimulationParameters) -> tuple[SimulatedCluster, Simulation
         "members": members,
         "heads_per_day": params.heads_per_day,
         "heads_per_second": round(per_second, 4),
-        "measured_words": len(traces),
+        "measured_items": len(traces),
         "sent_per_hour": round(wire_per_s * 3_600),
         "sent_per_day": round(wire_per_s * DAY_S),
         "payload_per_day": round(per_second * DAY_S * sum(len(trace.data) for trace in traces) / max(1, len(traces))),

@@ -67,9 +67,8 @@ def copy_source_tree() -> Iterator[Path]:
         directory = Path(name)
         # Include the bytecode, which stays valid for all modules but one.
         shutil.copytree(ROOT / "coopnode", directory / "coopnode")
-        quick = Path("tests", "unit", "simulator", "quick.py")
-        (directory / quick).parent.mkdir(parents=True)
-        shutil.copy(ROOT / quick, directory / quick)
+        scenarios = Path("tests", "unit", "simulator")
+        shutil.copytree(ROOT / scenarios, directory / scenarios)
         yield directory
 
 
@@ -103,10 +102,10 @@ def run_scenarios(directory: Path, first: Sequence[str], seed: int) -> tuple[str
             else ("crashed", "", (stderr_lines or [""])[-1])
         )
     report = json.loads(line)
-    if "played" in report:
+    if "completed" in report:
         return "survived", "", ""
     raised_outside = report["raised"] and not report["inside"]
-    return ("crashed" if raised_outside else "caught"), report["scenario"], report["sentence"]
+    return ("crashed" if raised_outside else "caught"), report["scenario"], report["message"]
 
 
 def run_mutant(mutant: Mutant) -> MutationResult:

@@ -66,7 +66,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "link_state.enqueue_item(item, force_eager=True)",
             "pass",
             REQUIRED,
-            "rude",
+            "violations",
         ),
         (
             "stay lazy after a graft",
@@ -74,7 +74,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "            link_state.eager, link_state.prune_pending = True, False\n",
             "            pass\n",
             REQUIRED,
-            "rude",
+            "violations",
         ),
         (
             "push own items to eager peers only",
@@ -90,7 +90,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "            else:\n                self._announce(link_state, short_id, now_ms)\n        if should_defer:",
             "            else:\n                pass\n        if should_defer:",
             REQUIRED,
-            "rude",
+            "violations",
         ),
         ("forget announcers", "gossip 5", "missing.announcers.append(connection)", "pass", REQUIRED, "random"),
         (
@@ -110,16 +110,16 @@ MUTANTS: tuple[Mutant, ...] = (
             "            )",
             "pass",
             REQUIRED,
-            "rude",
+            "violations",
         ),
-        ("retry grafts forever", "gossip 5", "missing.attempts >= MAX_GRAFTS", "False", REQUIRED, "rude"),
+        ("retry grafts forever", "gossip 5", "missing.attempts >= MAX_GRAFTS", "False", REQUIRED, "violations"),
         (
             "never retry grafts",
             "gossip 5",
             "self._schedule_graft(missing, short_id, now_ms + GRAFT_RETRY_MS)",
             "pass",
             REQUIRED,
-            "rude",
+            "violations",
         ),
         (
             "serve superseded items",
@@ -127,7 +127,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "            self._recent[superseded_id] = item\n",
             "            pass\n",
             OPTIONAL,
-            "rude",
+            "violations",
         ),
         (
             "forward deferred items immediately",
@@ -135,7 +135,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "should_defer = is_early or (sender is not None and not pushed)",
             "should_defer = False",
             OPTIONAL,
-            "random liars",
+            "random byzantine",
         ),
         (
             "never forward deferred items",
@@ -159,7 +159,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "source.eager, source.prune_pending = True, False",
             "pass",
             OPTIONAL,
-            "rude",
+            "violations",
         ),
         (
             "never suspect a silent eager link",
@@ -167,7 +167,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "            link_state.suspect = True\n",
             "            return\n",
             OPTIONAL,
-            "rude",
+            "violations",
         ),
     ),
     *_in_file(
@@ -194,7 +194,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "self.prune_pending, self.graft_pending = True, False, True",
             "self.prune_pending, self.graft_pending = True, False, False",
             REQUIRED,
-            "rude",
+            "violations",
         ),
         (
             "stay eager after a prune",
@@ -210,7 +210,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "slots = [slot for slot, (_, force_eager) in self.queue.items() if not force_eager]",
             "slots = list(self.queue)",
             OPTIONAL,
-            "rude burst",
+            "violations burst",
         ),
     ),
     *_in_file(
@@ -222,7 +222,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "self._local.coop_id, current.key)",
             "pass",
             REQUIRED,
-            "rude",
+            "violations",
         ),
         (
             "accept peers of another co-op",
@@ -230,7 +230,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "if hello.coop_id != self._local.coop_id:",
             "if False:",
             REQUIRED,
-            "rude",
+            "violations",
         ),
         (
             "accept a connection to self",
@@ -238,7 +238,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "if hello.instance == self._local.instance or hello.nonce == self._local_hello.nonce:",
             "if False:",
             REQUIRED,
-            "rude",
+            "violations",
         ),
         (
             "accept any protocol version",
@@ -246,7 +246,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "if hello.version != SESSION_VERSION:",
             "if False:",
             OPTIONAL,
-            "rude",
+            "violations",
         ),
         (
             "omit the nonce from the handshake",
@@ -254,7 +254,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "[listener.member_id, listener.instance, listener.nonce],",
             "[listener.member_id, listener.instance, bytes(32)],",
             REQUIRED,
-            "rude",
+            "violations",
         ),
         (
             "omit the signer role from the handshake",
@@ -262,7 +262,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "signer = SessionRole.DIALER if is_local_signer == is_dialer else SessionRole.LISTENER",
             "signer = SessionRole.DIALER",
             REQUIRED,
-            "rude",
+            "violations",
         ),
         (
             "accept messages before the handshake",
@@ -270,7 +270,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "if not isinstance(message, ALLOWED_MESSAGES[self.state]):",
             "if False:",
             REQUIRED,
-            "rude",
+            "violations",
         ),
         (
             "accept unsolicited responses",
@@ -278,7 +278,7 @@ MUTANTS: tuple[Mutant, ...] = (
             'raise ProtocolError(RejectionReason.UNSOLICITED, "received an unsolicited response")',
             "return []",
             REQUIRED,
-            "rude",
+            "violations",
         ),
         (
             "accept responses of the wrong type",
@@ -286,7 +286,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "if request_type is None or not isinstance(response, messages.RESPONSE_TYPES[request_type]):",
             "if request_type is None:",
             REQUIRED,
-            "rude",
+            "violations",
         ),
         (
             "do not record peer activity",
@@ -294,26 +294,40 @@ MUTANTS: tuple[Mutant, ...] = (
             "        self._last_received_ms = now_ms\n        self.is_unresponsive",
             "        self.is_unresponsive",
             REQUIRED,
-            "rude",
+            "violations",
         ),
-        ("do not answer pings", "gossip 3", "self._write(PongMessage(message.nonce))", "pass", REQUIRED, "rude"),
-        ("do not report unresponsive peers", "gossip 5", "events.append(PeerUnresponsive())", "pass", REQUIRED, "rude"),
+        ("do not answer pings", "gossip 3", "self._write(PongMessage(message.nonce))", "pass", REQUIRED, "violations"),
+        (
+            "do not report unresponsive peers",
+            "gossip 5",
+            "events.append(PeerUnresponsive())",
+            "pass",
+            REQUIRED,
+            "violations",
+        ),
         (
             "never close dead sessions",
             "gossip 3",
             "if now_ms >= self._last_received_ms + SESSION_TIMEOUT_MS:",
             "if False:",
             REQUIRED,
-            "rude",
+            "violations",
         ),
-        ("never time out handshakes", "gossip 2", "if now_ms >= self._deadline_ms:", "if False:", REQUIRED, "rude"),
+        (
+            "never time out handshakes",
+            "gossip 2",
+            "if now_ms >= self._deadline_ms:",
+            "if False:",
+            REQUIRED,
+            "violations",
+        ),
         (
             "ping active connections",
             "gossip 5",
             "return max(self._last_received_ms, self._last_ping_ms) + (",
             "return self._last_ping_ms + (",
             OPTIONAL,
-            "rude",
+            "violations",
         ),
         (
             "ping idle connections at the full rate",
@@ -321,7 +335,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "is_idle = self._last_received_ms - self._last_activity_ms >= IDLE_AFTER_MS",
             "is_idle = False",
             OPTIONAL,
-            "rude",
+            "violations",
         ),
         (
             "never time out requests",
@@ -329,7 +343,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "expired = [request for request, deadline in self._in_flight.values() if now_ms >= deadline]",
             "expired = []",
             REQUIRED,
-            "rude",
+            "violations",
         ),
         (
             "do not limit requests in flight",
@@ -337,7 +351,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "while self._queued_requests and len(self._in_flight) < MAX_REQUESTS_IN_FLIGHT:",
             "while self._queued_requests:",
             OPTIONAL,
-            "rude",
+            "violations",
         ),
         (
             "treat late responses as violations",
@@ -345,13 +359,27 @@ MUTANTS: tuple[Mutant, ...] = (
             "self._timed_out[request.request] = type(request)",
             "pass",
             OPTIONAL,
-            "rude",
+            "violations",
         ),
     ),
     *_in_file(
         "coopnode/protocol/p2p/messages.py",
-        ("skip message validation", "gossip 3", "    validation.check_row(row[1:], checks)\n", "", OPTIONAL, "rude"),
-        ("accept oversized messages", "gossip 3", "if len(data) > MAX_MESSAGE_BYTES:", "if False:", OPTIONAL, "rude"),
+        (
+            "skip message validation",
+            "gossip 3",
+            "    validation.check_row(row[1:], checks)\n",
+            "",
+            OPTIONAL,
+            "violations",
+        ),
+        (
+            "accept oversized messages",
+            "gossip 3",
+            "if len(data) > MAX_MESSAGE_BYTES:",
+            "if False:",
+            OPTIONAL,
+            "violations",
+        ),
     ),
     *_in_file(
         "coopnode/protocol/p2p/catchup.py",
@@ -401,7 +429,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "if not received_ids <= set(requested_ids):",
             "if False:",
             OPTIONAL,
-            "rude",
+            "violations",
         ),
         (
             "do not fetch missing items",
@@ -455,16 +483,23 @@ MUTANTS: tuple[Mutant, ...] = (
             "if current is None or new.version > current.version:",
             "if current is None or new.version != current.version:",
             REQUIRED,
-            "rude",
+            "violations",
         ),
-        ("accept a future head", "catalog 3.5", "if ahead_ms > MAX_CLOCK_SKEW_MS:", "if False:", REQUIRED, "rude"),
+        (
+            "accept a future head",
+            "catalog 3.5",
+            "if ahead_ms > MAX_CLOCK_SKEW_MS:",
+            "if False:",
+            REQUIRED,
+            "violations",
+        ),
         (
             "ignore head equivocation",
             "catalog 3.4",
             "if new.version == current.version and new.head_id != current.head_id:",
             "if False:",
             REQUIRED,
-            "rude",
+            "violations",
         ),
         (
             "derive revisions from the clock alone",
@@ -477,14 +512,21 @@ MUTANTS: tuple[Mutant, ...] = (
     ),
     *_in_file(
         "coopnode/protocol/crypto/identity.py",
-        ("accept epochs before the first key", "identity 1.4", "if index < 0:", "if index < -1:", REQUIRED, "liars"),
+        (
+            "accept epochs before the first key",
+            "identity 1.4",
+            "if index < 0:",
+            "if index < -1:",
+            REQUIRED,
+            "byzantine",
+        ),
         (
             "skip member signature verification",
             "catalog 3.2",
             "signing.verify_object(signed, domain, coop_id, self.get_key_for_epoch(epoch))",
             "self.get_key_for_epoch(epoch)",
             REQUIRED,
-            "rude",
+            "violations",
         ),
         (
             "use the newest key for all epochs",
@@ -492,7 +534,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "return self.log[index].key",
             "return self.log[-1].key",
             REQUIRED,
-            "rude",
+            "violations",
         ),
         (
             "accept signatures of a frozen identity",
@@ -500,7 +542,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "if self.is_frozen and epoch > self.current.epoch:",
             "if False:",
             REQUIRED,
-            "rude",
+            "violations",
         ),
         (
             "let a new key start an old epoch",
@@ -508,7 +550,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "if statement.epoch <= previous.epoch:",
             "if False:",
             REQUIRED,
-            "rude",
+            "violations",
         ),
         (
             "let any key change an identity",
@@ -519,7 +561,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "    )",
             "return 9",
             REQUIRED,
-            "rude",
+            "violations",
         ),
         (
             "skip identity statement verification",
@@ -527,7 +569,7 @@ MUTANTS: tuple[Mutant, ...] = (
             'signing.verify_object(signed, IDENTITY_DOMAIN, NO_COOP, value["by"])',
             "pass",
             REQUIRED,
-            "rude",
+            "violations",
         ),
         (
             "resolve equal-rank forks by ID",
@@ -535,7 +577,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "elif len(successors) > 1 and successors[0][0] == successors[1][0]:",
             "elif False:",
             REQUIRED,
-            "rude",
+            "violations",
         ),
     ),
     *_in_file(
@@ -546,7 +588,7 @@ MUTANTS: tuple[Mutant, ...] = (
             'return b"coopnode/" + domain.encode() + b"/v1\\0" + coop_id + body',
             'return b"coopnode/" + domain.encode() + b"/v1\\0" + body',
             REQUIRED,
-            "rude",
+            "violations",
         ),
         (
             "omit the domain from signatures",
@@ -554,7 +596,7 @@ MUTANTS: tuple[Mutant, ...] = (
             'return b"coopnode/" + domain.encode() + b"/v1\\0" + coop_id + body',
             'return b"coopnode//v1\\0" + coop_id + body',
             REQUIRED,
-            "rude",
+            "violations",
         ),
     ),
     *_in_file(
@@ -565,7 +607,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "if current is None or new.order > current.order:",
             "if current is None or new.order != current.order:",
             REQUIRED,
-            "rude",
+            "violations",
         ),
         (
             "skip statement verification",
@@ -573,7 +615,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "identity.verify(statement.signed, statement.kind, coop_id, statement.epoch)",
             "pass",
             REQUIRED,
-            "rude",
+            "violations",
         ),
         (
             "ignore statement equivocation",
@@ -581,7 +623,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "if new.order == current.order and new.statement_id != current.statement_id:",
             "if False:",
             REQUIRED,
-            "rude",
+            "violations",
         ),
     ),
     *_in_file(
@@ -592,7 +634,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "return PeerVerdict.PROVED if has_peer_log or is_first_key_epoch else PeerVerdict.SUSPECT",
             "return PeerVerdict.EXCUSED",
             REQUIRED,
-            "rude",
+            "violations",
         ),
     ),
     *_in_file(
@@ -638,7 +680,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "self._head_functions.verify_head(head, membership.coop_id, identity)",
             "pass",
             REQUIRED,
-            "rude",
+            "violations",
         ),
         (
             "skip the timestamp check on ingest",
@@ -646,7 +688,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "catalog_head.check_not_future(head, self._now_ms())",
             "pass",
             REQUIRED,
-            "rude",
+            "violations",
         ),
         (
             "discard equivocation evidence",
@@ -654,7 +696,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "tx.gossip_items.add_evidence(slot, (current, other), self._now_ms())",
             "pass",
             REQUIRED,
-            "rude",
+            "violations",
         ),
         (
             "accept a third conflicting item",
@@ -662,7 +704,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "if other not in conflicting[:2]:",
             "if False:",
             REQUIRED,
-            "rude",
+            "violations",
         ),
         (
             "keep the first two conflicting items",
@@ -670,7 +712,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "conflicting = sorted({current, other, *([evidence] if evidence is not None else [])}, key=get_object_id)",
             "conflicting = [current, *([evidence] if evidence is not None else []), other]",
             REQUIRED,
-            "rude",
+            "violations",
         ),
         (
             "keep superseded evidence",
@@ -678,7 +720,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "            tx.gossip_items.delete(get_object_id(other))\n",
             "            pass\n",
             OPTIONAL,
-            "rude",
+            "violations",
         ),
         (
             "never retry deferred items",
@@ -686,7 +728,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "deferred = list(self._deferred.items())",
             "deferred = []",
             REQUIRED,
-            "rude",
+            "violations",
         ),
         (
             "do not limit deferred items",
@@ -694,7 +736,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "if len(self._deferred) > MAX_DEFERRED_ITEMS:",
             "if False:",
             REQUIRED,
-            "rude",
+            "violations",
         ),
         (
             "do not return the newer head to its author",
@@ -702,7 +744,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "return tx.gossip_items.get_by_slot(kind, get_head_slot(self._head_functions.decode_head(data)))",
             "return None",
             OPTIONAL,
-            "rude",
+            "violations",
         ),
         (
             "keep items of a revoked key",
@@ -710,7 +752,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "self.reverify_member(tx, member_id)",
             "pass",
             OPTIONAL,
-            "rude",
+            "violations",
         ),
     ),
     *_in_file(
@@ -729,7 +771,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "cursor = min(request.cursor, latest_seq) if request.store_nonce == nonce else 0",
             "cursor = min(request.cursor, latest_seq)",
             REQUIRED,
-            "rude",
+            "violations",
         ),
         (
             "always report no new items",

@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.simulator import runner
 from tests.mutation.protocol import __main__
 from tests.mutation.protocol.__main__ import run_mutant
 from tests.mutation.protocol.mutants import MUTANTS, Mutant
 from tests.unit.simulator.quick import SHORT_SCENARIOS
+from tests.unit.simulator.violations.scenario import ALL_SCENARIOS
 
 ROOT = Path(__file__).resolve().parents[3]
 SECTIONS = {
@@ -44,7 +44,7 @@ def test_mutants_are_numerous_and_unique() -> None:
 
 
 def test_short_scenarios_exist() -> None:
-    assert {name for name, _ in SHORT_SCENARIOS} <= runner.SCENARIOS.keys()
+    assert {name for name, _ in SHORT_SCENARIOS} <= ALL_SCENARIOS.keys()
 
 
 # Mutation runner
@@ -57,7 +57,7 @@ def make_mutant(name: str, text: str, replacement: str, scenario: str) -> Mutant
 def test_invariant_violation_counts_as_caught() -> None:
     (bug,) = (mutant for mutant in MUTANTS if mutant.name == "accept an older head")
     result = run_mutant(bug)
-    assert (result.status, result.scenario) == ("caught", "rude")
+    assert (result.status, result.scenario) == ("caught", "violations")
     assert "older head" in result.message
 
 

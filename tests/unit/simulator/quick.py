@@ -19,19 +19,20 @@ from coopnode.common.environment import Environment
 from coopnode.simulator import runner
 from coopnode.simulator.parameters import apply_overrides
 from coopnode.simulator.scheduler import LivelockError
+from tests.unit.simulator.violations.scenario import ALL_SCENARIOS
 
 SHORT_SCENARIOS: tuple[tuple[str, dict[str, object]], ...] = (
-    ("random", {"nodes": 30, "items": 20, "warm": 30}),
-    ("rude", {}),
-    ("reconnect", {"nodes": 1_202, "held": 1_200}),
-    ("liars", {"nodes": 40, "items": 10, "warm": 20}),
-    ("crash", {"nodes": 60, "items": 20, "warm": 60}),
-    ("burst", {"nodes": 30, "items": 120, "warm": 30, "bandwidth_mbit": 0.05}),
-    ("nat", {"nodes": 90, "items": 10, "warm": 20, "share": 0.93}),
+    ("random", {"nodes": 30, "items": 20, "warmup_items": 30}),
+    ("violations", {}),
+    ("reconnect", {"nodes": 1_202, "stored_heads": 1_200}),
+    ("byzantine", {"nodes": 40, "items": 10, "warmup_items": 20}),
+    ("crash", {"nodes": 60, "items": 20, "warmup_items": 60}),
+    ("burst", {"nodes": 30, "items": 120, "warmup_items": 30, "bandwidth_mbit": 0.05}),
+    ("nat", {"nodes": 90, "items": 10, "warmup_items": 20, "share": 0.93}),
     ("anti-entropy", {"nodes": 30, "items": 10}),
-    ("churn", {"nodes": 30, "items": 30, "warm": 20}),
-    ("single", {"nodes": 8, "items": 10, "warm": 10}),
-    ("partition", {"nodes": 30, "items": 10, "warm": 20, "minutes": 2.0}),
+    ("churn", {"nodes": 30, "items": 30, "warmup_items": 20}),
+    ("single", {"nodes": 8, "items": 10, "warmup_items": 10}),
+    ("partition", {"nodes": 30, "items": 10, "warmup_items": 20, "minutes": 2.0}),
 )
 NODE_MODULES = frozenset({"node.py", "sync.py", "ingest.py", "dialer.py"})
 """An exception with a frame in one of these modules was raised inside a simulated node."""
@@ -42,7 +43,7 @@ class SimulationFinding:
     """One violation. `raised` is true for an exception and false for a failed invariant."""
 
     scenario: str
-    sentence: str
+    message: str
     raised: bool = False
     inside: bool = True
 
@@ -53,16 +54,18 @@ def iter_findings(first: Sequence[str] = (), seed: int | None = None) -> Iterato
         SHORT_SCENARIOS, key=lambda entry: first.index(entry[0]) if entry[0] in first else len(first)
     ):
         try:
-            parameters = apply_overrides(runner.get_default_parameters(name), {**overrides, "seed": seed})
-            result, _ = runner.run_simulation(parameters, Environment().monotonic_ms)
+            parameters = apply_overrides(
+                runner.get_default_parameters(name, ALL_SCENARIOS), {**overrides, "seed": seed}
+            )
+            result, _ = runner.run_simulation(parameters, Environment().monotonic_ms, ALL_SCENARIOS)
         except LivelockError as error:
             yield SimulationFinding(name, str(error))
             continue
         except Exception as error:
             yield _finding_from_error(name, error)
             continue
-        for sentence in result["verdict"]:
-            yield SimulationFinding(name, sentence)
+        for message in result["violations"]:
+            yield SimulationFinding(name, message)
 
 
 def _finding_from_error(name: str, error: Exception) -> SimulationFinding:
@@ -83,10 +86,10 @@ def main(argv: Sequence[str] | None = None) -> int:
     args = parser.parse_args(argv)
     exit_code = 0
     for finding in iter_findings(args.first, args.seed):
-        print(json.dumps(asdict(finding)) if args.json else f"{finding.scenario}: {finding.sentence}", flush=True)
+        print(json.dumps(asdict(finding)) if args.json else f"{finding.scenario}: {finding.message}", flush=True)
         exit_code = 1
     if args.json:
-        print(json.dumps({"played": [name for name, _ in SHORT_SCENARIOS]}), flush=True)
+        print(json.dumps({"completed": [name for name, _ in SHORT_SCENARIOS]}), flush=True)
     return exit_code
 
 

@@ -31,8 +31,8 @@ class AnyNumber(int):
 
 
 def make_parameters(seed: int, **overrides: Any) -> SimulationParameters:
-    values = {"nodes": 5 + seed % 6, "items": 15, "warm": 6, "minutes": 0.25, "seed": seed, **overrides}
-    return apply_overrides(runner.get_default_parameters("storm"), values)
+    values = {"nodes": 5 + seed % 6, "items": 15, "warmup_items": 6, "minutes": 0.25, "seed": seed, **overrides}
+    return apply_overrides(runner.get_default_parameters("chaos"), values)
 
 
 def get_violations(parameters: SimulationParameters) -> list[str]:
@@ -47,13 +47,13 @@ def test_fault_rates_are_seeded_and_bounded() -> None:
     profiles = [draw_fault_profile(make_parameters(seed, nodes=20)) for seed in range(500)]
     assert profiles[3] == draw_fault_profile(make_parameters(3, nodes=20))
     assert 0.28 < max(profile.loss for profile in profiles) <= 0.3
-    assert 0.45 < max(profile.replay for profile in profiles) <= MAX_DUPLICATE_RATE
-    assert {profile.liars for profile in profiles} == set(range(7)), "up to a third of 20 nodes"
+    assert 0.45 < max(profile.duplicate_rate for profile in profiles) <= MAX_DUPLICATE_RATE
+    assert {profile.byzantine_nodes for profile in profiles} == set(range(7)), "up to a third of 20 nodes"
 
 
 def test_stale_pong_does_not_cause_false_duplicate_report(monkeypatch: pytest.MonkeyPatch) -> None:
     """Regression for seed 36 of `make faults`: a late pong arrived after the node had restarted."""
-    parameters = apply_overrides(runner.get_default_parameters("storm"), {"seed": 36, "nodes": 8, "minutes": 0.5})
+    parameters = apply_overrides(runner.get_default_parameters("chaos"), {"seed": 36, "nodes": 8, "minutes": 0.5})
     assert get_violations(parameters) == []
     monkeypatch.setattr(
         SimulatedConnection, "probe_nonce", property(lambda self: AnyNumber(), lambda self, number: None)
@@ -64,7 +64,7 @@ def test_stale_pong_does_not_cause_false_duplicate_report(monkeypatch: pytest.Mo
 @pytest.mark.parametrize(
     ("owner", "name", "replacement"),
     [
-        (SimulatedSync, "catch_up", lambda self, link: None),
+        (SimulatedSync, "catch_up", lambda self, connection: None),
         (SimulatedNode, "has_future_head", lambda self: False),
     ],
     ids=["catch-up disabled", "fast clock recovery disabled"],
@@ -78,14 +78,14 @@ def test_nodes_diverge_without_recovery_rule(
 
 
 def test_soak_scenario_detects_memory_leak(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Control for the `year` scenario."""
+    """Control for the `soak` scenario."""
     remember = SimulatedWriter._mark_seen
 
     def remember_and_leak(self: SimulatedWriter, item_id: bytes) -> None:
         remember(self, item_id)
-        vars(self._node).setdefault("hoard", []).append(bytes(20_000))
+        vars(self._node).setdefault("leak", []).append(bytes(20_000))
 
     monkeypatch.setattr(SimulatedWriter, "_mark_seen", remember_and_leak)
-    parameters = apply_overrides(runner.get_default_parameters("year"), {"nodes": 8, "weeks": 8, "minutes": 0.2})
+    parameters = apply_overrides(runner.get_default_parameters("soak"), {"nodes": 8, "weeks": 8, "minutes": 0.2})
     (violation,) = get_violations(parameters)
     assert "bytes of memory at the end" in violation

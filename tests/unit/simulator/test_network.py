@@ -182,7 +182,7 @@ def test_partition_buffers_messages_until_healed() -> None:
 
 
 def test_dial_fails_for_unreachable_partitioned_or_down_host() -> None:
-    for error_message in ("hidden", "cut", "away", "refused"):
+    for error_message in ("hidden", "cut", "away", "rejected"):
         net, (first, second, _) = make_network()
         failed: list[tuple[int, int]] = []
         match error_message:
@@ -190,12 +190,12 @@ def test_dial_fails_for_unreachable_partitioned_or_down_host() -> None:
                 net.reachable[1] = False
             case "cut":
                 net.partition([0, 1, 0])
-            case "away" | "refused":
-                second.is_up, second.refuses_connections = False, error_message == "refused"
+            case "away" | "rejected":
+                second.is_up, second.refuses_connections = False, error_message == "rejected"
         net.dial(first, 1, lambda number: failed.append((number, net.scheduler.now_us)))  # noqa: B023 - (called within this iteration)
         net.scheduler.run_until(20 * SECOND)
         assert [number for number, _ in failed] == [1], error_message
-        assert (failed[0][1] < SECOND) == (error_message == "refused"), "only a reachable host refuses quickly"
+        assert (failed[0][1] < SECOND) == (error_message == "rejected"), "only a reachable host refuses quickly"
         assert not first.endpoints
         assert net.dials_to_unreachable == int(error_message == "hidden")
 
@@ -214,7 +214,7 @@ def test_one_way_partition_blocks_one_direction() -> None:
     net, (first, second, _) = make_network()
     endpoint = connect(net, first, second)
     net.partition([0, 1, 1], one_way=True)
-    net.send(endpoint, [b"held"])
+    net.send(endpoint, [b"stored_heads"])
     net.send(second.endpoints[-1], [b"heard"])
     failed: list[int] = []
     net.dial(second, first.number, failed.append)
@@ -223,7 +223,7 @@ def test_one_way_partition_blocks_one_direction() -> None:
     assert failed == [first.number], "dialing needs both directions"
     net.heal()
     net.scheduler.run_until(net.scheduler.now_us + 20 * SECOND)
-    assert second.payloads == [b"held"]
+    assert second.payloads == [b"stored_heads"]
 
 
 def test_broadcasts_may_be_duplicated_but_requests_never() -> None:

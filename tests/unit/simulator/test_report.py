@@ -23,7 +23,7 @@ SVG = "{http://www.w3.org/2000/svg}"
 
 @pytest.fixture(scope="module")
 def cost_run() -> tuple[dict[str, Any], SimulatedCluster]:
-    overrides: dict[str, object] = {"nodes": 20, "items": 5, "warm": 10, "minutes": 1.0}
+    overrides: dict[str, object] = {"nodes": 20, "items": 5, "warmup_items": 10, "minutes": 1.0}
     return runner.run_simulation(
         apply_overrides(runner.get_default_parameters("cost"), overrides), Environment().monotonic_ms
     )
@@ -31,9 +31,9 @@ def cost_run() -> tuple[dict[str, Any], SimulatedCluster]:
 
 @pytest.fixture(scope="module")
 def byzantine_result() -> dict[str, Any]:
-    overrides: dict[str, object] = {"nodes": 20, "items": 5, "warm": 10}
+    overrides: dict[str, object] = {"nodes": 20, "items": 5, "warmup_items": 10}
     return runner.run_simulation(
-        apply_overrides(runner.get_default_parameters("liars"), overrides), Environment().monotonic_ms
+        apply_overrides(runner.get_default_parameters("byzantine"), overrides), Environment().monotonic_ms
     )[0]
 
 
@@ -55,7 +55,7 @@ def test_chart_is_svg_with_one_line_per_series(cost_run: tuple[dict[str, Any], S
     assert title.text == "cost: 20 nodes, seed 7"
     lines = chart.findall(SVG + "polyline")
     names = {text.text for text in chart.findall(SVG + "text")}
-    assert {"all items", "slowest item", "put", "control", "anti-entropy", "ping", "session"} <= names
+    assert {"all items", "slowest item", "push", "control", "anti-entropy", "ping", "session"} <= names
     assert len(lines) == 7
     for line in lines:
         points = [tuple(map(float, pair.split(","))) for pair in line.attrib["points"].split()]
@@ -67,20 +67,20 @@ VIOLATIONS: list[tuple[str, object, str]] = [
     ("health.frontiers", 2, "2 different sets"),
     ("health.forged_accepted", 3, "3 forged items"),
     ("health.older_accepted", 1, "older head"),
-    ("health.own_untold", 1, "not pushed to all peers"),
-    ("health.twins", 1, "falsely reported as duplicates"),
-    ("health.faults", {"unsolicited": 2}, "2 for unasked"),
+    ("health.own_items_not_pushed", 1, "not pushed to all peers"),
+    ("health.duplicate_node_reports", 1, "falsely reported as duplicates"),
+    ("health.faults", {"unsolicited": 2}, "2 for unsolicited"),
     ("health.longest_queue", 20_001, "A queue grew"),
-    ("health.max_parked", 2_001, "deferred 2001"),
-    ("links.most", 60, "has 60 connections"),
-    ("links.fewest", 0, "only 0 connections"),
+    ("health.max_deferred", 2_001, "deferred 2001"),
+    ("connections.max", 60, "has 60 connections"),
+    ("connections.min", 0, "only 0 connections"),
     ("broadcast.missed", 4, "deliveries are missing"),
     ("broadcast.last_hop", 200, "200 hops"),
-    ("scenario_figures.evidence_missing", 1, "Evidence of equivocation is missing"),
-    ("scenario_figures.all_delivered_while_they_lied", False, "while the Byzantine nodes were active"),
-    ("scenario_figures.calls_to_hidden", 1, "Unreachable nodes were dialed"),
-    ("scenario_figures.recovered_ms", 15_001, "recovered after 15001 ms"),
-    ("scenario_figures.equal_after_s", None, "Convergence took None s"),
+    ("scenario_metrics.evidence_missing", 1, "Evidence of equivocation is missing"),
+    ("scenario_metrics.delivered_under_attack", False, "while the Byzantine nodes were active"),
+    ("scenario_metrics.dials_to_unreachable", 1, "Unreachable nodes were dialed"),
+    ("scenario_metrics.recovered_ms", 15_001, "recovered after 15001 ms"),
+    ("scenario_metrics.convergence_s", None, "Convergence took None s"),
 ]
 
 
@@ -90,23 +90,23 @@ def test_each_invariant_violation_is_reported(
 ) -> None:
     assert check_invariants(byzantine_result) == []
     broken = copy.deepcopy(byzantine_result)
-    broken["bounds"] |= {"recovered_ms": 15_000, "equal_after_s": 180, "last_hop": 40}
+    broken["bounds"] |= {"recovered_ms": 15_000, "convergence_s": 180, "last_hop": 40}
     part, name = path.split(".")
     broken[part][name] = value
-    (sentence,) = check_invariants(broken)
-    assert message in sentence
+    (violation,) = check_invariants(broken)
+    assert message in violation
 
 
 # Command line
 
-SMALL_RUN_ARGS = ("--nodes", "20", "--items", "4", "--warm", "4")
+SMALL_RUN_ARGS = ("--nodes", "20", "--items", "4", "--warmup-items", "4")
 
 
 def test_command_prints_json_and_writes_chart(tmp_path: Path) -> None:
     member = NodeCli(tmp_path)
     chart = tmp_path / "chart.svg"
     result = member.run_json("simulate", "--scenario", "many", *SMALL_RUN_ARGS, "--chart", str(chart))
-    assert (result["scenario"], result["nodes"], result["verdict"]) == ("many", 20, [])
+    assert (result["scenario"], result["nodes"], result["violations"]) == ("many", 20, [])
     assert result["machine"]["peak_memory_mb"] > 10
     assert ElementTree.parse(chart).getroot().tag == SVG + "svg"
     assert not member.home.exists(), "the simulator needs no data directory"

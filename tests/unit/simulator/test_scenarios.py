@@ -17,6 +17,7 @@ from coopnode.simulator import runner
 from coopnode.simulator.cluster import SimulatedCluster
 from coopnode.simulator.parameters import InvalidSimulationError, apply_overrides
 from coopnode.simulator.scenarios.byzantine import BYZANTINE_KINDS
+from tests.unit.simulator.violations.scenario import ALL_SCENARIOS
 
 Result = dict[str, Any]
 
@@ -24,37 +25,39 @@ Result = dict[str, Any]
 @cache
 def run_scenario(scenario: str, **overrides: object) -> tuple[Result, SimulatedCluster]:
     return runner.run_simulation(
-        apply_overrides(runner.get_default_parameters(scenario), overrides), Environment().monotonic_ms
+        apply_overrides(runner.get_default_parameters(scenario, ALL_SCENARIOS), overrides),
+        Environment().monotonic_ms,
+        ALL_SCENARIOS,
     )
 
 
 def run_and_check(scenario: str, **overrides: object) -> Result:
     result = run_scenario(scenario, **overrides)[0]
-    assert result["verdict"] == []
+    assert result["violations"] == []
     return result
 
 
 SMALL_OVERRIDES: dict[str, dict[str, object]] = {
     "single": {"nodes": 30, "items": 10},
-    "many": {"nodes": 30, "items": 20, "warm": 30},
-    "burst": {"nodes": 30, "items": 20, "warm": 30},
-    "random": {"nodes": 30, "items": 20, "warm": 30},
-    "crash": {"nodes": 40, "items": 10, "warm": 30},
-    "partition": {"nodes": 30, "items": 10, "warm": 20, "minutes": 2.0},
-    "churn": {"nodes": 30, "items": 30, "warm": 20},
-    "nat": {"nodes": 30, "items": 10, "warm": 30},
-    "liars": {"nodes": 40, "items": 10, "warm": 20},
-    "storm": {"nodes": 8, "items": 10, "warm": 8, "minutes": 0.3},
-    "year": {"nodes": 8, "weeks": 8, "minutes": 0.2},
-    "rude": {},
+    "many": {"nodes": 30, "items": 20, "warmup_items": 30},
+    "burst": {"nodes": 30, "items": 20, "warmup_items": 30},
+    "random": {"nodes": 30, "items": 20, "warmup_items": 30},
+    "crash": {"nodes": 40, "items": 10, "warmup_items": 30},
+    "partition": {"nodes": 30, "items": 10, "warmup_items": 20, "minutes": 2.0},
+    "churn": {"nodes": 30, "items": 30, "warmup_items": 20},
+    "nat": {"nodes": 30, "items": 10, "warmup_items": 30},
+    "byzantine": {"nodes": 40, "items": 10, "warmup_items": 20},
+    "chaos": {"nodes": 8, "items": 10, "warmup_items": 8, "minutes": 0.3},
+    "soak": {"nodes": 8, "weeks": 8, "minutes": 0.2},
+    "violations": {},
     "anti-entropy": {"nodes": 30, "items": 10},
-    "reconnect": {"nodes": 202, "held": 200},
-    "cost": {"nodes": 30, "members": 500, "minutes": 2.0, "warm": 30},
+    "reconnect": {"nodes": 202, "stored_heads": 200},
+    "cost": {"nodes": 30, "members": 500, "minutes": 2.0, "warmup_items": 30},
 }
 
 
 def test_every_scenario_is_covered() -> None:
-    assert SMALL_OVERRIDES.keys() == runner.SCENARIOS.keys()
+    assert SMALL_OVERRIDES.keys() == ALL_SCENARIOS.keys()
 
 
 @pytest.mark.parametrize("scenario", SMALL_OVERRIDES)
@@ -83,14 +86,14 @@ def run_in_subprocess(hash_seed: str, *args: str) -> Result:
     return result
 
 
-@pytest.mark.parametrize("scenario", ["random", "liars", "churn"])
+@pytest.mark.parametrize("scenario", ["random", "byzantine", "churn"])
 def test_same_seed_gives_same_run_for_any_hash_seed(scenario: str) -> None:
-    args = ("--scenario", scenario, "--nodes", "25", "--items", "8", "--warm", "8", "--seed", "5")
+    args = ("--scenario", scenario, "--nodes", "25", "--items", "8", "--warmup-items", "8", "--seed", "5")
     assert run_in_subprocess("1", *args) == run_in_subprocess("2", *args)
 
 
 def test_different_seed_gives_different_run() -> None:
-    traces = {run_scenario("random", nodes=20, items=5, warm=5, seed=seed)[0]["trace"] for seed in (1, 2)}
+    traces = {run_scenario("random", nodes=20, items=5, warmup_items=5, seed=seed)[0]["trace"] for seed in (1, 2)}
     assert len(traces) == 2
 
 
@@ -99,9 +102,9 @@ def test_different_seed_gives_different_run() -> None:
 
 def test_broken_tree_is_not_repaired_without_lazy_push() -> None:
     """Control: nodes behind a crashed node receive nothing until anti-entropy runs."""
-    overrides = {**SMALL_OVERRIDES["crash"], "nodes": 60, "warm": 60}
+    overrides = {**SMALL_OVERRIDES["crash"], "nodes": 60, "warmup_items": 60}
     repaired, unrepaired = run_and_check("crash", **overrides), run_scenario("crash", **overrides, lazy=False)[0]
-    assert unrepaired["verdict"]
+    assert unrepaired["violations"]
     late = unrepaired["broadcast"]["delay_ms"]["p99"]
     assert late > 3 * repaired["broadcast"]["delay_ms"]["p99"]
 
@@ -112,31 +115,31 @@ def test_heavy_loss_only_adds_latency() -> None:
     assert lossy["network"]["lost_packets"] > 100
     assert lossy["broadcast"]["missed"] == 0
     assert lossy["health"]["frontiers"] == 1
-    assert lossy["broadcast"]["to_all_ms"]["p50"] > lossless["broadcast"]["to_all_ms"]["p50"]
+    assert lossy["broadcast"]["full_delivery_ms"]["p50"] > lossless["broadcast"]["full_delivery_ms"]["p50"]
 
 
 @pytest.mark.parametrize("share", [0.3, 0.8])
 def test_survivors_recover_quickly_after_crash(share: float) -> None:
     result = run_and_check("crash", **SMALL_OVERRIDES["crash"], share=share)
-    metrics = result["scenario_figures"]
+    metrics = result["scenario_metrics"]
     assert metrics["crashed"] == int(40 * share)
     assert metrics["recovered_ms"] <= 15_000
 
 
 def test_healed_partition_exchanges_missing_items() -> None:
-    metrics = run_and_check("partition", **SMALL_OVERRIDES["partition"])["scenario_figures"]
-    assert metrics["words_that_one_side_had_alone"] == 10, "nothing crossed the partition"
-    assert metrics["lacked_bytes_all_nodes"] == 15 * metrics["lacked_bytes_once"]
-    assert metrics["crossed_bytes"] >= metrics["lacked_bytes_once"]
-    assert 0 < metrics["equal_after_s"] <= 180
+    metrics = run_and_check("partition", **SMALL_OVERRIDES["partition"])["scenario_metrics"]
+    assert metrics["one_sided_items"] == 10, "nothing crossed the partition"
+    assert metrics["missing_bytes_total"] == 15 * metrics["missing_bytes_unique"]
+    assert metrics["crossed_bytes"] >= metrics["missing_bytes_unique"]
+    assert 0 < metrics["convergence_s"] <= 180
 
 
 def test_nodes_behind_nat_send_and_receive() -> None:
     result, cluster = run_scenario("nat", **SMALL_OVERRIDES["nat"])
-    metrics = result["scenario_figures"]
-    assert metrics["hidden"] == 15
-    assert metrics["words_from_hidden"] == 5
-    assert metrics["calls_to_hidden"] == 0
+    metrics = result["scenario_metrics"]
+    assert metrics["unreachable_nodes"] == 15
+    assert metrics["items_from_unreachable"] == 5
+    assert metrics["dials_to_unreachable"] == 0
     for node in cluster.nodes:
         if not cluster.network.reachable[node.number]:
             assert all(connection.is_outbound for connection in node.connections), "it has no inbound connections"
@@ -144,13 +147,13 @@ def test_nodes_behind_nat_send_and_receive() -> None:
 
 def test_anti_entropy_converges_without_broadcast() -> None:
     result = run_and_check("anti-entropy", **SMALL_OVERRIDES["anti-entropy"])
-    assert result["broadcast"]["brought_by_anti_entropy"] > 0
+    assert result["broadcast"]["anti_entropy_deliveries"] > 0
     assert "HaveMessage" not in result["traffic"]["kinds"]
-    assert result["scenario_figures"]["rounds_of_30_s"] > 0.2
+    assert result["scenario_metrics"]["rounds_of_30_s"] > 0.2
 
 
 def test_reconnect_cost_depends_on_changes() -> None:
-    metrics = run_and_check("reconnect", **SMALL_OVERRIDES["reconnect"])["scenario_figures"]
+    metrics = run_and_check("reconnect", **SMALL_OVERRIDES["reconnect"])["scenario_metrics"]
     assert metrics["no_change"]["bytes_after_handshake"] <= 250
     assert metrics["changes"]["kinds"]["ChangesResponse"] > 100 * 200
     assert "ReconcileRequest" not in metrics["changes"]["kinds"]
@@ -171,26 +174,28 @@ def test_queue_holds_one_item_per_member_on_slow_connection() -> None:
 
 
 def test_reachable_nodes_keep_capacity_when_most_are_behind_nat() -> None:
-    result = run_and_check("nat", nodes=60, share=0.9, items=10, warm=20)
-    assert 30 < result["links"]["most"] <= 45
+    result = run_and_check("nat", nodes=60, share=0.9, items=10, warmup_items=20)
+    assert 30 < result["connections"]["max"] <= 45
 
 
 # Protocol violations
 
 
 def test_unenforced_rule_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Control for the `rude` scenario."""
+    """Control for the `violations` scenario."""
     monkeypatch.setattr(head, "check_not_future", lambda head, now_ms: None)
-    violations = runner.run_simulation(runner.get_default_parameters("rude"), Environment().monotonic_ms)[0]["verdict"]
+    violations = runner.run_simulation(
+        runner.get_default_parameters("violations", ALL_SCENARIOS), Environment().monotonic_ms, ALL_SCENARIOS
+    )[0]["violations"]
     assert violations == ["A future-dated head must be deferred."]
 
 
 def test_every_rule_is_exercised_for_any_seed() -> None:
-    tried = {run_scenario("rude", seed=seed)[0]["scenario_figures"]["rules_tried"] for seed in (1, 2, 3)}
+    tried = {run_scenario("violations", seed=seed)[0]["scenario_metrics"]["check_count"] for seed in (1, 2, 3)}
     assert len(tried) == 1
     assert tried.pop() > 100
     for seed in (1, 2, 3):
-        assert run_and_check("rude", seed=seed)["scenario_figures"]["rules_broken"] == []
+        assert run_and_check("violations", seed=seed)["scenario_metrics"]["failed_checks"] == []
 
 
 # Byzantine nodes
@@ -198,16 +203,16 @@ def test_every_rule_is_exercised_for_any_seed() -> None:
 
 @pytest.mark.parametrize("kind", BYZANTINE_KINDS)
 def test_byzantine_nodes_cannot_forge_or_suppress_items(kind: str) -> None:
-    result = run_and_check("liars", nodes=30, items=10, warm=20, kinds=kind)
-    metrics = result["scenario_figures"]
-    assert metrics["liars"] == {kind: 6}
-    assert metrics["all_delivered_while_they_lied"]
+    result = run_and_check("byzantine", nodes=30, items=10, warmup_items=20, kinds=kind)
+    metrics = result["scenario_metrics"]
+    assert metrics["byzantine_nodes"] == {kind: 6}
+    assert metrics["delivered_under_attack"]
     assert metrics["forged_accepted"] == 0
     match kind:
         case "forge":
             assert metrics["forged"] > 0
-            assert metrics["links_dropped"] > 0
-            assert result["health"]["refused"]["bad_signature"] > 0
+            assert metrics["banned_connections"] > 0
+            assert result["health"]["rejected"]["bad_signature"] > 0
         case "equivocate":
             assert metrics["equivocations"] == 6
             assert metrics["evidence_missing"] == 0
@@ -224,9 +229,9 @@ def test_byzantine_nodes_cannot_forge_or_suppress_items(kind: str) -> None:
         ("random", {"nodes": 1}, "'nodes' must be between 2 and"),
         ("random", {"loss": 0.9}, "'loss' must be between 0 and 0.5"),
         ("random", {"latency_ms": -1.0}, "'latency ms' must be"),
-        ("liars", {"kinds": "forge,gossip"}, "Unknown Byzantine node kind 'gossip'"),
-        ("reconnect", {"nodes": 10, "held": 20}, "requires 22 nodes"),
-        ("rude", {"nodes": 20}, "a full mesh of exactly 12 nodes"),
+        ("byzantine", {"kinds": "forge,gossip"}, "Unknown Byzantine node kind 'gossip'"),
+        ("reconnect", {"nodes": 10, "stored_heads": 20}, "requires 22 nodes"),
+        ("violations", {"nodes": 20}, "a full mesh of exactly 12 nodes"),
         ("nonsense", {}, "Unknown scenario 'nonsense'"),
     ],
 )

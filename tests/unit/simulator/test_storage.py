@@ -24,9 +24,9 @@ def make_member_id(number: int) -> bytes:
     return make_item_id(number)[:20]
 
 
-def run_all_queries(tables: Any, number: int) -> list[Any]:
+def run_all_queries(tx: Any, number: int) -> list[Any]:
     """Return the results of every query about item `number`."""
-    items = tables.gossip_items
+    items = tx.gossip_items
     head_slot = make_member_id(number % 7) + b"\0"
     return [
         items.get_by_slot(ItemKind.HEAD, head_slot),
@@ -47,41 +47,41 @@ def run_all_queries(tables: Any, number: int) -> list[Any]:
         items.get_frontier(),
         items.list_ids(),
         sorted(items.list_evidence()),
-        tables.peers.get_cursor(make_member_id(number)),
-        tables.peers.count_items_since_cursor(make_member_id(number)),
-        tables.meta.get("store_nonce"),
-        tables.meta.get_int("parked"),
-        tables.meta.get_rejection_counts(),
-        tables.blocks.list_after(0, 10),
+        tx.peers.get_cursor(make_member_id(number)),
+        tx.peers.count_items_since_cursor(make_member_id(number)),
+        tx.meta.get("store_nonce"),
+        tx.meta.get_int("parked"),
+        tx.meta.get_rejection_counts(),
+        tx.blocks.list_after(0, 10),
     ]
 
 
-def apply_random_write(tables: Any, random: Random) -> None:
+def apply_random_write(tx: Any, random: Random) -> None:
     """Apply one write, chosen deterministically by `random`."""
     number = random.randrange(10, 60)
     slot = make_member_id(number % 7) + b"\0"
     data = b"data %d" % number
     match random.randrange(8):
         case 0 | 1 | 2:
-            tables.gossip_items.save(ItemKind.HEAD, slot, make_item_id(number), make_member_id(number % 7), data, 5)
+            tx.gossip_items.save(ItemKind.HEAD, slot, make_item_id(number), make_member_id(number % 7), data, 5)
         case 3:
             topic = random.choice((None, b"topic"))
-            tables.gossip_items.save(
+            tx.gossip_items.save(
                 ItemKind.STATEMENT, slot, make_item_id(100 + number), make_member_id(number % 7), data, 5, topic
             )
         case 4:
-            tables.gossip_items.delete(make_item_id(number))
+            tx.gossip_items.delete(make_item_id(number))
         case 5:
-            tables.gossip_items.add_evidence(slot, (data, b"other"), 5)
+            tx.gossip_items.add_evidence(slot, (data, b"other"), 5)
             evidence = b"evidence/" + slot
-            tables.gossip_items.save(
+            tx.gossip_items.save(
                 ItemKind.HEAD, evidence, make_item_id(200 + number), make_member_id(number % 7), b"other", 5
             )
         case 6:
-            tables.peers.set_cursor(make_member_id(number), NONCE, number)
+            tx.peers.set_cursor(make_member_id(number), NONCE, number)
         case 7:
-            tables.meta.set_int("parked", number)
-            tables.meta.record_rejection("stale", "detail", 5)
+            tx.meta.set_int("parked", number)
+            tx.meta.record_rejection("stale", "detail", 5)
 
 
 @pytest.fixture
@@ -97,16 +97,16 @@ def test_memory_storage_matches_database(disk: Database, seed: int) -> None:
     ]
     memory: MemoryTransaction = create_memory_storage(SharedItems(rows), NONCE, {})
 
-    def fill(tables: Transaction) -> None:
-        tables.meta.set("store_nonce", NONCE)
+    def fill(tx: Transaction) -> None:
+        tx.meta.set("store_nonce", NONCE)
         for kind, slot, data, author in rows:
-            tables.gossip_items.save(kind, slot, slot, author, data, 0)
+            tx.gossip_items.save(kind, slot, slot, author, data, 0)
 
     disk.write(fill)
     random = Random(seed)
     for _ in range(120):
         state = random.getstate()
-        disk.write(lambda tables: apply_random_write(tables, random))
+        disk.write(lambda tx: apply_random_write(tx, random))
         random.setstate(state)
         apply_random_write(memory, random)
         number = random.randrange(60)
@@ -130,7 +130,7 @@ def test_cached_frontier_tracks_changes_per_store() -> None:
 
 
 def test_initial_cursors_can_be_cleared() -> None:
-    tables = create_memory_storage(SharedItems([]), NONCE, {make_member_id(1): (NONCE, 3)})
-    assert tables.peers.get_cursor(make_member_id(1)) == (NONCE, 3)
-    tables.peers.clear_cursors()
-    assert tables.peers.get_cursor(make_member_id(1)) is None
+    tx = create_memory_storage(SharedItems([]), NONCE, {make_member_id(1): (NONCE, 3)})
+    assert tx.peers.get_cursor(make_member_id(1)) == (NONCE, 3)
+    tx.peers.clear_cursors()
+    assert tx.peers.get_cursor(make_member_id(1)) is None

@@ -1,6 +1,6 @@
 """Session-level protocol violations: handshake, message order, requests, pings and Plumtree.
 
-Each check attacks one rule of protocol/spec/gossip.md. The `violations` module runs them.
+Each check attacks one rule of protocol/spec/gossip.md. The `harness` module runs them.
 """
 
 from __future__ import annotations
@@ -41,8 +41,8 @@ from coopnode.protocol.p2p.messages import (
     StatusMessage,
     WireMessage,
 )
-from coopnode.simulator.adversary import AdversaryPeer
-from coopnode.simulator.scenarios.violations import ViolationHarness
+from tests.unit.simulator.violations.adversary import AdversaryPeer
+from tests.unit.simulator.violations.harness import ViolationHarness
 
 # Handshake
 
@@ -253,7 +253,7 @@ def check_lazy_push(harness: ViolationHarness) -> None:
     harness.run_for(1)
     start_index = len(adversary.received)
     publisher = harness.other_nodes[0]
-    head = harness.cluster.coop.cache.decode_head(publisher.publish(b"told by name"))
+    head = harness.cluster.coop.cache.decode_head(publisher.publish(b"announced by ID"))
     harness.run_for(LAZY_PUSH_DELAY_MS / 1_000 + 0.8)  # before any other traffic on this connection
     puts = [
         data
@@ -267,12 +267,12 @@ def check_lazy_push(harness: ViolationHarness) -> None:
     short_id = head.head_id[:SHORT_ID_BYTES]
     harness.expect(head.signed.to_bytes() not in puts, "After Prune, other members' items must not be pushed.")
     harness.expect(short_id in announced_ids, "After Prune, other members' items must be announced promptly.")
-    own_head = harness.target.publish(b"my own word")
+    own_head = harness.target.publish(b"own item")
     harness.run_for(1)
     harness.expect(
         adversary.was_pushed(own_head, start_index), "A node's own items must be pushed on every connection."
     )
-    later = publisher.publish(b"the later word")
+    later = publisher.publish(b"later item")
     harness.run_for(3)
     adversary.send_messages(GraftMessage(short_id))
     harness.run_for(1)
@@ -294,7 +294,7 @@ def check_eager_promotion(harness: ViolationHarness) -> None:
     adversary.send_messages(PushMessage([head.signed.to_bytes()], [], []))
     harness.run_for(1)
     start_index = len(adversary.received)
-    data = harness.other_nodes[0].publish(b"told whole again")
+    data = harness.other_nodes[0].publish(b"pushed in full again")
     harness.run_for(2)
     harness.expect(
         adversary.was_pushed(data, start_index), "A peer that delivered a new item must receive pushes again."
@@ -352,7 +352,7 @@ def check_request_responses(harness: ViolationHarness) -> None:
     """A cursor of another store generation is ignored, and exactly the requested items are returned."""
     adversary = harness.connect_as_member()
     adversary.is_muted = True  # these requests bypass the adversary's session
-    tx = harness.target.tables
+    tx = harness.target.tx
     total, nonce = tx.gossip_items.count(), tx.meta.get("store_nonce") or bytes(8)
     last = tx.gossip_items.get_last_seq()
     cases = ((nonce, 0, total), (bytes(8), last, total), (nonce, last, 0))
@@ -379,7 +379,7 @@ def check_status_has_own_head(harness: ViolationHarness) -> None:
     """A reconnecting member receives its own latest head in the status."""
     member = harness.next_member()
     adversary = harness.connect_as_member(member)
-    head = harness.sign_head(member, harness.get_current_rev(), "my last word")
+    head = harness.sign_head(member, harness.get_current_rev(), "last item")
     adversary.send_messages(PushMessage([head.signed.to_bytes()], [], []))
     harness.run_for(1)
     harness.disconnect(adversary)
@@ -422,7 +422,7 @@ def check_changes_pagination(harness: ViolationHarness) -> None:
     adversary.send_messages(PushMessage([], invitations[:MAX_ITEMS], []), PushMessage([], invitations[MAX_ITEMS:], []))
     harness.run_for(5)
     adversary.is_muted = True
-    nonce = harness.target.tables.meta.get("store_nonce") or bytes(8)
+    nonce = harness.target.tx.meta.get("store_nonce") or bytes(8)
     cursor, received = 0, list[bytes]()
     for request in (1, 2, 3):
         adversary.send_messages(ChangesRequest(request, nonce, cursor, bytes(32)))
@@ -430,7 +430,7 @@ def check_changes_pagination(harness: ViolationHarness) -> None:
         for response in (message for message in adversary.get_received(ChangesResponse) if message.request == request):
             cursor = response.cursor
             received += [*response.heads, *response.statements, *response.identities]
-    stored_count = harness.target.tables.gossip_items.count()
+    stored_count = harness.target.tx.gossip_items.count()
     harness.expect(
         stored_count > MAX_ITEMS and len(received) == len(set(received)) == stored_count,
         "Pagination must deliver every item exactly once.",
@@ -449,7 +449,7 @@ def check_unrequested_items(harness: ViolationHarness) -> None:
             adversary.is_muted = True
             adversary.send_messages(
                 reconciliation.build_reconcile_response(
-                    [*harness.target.tables.gossip_items.list_ids(), missing_id], message, bytes(8), 0
+                    [*harness.target.tx.gossip_items.list_ids(), missing_id], message, bytes(8), 0
                 )
             )
         elif isinstance(message, ItemsRequest):
@@ -469,12 +469,12 @@ def check_unrequested_items(harness: ViolationHarness) -> None:
 
 def check_reconcile_sends_missing(harness: ViolationHarness) -> None:
     """After reconciliation, the initiator sends the items that the peer lacks."""
-    stored = harness.target.tables.gossip_items.list_by_kind(ItemKind.HEAD)[0]
+    stored = harness.target.tx.gossip_items.list_by_kind(ItemKind.HEAD)[0]
 
     def respond(adversary: AdversaryPeer, message: WireMessage) -> None:
         if isinstance(message, ReconcileRequest):
             adversary.is_muted = True
-            ids = [item_id for item_id in harness.target.tables.gossip_items.list_ids() if item_id != stored.item_id]
+            ids = [item_id for item_id in harness.target.tx.gossip_items.list_ids() if item_id != stored.item_id]
             adversary.send_messages(reconciliation.build_reconcile_response(ids, message, bytes(8), 0))
 
     member = harness.next_member()

@@ -1,6 +1,6 @@
 """Item-level protocol violations: invalid heads, statements and identity statements.
 
-The rules are in protocol/spec/identity.md, catalog.md and gossip.md. The `violations` module runs the checks.
+The rules are in protocol/spec/identity.md, catalog.md and gossip.md. The `harness` module runs the checks.
 """
 
 from __future__ import annotations
@@ -16,9 +16,9 @@ from coopnode.protocol.governance.statements import CONTACT, SignedStatement
 from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.protocol.p2p.messages import PushMessage
-from coopnode.simulator.adversary import AdversaryPeer
 from coopnode.simulator.coop import SimulatedMember
-from coopnode.simulator.scenarios.violations import ViolationHarness
+from tests.unit.simulator.violations.adversary import AdversaryPeer
+from tests.unit.simulator.violations.harness import ViolationHarness
 
 
 def push_heads(harness: ViolationHarness, adversary: AdversaryPeer, *new_heads: SignedHead) -> None:
@@ -120,7 +120,7 @@ def check_equivocation(harness: ViolationHarness) -> None:
     adversary = harness.connect_as_member(member)
     rev = harness.get_current_rev()
     conflicting = sorted(
-        (harness.sign_head(member, rev, f"word {number}") for number in range(5)), key=lambda entry: entry.head_id
+        (harness.sign_head(member, rev, f"item {number}") for number in range(5)), key=lambda entry: entry.head_id
     )
     for index in (3, 2, 4, 0, 1):
         push_heads(harness, adversary, conflicting[index])
@@ -129,7 +129,7 @@ def check_equivocation(harness: ViolationHarness) -> None:
         stored = [harness.get_slot_item(node, ItemKind.HEAD, entry) for entry in (slot, get_evidence_slot(slot))]
         expected = [entry.signed.to_bytes() for entry in conflicting[:2]]
         harness.expect(stored == expected, "Of conflicting heads, the two with the lowest IDs must be kept.")
-        pairs = [set(pair) for pair in node.tables.gossip_items.list_evidence()]
+        pairs = [set(pair) for pair in node.tx.gossip_items.list_evidence()]
         harness.expect(
             any(set(expected) >= pair or pair & set(expected) for pair in pairs),
             "Evidence of equivocation must be kept.",
@@ -141,7 +141,7 @@ def check_equivocation(harness: ViolationHarness) -> None:
         remaining = harness.get_slot_item(node, ItemKind.HEAD, get_evidence_slot(slot))
         harness.expect(remaining is None, "The second conflicting head must be removed after a later head arrives.")
         harness.expect(
-            bool(node.tables.gossip_items.list_evidence()),
+            bool(node.tx.gossip_items.list_evidence()),
             "Evidence of equivocation must be kept after a later head arrives.",
         )
     harness.disconnect(adversary)
@@ -204,7 +204,7 @@ def check_statements(harness: ViolationHarness) -> None:
     pair = {second.signed.to_bytes(), conflicting.signed.to_bytes()}
     for node in nodes:
         harness.expect(
-            pair in map(set, node.tables.gossip_items.list_evidence()),
+            pair in map(set, node.tx.gossip_items.list_evidence()),
             "Conflicting statements must be kept as evidence.",
         )
     harness.disconnect(adversary)

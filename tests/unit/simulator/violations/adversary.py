@@ -36,7 +36,7 @@ class AdversaryPeer:
         self.received: list[tuple[int, WireMessage]] = []
         """All received messages, with their arrival time in microseconds."""
         self.sent: list[bytes] = []
-        self.on_message: Callable[[AdversaryPeer, WireMessage], None] = lambda _guest, _message: None
+        self.on_message: Callable[[AdversaryPeer, WireMessage], None] = lambda _adversary, _message: None
         self.is_disconnected = False
         self._network = network
         self._status = status

@@ -19,12 +19,12 @@ from coopnode.protocol.p2p.items import ItemKind
 from coopnode.protocol.p2p.messages import StatusMessage, WireMessage
 from coopnode.protocol.p2p.session import LocalPeer, PeerSession, SessionRole
 from coopnode.simulator import metrics
-from coopnode.simulator.adversary import AdversaryPeer
 from coopnode.simulator.cluster import NodeFactory, SimulatedCluster
 from coopnode.simulator.coop import START_TIME_MS, SimulatedMember
 from coopnode.simulator.metrics import SimulationMetrics
 from coopnode.simulator.node import SimulatedNode
 from coopnode.simulator.parameters import InvalidSimulationError, SimulationParameters
+from tests.unit.simulator.violations.adversary import AdversaryPeer
 
 HONEST_NODES = 4
 ADVERSARY_MEMBERS = 8
@@ -90,7 +90,7 @@ class ViolationHarness:
 
     def has_head(self, node: SimulatedNode, head: SignedHead) -> bool:
         """Return whether a node stores exactly this head."""
-        return node.tables.gossip_items.contains(head.head_id)
+        return node.tx.gossip_items.contains(head.head_id)
 
     def all_have_head(self, head: SignedHead) -> bool:
         """Return whether all honest nodes store the head."""
@@ -103,11 +103,11 @@ class ViolationHarness:
     def create_outsider(self, number: int) -> SimulatedMember:
         """Return a non-member whose key matches no identity."""
         identity = self.cluster.coop.create_outsider_identity(b"%d" % number)
-        return SimulatedMember(0, self.cluster.coop.derive_bytes("stranger's key"), identity, bytes(8))
+        return SimulatedMember(0, self.cluster.coop.derive_bytes("outsider key"), identity, bytes(8))
 
     def build_local_peer(self, member: SimulatedMember, **overrides: object) -> LocalPeer:
         """Return the session credentials of *member*, with some fields overridden."""
-        instance = self.cluster.coop.derive_bytes("guest", self.member_index, self.expectation_count)[:8]
+        instance = self.cluster.coop.derive_bytes("adversary", self.member_index, self.expectation_count)[:8]
         valid = LocalPeer(self.cluster.coop.coop_id, member.identity, member.seed, instance)
         return replace(valid, **overrides)  # type: ignore[arg-type]  # invalid overrides fail when they are used
 
@@ -130,7 +130,7 @@ class ViolationHarness:
                 local_peer, SessionRole.DIALER, nonce, cluster.scheduler.now_us // 1_000, session_functions
             )
         roster = cluster.coop.membership.roster
-        status = StatusMessage(roster.slot, roster.block_id, cluster.coop.derive_bytes("guest store")[:8], [])
+        status = StatusMessage(roster.slot, roster.block_id, cluster.coop.derive_bytes("adversary store")[:8], [])
         adversary = AdversaryPeer(member.number, cluster.network, session, status)
         if on_message is not None:
             adversary.on_message = on_message
@@ -169,7 +169,7 @@ class ViolationHarness:
 
     def get_slot_item(self, node: SimulatedNode, kind: ItemKind, slot: bytes) -> bytes | None:
         """Return the item that a node stores in a slot."""
-        data: bytes | None = node.tables.gossip_items.get_by_slot(kind, slot)
+        data: bytes | None = node.tx.gossip_items.get_by_slot(kind, slot)
         return data
 
 
@@ -182,7 +182,7 @@ def run_violation_checks(
     """Run the violation checks in order."""
     if params.nodes != HONEST_NODES + ADVERSARY_MEMBERS:
         raise InvalidSimulationError(
-            f"This scenario requires a full mesh of exactly {HONEST_NODES + ADVERSARY_MEMBERS} nodes (--nodes)."
+            f"This scenario requires a full mesh of exactly {HONEST_NODES + ADVERSARY_MEMBERS} nodes."
         )
 
     def get_node_factory(number: int) -> NodeFactory:
@@ -195,9 +195,9 @@ def run_violation_checks(
         check(harness)
     cluster.run_until(lambda: cluster.count_frontiers() == 1, 180)
     return cluster, {
-        "links": metrics.collect_connection_metrics(cluster),
+        "connections": metrics.collect_connection_metrics(cluster),
         "health": metrics.collect_health_metrics(cluster),
         # A queue has one entry per slot, and adversaries publish more items than fit in one response.
-        "bounds": {"links_fewest": HONEST_NODES - 1, "longest_queue": 2 * MAX_ITEMS},
-        "scenario_figures": {"rules_tried": harness.expectation_count, "rules_broken": harness.failures},
+        "bounds": {"min_connections": HONEST_NODES - 1, "longest_queue": 2 * MAX_ITEMS},
+        "scenario_metrics": {"check_count": harness.expectation_count, "failed_checks": harness.failures},
     }
