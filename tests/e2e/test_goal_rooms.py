@@ -167,7 +167,7 @@ async def test_goal_room_from_rfq_to_testimonial(start_shops: StartShops, browse
     heat.stop()
     now = datetime.now(UTC)
     for months, value in ((3, "4300"), (2, "3100")):
-        do_action(bakery, room, "add_reading", value=value, date=f"{now - timedelta(notice_days=30 * months):%Y-%m-%d}")
+        do_action(bakery, room, "add_reading", value=value, date=f"{now - timedelta(days=30 * months):%Y-%m-%d}")
     await page.goto(room_url)
     await page.get_by_text("Add check-in", exact=True).click()
     await page.get_by_label("Value", exact=True).fill("2550")

@@ -112,7 +112,7 @@ def _parse_shopping_list(case: FuzzCase) -> str:
 @cache
 def _get_search_fixture() -> SearchHarness:
     shops = SearchHarness(_get_scratch_dir() / "index")
-    goods = (ROOT / "tests" / "unit" / "shopping" / "goods.tsv").read_text("utf-8").splitlines()
+    goods = (ROOT / "tests" / "unit" / "shopping" / "products.tsv").read_text("utf-8").splitlines()
     shops.add_listings("anna", {f"sku-{index}": line.split("\t")[0] for index, line in enumerate(goods) if line})
     return shops
 
@@ -281,7 +281,7 @@ _HOURS = (
 INPUT_TARGETS = (
     FuzzTarget(
         "shopping list",
-        _text_seeds("lines.tsv", "unseen.tsv"),
+        _text_seeds("lines.tsv", "lines_held_out.tsv"),
         _parse_shopping_list,
         parse.MAX_BYTES,
         expected_errors=EXPECTED_ERRORS,
@@ -366,7 +366,7 @@ INPUT_TARGETS = (
     FuzzTarget("image", _image_seeds, _resize_image, 8 * KIB, expected_errors=EXPECTED_ERRORS),
     FuzzTarget(
         "search",
-        _text_seeds("lines.tsv", "goods.tsv"),
+        _text_seeds("lines.tsv", "products.tsv"),
         _wrap_text_parser(_search),
         500,
         expected_errors=EXPECTED_ERRORS,

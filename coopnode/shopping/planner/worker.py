@@ -44,7 +44,7 @@ class PlanRequest:
     time_limit_ms: int = 300
     """For the local search."""
     iterations: int = DEFAULT_ITERATIONS
-    prove_ms: int = 0
+    solver_time_ms: int = 0
     """For the exact solver, or for the local search if OR-Tools is missing. 0 skips the proof."""
 
 
@@ -90,7 +90,7 @@ class PlannerClient:
         process = await self._ensure_process()
         timeout_s = (
             STARTUP_ALLOWANCE_S
-            + TIMEOUT_FACTOR * sum(request.time_limit_ms + request.prove_ms for request in requests) / 1000
+            + TIMEOUT_FACTOR * sum(request.time_limit_ms + request.solver_time_ms for request in requests) / 1000
         )
         answered = False
         try:
@@ -180,20 +180,24 @@ def serve(reader: BinaryIO, writer: BinaryIO, env: Environment) -> None:
 
 def _solve_request(problem: PurchaserProblem, request: PlanRequest, env: Environment) -> PurchasePlan:
     mode, clock_ms = request.mode, env.monotonic_ms
-    if not request.prove_ms:
+    if not request.solver_time_ms:
         return solve_plan(
             problem, mode, iterations=request.iterations, time_limit_ms=request.time_limit_ms, clock_ms=clock_ms
         )
     if not is_solver_available():
-        return solve_plan(problem, mode, iterations=sys.maxsize, time_limit_ms=request.prove_ms, clock_ms=clock_ms)
+        return solve_plan(
+            problem, mode, iterations=sys.maxsize, time_limit_ms=request.solver_time_ms, clock_ms=clock_ms
+        )
     plan = solve_plan(
         problem,
         mode,
         iterations=WARM_START_ITERATIONS,
-        time_limit_ms=min(request.prove_ms // 5, WARM_START_MS),
+        time_limit_ms=min(request.solver_time_ms // 5, WARM_START_MS),
         clock_ms=clock_ms,
     )
-    return solve_exactly(problem, mode, plan, seconds=(request.prove_ms - plan.elapsed_ms) / 1000, clock_ms=clock_ms)
+    return solve_exactly(
+        problem, mode, plan, seconds=(request.solver_time_ms - plan.elapsed_ms) / 1000, clock_ms=clock_ms
+    )
 
 
 if __name__ == "__main__":

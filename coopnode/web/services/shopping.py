@@ -119,7 +119,7 @@ class ShoppingService:
         solver = PlannerClient()
         self._solvers.add(solver)
         try:
-            (plan,) = await solver.plan(problem, [PlanRequest(mode, prove_ms=1_000 * solver_time_s)])
+            (plan,) = await solver.plan(problem, [PlanRequest(mode, solver_time_ms=1_000 * solver_time_s)])
         finally:
             await solver.close()
             self._solvers.discard(solver)

@@ -12,7 +12,7 @@ from coopnode.storage import StorageUnavailableError
 from coopnode.treasury.totals import AccountingPeriod, LedgerSnapshot
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
 from tests.unit.treasury.test_reports import buy_flour, publish_all_accounts
-from tests.unit.treasury.test_reports import post as post
+from tests.unit.treasury.test_reports import transport as transport
 
 
 class StopLoopError(Exception):
@@ -34,11 +34,11 @@ class FakeTaskHost:
         return self.context.database.write(action)[0]
 
 
-async def test_totals_are_stored_in_background(post: FakeTransport, monkeypatch: pytest.MonkeyPatch) -> None:
-    buy_flour(post, "cara", 3)
-    publish_all_accounts(post)
+async def test_totals_are_stored_in_background(transport: FakeTransport, monkeypatch: pytest.MonkeyPatch) -> None:
+    buy_flour(transport, "cara", 3)
+    publish_all_accounts(transport)
     monkeypatch.setattr(periodic_tasks, "MAX_MEMBERS_PER_BATCH", 1)
-    host, waits = FakeTaskHost(post.net["bert"].context), list[float]()
+    host, waits = FakeTaskHost(transport.net["bert"].context), list[float]()
 
     async def sleep(seconds: float) -> None:
         waits.append(seconds)
@@ -62,10 +62,10 @@ async def test_totals_are_stored_in_background(post: FakeTransport, monkeypatch:
 
 
 async def test_loop_survives_all_errors_except_disk_errors(
-    post: FakeTransport, monkeypatch: pytest.MonkeyPatch
+    transport: FakeTransport, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     host, waits, errors = (
-        FakeTaskHost(post.net["bert"].context),
+        FakeTaskHost(transport.net["bert"].context),
         list[float](),
         [OverflowError("too large"), StorageUnavailableError("full")],
     )

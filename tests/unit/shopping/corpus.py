@@ -45,15 +45,15 @@ class SynonymCase:
 
 
 def load_synonym_cases(name: str) -> Iterator[SynonymCase]:
-    """Load queries that refer to products in `goods.tsv` by other names."""
+    """Load queries that refer to products in `products.tsv` by other names."""
     for row in (HERE / name).read_text("utf-8").splitlines():
         text, available, titles = row.split("\t")
         yield SynonymCase(text, {"yes": True, "no": False}[available], tuple(titles.split("; ")))
 
 
 def load_products() -> Iterator[tuple[str, tuple[str, ...], str]]:
-    """Yield the language, category and title of each product in `goods.tsv`."""
-    for row in (HERE / "goods.tsv").read_text("utf-8").splitlines():
+    """Yield the language, category and title of each product in `products.tsv`."""
+    for row in (HERE / "products.tsv").read_text("utf-8").splitlines():
         language, category, title = row.split("\t")
         yield language, tuple(category.split(" > ")), title
 

@@ -9,9 +9,9 @@ from tests.unit.shopping.builders import ShoppingScenario
 from tests.unit.shopping.corpus import SynonymCase, load_synonym_cases
 
 KNOWN_FAILURES = {
-    "called.tsv": set[str](),
-    "called_later.tsv": {"500 ml crème liquide"},
-    "called_last.tsv": {"red grapes"},
+    "synonyms_1.tsv": set[str](),
+    "synonyms_2.tsv": {"500 ml crème liquide"},
+    "synonyms_3.tsv": {"red grapes"},
 }
 """Lines that match incorrectly. Each corpus was written before its lines were first tried."""
 
@@ -26,8 +26,8 @@ def test_product_is_found_by_any_synonym(multilingual_shops: ShoppingScenario, t
     assert failures.keys() == KNOWN_FAILURES[table], failures
 
 
-def _is_correct(case: SynonymCase, village: ShoppingScenario) -> bool:
-    first = _best_title(village.match_text(case.text))
+def _is_correct(case: SynonymCase, shops: ShoppingScenario) -> bool:
+    first = _best_title(shops.match_text(case.text))
     return first.startswith(case.titles) if case.is_available else not first
 
 

@@ -17,21 +17,21 @@ from tests.unit.shopping.corpus import load_labeled_lines
 
 KNOWN_FAILURES = {
     "lines.tsv": {"hinges 75mm (pair)"},
-    "unseen.tsv": {
+    "lines_held_out.tsv": {
         "gravel 20mm 850kg bulk bag",
         "three 2.4m fence panels",
         "3 pr thermal socks",
         "2 bottle cages",
         "boîtes de dérivation x 5",
     },
-    "winter.tsv": {
+    "lines_extra.tsv": {
         "onion, 1 large",
         "safety boots UK 9 x 1 pair",
         "papier abrasif grain 120 x 5",
         "M8x100 Gewindestange 2",
     },
 }
-"""Lines that parse incorrectly. `unseen.tsv` is held out: the grammar was not tuned on it."""
+"""Lines that parse incorrectly. `lines_held_out.tsv` is held out: the grammar was not tuned on it."""
 TOKENS = [
     "2",
     "1,5",
@@ -75,7 +75,7 @@ REPEATED_FRAGMENTS = (
 
 @pytest.mark.parametrize(
     ("table", "min_lines", "min_accuracy"),
-    [("lines.tsv", 560, 0.99), ("unseen.tsv", 100, 0.9), ("winter.tsv", 250, 0.98)],
+    [("lines.tsv", 560, 0.99), ("lines_held_out.tsv", 100, 0.9), ("lines_extra.tsv", 250, 0.98)],
 )
 def test_corpus_lines_are_parsed_correctly(table: str, min_lines: int, min_accuracy: float) -> None:
     lines = list(load_labeled_lines(table))

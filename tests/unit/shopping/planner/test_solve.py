@@ -134,7 +134,7 @@ def test_visit_fits_within_opening_hours() -> None:
         (make_problem(make_offer(0, 0, 350), limits=PlanLimits(allows_pickup=False)), ShortfallReason.OUT_OF_REACH),
         (make_problem(make_offer(0, 0, 350), limits=PlanLimits(budget_minor=349)), ShortfallReason.OUT_OF_REACH),
     ],
-    ids=["nobody", "none_left", "too_few_left", "dear", "far", "long", "no_stops", "no_visits", "budget"],
+    ids=["no_offer", "sold_out", "low_stock", "too_expensive", "far", "long", "no_stops", "no_visits", "budget"],
 )
 def test_missing_item_has_reason(problem: PurchaserProblem, reason: ShortfallReason) -> None:
     assert solve_plan(problem, PlanningMode.BEST, iterations=50).shortfalls[0] == DemandShortfall(0, 1, reason)
