@@ -17,7 +17,7 @@ from unittest.mock import patch
 from xml.etree.ElementTree import Element, SubElement
 
 from coopnode.common.errors import ParseError
-from coopnode.inventory.feeds import registry as feed_registry
+from coopnode.inventory.feeds import connectors as feed_registry
 from coopnode.inventory.feeds.http_client import FeedHttpClient
 from coopnode.inventory.feeds.models import build_feed_config
 from coopnode.inventory.feeds.requests import FeedRequest, FeedResponse, with_retries
