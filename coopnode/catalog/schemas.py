@@ -230,7 +230,7 @@ class TestimonialSchema(ApiResponse, frozen=True, kw_only=True):
 class MemberDetailResponse(MemberSchema, frozen=True, kw_only=True):
     """A member with its testimonials."""
 
-    references: Annotated[
+    testimonials: Annotated[
         tuple[TestimonialSchema, ...], describe_field("Testimonials that the member publishes, newest first.")
     ]
     help_minutes: Annotated[Count, describe_field("Total minutes of help across all testimonials.")]

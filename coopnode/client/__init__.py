@@ -24,7 +24,13 @@ from coopnode.catalog.schemas import (
     NodeStatusResponse,
 )
 from coopnode.client.client import ApiClient
-from coopnode.goal_rooms.schemas import OpenRoomRequest, OpenRoomResponse, RoomActionRequest, RoomResponse
+from coopnode.goal_rooms.schemas import (
+    OpenRoomRequest,
+    OpenRoomResponse,
+    RoomActionRequest,
+    RoomActionResponse,
+    RoomResponse,
+)
 from coopnode.governance.schemas import ProposalDetailResponse, ProposalSchema
 from coopnode.sales.schemas import (
     CartEstimateRequest,
@@ -67,6 +73,7 @@ __all__ = [
     "ProposalDetailResponse",
     "ProposalSchema",
     "RoomActionRequest",
+    "RoomActionResponse",
     "RoomResponse",
     "SellerOrderInput",
     "StorefrontDetailResponse",

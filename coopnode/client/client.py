@@ -29,7 +29,13 @@ from coopnode.catalog.schemas import (
 )
 from coopnode.client.transport import CONNECTION_ERRORS, HttpTransport
 from coopnode.common.errors import NodeError
-from coopnode.goal_rooms.schemas import OpenRoomRequest, OpenRoomResponse, RoomActionRequest, RoomResponse
+from coopnode.goal_rooms.schemas import (
+    OpenRoomRequest,
+    OpenRoomResponse,
+    RoomActionRequest,
+    RoomActionResponse,
+    RoomResponse,
+)
 from coopnode.governance.schemas import ProposalDetailResponse, ProposalSchema
 from coopnode.sales.schemas import (
     CartEstimateRequest,
@@ -115,14 +121,14 @@ class ApiClient(HttpTransport):
         return self.post(endpoints.ORDER_EVENT, request, link=access_token)
 
     def open_room(self, request: OpenRoomRequest) -> OpenRoomResponse:
-        """Open a goal room as a guest. Save the returned `link`: it is the only way to access the room."""
+        """Open a goal room as a guest. Save the returned `access_token`: it is the only way into the room."""
         return self.post(endpoints.ROOM_OPEN, request)
 
     def get_room(self, access_token: str) -> RoomResponse:
         """Return the guest view of a goal room."""
         return self.get(endpoints.ROOM, link=access_token)
 
-    def submit_room_action(self, access_token: str, request: RoomActionRequest) -> RoomResponse:
+    def submit_room_action(self, access_token: str, request: RoomActionRequest) -> RoomActionResponse:
         """Perform an action in a goal room."""
         return self.post(endpoints.ROOM_ACTION, request, link=access_token)
 

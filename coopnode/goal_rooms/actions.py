@@ -1,20 +1,22 @@
-"""Named goal room actions, shared by web forms, the CLI and the API.
+"""What participants can do in a goal room: chat, agree on a goal, and edit tasks and other items.
 
-Each action parses its input fields and returns a list of changes. Nothing is written here.
+Each action parses its input fields and returns a list of changes. Nothing is written here. `action_registry` maps
+the action names to these functions.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
+from coopnode.common.errors import InvalidInputError
+from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import parse_money
 from coopnode.goal_rooms import parsing
-from coopnode.goal_rooms.notifications import get_pending_proposals, is_unanswered_by
+from coopnode.goal_rooms.export import format_date
+from coopnode.goal_rooms.notifications import DEFAULT_NOTICE_DAYS, get_pending_proposals, is_unanswered_by
 from coopnode.goal_rooms.parsing import (
     ActionInput,
     diff_fields,
@@ -30,8 +32,10 @@ from coopnode.protocol.goal_rooms.changes import (
     DELETED_FIELD,
     ISSUE,
     ITEM_KEY_BYTES,
+    MAX_NOTICE_DAYS,
     OFFER,
     READING,
+    RENEWAL,
     ROW_PREFIX,
     SCENARIO,
     TASK,
@@ -60,59 +64,32 @@ class RoomActor:
         return self.context.env.now_ms()
 
 
-RoomActionHandler = Callable[[RoomActor, ActionInput], list[ChangeDict]]
-ROOM_ACTIONS: dict[str, RoomActionHandler] = {}
-ACTION_FIELDS: dict[str, tuple[str, ...]] = {}
-"""Accepted input fields, by action name."""
 MAX_SCENARIO_ROWS = MAX_ROOM_ITEM_FIELDS - 4
 """A scenario has four other fields."""
 MAX_LOGGED_HOURS = 24 * 31
-"""Maximum hours of help in one log item."""
-
-
-def room_action(name: str, *fields: str) -> Callable[[RoomActionHandler], RoomActionHandler]:
-    """Register an action and the input fields it accepts."""
-
-    def register(function: RoomActionHandler) -> RoomActionHandler:
-        ROOM_ACTIONS[name], ACTION_FIELDS[name] = function, fields
-        return function
-
-    return register
-
-
-def run_action(actor: RoomActor, name: str, form: object) -> list[ChangeDict]:
-    """Return the changes for an action and its raw input. Raises InvalidInputError or NotFoundError."""
-    if name not in ROOM_ACTIONS:
-        raise NotFoundError(
-            "Unknown room action '{name}'. Available actions: {room_actions}.",
-            name=truncate_input(name),
-            room_actions=", ".join(ROOM_ACTIONS),
-        )
-    return ROOM_ACTIONS[name](actor, parsing.normalize_input(name, ACTION_FIELDS[name], form))
+"""Maximum hours of help in one time entry."""
+RENEWAL_DECISIONS = ("renew", "next_goal", "expire")
 
 
 # Chat and participants
 
 
-@room_action("comment", "text", "item")
 def post_message(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Post a chat message: `text`, and optionally `item`, the key of an item."""
-    change: ChangeDict = {"type": ChangeKind.COMMENT, "text": require_text(form, "text", "Enter a message.")}
+    change: ChangeDict = {"type": ChangeKind.COMMENT, "text": require_text(form, "text", Message("Enter a message."))}
     if get_text(form, "item"):
-        change["item"] = _resolve_any_item(actor.room, get_text(form, "item")).key
+        change["item"] = resolve_item(actor.room, get_text(form, "item")).key
     return [change]
 
 
-@room_action("remove_participant", "participant", "reason")
 def remove_participant(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Remove a participant: `participant` and `reason`."""
-    party = parsing.resolve_participant(actor.room, require_text(form, "participant", "Choose a participant."))
+    party = parsing.resolve_participant(actor.room, require_text(form, "participant", Message("Choose a participant.")))
     if party == actor.room.buyer:
         raise InvalidInputError("The buyer owns the room and cannot be removed.")
     return [{"type": ChangeKind.REMOVE, "party": party, "reason": get_text(form, "reason")}]
 
 
-@room_action("leave", "reason")
 def leave_room(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Leave the room: `reason`."""
     if actor.party == actor.room.buyer:
@@ -123,7 +100,6 @@ def leave_room(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
 # Goal and metrics
 
 
-@room_action("propose", "goal", "problem", "constraints", "budget", "metrics", "reason")
 def propose_goal(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Propose a goal: `goal`, `problem`, `constraints`, `budget`, `metrics` and `reason`.
 
@@ -132,7 +108,7 @@ def propose_goal(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     pending, adopted = get_pending_proposals(actor.room), actor.room.adopted_proposal
     current = pending[-1].terms if pending else {} if adopted is None else adopted.terms
     terms: ChangeDict = {
-        "goal": get_text(form, "goal") or require_text(current, "goal", "Enter a goal."),
+        "goal": get_text(form, "goal") or require_text(current, "goal", Message("Enter a goal.")),
         "metrics": parsing.parse_metrics(form["metrics"]) if "metrics" in form else current.get("metrics", []),
     }
     for name in ("problem", "constraints"):
@@ -150,16 +126,14 @@ def propose_goal(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     return [{"type": ChangeKind.PROPOSE, "terms": terms, **_get_reason_field(form)}]
 
 
-@room_action("agree", "proposal")
 def sign_proposal(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Sign the `proposal` with the given ID, or the one awaiting this participant."""
     return [{"type": ChangeKind.AGREE, "proposal": _resolve_proposal(actor, form).proposal_id}]
 
 
-@room_action("decline", "reason", "proposal")
 def decline_proposal(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
-    """Decline a proposal, giving a reason in `reason`."""
-    reason = require_text(form, "reason", "Enter a reason for declining. The other participants will see it.")
+    """Decline a proposal, giving a `reason`."""
+    reason = require_text(form, "reason", Message("Enter a reason for declining. The other participants will see it."))
     return [{"type": ChangeKind.DECLINE, "proposal": _resolve_proposal(actor, form).proposal_id, "reason": reason}]
 
 
@@ -178,13 +152,12 @@ def _resolve_proposal(actor: RoomActor, form: ActionInput) -> GoalProposal:
 # Scenarios
 
 
-@room_action("save_scenario", "name", "text", "table", "rows", "key")
 def save_scenario(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Add a scenario, or edit one by `key`: `name`, `text` and a `table` of "name = value" lines.
 
     `rows` takes the same lines but changes only the rows named; "name =" deletes a row.
     """
-    existing = get_edited_item(actor, form, SCENARIO)
+    existing = _get_edited_item(actor, form, SCENARIO)
     old_rows = {} if existing is None else existing.rows
     new_rows = parsing.parse_scenario_table(get_text(form, "table")) if "table" in form else dict(old_rows)
     canonical_names = {name.casefold(): name for name in new_rows}
@@ -198,10 +171,10 @@ def save_scenario(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
         )
     rows = {ROW_PREFIX + name: value for name, value in (dict.fromkeys(old_rows, "") | new_rows).items()}
     fields = {
-        "name": get_required_field(form, "name", existing, "Enter a name for the scenario."),
-        **pick_text_fields(form, "text"),
+        "name": _get_required_field(form, "name", existing, Message("Enter a name for the scenario.")),
+        **_pick_text_fields(form, "text"),
     }
-    [change] = build_upsert_change(actor, SCENARIO, existing, diff_fields(existing, fields | rows))
+    [change] = _build_upsert(actor, SCENARIO, existing, diff_fields(existing, fields | rows))
     # Add each new row in its own change: fields within a change are unordered, but rows are ordered.
     existing_fields = () if existing is None else existing.fields
     new = [name for name in rows if name in change["set"] and name not in existing_fields]
@@ -209,10 +182,9 @@ def save_scenario(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     return [change, *row_changes] if change["set"] else row_changes
 
 
-@room_action("choose_scenario", "key", "reason")
 def choose_scenario(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
-    """Choose the scenario `key` with a reason in `reason`, replacing any earlier choice."""
-    chosen = resolve_item(actor.room, require_text(form, "key", "Choose a scenario."), SCENARIO)
+    """Choose the scenario `key` with a `reason`, replacing any earlier choice."""
+    chosen = resolve_item(actor.room, require_text(form, "key", Message("Choose a scenario.")), SCENARIO)
     previous = [other for other in actor.room.iter_items(SCENARIO) if other.get("chosen") and other is not chosen]
     deselections = [
         {"type": ChangeKind.UPSERT, "kind": SCENARIO, "key": other.key, "set": {"chosen": False}} for other in previous
@@ -224,19 +196,16 @@ def choose_scenario(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
 # Tasks and commitments
 
 
-@room_action(
-    "save_task", "title", "text", "assignee", "due", "status", "milestone", "supplies", "depends_on", "evidence", "key"
-)
 def save_task(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Add a task, or edit one by `key`.
 
-    Fields: `title`, `text`, `assignee`, `due`, `status` (open, in_progress, done, canceled), `milestone`, `supplies` (shopping list
-    lines), `depends_on` (keys of prerequisite tasks) and `evidence` (appended).
+    Fields: `title`, `text`, `assignee`, `due`, `status` (open, in_progress, done, canceled), `milestone`, `supplies`
+    (shopping list lines), `depends_on` (keys of prerequisite tasks) and `evidence` (appended).
     """
-    existing = get_edited_item(actor, form, TASK)
+    existing = _get_edited_item(actor, form, TASK)
     fields: ChangeDict = {
-        "title": get_required_field(form, "title", existing, "Enter a title for the task."),
-        **pick_text_fields(form, "text", "supplies"),
+        "title": _get_required_field(form, "title", existing, Message("Enter a title for the task.")),
+        **_pick_text_fields(form, "text", "supplies"),
     }
     if "assignee" in form:
         fields["assignee"] = parsing.resolve_assignee(actor.room, form)
@@ -256,30 +225,28 @@ def save_task(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
         }
     if parsing.get_list(form, "evidence"):
         change.setdefault("add", {})["evidence"] = parsing.get_list(form, "evidence")
-    return build_upsert_change(actor, TASK, existing, **change)
+    return _build_upsert(actor, TASK, existing, **change)
 
 
-@room_action("save_commitment", "text", "assignee", "due", "key")
 def save_commitment(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
-    """Add a commitment, or edit one by `key`: `text`, `assignee` (the assignee) and `due`."""
-    existing = get_edited_item(actor, form, COMMITMENT)
-    fields: ChangeDict = {"text": get_required_field(form, "text", existing, "Describe what was promised.")}
+    """Add a commitment, or edit one by `key`: `text`, `assignee` and `due`."""
+    existing = _get_edited_item(actor, form, COMMITMENT)
+    fields: ChangeDict = {"text": _get_required_field(form, "text", existing, Message("Describe what was promised."))}
     if "assignee" in form:
         fields["assignee"] = parsing.resolve_assignee(actor.room, form)
     if "due" in form:
         fields["due_ms"] = get_date_ms(form, "due")
-    return build_upsert_change(actor, COMMITMENT, existing, diff_fields(existing, fields))
+    return _build_upsert(actor, COMMITMENT, existing, diff_fields(existing, fields))
 
 
-@room_action("answer_commitment", "key", "response", "reason")
 def answer_commitment(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
-    """Accept the commitment `key`, or decline it with `response` = "declined" and a reason in `reason`."""
-    item = resolve_item(actor.room, require_text(form, "key", "Choose a commitment."), COMMITMENT)
+    """Accept the commitment `key`, or decline it with `response` = "declined" and a `reason`."""
+    item = resolve_item(actor.room, require_text(form, "key", Message("Choose a commitment.")), COMMITMENT)
     response = get_text(form, "response").lower() or "accepted"
     if response not in ("accepted", "declined"):
         raise InvalidInputError("The response must be accepted or declined.")
     reason = (
-        require_text(form, "reason", "Enter a reason for declining. The other participants will see it.")
+        require_text(form, "reason", Message("Enter a reason for declining. The other participants will see it."))
         if response == "declined"
         else get_text(form, "reason")
     )
@@ -296,8 +263,7 @@ def answer_commitment(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
 # After the purchase
 
 
-@room_action("add_reading", "metric", "value", "date", "text")
-def record_reading(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
+def add_reading(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Record a metric reading: `metric` (its name), `value`, `date` (default today) and `text`."""
     terms = None if actor.room.adopted_proposal is None else actor.room.adopted_proposal.terms
     metric_names = [metric["name"] for metric in terms["metrics"]] if terms else []
@@ -305,24 +271,23 @@ def record_reading(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     matches = [name for name in metric_names if name.casefold() == query.casefold()] or [
         name for name in metric_names if query and name.casefold().startswith(query.casefold())
     ]
+    if not metric_names:
+        raise InvalidInputError("No metrics have been agreed yet.")
     if len(matches) != 1:
-        raise InvalidInputError(
-            f"Choose a metric: {', '.join(metric_names)}." if metric_names else "No metrics have been agreed yet."
-        )
+        raise InvalidInputError("Choose a metric: {names}.", names=", ".join(metric_names))
     unit = next(metric.get("unit", "") for metric in terms["metrics"] if metric["name"] == matches[0]) if terms else ""
-    value = parsing.normalize_decimal(require_text(form, "value", "Enter the measured value."), unit)
-    on_ms = get_date_ms(form, "date")
-    fields = {"metric": matches[0], "value": value, "date_ms": actor.now_ms if on_ms is None else on_ms}
-    return build_upsert_change(actor, READING, None, {**fields, **diff_fields(None, pick_text_fields(form, "text"))})
+    value = parsing.normalize_decimal(require_text(form, "value", Message("Enter the measured value.")), unit)
+    date_ms = get_date_ms(form, "date")
+    fields = {"metric": matches[0], "value": value, "date_ms": actor.now_ms if date_ms is None else date_ms}
+    return _build_upsert(actor, READING, None, {**fields, **diff_fields(None, _pick_text_fields(form, "text"))})
 
 
-@room_action("save_issue", "text", "assignee", "due", "resolution", "status", "key")
 def save_issue(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Report an issue (`text`, `assignee`, `due`), or resolve one by `key` with a `resolution`."""
-    existing = get_edited_item(actor, form, ISSUE)
+    existing = _get_edited_item(actor, form, ISSUE)
     fields: ChangeDict = {
-        "text": get_required_field(form, "text", existing, "Describe the issue."),
-        **pick_text_fields(form, "resolution"),
+        "text": _get_required_field(form, "text", existing, Message("Describe the issue.")),
+        **_pick_text_fields(form, "resolution"),
     }
     if "assignee" in form:
         fields["assignee"] = parsing.resolve_assignee(actor.room, form)
@@ -330,40 +295,37 @@ def save_issue(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
         fields["due_ms"] = get_date_ms(form, "due")
     if get_text(form, "status") or get_text(form, "resolution"):
         fields["status"] = get_text(form, "status").lower() or "resolved"
-    return build_upsert_change(actor, ISSUE, existing, diff_fields(existing, fields))
+    return _build_upsert(actor, ISSUE, existing, diff_fields(existing, fields))
 
 
-@room_action("log_hours", "hours", "assignee", "date", "text")
 def log_hours(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Log hours of help: `hours` (such as 1.5), `assignee` (default the actor), `date` (default today), `text`."""
     minutes = parsing.parse_hours(
-        require_text(form, "hours", "Enter the number of hours, such as 1.5."), MAX_LOGGED_HOURS
+        require_text(form, "hours", Message("Enter the number of hours, such as 1.5.")), MAX_LOGGED_HOURS
     )
     helper = parsing.resolve_assignee(actor.room, form) or actor.party
-    on_ms = get_date_ms(form, "date")
-    fields = {"minutes": minutes, "assignee": helper, "date_ms": actor.now_ms if on_ms is None else on_ms}
-    return build_upsert_change(actor, TIME_ENTRY, None, {**fields, **diff_fields(None, pick_text_fields(form, "text"))})
+    date_ms = get_date_ms(form, "date")
+    fields = {"minutes": minutes, "assignee": helper, "date_ms": actor.now_ms if date_ms is None else date_ms}
+    return _build_upsert(actor, TIME_ENTRY, None, {**fields, **diff_fields(None, _pick_text_fields(form, "text"))})
 
 
-@room_action("add_offer", "text", "price", "expires", "skus")
-def make_offer(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
+def add_offer(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Make an offer: `text`, `price` (free text), `expires` and `skus` (the actor's own SKUs)."""
-    fields: ChangeDict = {"text": require_text(form, "text", "Describe your offer.")}
+    fields: ChangeDict = {"text": require_text(form, "text", Message("Describe your offer."))}
     if get_line(form, "price"):
         fields["price"] = get_line(form, "price")
     if get_text(form, "expires"):
         fields["expires_ms"] = get_date_ms(form, "expires")
     listings = [[actor.party[:-1], sku] for sku in parsing.get_list(form, "skus")]
-    return build_upsert_change(actor, OFFER, None, fields, add={"listings": listings} if listings else {})
+    return _build_upsert(actor, OFFER, None, fields, add={"listings": listings} if listings else {})
 
 
-@room_action("resolve_conflict", "key", "field", "author")
 def resolve_conflict(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Resolve concurrent writes to `field` of item `key` in favor of the participant `author`.
 
     Without `author`, the current value is kept.
     """
-    item = _resolve_any_item(actor.room, require_text(form, "key", "Choose an item."))
+    item = resolve_item(actor.room, require_text(form, "key", Message("Choose an item.")))
     register = item.fields.get(get_text(form, "field"))
     if register is None or not register.conflicts:
         raise InvalidInputError("This conflict has already been resolved.")
@@ -375,37 +337,92 @@ def resolve_conflict(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     return [{"type": ChangeKind.UPSERT, "kind": item.kind, "key": item.key, "set": {get_text(form, "field"): value}}]
 
 
-@room_action("remove_item", "key")
-def delete_item(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
+def remove_item(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Delete the item `key`. It remains in the history."""
-    item = _resolve_any_item(actor.room, require_text(form, "key", "Choose an item."))
+    item = resolve_item(actor.room, require_text(form, "key", Message("Choose an item.")))
     return [{"type": ChangeKind.UPSERT, "kind": item.kind, "key": item.key, "set": {DELETED_FIELD: True}}]
 
 
-@room_action("close", "result", "reason")
 def close_goal(_: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Close the goal: `result` (reached, partly, not_reached) and `reason`."""
-    reason = require_text(form, "reason", "Briefly explain the outcome. It helps everyone next time.")
+    reason = require_text(form, "reason", Message("Briefly explain the outcome. It helps everyone next time."))
     return [
         {"type": ChangeKind.CLOSE, "result": re.sub("[ -]", "_", get_text(form, "result").lower()), "reason": reason}
     ]
 
 
-@room_action("next_goal", "title")
 def start_next_goal(_: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Start the next goal, `title`, with the same participants."""
     return [
         {
             "type": ChangeKind.NEXT_GOAL,
-            "title": " ".join(require_text(form, "title", "Enter a title for the next goal.").split()),
+            "title": " ".join(require_text(form, "title", Message("Enter a title for the next goal.")).split()),
         }
     ]
+
+
+# Contract renewals. A decision applies to one expiry date, so a new date needs a new decision.
+
+
+def save_renewal(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
+    """Add a renewal, or edit one by `key`.
+
+    Fields: `title`, `expires` (last day), `notice_days` (notice period), `assignee` (provider) and `text`.
+    """
+    existing = _get_edited_item(actor, form, RENEWAL)
+    fields: ChangeDict = {
+        "title": _get_required_field(form, "title", existing, Message("Enter what expires.")),
+        **_pick_text_fields(form, "text"),
+    }
+    if "assignee" in form:
+        fields["assignee"] = parsing.resolve_assignee(actor.room, form)
+    if "expires" in form or existing is None:
+        fields["expires_ms"] = get_date_ms(form, "expires")
+        if fields["expires_ms"] is None:
+            raise InvalidInputError("Enter the expiry date, such as 2028-03-31.")
+    if get_text(form, "notice_days"):
+        fields["notice_days"] = _parse_notice_days(get_text(form, "notice_days"))
+    return _build_upsert(actor, RENEWAL, existing, diff_fields(existing, fields))
+
+
+def decide_renewal(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
+    """Decide on the renewal `key`: `decision` is renew, next_goal or expire, with a `reason`.
+
+    With renew, `expires` is the new last day. With next_goal, it becomes the next goal, which starts at once if
+    the current one is closed.
+    """
+    item = resolve_item(actor.room, require_text(form, "key", Message("Choose a renewal.")), RENEWAL)
+    decision, expires_ms = get_text(form, "decision").lower(), item.get("expires_ms")
+    if decision not in RENEWAL_DECISIONS:
+        raise InvalidInputError("Choose renew, next_goal or expire.")
+    if expires_ms is None:
+        raise InvalidInputError("Set the expiry date first.")
+    fields: ChangeDict = {"decision": decision, "decided_for_ms": expires_ms, "reason": get_text(form, "reason")}
+    if decision == "renew":
+        new_expires_ms = get_date_ms(form, "expires")
+        if new_expires_ms is None or new_expires_ms <= expires_ms:
+            raise InvalidInputError("Enter a new expiry date after {date}.", date=format_date(expires_ms))
+        fields["expires_ms"] = new_expires_ms
+    changes = _build_upsert(actor, RENEWAL, item, fields)
+    if decision == "next_goal" and actor.room.outcome is not None:
+        changes.append({"type": ChangeKind.NEXT_GOAL, "title": item.get("title")})
+    return changes
+
+
+def _parse_notice_days(raw: str) -> int:
+    if not (raw.isascii() and raw.isdigit() and len(raw) < 4 and int(raw) <= MAX_NOTICE_DAYS):
+        raise InvalidInputError(
+            "Enter a whole number of days up to {limit}, such as {example}.",
+            limit=MAX_NOTICE_DAYS,
+            example=DEFAULT_NOTICE_DAYS,
+        )
+    return int(raw)
 
 
 # Helpers
 
 
-def build_upsert_change(
+def _build_upsert(
     actor: RoomActor,
     kind: str,
     existing: RoomItem | None,
@@ -425,24 +442,19 @@ def build_upsert_change(
     return [{"type": ChangeKind.UPSERT, "kind": kind, "key": key, **({"set": fields} if fields else {}), **lists}]
 
 
-def get_edited_item(actor: RoomActor, form: ActionInput, kind: str) -> RoomItem | None:
+def _get_edited_item(actor: RoomActor, form: ActionInput, kind: str) -> RoomItem | None:
     """Return the item named by `key`, or None if the action creates a new one."""
     key = get_text(form, "key")
     return resolve_item(actor.room, key, kind) if key else None
 
 
-def _resolve_any_item(room: GoalRoom, query: str) -> RoomItem:
-    """Return an item of any kind by a prefix of its key or text."""
-    return resolve_item(room, query)
-
-
-def get_required_field(form: ActionInput, name: str, existing: RoomItem | None, error_message: str) -> str:
+def _get_required_field(form: ActionInput, name: str, existing: RoomItem | None, error_message: Message) -> str:
     """Return a required field's input, or else its existing value. Titles and names become one line."""
     value = get_text(form, name) if name == "text" else get_line(form, name)
     return value if value else require_text({} if existing is None else {name: existing.get(name)}, name, error_message)
 
 
-def pick_text_fields(form: ActionInput, *names: str) -> ChangeDict:
+def _pick_text_fields(form: ActionInput, *names: str) -> ChangeDict:
     """Return those of the named text fields that were submitted."""
     return {name: get_text(form, name) for name in names if name in form}
 

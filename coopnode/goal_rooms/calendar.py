@@ -15,15 +15,15 @@ from typing import TYPE_CHECKING
 
 from coopnode.common.errors import NotFoundError
 from coopnode.common.ical import build_event, render_calendar, to_datetime
-from coopnode.common.schemas import Json
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import LegacyOperation
+from coopnode.core.rpc import mutation
 from coopnode.goal_rooms import notifications, service
 from coopnode.goal_rooms.guest_links import TOKEN_BYTES
 from coopnode.goal_rooms.notifications import FINISHED_STATES
 from coopnode.goal_rooms.parsing import get_item_label
+from coopnode.goal_rooms.rpc_schemas import CalendarUrl, GetCalendarUrl
 from coopnode.goal_rooms.service import MEMBER_SEAT
 from coopnode.governance import calendar
 from coopnode.governance.views import GovernanceView
@@ -55,18 +55,16 @@ class RoomDueDate:
     """How many days in advance the assignee is reminded."""
 
 
-def export_room_calendar(
-    tx: Transaction, context: NodeContext, *, room: str, seat: int = MEMBER_SEAT
-) -> tuple[Json, PostCommit]:
+def render_room_calendar(tx: Transaction, context: NodeContext, room: str, seat: int = MEMBER_SEAT) -> str:
     """Return a room's due dates as iCalendar text, with alarms for the participant's own."""
     loaded = service.resolve_room(tx, context, room, seat)
     events = _iter_events(loaded.room, messages.make_party_id(context.member_id, seat), context.env.now_ms())
-    return {"calendar": render_calendar("room", events, loaded.room.title)}, PostCommit()
+    return render_calendar("room", events, loaded.room.title)
 
 
-def get_calendar_url(tx: Transaction, context: NodeContext, *, renew: bool = False) -> tuple[Json, PostCommit]:
-    """Return the member's secret calendar URL. With *renew*, replace it and revoke the old one."""
-    token = "" if renew else _load_token(tx, context)
+def get_calendar_url(tx: Transaction, context: NodeContext, request: GetCalendarUrl) -> tuple[CalendarUrl, PostCommit]:
+    """Return the member's secret calendar URL, creating or replacing it if necessary."""
+    token = "" if request.reset else _load_token(tx, context)
     if not token:
         token = urlsafe_b64encode(context.env.random_bytes(TOKEN_BYTES)).decode()
         tx.meta.set(
@@ -74,7 +72,7 @@ def get_calendar_url(tx: Transaction, context: NodeContext, *, renew: bool = Fal
             keystore.encrypt_secret(context.keys, token.encode(), _ENCRYPTION_CONTEXT, context.env.random_bytes),
         )
     path = f"/calendar/{token}.ics"
-    return {"path": path, "url": get_seller_info(tx, context).url.rstrip("/") + path}, PostCommit()
+    return CalendarUrl(path, get_seller_info(tx, context).url.rstrip("/") + path), PostCommit()
 
 
 def get_calendar_path(tx: Transaction, context: NodeContext) -> str:
@@ -117,19 +115,19 @@ def iter_due_dates(room: GoalRoom, party: bytes) -> Iterator[RoomDueDate]:
     if room.outcome is not None:
         return
     for kind in (TASK, COMMITMENT, ISSUE, OFFER):
-        for renewal in room.iter_items(kind):
-            due_ms = renewal.get("expires_ms" if kind == OFFER else "due_ms")
-            if due_ms is not None and renewal.get("status", "") not in FINISHED_STATES:
+        for item in room.iter_items(kind):
+            due_ms = item.get("expires_ms" if kind == OFFER else "due_ms")
+            if due_ms is not None and item.get("status", "") not in FINISHED_STATES:
                 yield RoomDueDate(
-                    f"{kind}-{renewal.key.hex()}",
+                    f"{kind}-{item.key.hex()}",
                     due_ms,
-                    get_item_label(renewal).partition("\n")[0],
-                    renewal.get("assignee") == party,
+                    get_item_label(item).partition("\n")[0],
+                    item.get("assignee") == party,
                 )
-    for number, renewal in enumerate([] if room.adopted_proposal is None else room.adopted_proposal.terms["metrics"]):
-        if "due_ms" in renewal:
-            title = f"{renewal['name']}: {renewal['target']} {renewal.get('unit', '')}".strip()
-            yield RoomDueDate(f"measure{number}-{room.room_id.hex()}", renewal["due_ms"], title, party == room.buyer)
+    for number, metric in enumerate([] if room.adopted_proposal is None else room.adopted_proposal.terms["metrics"]):
+        if "due_ms" in metric:
+            title = f"{metric['name']}: {metric['target']} {metric.get('unit', '')}".strip()
+            yield RoomDueDate(f"metric{number}-{room.room_id.hex()}", metric["due_ms"], title, party == room.buyer)
 
 
 def _load_token(tx: Transaction, context: NodeContext) -> str:
@@ -156,7 +154,4 @@ def _iter_events(room: GoalRoom, party: bytes, now_ms: int) -> Iterator[Event]:
         yield event
 
 
-OPERATIONS = (
-    LegacyOperation("room.calendar", export_room_calendar, is_read_only=True),
-    LegacyOperation("room.dates", get_calendar_url),
-)
+OPERATIONS = (mutation(GetCalendarUrl, get_calendar_url),)

@@ -16,13 +16,20 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import _
 from coopnode.common.money import format_minor
-from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import LegacyOperation
+from coopnode.core.rpc import query
 from coopnode.goal_rooms import service, views
 from coopnode.goal_rooms.parsing import get_item_label
-from coopnode.goal_rooms.service import MEMBER_SEAT
+from coopnode.goal_rooms.rpc_schemas import ExportRoom, RoomExport, RoomHistoryEntry
+from coopnode.goal_rooms.schemas import (
+    GoalMetricSchema,
+    MetricReadingSchema,
+    RoomItemView,
+    RoomResponse,
+    RoomScenarioSchema,
+    RoomTermsSchema,
+    TrackedMetricSchema,
+)
 from coopnode.protocol.goal_rooms.changes import ROW_PREFIX, ChangeKind
 from coopnode.protocol.goal_rooms.models import GoalRoom, RoomHistoryRecord
 from coopnode.protocol.messaging import messages
@@ -39,47 +46,42 @@ _BIDI_CONTROLS = frozenset("\u202a\u202b\u202c\u202d\u202e\u2066\u2067\u2068\u20
 _CONTROL_CATEGORIES = frozenset({"Cc", "Cs", "Zl", "Zp"})
 
 
-def export_room(
-    tx: Transaction, context: NodeContext, *, room: str, form: str = "markdown", seat: int = MEMBER_SEAT
-) -> tuple[Json, PostCommit]:
-    """Export a room as Markdown (`text`), or with *form* json as `whole` and `history`."""
-    if form not in EXPORT_FORMATS:
-        raise InvalidInputError(
-            "The export format must be one of: {export_formats}.", export_formats=", ".join(EXPORT_FORMATS)
-        )
-    loaded, party = service.resolve_room(tx, context, room, seat), messages.make_party_id(context.member_id, seat)
-    view = views.serialize_room(loaded.room, party, CatalogReader(tx, context), context.env.now_ms(), max_chat=None)
-    history = list(serialize_history(loaded.room))
-    if form == "json":
-        return {"room": loaded.room_id.hex(), "whole": view, "history": history}, PostCommit()
-    return {"room": loaded.room_id.hex(), "text": render_markdown(view, history)}, PostCommit()
+def export_room(tx: Transaction, context: NodeContext, request: ExportRoom) -> RoomExport:
+    """Return a room with its history, and also as Markdown if that is the requested format."""
+    if request.format not in EXPORT_FORMATS:
+        raise InvalidInputError("The export format must be one of: {formats}.", formats=", ".join(EXPORT_FORMATS))
+    room = service.resolve_room(tx, context, request.room, request.seat).room
+    party = messages.make_party_id(context.member_id, request.seat)
+    view = views.serialize_room(room, party, CatalogReader(tx, context), context.env.now_ms(), max_chat=None)
+    history = list(serialize_history(room))
+    return RoomExport(view, history, render_markdown(view, history) if request.format == "markdown" else "")
 
 
 # History
 
 
-def serialize_history(room: GoalRoom) -> Iterator[Json]:
+def serialize_history(room: GoalRoom) -> Iterator[RoomHistoryEntry]:
     """Yield the history records in order. `old_values` holds the overwritten values."""
     current_values: dict[tuple[bytes, str], Any] = {}
     for record in room.history:
         change = record.change or {}
-        before = {}
+        old_values = {}
         if change.get("type") == ChangeKind.UPSERT and record.reason is None:
             for name, value in change.get("set", {}).items():
                 field_key = change["key"], name
                 if field_key in current_values:
-                    before[name] = _to_json_value(room, name, current_values[field_key])
+                    old_values[name] = _to_json_value(room, name, current_values[field_key])
                 current_values[field_key] = value
-        yield {
-            "entry": record.entry.entry_id.hex(),
-            "author": _get_participant_name(room, record.entry.author),
-            "at_ms": record.entry.at_ms,
-            "is_withheld": record.change is None and record.reason is None,
-            "change": {name: _to_json_value(room, name, value) for name, value in change.items()},
-            "item_label": _get_changed_item_label(room, record),
-            "old_values": before,
-            "rejection_reason": record.detail if record.reason is not None else "",
-        }
+        yield RoomHistoryEntry(
+            entry=record.entry.entry_id.hex(),
+            author=_get_participant_name(room, record.entry.author),
+            at_ms=record.entry.at_ms,
+            is_withheld=record.change is None and record.reason is None,
+            change={name: _to_json_value(room, name, value) for name, value in change.items()},
+            item_label=_get_changed_item_label(room, record),
+            old_values=old_values,
+            rejection_reason=record.detail if record.reason is not None else "",
+        )
 
 
 def _get_changed_item_label(room: GoalRoom, record: RoomHistoryRecord) -> str:
@@ -144,61 +146,49 @@ def _format_time(time_ms: int | None, pattern: str = "%Y-%m-%d %H:%M") -> str:
 # Markdown
 
 
-def render_markdown(view: Json, history: Sequence[Json]) -> str:
+def render_markdown(view: RoomResponse, history: Sequence[RoomHistoryEntry]) -> str:
     """Render a room view and its history as Markdown."""
     writer = _MarkdownWriter()
-    writer.add_heading(1, escape_inline(view["title"]))
-    writer.add_facts((_("Created"), _format_time(view["created_ms"])), (_("Viewed by"), view["viewer_name"]))
-    for outcome in filter(None, (view["outcome"], *reversed(view["past_outcomes"]))):
+    writer.add_heading(1, escape_inline(view.title))
+    writer.add_facts((_("Created"), _format_time(view.created_ms)), (_("Viewed by"), view.viewer_name))
+    for outcome in filter(None, (view.outcome, *reversed(view.past_outcomes))):
         writer.add_heading(2, _("Outcome"))
         writer.add_facts(
-            (_("Result"), _format_result(outcome["result"])),
-            (_("Date"), _format_time(outcome["at_ms"])),
-            (_("Goal"), outcome["title"]),
+            (_("Result"), _format_result(outcome.result)),
+            (_("Date"), _format_time(outcome.at_ms)),
+            (_("Goal"), outcome.title),
         )
-        writer.add_quote(outcome["reason"])
-        writer.add_quote(outcome["goal"] if outcome["goal"] != outcome["title"] else "", _("Goal"))
-    if view["terms"] is not None:
+        writer.add_quote(outcome.reason)
+        writer.add_quote(outcome.goal if outcome.goal != outcome.title else "", _("Goal"))
+    if view.terms is not None:
         writer.add_heading(2, _("Goal and metrics"))
-        _write_proposal(writer, view["terms"], view["metrics"])
-    if view["past_readings"]:
+        _write_proposal(writer, view.terms, view.metrics)
+    if view.past_readings:
         writer.add_heading(2, _("Readings for earlier goals"))
-    writer.add_table(
-        (_("Metric"), _("Date"), _("Value"), _("By"), _("Note")),
-        (
-            (
-                reading["metric"],
-                format_date(reading["date_ms"] or reading["at_ms"]),
-                reading["value"],
-                reading["author"],
-                reading["text"],
-            )
-            for reading in view["past_readings"]
-        ),
-    )
-    for proposal in view["proposals"]:
+    _write_readings(writer, view.past_readings)
+    for proposal in view.proposals:
         writer.add_heading(2, _("Proposal awaiting signatures"))
-        _write_proposal(writer, proposal, proposal["metrics"])
-    _write_scenarios(writer, view["scenarios"])
+        _write_proposal(writer, proposal, proposal.metrics)
+    _write_scenarios(writer, view.scenarios)
     _write_plan(writer, view)
     _write_follow_up(writer, view)
     writer.add_heading(2, _("Participants"))
-    for proposal in view["participants"]:
-        state = "" if proposal["is_active"] else _("no longer in the room")
+    for participant in view.participants:
+        state = "" if participant.is_active else _("no longer in the room")
         writer.add_item(
-            proposal["name"],
-            (_("Role"), proposal["role"]),
-            (_("Member"), proposal["member_name"]),
+            participant.name,
+            (_("Role"), participant.role),
+            (_("Member"), participant.member_name),
             ("", state),
-            ("", proposal["leave_reason"]),
+            ("", participant.leave_reason),
         )
     writer.add_heading(2, _("Chat"))
-    for proposal in view["messages"]:
-        writer.add_item(proposal["author"], ("", _format_time(proposal["at_ms"])), text=proposal["text"])
+    for message in view.messages:
+        writer.add_item(message.author, ("", _format_time(message.at_ms)), text=message.text)
     writer.add_heading(2, _("History"))
     writer.add_paragraph(_("All changes, including overwritten and rejected ones."))
-    for proposal in history:
-        writer.add_item(proposal["author"], ("", _format_time(proposal["at_ms"])), *_describe_history_record(proposal))
+    for record in history:
+        writer.add_item(record.author, ("", _format_time(record.at_ms)), *_describe_history_record(record))
     return writer.render()
 
 
@@ -252,183 +242,177 @@ def _format_result(result: str) -> str:
     return {"reached": _("reached"), "partly": _("partly reached"), "not_reached": _("not reached")}.get(result, result)
 
 
-def _write_proposal(writer: _MarkdownWriter, proposal: Json, metrics: Sequence[Json]) -> None:
-    writer.add_quote(proposal["goal"])
-    writer.add_quote(proposal["problem"], _("Problem"))
-    writer.add_quote(proposal["constraints"], _("Constraints"))
+def _write_proposal(writer: _MarkdownWriter, proposal: RoomTermsSchema, metrics: Sequence[GoalMetricSchema]) -> None:
+    writer.add_quote(proposal.goal)
+    writer.add_quote(proposal.problem, _("Problem"))
+    writer.add_quote(proposal.constraints, _("Constraints"))
     writer.add_facts(
-        (_("Budget"), proposal["budget"] and proposal["budget"]["text"]),
-        (_("Proposed by"), f"{proposal['author']}, {_format_time(proposal['at_ms'])}"),
-        (_("Reason"), proposal["reason"]),
-        *(
-            (_("Signed by"), f"{signature['name']}, {_format_time(signature['at_ms'])}")
-            for signature in proposal["signatures"]
-        ),
-        *((_("Not signed by"), name) for name in proposal["pending_signers"]),
-        *((_("Declined by"), f"{refusal['name']}: {refusal['reason']}") for refusal in proposal["declines"]),
+        (_("Budget"), proposal.budget and proposal.budget.text),
+        (_("Proposed by"), f"{proposal.author}, {_format_time(proposal.at_ms)}"),
+        (_("Reason"), proposal.reason),
+        *((_("Signed by"), f"{signature.name}, {_format_time(signature.at_ms)}") for signature in proposal.signatures),
+        *((_("Not signed by"), name) for name in proposal.pending_signers),
+        *((_("Declined by"), f"{decline.name}: {decline.reason}") for decline in proposal.declines),
     )
     writer.add_table(
         (_("Metric"), _("Unit"), _("From"), _("To"), _("Due"), _("Current"), _("Measurement method")),
         (
             (
-                metric["name"],
-                metric["unit"],
-                metric["baseline"],
-                metric["target"],
-                format_date(metric["due_ms"]),
-                metric.get("current"),
-                metric["method"],
+                metric.name,
+                metric.unit,
+                metric.baseline,
+                metric.target,
+                format_date(metric.due_ms),
+                metric.current if isinstance(metric, TrackedMetricSchema) else None,
+                metric.method,
             )
             for metric in metrics
         ),
     )
-    readings = [(metric["name"], reading) for metric in metrics for reading in metric.get("readings", ())]
+    tracked = [metric for metric in metrics if isinstance(metric, TrackedMetricSchema)]
+    _write_readings(writer, [reading for metric in tracked for reading in metric.readings])
+
+
+def _write_readings(writer: _MarkdownWriter, readings: Sequence[MetricReadingSchema]) -> None:
     writer.add_table(
         (_("Metric"), _("Date"), _("Value"), _("By"), _("Note")),
         (
-            (
-                name,
-                format_date(reading["date_ms"] or reading["at_ms"]),
-                reading["value"],
-                reading["author"],
-                reading["text"],
-            )
-            for name, reading in readings
+            (reading.metric, format_date(reading.date_ms or reading.at_ms), reading.value, reading.author, reading.text)
+            for reading in readings
         ),
     )
 
 
-def _write_scenarios(writer: _MarkdownWriter, scenarios: Sequence[Json]) -> None:
+def _write_scenarios(writer: _MarkdownWriter, scenarios: Sequence[RoomScenarioSchema]) -> None:
     if scenarios:
         writer.add_heading(2, _("Scenarios"))
     for scenario in scenarios:
-        writer.add_heading(3, escape_inline(scenario["name"]))
+        writer.add_heading(3, escape_inline(scenario.name))
         writer.add_facts(
-            (_("Chosen"), (scenario["reason"] or _("yes")) if scenario["chosen"] else ""), (_("By"), scenario["author"])
+            (_("Chosen"), (scenario.reason or _("yes")) if scenario.chosen else ""), (_("By"), scenario.author)
         )
-        writer.add_quote(scenario["text"])
+        writer.add_quote(scenario.text)
         writer.add_table(
             (_("Row"), _("Formula"), _("Low"), _("Likely"), _("High")),
-            (
-                (row["name"], row["source"], row["low"], row["likely"], row["high"] or row["error_message"])
-                for row in scenario["rows"]
-            ),
+            ((row.name, row.source, row.low, row.likely, row.high or row.error_message) for row in scenario.rows),
         )
 
 
-def _write_plan(writer: _MarkdownWriter, view: Json) -> None:
+def _write_plan(writer: _MarkdownWriter, view: RoomResponse) -> None:
     """Write tasks, commitments, orders and offers."""
-    if view["tasks"]:
+    if view.tasks:
         writer.add_heading(2, _("Plan"))
-    for task in view["tasks"]:
-        after = ", ".join(str(prerequisite["title"]) for prerequisite in task["depends_on"])
+    for task in view.tasks:
+        dependencies = ", ".join(str(prerequisite.title) for prerequisite in task.depends_on)
         writer.add_item(
-            task["title"],
-            ("", _("milestone") if task["milestone"] else ""),
+            task.title,
+            ("", _("milestone") if task.milestone else ""),
             *(
-                (_("Status"), task["status"]),
-                (_("Assignee"), task["assignee"]),
-                (_("Due"), format_date(task["due_ms"])),
-                (_("Depends on"), after),
+                (_("Status"), task.status),
+                (_("Assignee"), task.assignee),
+                (_("Due"), format_date(task.due_ms)),
+                (_("Depends on"), dependencies),
             ),
-            *((_("Evidence"), evidence) for evidence in task["evidence"]),
+            *((_("Evidence"), evidence) for evidence in task.evidence),
             *_describe_conflicts(task),
-            text=task["text"],
+            text=task.text,
         )
-        if task["supplies"]:
-            writer.add_quote(task["supplies"], _("Supplies needed"))
-    if view["commitments"]:
+        if task.supplies:
+            writer.add_quote(task.supplies, _("Supplies needed"))
+    if view.commitments:
         writer.add_heading(2, _("Commitments"))
-    for task in view["commitments"]:
-        taken = {"accepted": _("accepted"), "declined": _("declined")}.get(task["response"], _("not answered"))
-        details = [
-            (_("Assignee"), task["assignee"]),
-            (_("Due"), format_date(task["due_ms"])),
-            ("", taken),
-            (_("Reason"), task["reason"]),
+    for commitment in view.commitments:
+        response = {"accepted": _("accepted"), "declined": _("declined")}.get(
+            commitment.response or "", _("not answered")
+        )
+        details: list[tuple[str, object]] = [
+            (_("Assignee"), commitment.assignee),
+            (_("Due"), format_date(commitment.due_ms)),
+            ("", response),
+            (_("Reason"), commitment.reason),
         ]
-        writer.add_item(task["author"], *details, *_describe_conflicts(task), text=task["text"])
-    if view["orders"]:
+        writer.add_item(commitment.author, *details, *_describe_conflicts(commitment), text=commitment.text)
+    if view.orders:
         writer.add_heading(2, _("Orders"))
-    titles = {task["key"]: task["title"] for task in view["tasks"]}
+    titles = {task.key: task.title for task in view.tasks}
     writer.add_table(
         (_("Order"), _("Number"), _("Seller"), _("Status"), _("Total"), _("Task")),
         (
             (
-                order["title"],
-                order["number"],
-                order["seller"],
-                order["status"],
-                order["total"] and order["total"]["text"],
-                titles.get(order["task"]),
+                order.title,
+                order.number,
+                order.seller,
+                order.status,
+                order.total and order.total.text,
+                titles.get(order.task or ""),
             )
-            for order in view["orders"]
+            for order in view.orders
         ),
     )
-    if view["offers"]:
+    if view.offers:
         writer.add_heading(2, _("Offers"))
-    for task in view["offers"]:
-        goods = ", ".join(listing["sku"] for listing in task["listings"])
+    for offer in view.offers:
+        skus = ", ".join(listing.sku for listing in offer.listings)
         details = [
-            (_("Price"), task["price"]),
-            (_("Valid until"), format_date(task["expires_ms"])),
-            (_("Products"), goods),
+            (_("Price"), offer.price),
+            (_("Valid until"), format_date(offer.expires_ms)),
+            (_("Products"), skus),
         ]
-        writer.add_item(task["author"], *details, text=task["text"])
+        writer.add_item(offer.author, *details, text=offer.text)
 
 
-def _write_follow_up(writer: _MarkdownWriter, view: Json) -> None:
+def _write_follow_up(writer: _MarkdownWriter, view: RoomResponse) -> None:
     """Write issues, renewals and hours of help."""
-    if view["issues"]:
+    if view.issues:
         writer.add_heading(2, _("Issues"))
-    for issue in view["issues"]:
-        solved = _("solved") if issue["status"] == "resolved" else _("open")
+    for issue in view.issues:
+        status = _("solved") if issue.status == "resolved" else _("open")
         details = (
-            ("", solved),
-            (_("Assignee"), issue["assignee"]),
-            (_("Due"), format_date(issue["due_ms"])),
-            (_("Resolution"), issue["resolution"]),
+            ("", status),
+            (_("Assignee"), issue.assignee),
+            (_("Due"), format_date(issue.due_ms)),
+            (_("Resolution"), issue.resolution),
         )
-        writer.add_item(issue["author"], *details, *_describe_conflicts(issue), text=issue["text"])
-    if view["renewals"]:
+        writer.add_item(issue.author, *details, *_describe_conflicts(issue), text=issue.text)
+    if view.renewals:
         writer.add_heading(2, _("Renewals"))
-    for issue in view["renewals"]:
-        answer = {"next_goal": _("becomes the next goal"), "expire": _("not renewed")}.get(issue["decision"], "")
+    for renewal in view.renewals:
+        decision = {"next_goal": _("becomes the next goal"), "expire": _("not renewed")}.get(renewal.decision or "", "")
         facts = (
-            (_("Expires"), format_date(issue["expires_ms"])),
-            (_("Provider"), issue["assignee"]),
-            ("", answer),
-            (_("Reason"), issue["reason"]),
+            (_("Expires"), format_date(renewal.expires_ms)),
+            (_("Provider"), renewal.assignee),
+            ("", decision),
+            (_("Reason"), renewal.reason),
         )
-        writer.add_item(issue["title"], *facts, *_describe_conflicts(issue), text=issue["text"])
-    if view["time_entries"]:
+        writer.add_item(renewal.title, *facts, *_describe_conflicts(renewal), text=renewal.text)
+    if view.time_entries:
         writer.add_heading(2, _("Hours of help"))
     writer.add_table(
         (_("Date"), _("Name"), _("Hours"), _("Note")),
         (
             (
-                format_date(log_item["date_ms"]),
-                log_item["assignee"],
-                f"{log_item['minutes'] / 60:.2f}",
-                log_item["text"],
+                format_date(time_entry.date_ms),
+                time_entry.assignee,
+                f"{time_entry.minutes / 60:.2f}",
+                time_entry.text,
             )
-            for log_item in view["time_entries"]
+            for time_entry in view.time_entries
         ),
     )
 
 
-def _describe_conflicts(item: Json) -> Iterator[tuple[str, object]]:
+def _describe_conflicts(item: RoomItemView) -> Iterator[tuple[str, object]]:
     """Yield an item's conflicting edits."""
-    for conflict in item["conflicts"]:
+    for conflict in item.conflicts:
         yield (
             _("Conflicting edit"),
-            f"{conflict['author']}: {conflict['field'].removeprefix(ROW_PREFIX)} = {_format_field(conflict)}",
+            f"{conflict.author}: {conflict.field.removeprefix(ROW_PREFIX)} = "
+            f"{_format_field(conflict.field, conflict.value)}",
         )
 
 
-def _format_field(field: Json) -> object:
-    is_date = str(field["field"]).endswith("_ms") and type(field["value"]) is int
-    return format_date(field["value"]) if is_date else _format_value(field["value"])
+def _format_field(name: str, value: object) -> object:
+    return format_date(value) if name.endswith("_ms") and type(value) is int else _format_value(value)
 
 
 def _format_value(value: object) -> object:
@@ -440,32 +424,30 @@ def _format_value(value: object) -> object:
         if type(minor) is int and type(currency) is str:
             rest = {name: element for name, element in value.items() if name not in ("budget_minor", "currency")}
             value = {**rest, "budget": format_minor(minor, currency)}
-        return ", ".join(
-            f"{name}: {_format_field({'field': name, 'value': element})}" for name, element in value.items()
-        )
+        return ", ".join(f"{name}: {_format_field(name, element)}" for name, element in value.items())
     return "; ".join(str(_format_value(element)) for element in value) if isinstance(value, list) else value
 
 
-def _describe_history_record(record: Json) -> Iterator[tuple[str, object]]:
+def _describe_history_record(record: RoomHistoryEntry) -> Iterator[tuple[str, object]]:
     """Yield the labeled parts of a history record. A rejected change may have any shape."""
-    change = record["change"]
-    if record["is_withheld"]:
+    change = record.change
+    if record.is_withheld:
         yield "", _("chat from before you joined")
     for name, value in change.items():
         if name in ("set", "add", "remove") and isinstance(value, Mapping):
             for field, new in value.items():
-                text = _format_field({"field": field, "value": new})
-                if field in record["old_values"]:
-                    before = _format_field({"field": field, "value": record["old_values"][field]})
+                text = _format_field(field, new)
+                if field in record.old_values:
+                    before = _format_field(field, record.old_values[field])
                     text = f"{_or_dash(before)} → {_or_dash(text)}"
                 if field not in _ID_FIELDS:
                     yield _format_field_name(field if name == "set" else f"{name} {field}"), _or_dash(text)
         elif name in ("type", "key"):
-            yield "", value if name == "type" else record["item_label"]
+            yield "", value if name == "type" else record.item_label
         elif name not in _ID_FIELDS:
-            yield _format_field_name(name), _format_field({"field": name, "value": value})
-    if record["rejection_reason"]:
-        yield _("Rejected"), record["rejection_reason"]
+            yield _format_field_name(name), _format_field(name, value)
+    if record.rejection_reason:
+        yield _("Rejected"), record.rejection_reason
 
 
 def _or_dash(value: object) -> object:
@@ -477,4 +459,4 @@ def _format_field_name(name: str) -> str:
     return escape_inline(name.removeprefix(ROW_PREFIX).removesuffix("_ms").replace("_", " "))
 
 
-OPERATIONS = (LegacyOperation("room.export", export_room, is_read_only=True),)
+OPERATIONS = (query(ExportRoom, export_room),)

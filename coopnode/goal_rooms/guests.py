@@ -12,11 +12,11 @@ from dataclasses import replace
 from coopnode.catalog.member_names import MIN_ID_PREFIX_LENGTH
 from coopnode.common.config import is_email_address
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
-from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import LegacyOperation
+from coopnode.core.rpc import mutation, query
 from coopnode.goal_rooms import guest_links, notifications, service
+from coopnode.goal_rooms.rpc_schemas import GuestLink, HostedGuest, HostedGuestList, ListRoomGuests, ResetGuestLink
 from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.protocol.messaging import messages
 from coopnode.storage import Transaction
@@ -26,15 +26,13 @@ MAX_LISTED_GUESTS = 200
 """Guests of the most recently changed rooms are listed first."""
 
 
-def list_guests(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
+def list_guests(tx: Transaction, context: NodeContext, request: ListRoomGuests) -> HostedGuestList:
     """Return the guests this node hosts, including in rooms that its member is not in."""
-    return {
-        "guests": _serialize_guests(tx, context, tx.goal_rooms.list_guest_summaries()[:MAX_LISTED_GUESTS])
-    }, PostCommit()
+    return HostedGuestList(_serialize_guests(tx, context, tx.goal_rooms.list_guest_summaries()[:MAX_LISTED_GUESTS]))
 
 
-def _serialize_guests(tx: Transaction, context: NodeContext, summaries: Iterable[RoomSummaryRow]) -> list[Json]:
-    rows = []
+def _serialize_guests(tx: Transaction, context: NodeContext, summaries: Iterable[RoomSummaryRow]) -> list[HostedGuest]:
+    guests = []
     for summary in summaries:
         loaded, _ = service.load_room(tx, summary.room_id)
         participant = (
@@ -47,35 +45,34 @@ def _serialize_guests(tx: Transaction, context: NodeContext, summaries: Iterable
         email = next(
             (guest.email for guest in tx.goal_rooms.list_guests(summary.room_id) if guest.seat == summary.seat), ""
         )
-        rows.append(
-            {
-                "room": summary.room_id.hex(),
-                "title": summary.title,
-                "seat": summary.seat,
-                "name": participant.name,
-                "role": summary.role,
-                "status": summary.status,
-                "email": email,
-                "created_ms": loaded.room.created_at_ms,
-                "changed_ms": summary.changed_ms,
-            }
+        guests.append(
+            HostedGuest(
+                room=summary.room_id.hex(),
+                title=summary.title,
+                seat=summary.seat,
+                name=participant.name,
+                role=summary.role,
+                status=summary.status,
+                email=email,
+                created_ms=loaded.room.created_at_ms,
+                changed_ms=summary.changed_ms,
+            )
         )
-    return rows
+    return guests
 
 
-def reissue_guest_link(tx: Transaction, context: NodeContext, *, room: str, guest: str) -> tuple[Json, PostCommit]:
+def reset_guest_link(tx: Transaction, context: NodeContext, request: ResetGuestLink) -> tuple[GuestLink, PostCommit]:
     """Issue a new link for a guest, revoke the old one and notify the guest by email."""
-    room_query = " ".join(room.split()).casefold()
-    summaries = [
-        summary for summary in tx.goal_rooms.list_guest_summaries() if _matches_room(summary, room_query)
-    ]  # Not capped like the list.
-    row = _resolve_guest(_serialize_guests(tx, context, summaries), guest)
-    room_id = bytes.fromhex(row["room"])
-    token = guest_links.issue_guest_token(tx, context, room_id, row["seat"], row["email"])
+    room_query = " ".join(request.room.split()).casefold()
+    # Search all guests, not only the listed ones.
+    summaries = [summary for summary in tx.goal_rooms.list_guest_summaries() if _matches_room(summary, room_query)]
+    guest = _resolve_guest(_serialize_guests(tx, context, summaries), request.guest)
+    room_id = bytes.fromhex(guest.room)
+    token = guest_links.issue_guest_token(tx, context, room_id, guest.seat, guest.email)
     mailbox = MessageBox(tx, context)
-    if row["email"]:
-        notifications.queue_notifications(mailbox, room_id, row["seat"], [notifications.RoomNotificationKind.LINK])
-    return {"link": token, "room": row["room"], "seat": row["seat"], "name": row["name"]}, mailbox.post_commit
+    if guest.email:
+        notifications.queue_notifications(mailbox, room_id, guest.seat, [notifications.RoomNotificationKind.LINK])
+    return GuestLink(access_token=token, room=guest.room, seat=guest.seat, name=guest.name), mailbox.post_commit
 
 
 def parse_email(text: str) -> str:
@@ -88,7 +85,7 @@ def parse_email(text: str) -> str:
     return email
 
 
-def set_guest_email(tx: Transaction, guest: RoomGuestRow, email: str) -> tuple[Json, PostCommit]:
+def set_guest_email(tx: Transaction, guest: RoomGuestRow, email: str) -> None:
     """Set a guest's email address for link recovery. Raises InvalidInputError.
 
     It can be set only once; otherwise a link holder could make this node email arbitrary addresses.
@@ -98,7 +95,6 @@ def set_guest_email(tx: Transaction, guest: RoomGuestRow, email: str) -> tuple[J
     if not parse_email(email):
         raise InvalidInputError("Enter your email address.")
     tx.goal_rooms.save_guest(replace(guest, email=parse_email(email)))
-    return {"email": parse_email(email)}, PostCommit()
 
 
 def _matches_room(summary: RoomSummaryRow, room_query: str) -> bool:
@@ -109,21 +105,18 @@ def _matches_room(summary: RoomSummaryRow, room_query: str) -> bool:
     return by_id or " ".join(summary.title.split()).casefold().startswith(room_query)
 
 
-def _resolve_guest(rows: list[Json], guest: str) -> Json:
+def _resolve_guest(guests: list[HostedGuest], name: str) -> HostedGuest:
     """Return the guest matching a name prefix. Raises NotFoundError or InvalidInputError."""
-    query = " ".join(guest.split()).casefold()
-    matches = [row for row in rows if query and row["name"].casefold().startswith(query)]
-    matches = [row for row in matches if row["name"].casefold() == query] or matches
+    prefix = " ".join(name.split()).casefold()
+    matches = [guest for guest in guests if prefix and guest.name.casefold().startswith(prefix)]
+    matches = [guest for guest in matches if guest.name.casefold() == prefix] or matches
     if not matches:
         raise NotFoundError(
-            "No guest '{guest}' was found in a matching room. See `coopnode room guests`.", guest=truncate_input(guest)
+            "No guest '{name}' was found in a matching room. See `coopnode room guest list`.", name=truncate_input(name)
         )
     if len(matches) > 1:
         raise InvalidInputError("Several guests match. Enter more of the name and the room ID.")
     return matches[0]
 
 
-OPERATIONS = (
-    LegacyOperation("room.guests", list_guests, is_read_only=True),
-    LegacyOperation("room.link", reissue_guest_link),
-)
+OPERATIONS = (query(ListRoomGuests, list_guests), mutation(ResetGuestLink, reset_guest_link))

@@ -1,161 +1,134 @@
 """Goal room operations for the CLI, web pages and API.
 
-`room.do` runs the actions inside a room; the others list, show and open rooms and invite participants. *seat* selects
-the participant: 0 is the member, and guest pages pass the seat of their link.
+`room.perform_action` runs the actions inside a room; the others list, show, create and remove rooms and invite
+participants.
 """
 
 from __future__ import annotations
 
+from msgspec import structs
+
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError
-from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import LegacyOperation
+from coopnode.core.rpc import mutation, query
 from coopnode.goal_rooms import (
-    actions,
+    action_registry,
     guest_links,
     guests,
     notifications,
-    renewals,  # noqa: F401 (registers its room action)
     service,
     testimonial_operations,
     views,
 )
 from coopnode.goal_rooms.actions import ChangeDict, RoomActor
 from coopnode.goal_rooms.parsing import ActionInput, get_line
+from coopnode.goal_rooms.rpc_schemas import (
+    CreateRoom,
+    GetRoom,
+    InviteToRoom,
+    ListRooms,
+    MarkRoomSeen,
+    PerformRoomAction,
+    RemoveRoom,
+    RoomInvitation,
+    RoomList,
+    RoomReference,
+)
+from coopnode.goal_rooms.schemas import OpenRoomRequest, OpenRoomResponse, RoomActionResponse, RoomResponse
 from coopnode.goal_rooms.service import MEMBER_SEAT, LoadedRoom
 from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.protocol.goal_rooms.changes import ChangeKind, RoomHistoryAccess, RoomRole
 from coopnode.protocol.messaging import messages
 from coopnode.sales.storefronts.sections import resolve_member
 from coopnode.storage import Transaction
-from coopnode.storage.tables.goal_rooms import RoomGuestRow
 
 ID_SUFFIX_LENGTH = 6
 """Number of member ID digits appended to a duplicate participant name."""
 
 
-def list_rooms(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
+def list_rooms(tx: Transaction, context: NodeContext, request: ListRooms) -> RoomList:
     """Return this member's rooms, most recently changed first."""
     summaries = tx.goal_rooms.list_summaries()
-    unseen = (
-        tx.notifications.get_unseen(notifications.NOTIFICATION_SCOPE, [summary.room_id for summary in summaries])
-        if summaries
-        else {}
-    )
-    return {
-        "rooms": [views.serialize_room_summary(summary, unseen.get(summary.room_id, ())) for summary in summaries]
-    }, PostCommit()
+    room_ids = [summary.room_id for summary in summaries]
+    unseen = tx.notifications.get_unseen(notifications.NOTIFICATION_SCOPE, room_ids) if room_ids else {}
+    return RoomList([views.serialize_room_summary(summary, unseen.get(summary.room_id, ())) for summary in summaries])
 
 
-def show_room(tx: Transaction, context: NodeContext, *, room: str, seat: int = MEMBER_SEAT) -> tuple[Json, PostCommit]:
+def get_room(tx: Transaction, context: NodeContext, request: GetRoom) -> RoomResponse:
     """Return a room as one participant sees it."""
-    return build_room_response(tx, context, service.resolve_room(tx, context, room, seat), seat), PostCommit()
+    return build_room_response(tx, context, service.resolve_room(tx, context, request.room, request.seat), request.seat)
 
 
-def mark_room_seen(
-    tx: Transaction, context: NodeContext, *, room: str, seat: int = MEMBER_SEAT
-) -> tuple[Json, PostCommit]:
+def mark_room_seen(tx: Transaction, context: NodeContext, request: MarkRoomSeen) -> tuple[RoomReference, PostCommit]:
     """Mark a room as viewed, so that new changes trigger notifications again."""
-    loaded = service.resolve_room(tx, context, room, seat)
-    return {"new": tx.notifications.mark_seen(loaded.room_id, notifications.get_notification_scope(seat))}, PostCommit()
+    loaded = service.resolve_room(tx, context, request.room, request.seat)
+    tx.notifications.mark_seen(loaded.room_id, notifications.get_notification_scope(request.seat))
+    return RoomReference(loaded.room_id.hex()), PostCommit()
 
 
-def open_room(
-    tx: Transaction,
-    context: NodeContext,
-    *,
-    title: str,
-    invite: list[str] | None = None,
-    goal: ActionInput | None = None,
-    name: str = "",
-    wanted: str = "",
-    seat: int = MEMBER_SEAT,
-) -> tuple[Json, PostCommit]:
-    """Open a room as its buyer, inviting the members in *invite* as sellers.
-
-    *goal* has the fields of the `propose` action. *name* is the buyer's display name.
-    """
+def create_room(tx: Transaction, context: NodeContext, request: CreateRoom) -> tuple[RoomResponse, PostCommit]:
+    """Create a room as its buyer, invite the sellers and propose the goal."""
     context.require_member()
-    mailbox, clean_title = MessageBox(tx, context), " ".join(title.split())
-    if not clean_title:
+    mailbox, title, seat = MessageBox(tx, context), " ".join(request.title.split()), request.seat
+    if not title:
         raise InvalidInputError("Enter a short title.")
-    display_name = " ".join(name.split()) or CatalogReader(tx, context).get_member_name(context.member_id)
-    loaded = service.create_room(mailbox, clean_title, display_name, seat=seat, rfq_key=wanted)
-    for member in invite or ():
+    name = " ".join(request.name.split()) or CatalogReader(tx, context).get_member_name(context.member_id)
+    loaded = service.create_room(mailbox, title, name, seat=seat, rfq_key=request.rfq)
+    for member in request.invite:
         loaded = _invite_member(mailbox, loaded, member, RoomRole.SELLER, RoomHistoryAccess.ALL, seat)
-    if goal:
-        loaded, _ = _apply_action(mailbox, loaded, "propose", goal, seat)
+    if request.goal:
+        loaded, _ = _apply_action(mailbox, loaded, "propose", request.goal, seat)
     return build_room_response(tx, context, loaded, seat), mailbox.post_commit
 
 
 def perform_room_action(
-    tx: Transaction, context: NodeContext, *, room: str, action: str, data: ActionInput, seat: int = MEMBER_SEAT
-) -> tuple[Json, PostCommit]:
-    """Run a named action with its raw input fields.
-
-    Return the room and the `key` of the affected item.
-    """
-    mailbox = MessageBox(tx, context)
-    loaded, changes = _apply_action(mailbox, service.resolve_room(tx, context, room, seat), action, data, seat)
+    tx: Transaction, context: NodeContext, request: PerformRoomAction
+) -> tuple[RoomActionResponse, PostCommit]:
+    """Run a named action, and return the room with the key of the affected item."""
+    mailbox, loaded = MessageBox(tx, context), service.resolve_room(tx, context, request.room, request.seat)
+    loaded, changes = _apply_action(mailbox, loaded, request.action, request.data, request.seat)
     key = next((change["key"].hex() for change in reversed(changes) if "key" in change), None)
-    return {**build_room_response(tx, context, loaded, seat), "key": key}, mailbox.post_commit
+    view = build_room_response(tx, context, loaded, request.seat)
+    return RoomActionResponse(**structs.asdict(view), key=key), mailbox.post_commit
 
 
 def invite_participant(
-    tx: Transaction,
-    context: NodeContext,
-    *,
-    room: str,
-    member: str = "",
-    guest: str = "",
-    role: str = RoomRole.SELLER,
-    email: str = "",
-    hide_chat_history: bool = False,
-    seat: int = MEMBER_SEAT,
-) -> tuple[Json, PostCommit]:
-    """Invite a *member*, or a *guest* by name. For a guest, also return the private link and seat.
-
-    *role* is seller, expert or partner. *without_talk* hides the earlier chat from the invitee.
-    """
-    mailbox, loaded = MessageBox(tx, context), service.resolve_room(tx, context, room, seat)
-    history_access, participants = (
-        RoomHistoryAccess.NO_CHAT if hide_chat_history else RoomHistoryAccess.ALL,
-        loaded.room.participants.values(),
-    )
-    token, guest_seat = "", MEMBER_SEAT
-    if role not in (RoomRole.SELLER, RoomRole.EXPERT, RoomRole.PARTNER):
+    tx: Transaction, context: NodeContext, request: InviteToRoom
+) -> tuple[RoomInvitation, PostCommit]:
+    """Invite a member or a guest. For a guest, also return the access token and seat."""
+    seat, guest_name = request.seat, " ".join(request.guest.split())
+    mailbox, loaded = MessageBox(tx, context), service.resolve_room(tx, context, request.room, seat)
+    if request.role not in (RoomRole.SELLER, RoomRole.EXPERT, RoomRole.PARTNER):
         raise InvalidInputError("The role must be seller, expert or partner.")
-    if bool(member.strip()) == bool(guest.strip()):
+    if bool(request.member.strip()) == bool(guest_name):
         raise InvalidInputError("Specify either a member or a guest.")
-    if member.strip():
-        loaded = _invite_member(mailbox, loaded, member, RoomRole(role), history_access, seat)
+    role, token, guest_seat = RoomRole(request.role), "", MEMBER_SEAT
+    history_access = RoomHistoryAccess.NO_CHAT if request.hide_chat_history else RoomHistoryAccess.ALL
+    if not guest_name:
+        loaded = _invite_member(mailbox, loaded, request.member, role, history_access, seat)
     else:
         # Guests are identified by name, so a duplicate could never be issued a new link.
         if any(
-            participant.is_active and participant.name.casefold() == " ".join(guest.split()).casefold()
-            for participant in participants
+            participant.is_active and participant.name.casefold() == guest_name.casefold()
+            for participant in loaded.room.participants.values()
         ):
             raise InvalidInputError("Someone in this room already has this name. Choose a different one.")
         guest_seat = guest_links.find_free_seat(context, loaded.room)
         # Create the link first, because the invitation email contains it.
-        token = guest_links.issue_guest_token(tx, context, loaded.room_id, guest_seat, guests.parse_email(email))
-        loaded = _append_invitation(
-            mailbox,
-            loaded,
-            messages.make_party_id(context.member_id, guest_seat),
-            " ".join(guest.split()),
-            RoomRole(role),
-            history_access,
-            seat,
+        token = guest_links.issue_guest_token(
+            tx, context, loaded.room_id, guest_seat, guests.parse_email(request.email)
         )
-    return {**build_room_response(tx, context, loaded, seat), "link": token, "seat": guest_seat}, mailbox.post_commit
+        party = messages.make_party_id(context.member_id, guest_seat)
+        loaded = _append_invitation(mailbox, loaded, party, guest_name, role, history_access, seat)
+    view = build_room_response(tx, context, loaded, seat)
+    return RoomInvitation(**structs.asdict(view), access_token=token, seat=guest_seat), mailbox.post_commit
 
 
-def delete_room(tx: Transaction, context: NodeContext, *, room: str) -> tuple[Json, PostCommit]:
+def remove_room(tx: Transaction, context: NodeContext, request: RemoveRoom) -> tuple[RoomReference, PostCommit]:
     """Delete this node's copy of a closed or left room. Other nodes keep theirs."""
-    loaded = service.resolve_room(tx, context, room)
+    loaded = service.resolve_room(tx, context, request.room)
     if (
         loaded.room.outcome is None
         and loaded.room.get_active_participant(messages.make_party_id(context.member_id)) is not None
@@ -175,34 +148,26 @@ def delete_room(tx: Transaction, context: NodeContext, *, room: str) -> tuple[Js
         )
     testimonial_operations.archive_testimonials(tx, context, loaded)
     tx.goal_rooms.delete_room(loaded.room_id)
-    return {"room": loaded.room_id.hex()}, PostCommit()
+    return RoomReference(loaded.room_id.hex()), PostCommit()
+
+
+def create_guest_room(
+    tx: Transaction, context: NodeContext, request: OpenRoomRequest, site_url: str = ""
+) -> tuple[OpenRoomResponse, PostCommit]:
+    """Create a room for a guest buyer and return it with their private link. Raises InvalidInputError or NodeError."""
+    if not request.name.strip():
+        raise InvalidInputError("Enter your name.")
+    seat = MEMBER_SEAT + 1
+    view, post_commit = create_room(
+        tx, context, CreateRoom(request.title, request.invite, request.goal, request.name, seat=seat)
+    )
+    token = guest_links.issue_guest_token(
+        tx, context, bytes.fromhex(view.room), seat, guests.parse_email(request.email)
+    )
+    return OpenRoomResponse(**structs.asdict(view), access_token=token, url=f"{site_url}/room/{token}"), post_commit
 
 
 # Helpers
-
-
-def open_room_as_guest(
-    tx: Transaction,
-    context: NodeContext,
-    *,
-    name: str,
-    title: str,
-    invite: list[str],
-    goal: ActionInput | None,
-    email: str = "",
-) -> tuple[Json, PostCommit]:
-    """Open a room for a guest buyer and return its private link. Raises InvalidInputError or NodeError."""
-    if not name.strip():
-        raise InvalidInputError("Enter your name.")
-    seat = MEMBER_SEAT + 1
-    view, post_commit = open_room(tx, context, title=title, invite=invite, goal=goal, name=name, seat=seat)
-    token = guest_links.issue_guest_token(tx, context, bytes.fromhex(view["room"]), seat, guests.parse_email(email))
-    return {**view, "link": token}, post_commit
-
-
-def require_guest(tx: Transaction, token: str) -> RoomGuestRow:
-    """Return the guest who owns a token. Raises NotFoundError."""
-    return guest_links.require_guest_by_token(tx, token)
 
 
 def _apply_action(
@@ -211,7 +176,7 @@ def _apply_action(
     actor = RoomActor(mailbox.tx, mailbox.context, loaded.room, messages.make_party_id(mailbox.context.member_id, seat))
     if loaded.room.get_active_participant(actor.party) is None:
         raise InvalidInputError("You are no longer in this room. You can still read its earlier contents or delete it.")
-    changes = actions.run_action(actor, action, form)
+    changes = action_registry.run_action(actor, action, form)
     return service.append_entry(mailbox, loaded, *changes, seat=seat), changes
 
 
@@ -246,7 +211,7 @@ def _append_invitation(
     return service.append_entry(mailbox, loaded, change, seat=seat)
 
 
-def build_room_response(tx: Transaction, context: NodeContext, loaded: LoadedRoom, seat: int) -> Json:
+def build_room_response(tx: Transaction, context: NodeContext, loaded: LoadedRoom, seat: int) -> RoomResponse:
     """Return a participant's view of a room, with the members whose nodes are unreachable."""
     viewer = messages.make_party_id(context.member_id, seat)
     view = views.serialize_room(loaded.room, viewer, CatalogReader(tx, context), context.env.now_ms())
@@ -257,19 +222,16 @@ def build_room_response(tx: Transaction, context: NodeContext, loaded: LoadedRoo
         else set()
     )
     unreachable = {pending.member_id for pending in undelivered if pending.attempts} & member_ids
-    return view | {
-        "unreachable_members": sorted(
-            CatalogReader(tx, context).get_member_name(member_id) for member_id in unreachable
-        )
-    }
+    names = sorted(CatalogReader(tx, context).get_member_name(member_id) for member_id in unreachable)
+    return structs.replace(view, unreachable_members=tuple(names))
 
 
 OPERATIONS = (
-    LegacyOperation("room.list", list_rooms, is_read_only=True),
-    LegacyOperation("room.show", show_room, is_read_only=True),
-    LegacyOperation("room.seen", mark_room_seen),
-    LegacyOperation("room.open", open_room),
-    LegacyOperation("room.do", perform_room_action),
-    LegacyOperation("room.invite", invite_participant),
-    LegacyOperation("room.forget", delete_room),
+    query(ListRooms, list_rooms),
+    query(GetRoom, get_room),
+    mutation(MarkRoomSeen, mark_room_seen),
+    mutation(CreateRoom, create_room),
+    mutation(PerformRoomAction, perform_room_action),
+    mutation(InviteToRoom, invite_participant),
+    mutation(RemoveRoom, remove_room),
 )

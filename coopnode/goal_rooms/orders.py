@@ -13,19 +13,19 @@ from typing import Any
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
+from coopnode.common.i18n import Message
 from coopnode.common.schemas import Json
+from coopnode.core import rpc
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import LegacyOperation
-from coopnode.goal_rooms import notifications, parsing, service, views
-from coopnode.goal_rooms.actions import RoomActor, room_action
+from coopnode.goal_rooms import notifications, parsing, service
+from coopnode.goal_rooms.actions import RoomActor
 from coopnode.goal_rooms.parsing import ActionInput, get_text, require_text
+from coopnode.goal_rooms.rpc_schemas import GetRoomShoppingList, RoomShoppingList
 from coopnode.goal_rooms.service import MEMBER_SEAT, LoadedRoom
 from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.protocol.goal_rooms.changes import ITEM_KEY_BYTES, ORDER, TASK, ChangeKind
 from coopnode.protocol.goal_rooms.models import GoalRoom, RoomItem
 from coopnode.protocol.goal_rooms.visibility import get_active_members
-from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.cart import checkout
@@ -44,13 +44,12 @@ VOID_STATUSES = frozenset({OrderStatus.REJECTED.value, OrderStatus.CANCELLED.val
 """Tasks whose order has one of these statuses still need their supplies."""
 
 
-@room_action("link_order", "order", "task")
-def attach_orders(actor: RoomActor, form: ActionInput) -> list[dict[str, Any]]:
+def link_orders(actor: RoomActor, form: ActionInput) -> list[dict[str, Any]]:
     """Attach own orders to the plan, optionally for a `task`.
 
     `order` has one order number, ID or cart link per line. An order that is already attached moves to the given task.
     """
-    queries = require_text(form, "order", "Enter an order number or the link to your order.")
+    queries = require_text(form, "order", Message("Enter an order number or the link to your order."))
     order_rows = {
         order_row.thread_id: order_row
         for line in queries.splitlines()
@@ -77,40 +76,14 @@ def attach_orders(actor: RoomActor, form: ActionInput) -> list[dict[str, Any]]:
     return changes
 
 
-def attach_order_to_room(
-    tx: Transaction, context: NodeContext, *, room: str, order: str, task: str = "", seat: int = MEMBER_SEAT
-) -> tuple[Json, PostCommit]:
-    """Attach an own order, or all orders of a cart link, to a room's plan, and return the room."""
-    mailbox, loaded = MessageBox(tx, context), service.resolve_room(tx, context, room, seat)
-    party = messages.make_party_id(context.member_id, seat)
-    loaded = service.append_entry(
-        mailbox,
-        loaded,
-        *attach_orders(RoomActor(tx, context, loaded.room, party), {"order": order, "task": task}),
-        seat=seat,
+def get_room_shopping_list(tx: Transaction, context: NodeContext, request: GetRoomShoppingList) -> RoomShoppingList:
+    """Return a shopping list of what open tasks need and no one has ordered."""
+    room = service.resolve_room(tx, context, request.room, request.seat).room
+    lines = list(iter_needed_lines(room))
+    text = "\n".join(lines)
+    return RoomShoppingList(
+        room=room.room_id.hex(), title=room.title, text=text, lines=lines, path=build_list_path(text)
     )
-    return views.serialize_room(
-        loaded.room, party, CatalogReader(tx, context), context.env.now_ms()
-    ), mailbox.post_commit
-
-
-def get_room_shopping_list(
-    tx: Transaction, context: NodeContext, *, room: str, seat: int = MEMBER_SEAT
-) -> tuple[Json, PostCommit]:
-    """Return a shopping list of what open tasks need and no one has ordered.
-
-    `path` links to the page that finds offers for it.
-    """
-    loaded = service.resolve_room(tx, context, room, seat)
-    lines = list(iter_needed_lines(loaded.room))
-    list_text = "\n".join(lines)
-    return {
-        "room": loaded.room_id.hex(),
-        "title": loaded.room.title,
-        "text": list_text,
-        "lines": lines,
-        "path": build_list_path(list_text),
-    }, PostCommit()
 
 
 def build_list_path(list_text: str) -> str:
@@ -126,9 +99,7 @@ def iter_needed_lines(room: GoalRoom) -> Iterator[str]:
             yield from (line.strip() for line in task.get("supplies", "").split("\n") if line.strip())
 
 
-def list_attachable_orders(
-    tx: Transaction, context: NodeContext, catalog: CatalogReader, room: GoalRoom, party: bytes
-) -> Sequence[Json]:
+def list_attachable_orders(tx: Transaction, catalog: CatalogReader, room: GoalRoom, party: bytes) -> Sequence[Json]:
     """Return the member's recent orders that can be attached. Guests use their order links instead."""
     if party[-1] != MEMBER_SEAT:
         return []
@@ -258,7 +229,4 @@ def _get_value_by_author(item: RoomItem, name: str, author: bytes) -> Any:
     return values[-1] if values else None
 
 
-OPERATIONS = (
-    LegacyOperation("room.order", attach_order_to_room),
-    LegacyOperation("room.needs", get_room_shopping_list, is_read_only=True),
-)
+OPERATIONS = (rpc.query(GetRoomShoppingList, get_room_shopping_list),)

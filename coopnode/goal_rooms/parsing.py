@@ -11,8 +11,10 @@ from typing import Any
 
 from coopnode.catalog import member_names
 from coopnode.common.errors import InvalidInputError, NotFoundError, ParseError, truncate_input
+from coopnode.common.i18n import Message
 from coopnode.common.money import parse_number
 from coopnode.core.rpc import parse_date_ms
+from coopnode.protocol.goal_rooms import changes
 from coopnode.protocol.goal_rooms.models import GoalRoom, RoomItem
 
 _METRIC = re.compile(r"(?P<name>[^:\[]+?) ?(?:\[(?P<unit>[^\]]+)\])? ?:(?P<rest>[^(]*)(?:\((?P<method>.+)\))?")
@@ -31,6 +33,13 @@ _BOOLEANS = {"yes": True, "true": True, "on": True, "1": True, "no": False, "fal
 _CURRENCY_SYMBOLS = {"€": "EUR", "£": "GBP"}
 """Symbols that identify exactly one currency."""
 MAX_DIGITS = 15
+_KIND_LABELS = {
+    changes.SCENARIO: Message("scenario"),
+    changes.TASK: Message("task"),
+    changes.COMMITMENT: Message("commitment"),
+    changes.ISSUE: Message("issue"),
+    changes.RENEWAL: Message("renewal"),
+}
 
 
 def normalize_input(action: str, names: Sequence[str], form: object) -> ActionInput:
@@ -74,9 +83,7 @@ def _normalize_metric(value: object) -> Any:
     if not isinstance(value, Mapping):
         return _normalize_scalar("metrics", value)
     if not value.keys() <= set(_METRIC_FIELDS):
-        raise InvalidInputError(
-            "A metric can only have these fields: {metric_fields}.", metric_fields=", ".join(_METRIC_FIELDS)
-        )
+        raise InvalidInputError("A metric can only have these fields: {names}.", names=", ".join(_METRIC_FIELDS))
     return {name: _normalize_scalar(name, part) for name, part in value.items()}
 
 
@@ -104,7 +111,7 @@ def get_text(form: ActionInput, name: str, default: str = "") -> str:
     return str(form.get(name, default) or "").replace("\r\n", "\n").replace("\r", "\n").strip()
 
 
-def require_text(form: ActionInput, name: str, error_message: str) -> str:
+def require_text(form: ActionInput, name: str, error_message: Message) -> str:
     """Return a field's text. Raises InvalidInputError with *error_message* if it is empty."""
     value = get_text(form, name)
     if not value:
@@ -157,7 +164,7 @@ def normalize_decimal(raw: str, unit: str = "") -> str:
         raise InvalidInputError("{reason:sentence}", reason=error) from error
     formatted = format(value.normalize(), "f")
     if sum(map(str.isdigit, formatted)) > MAX_DIGITS:
-        raise InvalidInputError("'{raw}' has too many digits.", raw=truncate_input(raw))
+        raise InvalidInputError("'{value}' has too many digits.", value=truncate_input(raw))
     return "0" if formatted == "-0" else formatted
 
 
@@ -165,12 +172,11 @@ def parse_hours(hours: str, max_hours: int, min_minutes: int = 1) -> int:
     """Convert hours such as "1.5" to minutes. Raises InvalidInputError."""
     total_minutes = round(60 * float(normalize_decimal(hours, "h")))
     if not min_minutes <= total_minutes <= max_hours * 60:
-        at_least = ", at least 1 minute " if min_minutes else ""
-        raise InvalidInputError(
-            "Enter the number of hours, such as 1.5 (at most {limit} hours{at_least}).",
-            limit=max_hours,
-            at_least=at_least,
-        )
+        if min_minutes:
+            raise InvalidInputError(
+                "Enter the number of hours, such as 1.5 (at least 1 minute and at most {limit} hours).", limit=max_hours
+            )
+        raise InvalidInputError("Enter the number of hours, such as 1.5 (at most {limit} hours).", limit=max_hours)
     return total_minutes
 
 
@@ -193,9 +199,9 @@ def resolve_participant(room: GoalRoom, query: str) -> bytes:
         return matches[0]
     if not matches:
         raise NotFoundError(
-            "No participant is named '{query}'. Participants: {names_by_party}.",
+            "No participant is named '{query}'. Participants: {names}.",
             query=truncate_input(query),
-            names_by_party=", ".join(names_by_party.values()),
+            names=", ".join(names_by_party.values()),
         )
     raise InvalidInputError(
         "Several participants match '{query}'. Enter more of the name.", query=truncate_input(query)
@@ -224,8 +230,8 @@ def resolve_item(room: GoalRoom, query: str, kind: str = "") -> RoomItem:
         return exact[0]
     if not matches:
         raise NotFoundError(
-            "There is {value} '{query}' in this room.",
-            value=f"no {kind}" if kind else "nothing",
+            "There is no {kind} '{query}' in this room.",
+            kind=_KIND_LABELS.get(kind, Message("item")),
             query=truncate_input(query),
         )
     raise InvalidInputError(
@@ -245,8 +251,8 @@ def get_item_label(item: RoomItem) -> str:
 def parse_metrics(rows: Iterable[ActionInput | str] | str) -> list[dict[str, Any]]:
     """Parse goal metrics, skipping empty rows. Raises InvalidInputError.
 
-    Each is a line such as "Energy [kWh]: 5200 -> 2600 by 2027-06-30 (meter)", or a mapping with `name`, `unit`, `baseline`,
-    `target`, `due` and `method`.
+    Each is a line such as "Energy [kWh]: 5200 -> 2600 by 2027-06-30 (meter)", or a mapping with `name`, `unit`,
+    `baseline`, `target`, `due` and `method`.
     """
     metrics = []
     for row in rows.splitlines() if isinstance(rows, str) else rows:
@@ -254,8 +260,8 @@ def parse_metrics(rows: Iterable[ActionInput | str] | str) -> list[dict[str, Any
         if not any(get_text(parts, name) for name in ("name", "target", "baseline")):
             continue
         metric: dict[str, Any] = {
-            "name": " ".join(require_text(parts, "name", "Enter a name for the metric.").split()),
-            "target": normalize_decimal(require_text(parts, "target", "Enter a target value.")),
+            "name": " ".join(require_text(parts, "name", Message("Enter a name for the metric.")).split()),
+            "target": normalize_decimal(require_text(parts, "target", Message("Enter a target value."))),
         }
         for name in ("unit", "method"):
             if get_line(parts, name):
@@ -302,8 +308,8 @@ def parse_scenario_table(table: str, *, allow_empty: bool = False) -> dict[str, 
         name, separator, value = raw_line.partition("=")
         if not separator or not name.strip() or not (value.strip() or allow_empty):
             raise InvalidInputError(
-                "'{raw_line}' is not a valid row. Enter a name, =, and a number or formula.",
-                raw_line=truncate_input(raw_line),
+                "'{line}' is not a valid row. Enter a name, =, and a number or formula.",
+                line=truncate_input(raw_line),
             )
         if " ".join(name.split()).casefold() in map(str.casefold, parsed):  # Formula references would be ambiguous.
             raise InvalidInputError("'{name}' appears twice in the table.", name=truncate_input(name))

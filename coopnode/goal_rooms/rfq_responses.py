@@ -13,13 +13,26 @@ from coopnode.catalog.member_names import MIN_ID_PREFIX_LENGTH
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.money import format_minor
-from coopnode.common.schemas import Json
-from coopnode.core import own_records
+from coopnode.core import own_records, rpc
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import LegacyOperation
 from coopnode.goal_rooms import operations, service
+from coopnode.goal_rooms.actions import ChangeDict
 from coopnode.goal_rooms.parsing import ActionInput, get_list
+from coopnode.goal_rooms.rpc_schemas import (
+    AcceptRfqResponses,
+    CreatedRooms,
+    CreateRoom,
+    GetRoom,
+    InviteToRoom,
+    ListRfqResponses,
+    RespondToRfq,
+    RfqResponseList,
+    RfqResponseView,
+    SendPrivateRfq,
+    SentRfqResponse,
+)
+from coopnode.goal_rooms.schemas import RoomResponse
 from coopnode.p2p.messaging.handlers import MessageHandler
 from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.protocol.catalog import records
@@ -28,6 +41,7 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.goal_rooms import rfq_response
 from coopnode.protocol.goal_rooms.changes import ITEM_KEY_BYTES, OFFER, ChangeKind, RoomRole
 from coopnode.protocol.goal_rooms.rfq_response import RFQ_RESPONSE_KIND, RfqResponseKind
+from coopnode.protocol.goal_rooms.visibility import get_active_members
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import DirectMessage
 from coopnode.sales.orders import notifications as order_notifications
@@ -53,29 +67,16 @@ NOTIFICATION_SCOPE, NOTIFICATION_KIND = "rfq", "responded"
 # Responder
 
 
-def respond_to_rfq(
-    tx: Transaction,
-    context: NodeContext,
-    *,
-    member: str,
-    wish: str,
-    text: str,
-    kind: str = RfqResponseKind.OFFER,
-    goods: Sequence[str] | str = (),
-) -> tuple[Json, PostCommit]:
-    """Respond to a member's RFQ with an `offer`, `help`, or `goal` (discuss the goal first).
-
-    *wish* is the RFQ's key or title prefix, and *goods* are own SKUs. A new response to the same RFQ replaces the
-    previous one.
-    """
-    requester_id = resolve_member(tx, context, member)
+def respond_to_rfq(tx: Transaction, context: NodeContext, request: RespondToRfq) -> tuple[SentRfqResponse, PostCommit]:
+    """Send a response to a member's RFQ. It replaces any earlier response to the same RFQ."""
+    requester_id, kind, text = resolve_member(tx, context, request.member), request.kind, request.text
     if requester_id == context.member_id:
         raise InvalidInputError("You cannot respond to your own request.")
     if kind not in set(RfqResponseKind):
         raise InvalidInputError("The response type must be offer, goal or help.")
     if not text.strip():
         raise InvalidInputError("Enter a message for the other member.")
-    rfq, skus = _resolve_rfq(tx, context, requester_id, wish), get_list({"goods": goods}, "goods")
+    rfq, skus = _resolve_rfq(tx, context, requester_id, request.rfq), get_list({"skus": request.skus}, "skus")
     for sku in skus:
         if own_records.get_own_record(tx, context, LISTING, records.make_listing_key(sku)) is None:
             raise NotFoundError("You have no product with SKU '{sku}'.", sku=sku)
@@ -96,12 +97,8 @@ def respond_to_rfq(
         raise InvalidInputError(
             "The response could not be sent: {detail}.", detail=error.detail, code=error.reason.value
         ) from error
-    return {
-        "answer": thread_id.hex(),
-        "member": requester_id.hex(),
-        "member_name": rfq.member_name,
-        "title": rfq.title,
-    }, (mailbox.post_commit)
+    sent = SentRfqResponse(id=thread_id.hex(), member=requester_id.hex(), member_name=rfq.member_name, title=rfq.title)
+    return sent, mailbox.post_commit
 
 
 def _resolve_rfq(tx: Transaction, context: NodeContext, requester_id: bytes, text: str) -> PublishedRfq:
@@ -112,20 +109,20 @@ def _resolve_rfq(tx: Transaction, context: NodeContext, requester_id: bytes, tex
     matches = exact or [rfq for rfq in rfqs if query and rfq.title.casefold().startswith(query)]
     if not matches:
         raise NotFoundError(
-            "{requester_id} has no open request '{text}'. See `coopnode rfq list`.",
-            requester_id=catalog.get_member_name(requester_id),
+            "{name} has no open request '{text}'. See `coopnode rfq list`.",
+            name=catalog.get_member_name(requester_id),
             text=text,
         )
     if len(matches) > 1:
         raise InvalidInputError(
-            "{requester_id} has several requests that begin with '{text}'. Enter more of the title.",
-            requester_id=catalog.get_member_name(requester_id),
+            "{name} has several requests that begin with '{text}'. Enter more of the title.",
+            name=catalog.get_member_name(requester_id),
             text=text,
         )
     if matches[0].kind == shopping_rfqs.HELP_OFFER:
         raise InvalidInputError(
-            "{requester_id} is offering this help. Request it with `coopnode rfq ask`.",
-            requester_id=catalog.get_member_name(requester_id),
+            "{name} is offering this help. Request it with `coopnode rfq send`.",
+            name=catalog.get_member_name(requester_id),
         )
     return matches[0]
 
@@ -133,66 +130,46 @@ def _resolve_rfq(tx: Transaction, context: NodeContext, requester_id: bytes, tex
 # Requester
 
 
-def list_rfq_responses(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
+def list_rfq_responses(tx: Transaction, context: NodeContext, request: ListRfqResponses) -> RfqResponseList:
     """Return the responses that this member has received and sent, newest first."""
-    catalog, responses, own_id = CatalogReader(tx, context), tx.rfq_responses.list_all(), context.member_id
-    return {
-        "answers": [
-            _serialize_response(tx, context, catalog, response, response.responder)
-            for response in responses
-            if response.requester == own_id
-        ],
-        "given": [
-            _serialize_response(tx, context, catalog, response, response.requester)
-            | {
-                "error_message": next(
-                    (
-                        pending.last_error
-                        for pending in tx.messages.list_unacknowledged(response.thread_id)
-                        if pending.attempts
-                    ),
-                    "",
-                )
-            }
-            for response in responses
-            if response.responder == own_id
-        ],
-    }, PostCommit()
+    catalog, rows, own_id = CatalogReader(tx, context), tx.rfq_responses.list_all(), context.member_id
+    return RfqResponseList(
+        received=[_serialize_response(tx, context, catalog, row) for row in rows if row.requester == own_id],
+        sent=[_serialize_response(tx, context, catalog, row) for row in rows if row.responder == own_id],
+    )
 
 
 def _serialize_response(
-    tx: Transaction, context: NodeContext, catalog: CatalogReader, response: RfqResponseRow, other_member_id: bytes
-) -> Json:
-    now_ms = context.env.now_ms()
+    tx: Transaction, context: NodeContext, catalog: CatalogReader, response: RfqResponseRow
+) -> RfqResponseView:
+    now_ms, is_sent = context.env.now_ms(), response.responder == context.member_id
     rfq = shopping_rfqs.find_rfq(tx, catalog, response.requester, response.rfq_key, now_ms)
-    return {
-        "answer": response.thread_id.hex(),
-        "member": other_member_id.hex(),
-        "member_name": catalog.get_member_name(other_member_id),
-        "wanted": response.rfq_key,
-        "title": "" if rfq is None else rfq.title,
-        "is_wanted": rfq is not None and not rfq.is_expired(now_ms),
-        "kind": response.kind,
-        "text": response.text,
-        "goods": response.skus.splitlines(),
-        "at_ms": response.at_ms,
-        "room": None if response.room_id is None else response.room_id.hex(),
-    }
+    other_id = response.requester if is_sent else response.responder
+    undelivered = tx.messages.list_unacknowledged(response.thread_id) if is_sent else []
+    return RfqResponseView(
+        id=response.thread_id.hex(),
+        member=other_id.hex(),
+        member_name=catalog.get_member_name(other_id),
+        rfq=response.rfq_key,
+        title="" if rfq is None else rfq.title,
+        is_rfq_open=rfq is not None and not rfq.is_expired(now_ms),
+        kind=response.kind,
+        text=response.text,
+        skus=response.skus.splitlines(),
+        at_ms=response.at_ms,
+        room=None if response.room_id is None else response.room_id.hex(),
+        delivery_error=next((pending.last_error for pending in undelivered if pending.attempts), ""),
+    )
 
 
-def open_room_from_responses(
-    tx: Transaction, context: NodeContext, *, answers: Sequence[str], title: str = ""
-) -> tuple[Json, PostCommit]:
+def accept_rfq_responses(
+    tx: Transaction, context: NodeContext, request: AcceptRfqResponses
+) -> tuple[RoomResponse, PostCommit]:
     """Continue in a goal room with the authors of the given responses to one RFQ, and return the room.
 
-    Name a response by ID or author. An RFQ has one open room, which later responders join. A new room proposes the
-    RFQ's purpose as its goal.
+    An RFQ has one open room, which later responders join. A new room proposes the RFQ's purpose as its goal.
     """
-    chosen = list(
-        {
-            response.thread_id: response for response in (_resolve_response(tx, context, text) for text in answers)
-        }.values()
-    )
+    chosen = list(dict.fromkeys(_resolve_response(tx, context, text) for text in request.responses))
     if not chosen:
         raise InvalidInputError("Choose at least one response.")
     key = chosen[0].rfq_key
@@ -203,36 +180,24 @@ def open_room_from_responses(
         response.responder.hex(): RoomRole.EXPERT if response.kind == RfqResponseKind.HELP else RoomRole.SELLER
         for response in chosen
     }
-    post_commit, room = PostCommit(), _find_rfq_room(tx, context, key)
-    present: set[str] = set()
-    if room is None:
+    post_commit, loaded = PostCommit(), _find_rfq_room(tx, context, key)
+    if loaded is None:
         rfq = shopping_rfqs.find_rfq(tx, CatalogReader(tx, context), context.member_id, key, context.env.now_ms())
-        room_title = title.strip() or ("" if rfq is None else rfq.title)
-        present = {
-            member for member, role in roles.items() if role == RoomRole.SELLER
-        }  # Invite first, so that they are signers.
-        view, post_commit = operations.open_room(
-            tx,
-            context,
-            title=room_title,
-            invite=sorted(present),
-            goal=None if rfq is None else _build_initial_goal(rfq),
-            wanted=key,
-        )
-        room_id = view["room"]
+        title = request.title.strip() or ("" if rfq is None else rfq.title)
+        goal = None if rfq is None else _build_initial_goal(rfq)
+        # Invite the sellers before the goal is proposed, so that they have to sign it.
+        present = {member for member, role in roles.items() if role == RoomRole.SELLER}
+        view, post_commit = operations.create_room(tx, context, CreateRoom(title, sorted(present), goal, rfq=key))
+        room = view.room
     else:
-        present = {
-            messages.get_party_member_id(response.party).hex()
-            for response in room.room.participants.values()
-            if response.is_active
-        }
-        room_id = room.room_id.hex()
+        present = {member_id.hex() for member_id in get_active_members(loaded.room)}
+        room = loaded.room_id.hex()
     for member, role in roles.items():
         if member not in present:
-            post_commit.merge(operations.invite_participant(tx, context, room=room_id, member=member, role=role)[1])
-    view = operations.show_room(tx, context, room=room_id)[0]
+            post_commit.merge(operations.invite_participant(tx, context, InviteToRoom(room, member, role=role))[1])
+    view = operations.get_room(tx, context, GetRoom(room))
     for response in chosen:
-        tx.rfq_responses.set_room(response.thread_id, bytes.fromhex(view["room"]))
+        tx.rfq_responses.set_room(response.thread_id, bytes.fromhex(room))
     return view, post_commit
 
 
@@ -276,29 +241,17 @@ def _build_initial_goal(rfq: PublishedRfq) -> ActionInput | None:
     return terms | ({"budget": format_minor(minor, currency)} if currency else {})
 
 
-def send_private_rfq(
-    tx: Transaction,
-    context: NodeContext,
-    *,
-    members: Sequence[str],
-    title: str,
-    goal: ActionInput | None = None,
-    apart: bool = False,
-) -> tuple[Json, PostCommit]:
-    """Send a private request by opening a goal room with the chosen members.
-
-    With *apart*, each gets a separate room and does not learn who else was asked. *goal* has the fields of the
-    `propose` action.
-    """
-    chosen = list(dict.fromkeys(resolve_member(tx, context, member).hex() for member in members))
+def send_private_rfq(tx: Transaction, context: NodeContext, request: SendPrivateRfq) -> tuple[CreatedRooms, PostCommit]:
+    """Send a private request by creating one goal room with the chosen members, or one room for each."""
+    chosen = list(dict.fromkeys(resolve_member(tx, context, member).hex() for member in request.members))
     if not chosen:
         raise InvalidInputError("Choose at least one member.")
     rooms, post_commit = [], PostCommit()
-    for invitees in [[member] for member in chosen] if apart else [chosen]:
-        view, room_post_commit = operations.open_room(tx, context, title=title, invite=invitees, goal=goal)
+    for invitees in [[member] for member in chosen] if request.separate else [chosen]:
+        view, room_post_commit = operations.create_room(tx, context, CreateRoom(request.title, invitees, request.goal))
         post_commit.merge(room_post_commit)
         rooms.append(view)
-    return {"rooms": rooms}, post_commit
+    return CreatedRooms(rooms), post_commit
 
 
 # Message handlers
@@ -346,9 +299,9 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     latest = thread_state.by_author[thread_state.first_message.author][-1]
     body, previous = latest.body, mailbox.tx.rfq_responses.get(thread_id)
     at_ms = min(latest.sent_at_ms, mailbox.context.env.now_ms())
-    requester_id, goods = messages.get_party_member_id(latest.recipients[0]), "\n".join(body.get("skus", ()))
+    requester_id, skus = messages.get_party_member_id(latest.recipients[0]), "\n".join(body.get("skus", ()))
     mailbox.tx.rfq_responses.save(
-        RfqResponseRow(thread_id, requester_id, latest.member_id, body["rfq"], body["kind"], body["text"], goods, at_ms)
+        RfqResponseRow(thread_id, requester_id, latest.member_id, body["rfq"], body["kind"], body["text"], skus, at_ms)
     )
     if previous is None and requester_id == mailbox.context.member_id:
         # The admin pages list all open responses, so there is no seen state to track.
@@ -410,9 +363,9 @@ def _repost_response(mailbox: MessageBox, room_id: bytes, _: Sequence[bytes]) ->
     ):
         return  # Already posted before a restore.
     if response.kind == RfqResponseKind.OFFER:
-        goods = [[own_id, sku] for sku in response.skus.splitlines()]
-        change: Json = {"type": ChangeKind.UPSERT, "kind": OFFER, "key": key, "set": {"text": response.text}}
-        change |= {"add": {"listings": goods}} if goods else {}
+        listings = [[own_id, sku] for sku in response.skus.splitlines()]
+        change: ChangeDict = {"type": ChangeKind.UPSERT, "kind": OFFER, "key": key, "set": {"text": response.text}}
+        change |= {"add": {"listings": listings}} if listings else {}
     else:
         change = {"type": ChangeKind.COMMENT, "text": response.text}
     try:
@@ -430,8 +383,8 @@ HANDLERS = {
 
 
 OPERATIONS = (
-    LegacyOperation("rfq.answer", respond_to_rfq),
-    LegacyOperation("rfq.answers", list_rfq_responses, is_read_only=True),
-    LegacyOperation("rfq.meet", open_room_from_responses),
-    LegacyOperation("rfq.ask", send_private_rfq),
+    rpc.mutation(RespondToRfq, respond_to_rfq),
+    rpc.query(ListRfqResponses, list_rfq_responses),
+    rpc.mutation(AcceptRfqResponses, accept_rfq_responses),
+    rpc.mutation(SendPrivateRfq, send_private_rfq),
 )

@@ -19,7 +19,7 @@ from simpleeval import InvalidExpression, NameNotDefined, SimpleEval
 from coopnode.common.errors import InvalidInputError, ParseError
 from coopnode.common.i18n import _
 from coopnode.common.money import parse_number
-from coopnode.common.schemas import Json
+from coopnode.goal_rooms.schemas import ScenarioRowSchema
 
 COLUMNS = ("low", "likely", "high")
 MAX_FORMULA_CHARS = 300
@@ -44,7 +44,7 @@ class _FormulaError(Exception):
     """A row cannot be evaluated. The message is shown to the user."""
 
 
-def evaluate_table(rows: Mapping[str, str], *, is_over_limit: bool = False) -> list[Json]:
+def evaluate_table(rows: Mapping[str, str], *, is_over_limit: bool = False) -> list[ScenarioRowSchema]:
     """Return each row with its three values as strings, or with None values and an error message.
 
     With *is_over_limit*, formulas report an error instead of being evaluated.
@@ -61,13 +61,9 @@ def evaluate_table(rows: Mapping[str, str], *, is_over_limit: bool = False) -> l
                 values, error_message = dict.fromkeys(COLUMNS), str(error)
                 break
         results.append(
-            {
-                "name": name,
-                "source": source,
-                "is_formula": name in table.formulas,
-                "error_message": error_message,
-                **values,
-            }
+            ScenarioRowSchema(
+                name=name, source=source, is_formula=name in table.formulas, error_message=error_message, **values
+            )
         )
     return results
 

@@ -1,11 +1,11 @@
-"""API schemas for guest access to goal rooms.
+"""Schemas of a goal room, shared by the guest API, the RPC operations and the web pages.
 
 Action fields are strings, as in the HTML forms. The node parses dates, numbers and names the same way for both.
 """
 
 from __future__ import annotations
 
-from typing import Annotated, Any, Literal
+from typing import Annotated, Literal
 
 from msgspec import Meta, field
 
@@ -15,8 +15,8 @@ from coopnode.common.schemas import ApiRequest, ApiResponse, HexHash, MemberId, 
 RoomItemKey = Annotated[str, Meta(pattern="^[0-9a-f]{16}$", description="Key of an item in the room.")]
 RoomId = Annotated[str, Meta(pattern="^[0-9a-f]{32}$", description="Room ID.")]
 DecimalText = Annotated[str, describe_field("A decimal string: 12.5.")]
+RoomRoleName = Literal["buyer", "seller", "expert", "partner"]
 ShortText = Annotated[str, Meta(max_length=200)]
-LongText = Annotated[str, Meta(max_length=20_000)]
 FormFields = dict[str, str | tuple[str | dict[str, str], ...]]
 """Form values: a string or a list."""
 
@@ -40,7 +40,7 @@ class RoomActionRequest(ApiRequest, frozen=True, kw_only=True):
     """An action in a goal room."""
 
     action: Annotated[
-        str, Meta(min_length=1, max_length=32, description="Action name, such as `comment`, `agree` or `task`.")
+        str, Meta(min_length=1, max_length=32, description="Action name, such as `comment`, `agree` or `save_task`.")
     ]
     data: Annotated[FormFields, describe_field("The action's fields, as they would be entered in a form.")] = field(
         default_factory=dict
@@ -55,7 +55,7 @@ class RoomParticipantSchema(ApiResponse, frozen=True, kw_only=True):
 
     party: str
     name: str
-    role: Literal["buyer", "seller", "expert", "partner"]
+    role: RoomRoleName
     is_active: bool
     is_me: bool
     leave_reason: Annotated[str, describe_field("Why the participant is no longer in the room.")]
@@ -115,7 +115,7 @@ class ConflictingEditSchema(ApiResponse, frozen=True, kw_only=True):
     field: str
     author: str
     at_ms: TimestampMs
-    value: Any
+    value: str | int | bool | None
 
 
 class RoomItemView(ApiResponse, frozen=True, kw_only=True):
@@ -144,7 +144,7 @@ class ScenarioRowSchema(ApiResponse, frozen=True, kw_only=True):
 class RoomScenarioSchema(RoomItemView, frozen=True, kw_only=True):
     """A possible course of action."""
 
-    name: str | None
+    name: str
     text: str | None
     reason: Annotated[str | None, describe_field("Why it was chosen.")]
     chosen: bool
@@ -155,13 +155,13 @@ class TaskDependencySchema(ApiResponse, frozen=True, kw_only=True):
     """A prerequisite task."""
 
     key: RoomItemKey
-    title: str | None
+    title: str
 
 
 class RoomTaskSchema(RoomItemView, frozen=True, kw_only=True):
     """A task in the plan."""
 
-    title: str | None
+    title: str
     text: str | None
     due_ms: TimestampMs | None
     supplies: Annotated[str | None, describe_field("Lines of a shopping list.")]
@@ -177,7 +177,7 @@ class RoomTaskSchema(RoomItemView, frozen=True, kw_only=True):
 class RoomCommitmentSchema(RoomItemView, frozen=True, kw_only=True):
     """A pre-sale commitment and who is responsible for it."""
 
-    text: str | None
+    text: str
     due_ms: TimestampMs | None
     response: Annotated[Literal["accepted", "declined"] | None, describe_field("Whether the assignee has accepted it.")]
     reason: str
@@ -186,6 +186,7 @@ class RoomCommitmentSchema(RoomItemView, frozen=True, kw_only=True):
 class MetricReadingSchema(RoomItemView, frozen=True, kw_only=True):
     """One measurement of a metric."""
 
+    metric: str | None
     value: DecimalText
     date_ms: TimestampMs | None
     text: str | None
@@ -201,7 +202,7 @@ class TrackedMetricSchema(GoalMetricSchema, frozen=True, kw_only=True):
 class RoomIssueSchema(RoomItemView, frozen=True, kw_only=True):
     """A reported problem."""
 
-    text: str | None
+    text: str
     status: Literal["open", "resolved"] | None
     resolution: str | None
     due_ms: TimestampMs | None
@@ -210,10 +211,10 @@ class RoomIssueSchema(RoomItemView, frozen=True, kw_only=True):
 class RoomOrderSchema(RoomItemView, frozen=True, kw_only=True):
     """An order linked to the plan, as reported by the participant who placed it."""
 
-    title: str | None
+    title: str
     number: str | None
     status: str | None
-    seller: Annotated[str, describe_field("The seller.")]
+    seller: str
     total: PriceSchema | None
     task: RoomItemKey | None
 
@@ -228,7 +229,7 @@ class RoomListingRefSchema(ApiResponse, frozen=True, kw_only=True):
 class RoomOfferSchema(RoomItemView, frozen=True, kw_only=True):
     """A participant's offer."""
 
-    text: str | None
+    text: str
     price: Annotated[str | None, describe_field("Free text.")]
     expires_ms: TimestampMs | None
     listings: tuple[RoomListingRefSchema, ...]
@@ -237,7 +238,7 @@ class RoomOfferSchema(RoomItemView, frozen=True, kw_only=True):
 class RoomRenewalSchema(RoomItemView, frozen=True, kw_only=True):
     """A contract, license or warranty that expires."""
 
-    title: str | None
+    title: str
     text: str | None
     expires_ms: Annotated[TimestampMs | None, describe_field("Last day of validity.")]
     notice_days: Annotated[int, describe_field("How many days before expiry the buyer is asked to decide.")]
@@ -292,7 +293,7 @@ class RoomResponse(ApiResponse, frozen=True, kw_only=True):
     created_ms: TimestampMs
     rfq: Annotated[str | None, describe_field("The buyer's request for quotation that the room is about.")]
     viewer_name: str
-    role: Literal["buyer", "seller", "expert", "partner"]
+    role: RoomRoleName
     is_active: bool
     is_buyer: bool
     status: Literal["open", "closed", "left"]
@@ -301,10 +302,14 @@ class RoomResponse(ApiResponse, frozen=True, kw_only=True):
     participants: tuple[RoomParticipantSchema, ...]
     terms: Annotated[RoomTermsSchema | None, describe_field("The terms that everyone has signed.")]
     proposals: tuple[RoomTermsSchema, ...]
+    declined_proposals: tuple[RoomTermsSchema, ...]
     scenarios: tuple[RoomScenarioSchema, ...]
     tasks: tuple[RoomTaskSchema, ...]
     commitments: tuple[RoomCommitmentSchema, ...]
     metrics: tuple[TrackedMetricSchema, ...]
+    past_readings: Annotated[
+        tuple[MetricReadingSchema, ...], describe_field("Readings of metrics that the current goal does not have.")
+    ]
     issues: tuple[RoomIssueSchema, ...]
     orders: tuple[RoomOrderSchema, ...]
     offers: tuple[RoomOfferSchema, ...]
@@ -317,11 +322,19 @@ class RoomResponse(ApiResponse, frozen=True, kw_only=True):
         dict[str, int], describe_field("Number of public testimonials signed by the buyer, by party.")
     ]
     rejected_changes: tuple[RejectedRoomActionSchema, ...]
-    unreachable_members: Annotated[tuple[str, ...], describe_field("Members whose nodes are not yet up to date.")]
+    unreachable_members: Annotated[tuple[str, ...], describe_field("Members whose nodes are not yet up to date.")] = ()
+
+
+class RoomActionResponse(RoomResponse, frozen=True, kw_only=True):
+    """A room after an action."""
+
+    key: Annotated[RoomItemKey | None, describe_field("The item that was added or changed.")]
 
 
 class OpenRoomResponse(RoomResponse, frozen=True, kw_only=True):
     """A new room with the guest's access link."""
 
-    link: Annotated[str, describe_field("Access token from the private link. Anyone who has it can act as you.")]
-    page: Annotated[str, describe_field("URL of the room's web page.")]
+    access_token: Annotated[
+        str, describe_field("Access token from the private link. Anyone who has it can act as you.")
+    ]
+    url: Annotated[str, describe_field("URL of the room's web page.")]

@@ -8,16 +8,31 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass
+from typing import NamedTuple
+
+from msgspec import structs
 
 from coopnode.catalog import publication_status
 from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.schemas import TestimonialSchema
 from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.common.i18n import Message
 from coopnode.common.schemas import Json
-from coopnode.core import own_records
+from coopnode.core import own_records, rpc
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import LegacyOperation
 from coopnode.goal_rooms import parsing, service, testimonials
+from coopnode.goal_rooms.rpc_schemas import (
+    HiddenTestimonial,
+    HideTestimonial,
+    ListedTestimonial,
+    ListTestimonials,
+    MemberTestimonials,
+    PublishedTestimonial,
+    PublishTestimonial,
+    WriteTestimonial,
+    WrittenTestimonial,
+)
 from coopnode.goal_rooms.service import MEMBER_SEAT, LoadedRoom
 from coopnode.p2p.messaging.mailbox import MessageBox, require_can_send
 from coopnode.protocol.catalog.records import TESTIMONIAL
@@ -25,42 +40,35 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.goal_rooms import testimonial
 from coopnode.protocol.goal_rooms.changes import ITEM_SCHEMAS, READING, TIME_ENTRY, ChangeKind
 from coopnode.protocol.goal_rooms.models import GoalOutcome, RoomItem, RoomParticipant
-from coopnode.protocol.goal_rooms.testimonial import SignedTestimonial
+from coopnode.protocol.goal_rooms.testimonial import MetricRow, SignedTestimonial
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import get_party_member_id
-from coopnode.sales.storefronts.sections import resolve_member as member_named
+from coopnode.sales.storefronts.sections import resolve_member
 from coopnode.storage import Transaction
 from coopnode.storage.tables.goal_rooms import ArchivedTestimonialRow
 
 _MAX_GOAL_BYTES = 500
 MAX_CONFIRMED_HOURS = 100_000
 """Upper limit per testimonial: decades of one person's work."""
-_LIST_COMMAND = "coopnode testimonial list"
 
 
 # Buyer
 
 
 def write_testimonial(
-    tx: Transaction,
-    context: NodeContext,
-    *,
-    room: str,
-    participant: str,
-    text: str = "",
-    hours: str = "",
-    seat: int = MEMBER_SEAT,
-) -> tuple[Json, PostCommit]:
+    tx: Transaction, context: NodeContext, request: WriteTestimonial
+) -> tuple[WrittenTestimonial, PostCommit]:
     """Sign a testimonial as the buyer and give it to the participant it is about.
 
-    Goal, result, metrics and hours come from the last closed goal. *hours* overrides the logged hours.
+    Goal, result, metrics and hours come from the last closed goal.
     """
-    mailbox, loaded = MessageBox(tx, context), service.resolve_room(tx, context, room, seat)
+    seat, hours = request.seat, request.hours
+    mailbox, loaded = MessageBox(tx, context), service.resolve_room(tx, context, request.room, seat)
     require_can_send(context)
     own_party = messages.make_party_id(context.member_id, seat)
     if own_party != loaded.room.buyer:
         raise InvalidInputError("Only the buyer can write testimonials.")
-    goal, subject = _ClosedGoal(loaded), _resolve_subject(loaded, participant)
+    goal, subject = _ClosedGoal(loaded), _resolve_subject(loaded, request.participant)
     if get_party_member_id(subject.party) == context.member_id:
         raise InvalidInputError(
             "You cannot write a testimonial for {name}, because they run the site that hosts you in this room.",
@@ -72,8 +80,8 @@ def write_testimonial(
         "subject": get_party_member_id(subject.party),
         "goal": goal.summary,
         "result": goal.outcome.result.value,
-        "text": text.replace("\r\n", "\n").strip(),
-        "metrics": goal.get_metrics(),
+        "text": request.text.replace("\r\n", "\n").strip(),
+        "metrics": [list(metric) for metric in goal.get_metrics()],
         "minutes": parsing.parse_hours(hours, MAX_CONFIRMED_HOURS, 0)
         if hours.strip()
         else goal.sum_minutes(subject.party),
@@ -90,16 +98,25 @@ def write_testimonial(
     change = {"type": ChangeKind.TESTIMONIAL, "party": subject.party, "testimonial": signed.signed.to_bytes()}
     service.append_entry(mailbox, loaded, change, seat=seat)
     view = testimonials.serialize_testimonial(context, CatalogReader(tx, context), signed)
-    return {"room": loaded.room_id.hex(), "participant": subject.name, "reference": view}, mailbox.post_commit
+    return WrittenTestimonial(loaded.room_id.hex(), subject.name, view), mailbox.post_commit
+
+
+class TestimonialCandidate(NamedTuple):
+    """A participant whom the buyer can write a testimonial for."""
+
+    party: str
+    name: str
+    is_submitted: bool
+    preview: TestimonialSchema
+    """The testimonial as it would be published, with the text of any submitted one."""
 
 
 def list_testimonial_candidates(
     context: NodeContext, catalog: CatalogReader, loaded: LoadedRoom, own_party: bytes
-) -> list[Json]:
+) -> list[TestimonialCandidate]:
     """Return the participants the buyer can write a testimonial for, each with a preview.
 
-    `is_given` and `text` describe any existing testimonial for this goal. The list is empty for other viewers and until
-    a goal is closed.
+    The list is empty for other viewers and until a goal is closed.
     """
     room = loaded.room
     if own_party != room.buyer or not (room.outcome or room.past_outcomes):
@@ -117,23 +134,22 @@ def list_testimonial_candidates(
             ),
             None,
         )
-        candidates.append(
-            {
-                "party": participant.party.hex(),
-                "name": participant.name,
-                "is_given": last is not None,
-                "goal": goal.summary,
-                "result": goal.outcome.result.value,
-                "text": "" if last is None else last.text,
-                "metrics": testimonials.serialize_metrics(goal.get_metrics()),
-                "minutes": goal.sum_minutes(participant.party) if last is None else last.minutes,
-                "is_guest": own_party[-1] != MEMBER_SEAT,
-                "buyer": context.member_id.hex(),
-                "buyer_name": catalog.get_member_name(context.member_id),
-                "buyer_status": "member",
-                "age_s": 0,
-            }
+        preview = TestimonialSchema(
+            key="",
+            member=get_party_member_id(participant.party).hex(),
+            buyer=context.member_id.hex(),
+            buyer_name=catalog.get_member_name(context.member_id),
+            buyer_status="active",
+            is_guest=own_party[-1] != MEMBER_SEAT,
+            goal=goal.summary,
+            result=goal.outcome.result.value,
+            text="" if last is None else last.text,
+            metrics=testimonials.serialize_metrics(goal.get_metrics()),
+            minutes=goal.sum_minutes(participant.party) if last is None else last.minutes,
+            at_ms=context.env.now_ms(),
+            age_s=0,
         )
+        candidates.append(TestimonialCandidate(participant.party.hex(), participant.name, last is not None, preview))
     return candidates
 
 
@@ -148,12 +164,12 @@ def _resolve_subject(loaded: LoadedRoom, text: str) -> RoomParticipant:
     ] or [participant for participant in others if query and participant.name.casefold().startswith(query)]
     if not matches:
         raise NotFoundError(
-            "No participant is named '{text}'. Participants: {others}.",
-            text=text,
-            others=", ".join(participant.name for participant in others) or "nobody",
+            "No participant is named '{query}'. Participants: {names}.",
+            query=text,
+            names=", ".join(participant.name for participant in others) or Message("nobody"),
         )
     if len(matches) > 1:
-        raise InvalidInputError("Several participants match '{text}'. Enter more of the name.", text=text)
+        raise InvalidInputError("Several participants match '{query}'. Enter more of the name.", query=text)
     if matches[0].party[-1] != MEMBER_SEAT:
         raise InvalidInputError(
             "{name} is a guest and has no profile on which to publish a testimonial.", name=matches[0].name
@@ -183,7 +199,7 @@ class _ClosedGoal:
         data = line.encode()
         return line if len(data) <= _MAX_GOAL_BYTES else f"{data[: _MAX_GOAL_BYTES - 3].decode(errors='ignore')}…"
 
-    def get_metrics(self) -> list[list[str | None]]:
+    def get_metrics(self) -> list[MetricRow]:
         """Return name, unit, baseline, target and latest reading for each metric."""
         readings = sorted(
             self._iter_items(READING),
@@ -192,7 +208,7 @@ class _ClosedGoal:
         last = {reading.get("metric"): reading.get("value") for reading in readings}
         terms = self.outcome.terms or {}
         return [
-            [metric["name"], metric.get("unit", ""), metric.get("baseline"), metric["target"], last.get(metric["name"])]
+            (metric["name"], metric.get("unit", ""), metric.get("baseline"), metric["target"], last.get(metric["name"]))
             for metric in terms.get("metrics", ())
         ]
 
@@ -225,28 +241,24 @@ class _ReceivedTestimonial:
     title: str
 
 
-def list_testimonials(tx: Transaction, context: NodeContext, *, member: str = "") -> tuple[Json, PostCommit]:
-    """Return this member's testimonials, published or not, or the published ones of *member*."""
+def list_testimonials(tx: Transaction, context: NodeContext, request: ListTestimonials) -> MemberTestimonials:
+    """Return this member's testimonials, published or not, or the published ones of another member."""
     catalog = CatalogReader(tx, context)
-    if member.strip():
-        member_id = member_named(tx, context, member)
-        return {
-            "name": catalog.get_member_name(member_id),
-            **testimonials.serialize_member_testimonials(tx, context, catalog, member_id),
-        }, PostCommit()
-    return {
-        "name": catalog.get_member_name(context.member_id),
-        **serialize_received_testimonials(tx, context, catalog),
-    }, PostCommit()
+    if request.member.strip():
+        member_id = resolve_member(tx, context, request.member)
+        published = testimonials.serialize_published_testimonials(tx, context, catalog, member_id)
+        listed = [ListedTestimonial(**structs.asdict(view)) for view in published]
+    else:
+        member_id, listed = context.member_id, list_received_testimonials(tx, context, catalog)
+    help_minutes = testimonials.sum_help_minutes(view for view in listed if view.is_published)
+    return MemberTestimonials(catalog.get_member_name(member_id), listed, help_minutes)
 
 
 def publish_testimonial(
-    tx: Transaction, context: NodeContext, *, key: str = "", room: str = ""
-) -> tuple[Json, PostCommit]:
-    """Publish a testimonial by *key* prefix, or the latest one received in *room*.
-
-    It replaces any published testimonial by the same buyer for the same goal.
-    """
+    tx: Transaction, context: NodeContext, request: PublishTestimonial
+) -> tuple[PublishedTestimonial, PostCommit]:
+    """Publish a testimonial, replacing any published one by the same buyer for the same goal."""
+    key, room = request.key, request.room
     room_id = service.resolve_room(tx, context, room).room_id.hex() if room.strip() else ""
     received = _load_received(tx, context)
     matches = (
@@ -255,7 +267,7 @@ def publish_testimonial(
         else _filter_by_key(received, key)
     )
     if not matches:
-        raise NotFoundError("Testimonial not found. See `{list_command}`.", list_command=_LIST_COMMAND)
+        raise NotFoundError("Testimonial not found. See `coopnode testimonial list`.")
     if len(matches) > 1:
         raise InvalidInputError("Several testimonials begin with '{key}'. Enter more of the key.", key=key)
     signed = matches[0].testimonial
@@ -281,12 +293,14 @@ def publish_testimonial(
         )
     post_commit = own_records.publish_records(tx, context, rows)
     view = testimonials.serialize_testimonial(context, CatalogReader(tx, context), signed)
-    return {"reference": view, **publication_status.legacy_publication_status(tx, context)}, post_commit
+    return PublishedTestimonial(publication_status.get_publication_status(tx, context), view), post_commit
 
 
-def hide_testimonial(tx: Transaction, context: NodeContext, *, key: str) -> tuple[Json, PostCommit]:
+def hide_testimonial(
+    tx: Transaction, context: NodeContext, request: HideTestimonial
+) -> tuple[HiddenTestimonial, PostCommit]:
     """Unpublish a testimonial. It remains in its room."""
-    query = key.strip().lower().encode()
+    query = request.key.strip().lower().encode()
     matches = [
         record_key
         for record_key in own_records.get_own_records(tx, context, TESTIMONIAL)
@@ -294,15 +308,16 @@ def hide_testimonial(tx: Transaction, context: NodeContext, *, key: str) -> tupl
     ]
     if len(matches) != 1:
         raise NotFoundError(
-            "'{key}' does not match exactly one published testimonial. See `{list_command}`.",
-            key=key,
-            list_command=_LIST_COMMAND,
+            "'{key}' does not match exactly one published testimonial. See `coopnode testimonial list`.",
+            key=request.key,
         )
     post_commit = own_records.publish_records(tx, context, [(TESTIMONIAL, matches[0], None)])
-    return {"key": matches[0].decode(), **publication_status.legacy_publication_status(tx, context)}, post_commit
+    return HiddenTestimonial(publication_status.get_publication_status(tx, context), matches[0].decode()), post_commit
 
 
-def serialize_received_testimonials(tx: Transaction, context: NodeContext, catalog: CatalogReader) -> Json:
+def list_received_testimonials(
+    tx: Transaction, context: NodeContext, catalog: CatalogReader
+) -> list[ListedTestimonial]:
     """Return the valid testimonials about this member, newest first, with their publication state."""
     published = own_records.get_own_records(tx, context, TESTIMONIAL)
     rows = []
@@ -311,9 +326,16 @@ def serialize_received_testimonials(tx: Transaction, context: NodeContext, catal
             testimonials.check_testimonial(context, item.testimonial, context.member_id)
         except ProtocolError:
             continue
-        origin = {"room": item.room or None, "room_title": item.title, "is_shown": item.testimonial.key in published}
-        rows.append(testimonials.serialize_testimonial(context, catalog, item.testimonial) | origin)
-    return {"references": rows, "help_minutes": sum(row["minutes"] for row in rows if row["is_shown"])}
+        view = testimonials.serialize_testimonial(context, catalog, item.testimonial)
+        rows.append(
+            ListedTestimonial(
+                **structs.asdict(view),
+                is_published=item.testimonial.key in published,
+                room=item.room or None,
+                room_title=item.title,
+            )
+        )
+    return rows
 
 
 def _filter_by_key(received: list[_ReceivedTestimonial], key: str) -> list[_ReceivedTestimonial]:
@@ -365,8 +387,8 @@ def _add_received(
 
 
 OPERATIONS = (
-    LegacyOperation("room.vouch", write_testimonial),
-    LegacyOperation("testimonial.list", list_testimonials, is_read_only=True),
-    LegacyOperation("testimonial.publish", publish_testimonial),
-    LegacyOperation("testimonial.hide", hide_testimonial),
+    rpc.mutation(WriteTestimonial, write_testimonial),
+    rpc.query(ListTestimonials, list_testimonials),
+    rpc.mutation(PublishTestimonial, publish_testimonial),
+    rpc.mutation(HideTestimonial, hide_testimonial),
 )

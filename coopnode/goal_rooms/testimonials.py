@@ -6,18 +6,18 @@ affect ranking. See protocol/spec/catalog.md and protocol/spec/goal-rooms.md.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from itertools import islice
 
 from coopnode.catalog.queries import CatalogReader
-from coopnode.common.schemas import Json
+from coopnode.catalog.schemas import TestimonialMetricSchema, TestimonialSchema
 from coopnode.core.context import NodeContext
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import TESTIMONIAL
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.goal_rooms import testimonial
-from coopnode.protocol.goal_rooms.testimonial import SignedTestimonial
+from coopnode.protocol.goal_rooms.testimonial import MetricRow, SignedTestimonial
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.storage import Transaction
@@ -76,43 +76,49 @@ def list_published_testimonials(tx: Transaction, context: NodeContext, member_id
     return sorted(verified, key=lambda signed_testimonial: (-signed_testimonial.at_ms, signed_testimonial.key))
 
 
-def serialize_member_testimonials(
+def serialize_published_testimonials(
     tx: Transaction, context: NodeContext, catalog: CatalogReader, member_id: bytes
-) -> Json:
-    """Return a member's testimonials and total confirmed minutes of help as JSON."""
+) -> tuple[TestimonialSchema, ...]:
+    """Return the testimonials that a member publishes, newest first."""
     # Cached, because verifying signatures is slow and the page is requested often.
     verified = catalog.get_or_compute(
-        f"references of {member_id.hex()}", lambda: list_published_testimonials(tx, context, member_id)
+        f"testimonials of {member_id.hex()}", lambda: list_published_testimonials(tx, context, member_id)
     )
-    return {
-        "references": [serialize_testimonial(context, catalog, signed_testimonial) for signed_testimonial in verified],
-        "help_minutes": sum(signed_testimonial.minutes for signed_testimonial in verified),
-    }
+    return tuple(serialize_testimonial(context, catalog, signed_testimonial) for signed_testimonial in verified)
 
 
-def serialize_metrics(metrics: Iterable[Sequence[str | None]]) -> list[Json]:
-    """Return each metric's baseline, target and result as JSON."""
-    names = ("name", "unit", "baseline", "target", "actual")
-    return [dict(zip(names, metric, strict=True)) for metric in metrics]
+def sum_help_minutes(testimonials: Iterable[TestimonialSchema]) -> int:
+    """Return the total minutes of help that the buyers have confirmed."""
+    return sum(entry.minutes for entry in testimonials)
 
 
-def serialize_testimonial(context: NodeContext, catalog: CatalogReader, signed_testimonial: SignedTestimonial) -> Json:
-    """Return a testimonial as JSON, with its author and age."""
+def serialize_metrics(metrics: Iterable[MetricRow]) -> tuple[TestimonialMetricSchema, ...]:
+    """Return each metric's baseline, target and latest reading."""
+    return tuple(
+        TestimonialMetricSchema(name=name, unit=unit, baseline=baseline, target=target, actual=actual)
+        for name, unit, baseline, target, actual in metrics
+    )
+
+
+def serialize_testimonial(
+    context: NodeContext, catalog: CatalogReader, signed_testimonial: SignedTestimonial
+) -> TestimonialSchema:
+    """Return a testimonial with its author and age."""
     buyer, now_ms = get_party_member_id(signed_testimonial.buyer), context.env.now_ms()
     buyer_member = context.require_membership().roster.members.get(buyer)
     at_ms = min(signed_testimonial.at_ms, now_ms)  # Clamp future timestamps.
-    return {
-        "key": signed_testimonial.key.decode(),
-        "member": signed_testimonial.subject_id.hex(),
-        "buyer": buyer.hex(),
-        "buyer_name": catalog.get_member_name(buyer),
-        "buyer_status": "left" if buyer_member is None else buyer_member.status,
-        "is_guest": signed_testimonial.buyer[-1] != 0,
-        "goal": signed_testimonial.goal,
-        "result": signed_testimonial.result.value,
-        "text": signed_testimonial.text,
-        "metrics": serialize_metrics(signed_testimonial.metrics),
-        "minutes": signed_testimonial.minutes,
-        "at_ms": at_ms,
-        "age_s": (now_ms - at_ms) // 1_000,
-    }
+    return TestimonialSchema(
+        key=signed_testimonial.key.decode(),
+        member=signed_testimonial.subject_id.hex(),
+        buyer=buyer.hex(),
+        buyer_name=catalog.get_member_name(buyer),
+        buyer_status="left" if buyer_member is None else buyer_member.status,
+        is_guest=signed_testimonial.buyer[-1] != 0,
+        goal=signed_testimonial.goal,
+        result=signed_testimonial.result.value,
+        text=signed_testimonial.text,
+        metrics=serialize_metrics(signed_testimonial.metrics),
+        minutes=signed_testimonial.minutes,
+        at_ms=at_ms,
+        age_s=(now_ms - at_ms) // 1_000,
+    )

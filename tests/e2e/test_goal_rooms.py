@@ -42,7 +42,7 @@ def start_shops(tmp_path: Path) -> Iterator[StartShops]:
 
 def do_action(shop: ShopProcess, room: str, action: str, **fields: Any) -> Any:
     """Perform a room action, as `coopnode room` does."""
-    return shop.rpc("room.do", room=room, action=action, data=fields)
+    return shop.rpc("room.perform_action", room=room, action=action, data=fields)
 
 
 def get_room(shop: ShopProcess, room: str) -> Any:
@@ -127,8 +127,8 @@ async def test_goal_room_from_rfq_to_testimonial(start_shops: StartShops, browse
     wait_for_sync(shops)
     member = bakery.rpc("status")["member"]
     for shop, kind in ((solar, "offer"), (heat, "goal"), (adviser, "help")):
-        shop.rpc("rfq.answer", member=member, wish="less energy", text=f"{shop.home.name} can", kind=kind)
-    wait_until(lambda: len(bakery.rpc("rfq.answers")["answers"]) == 3, "three responses")
+        shop.rpc("rfq.respond", member=member, rfq="less energy", text=f"{shop.home.name} can", kind=kind)
+    wait_until(lambda: len(bakery.rpc("rfq.responses")["received"]) == 3, "three responses")
     for shop in (solar, heat, adviser):
         await page.goto(f"{url}/admin/rfqs")
         await page.get_by_role("button", name=f"Accept response {shop.home.name}").click()
@@ -188,8 +188,8 @@ async def test_goal_room_from_rfq_to_testimonial(start_shops: StartShops, browse
     await page.get_by_role("button", name="Submit testimonial").first.click()
     await expect(page.get_by_text("submitted", exact=True)).to_be_visible()
 
-    wait_until(lambda: solar.rpc("testimonial.list")["references"], "solar to have the testimonial")
-    testimonial = solar.rpc("testimonial.publish", room=room)["reference"]
+    wait_until(lambda: solar.rpc("testimonial.list")["testimonials"], "solar to have the testimonial")
+    testimonial = solar.rpc("testimonial.publish", room=room)["testimonial"]
     wait_for_sync(shops)
     await page.goto(f"{other.rpc('status')['url']}/members/{testimonial['member']}")
     await expect(page.get_by_text("They came when it snowed.")).to_be_visible()

@@ -94,7 +94,7 @@ def _place_order(anna: ShopProcess, bert: ShopProcess, member: str, name: str) -
 
 
 def _open_room(anna: ShopProcess, bert: ShopProcess, member: str, name: str) -> AcknowledgedWrites:
-    return {("room.show", "room", str(anna.rpc("room.open", title=f"Goal {name}")["room"]))}
+    return {("room.show", "room", str(anna.rpc("room.create", title=f"Goal {name}")["room"]))}
 
 
 _WORKLOADS: tuple[Callable[[ShopProcess, ShopProcess, str, str], AcknowledgedWrites], ...] = (

@@ -127,7 +127,7 @@ class SoakWorkload:
         self._poll = ""
 
     def _open_room(self) -> str:
-        room: str = self.shops[0].rpc("room.open", title="Halve our energy bill", invite=["birch"])["room"]
+        room: str = self.shops[0].rpc("room.create", title="Halve our energy bill", invite=["birch"])["room"]
         wait_until(lambda: self.shops[1].rpc("room.list")["rooms"], "the invitee to receive the goal room")
         return room
 
@@ -153,7 +153,8 @@ class SoakWorkload:
         if turn % 4 == 0:
             fields = {"text": f"What we know after {turn} rounds."}
             self._run_counted(
-                "words", lambda: self.shops[0].rpc("room.do", room=self._room, act="comment", data=fields)
+                "words",
+                lambda: self.shops[0].rpc("room.perform_action", room=self._room, action="comment", data=fields),
             )
         if turn % 30 == 1:
             self._run_counted("votes", lambda: self._vote(turn))

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import click
 
 from coopnode.catalog.schemas import RfqSchema
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.goal_rooms.rpc_schemas import AcceptRfqResponses, ListRfqResponses, RespondToRfq, SendPrivateRfq
+from coopnode.goal_rooms.schemas import RoomResponse
 from coopnode.shopping.rpc_schemas import AddRfq, ListRfqs, RemoveRfq
 
 SHORT_ID_LENGTH = 12
@@ -110,7 +110,7 @@ def _format_rfq_row(request: RfqSchema) -> tuple[str, ...]:
 
 @rfq.command("respond")
 @click.argument("member")
-@click.argument("what", metavar="REQUEST")
+@click.argument("rfq", metavar="REQUEST")
 @click.option("--text", required=True, help="Your message.")
 @click.option(
     "--kind",
@@ -119,7 +119,7 @@ def _format_rfq_row(request: RfqSchema) -> tuple[str, ...]:
     show_default=True,
     help="Offer a product, propose to discuss the goal first, or offer help.",
 )
-@click.option("--sku", "goods", multiple=True, help="One of your products that fits the request. Repeatable.")
+@click.option("--sku", "skus", multiple=True, help="One of your products that fits the request. Repeatable.")
 @json_option
 @with_examples(
     "coopnode rfq respond bakery 'less energy' --text 'Let us look at your ovens first.' --kind goal",
@@ -127,14 +127,14 @@ def _format_rfq_row(request: RfqSchema) -> tuple[str, ...]:
 )
 @pass_state
 def respond_to_request(
-    state: CliContext, /, member: str, what: str, goods: tuple[str, ...], *, as_json: bool, **fields: Any
+    state: CliContext, member: str, rfq: str, text: str, kind: str, skus: tuple[str, ...], *, as_json: bool
 ) -> None:
     """Respond privately to a request from MEMBER."""
-    response = state.call("rfq.answer", member=member, wish=what, goods=list(goods), **fields)
+    response = state.execute(RespondToRfq(member, rfq, text, kind, skus))
     if as_json:
         output.print_json(response)
     else:
-        output.print_line(f"Response sent to {response['member_name']}: {response['title']}")
+        output.print_line(f"Response sent to {response.member_name}: {response.title}")
 
 
 @rfq.command("responses")
@@ -143,73 +143,69 @@ def respond_to_request(
 @pass_state
 def list_responses(state: CliContext, *, as_json: bool) -> None:
     """List the responses you have received and sent."""
-    response = state.call("rfq.answers")
+    result = state.execute(ListRfqResponses())
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
         return
-    for name, heading in (("answers", "Received:"), ("given", "Sent:")):
-        for entry in response[name]:
-            if entry is response[name][0]:
-                output.print_line(heading)
-            title = entry["title"] or "request withdrawn"
-            output.print_line(
-                f"  {entry['answer'][:SHORT_ID_LENGTH]}  {entry['member_name']} ({entry['kind']}), {title}"
-            )
-            output.print_line(f"    {entry['text']}")
-            if entry["goods"]:
-                output.print_line(f"    Products: {', '.join(entry['goods'])}")
-            if entry["room"]:
-                output.print_line(f"    Continued in: coopnode room show {entry['room'][:SHORT_ID_LENGTH]}")
-    output.print_line(f"{output.pluralize(len(response['answers']), 'response')} to your requests.")
+    for heading, responses in (("Received:", result.received), ("Sent:", result.sent)):
+        if responses:
+            output.print_line(heading)
+        for response in responses:
+            title = response.title or "request withdrawn"
+            output.print_line(f"  {response.id[:SHORT_ID_LENGTH]}  {response.member_name} ({response.kind}), {title}")
+            output.print_line(f"    {response.text}")
+            if response.skus:
+                output.print_line(f"    Products: {', '.join(response.skus)}")
+            if response.room:
+                output.print_line(f"    Continued in: coopnode room show {response.room[:SHORT_ID_LENGTH]}")
+    output.print_line(f"{output.pluralize(len(result.received), 'response')} to your requests.")
 
 
-@rfq.command("meet")
-@click.argument("answers", metavar="RESPONSES...", nargs=-1, required=True)
+@rfq.command("accept")
+@click.argument("responses", nargs=-1, required=True)
 @click.option("--title", default="", help="Title of the room. Default: that of your request.")
 @json_option
-@with_examples("coopnode rfq meet solar", "coopnode rfq meet 7c1f9a02 heat --title 'Less energy'")
+@with_examples("coopnode rfq accept solar", "coopnode rfq accept 7c1f9a02 heat --title 'Less energy'")
 @pass_state
-def open_room_with_responders(state: CliContext, answers: tuple[str, ...], title: str, *, as_json: bool) -> None:
+def accept_responses(state: CliContext, responses: tuple[str, ...], title: str, *, as_json: bool) -> None:
     """Open a goal room with the authors of RESPONSES.
 
     Identify each response by its ID or its author.
     """
-    _print_rooms([state.call("rfq.meet", answers=list(answers), title=title)], as_json=as_json)
+    _print_rooms([state.execute(AcceptRfqResponses(responses, title))], as_json=as_json)
 
 
-@rfq.command("ask")
+@rfq.command("send")
 @click.argument("title")
 @click.argument("members", nargs=-1, required=True)
 @click.option("--goal", default="", help="The goal.")
-@click.option("--metric", "measures", multiple=True, help="Success metric: 'Energy [kWh]: 5200 -> 2600'.")
+@click.option("--metric", "metrics", multiple=True, help="Success metric: 'Energy [kWh]: 5200 -> 2600'.")
 @click.option("--budget", default="", help="Budget, such as '1200 EUR'.")
-@click.option(
-    "--separate", "apart", is_flag=True, help="Open one room per member, so they cannot see each other's offers."
-)
+@click.option("--separate", is_flag=True, help="Open one room per member, so they cannot see each other's offers.")
 @json_option
-@with_examples("coopnode rfq ask 'Less energy' solar heat --goal 'Halve the bill' --separate")
+@with_examples("coopnode rfq send 'Less energy' solar heat --goal 'Halve the bill' --separate")
 @pass_state
 def send_private_request(
     state: CliContext,
     title: str,
     members: tuple[str, ...],
     goal: str,
-    measures: tuple[str, ...],
+    metrics: tuple[str, ...],
     budget: str,
     *,
-    apart: bool,
+    separate: bool,
     as_json: bool,
 ) -> None:
     """Send a private request to MEMBERS in a new goal room."""
-    terms = {"goal": goal, "metrics": list(measures), "budget": budget} if goal or measures or budget else None
-    response = state.call("rfq.ask", members=list(members), title=title, goal=terms, apart=apart)
-    _print_rooms(response["rooms"], as_json=as_json)
+    terms = {"goal": goal, "metrics": metrics, "budget": budget} if goal or metrics or budget else None
+    response = state.execute(SendPrivateRfq(members, title, terms, separate))
+    _print_rooms(response.rooms, as_json=as_json)
 
 
-def _print_rooms(rooms: list[dict[str, Any]], *, as_json: bool) -> None:
+def _print_rooms(rooms: list[RoomResponse], *, as_json: bool) -> None:
     if as_json:
         output.print_json({"rooms": rooms})
         return
     for room in rooms:
-        names = ", ".join(participant["name"] for participant in room["participants"] if participant["is_active"])
-        output.print_line(f"{room['title']}: {names}. coopnode room show {room['room'][:SHORT_ID_LENGTH]}")
+        names = ", ".join(participant.name for participant in room.participants if participant.is_active)
+        output.print_line(f"{room.title}: {names}. coopnode room show {room.room[:SHORT_ID_LENGTH]}")

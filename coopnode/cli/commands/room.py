@@ -1,25 +1,34 @@
 """The `coopnode room` commands: goal rooms and their participants.
 
-Commands from `room_goals` and `room_orders` are added at the end of this module.
+Commands from `room_actions` and `room_export` are added at the end of this module.
 """
 
 from __future__ import annotations
 
-from typing import Any
-
 import click
 
 from coopnode.cli import output
-from coopnode.cli.commands import room_goals, room_orders, testimonial
-from coopnode.cli.commands.room_goals import drop_unset_options, goal_options, run_room_action
+from coopnode.cli.commands import room_actions, room_export, testimonial
+from coopnode.cli.commands.room_actions import drop_unset_options, goal_options, run_room_action
 from coopnode.cli.commands.room_output import DEFAULT_MAX_MESSAGES, RoomPrinter, format_day, get_unique_prefix_length
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.goal_rooms.rpc_schemas import (
+    ActionValue,
+    CreateRoom,
+    GetRoom,
+    InviteToRoom,
+    ListRoomGuests,
+    ListRooms,
+    MarkRoomSeen,
+    RemoveRoom,
+    ResetGuestLink,
+)
 
 _PENDING_LABELS = {"sign": "your signature", "commitment": "commitment confirmation", "renewal": "renewal decision"}
 
 
 @click.group()
-@with_examples("coopnode room open 'Halve our energy bill' --invite 'Solar Hill'", "coopnode room show halve")
+@with_examples("coopnode room create 'Halve our energy bill' --invite 'Solar Hill'", "coopnode room show halve")
 def room() -> None:
     """Work toward a goal with sellers and experts.
 
@@ -33,31 +42,33 @@ def room() -> None:
 @pass_state
 def list_rooms(state: CliContext, *, as_json: bool) -> None:
     """List your rooms, most recently updated first."""
-    response = state.call("room.list")
+    response = state.execute(ListRooms())
     if as_json:
         output.print_json(response)
         return
-    rooms = response["rooms"]
-    length = get_unique_prefix_length(entry["room"] for entry in rooms)
+    rooms = response.rooms
+    length = get_unique_prefix_length(summary.room for summary in rooms)
     rows = [
         (
-            entry["room"][:length],
-            entry["title"],
-            entry["role"],
-            entry["participants"],
-            entry["status"],
-            ", ".join(_PENDING_LABELS.get(name, name) for name in entry["pending_actions"]),
-            format_day(entry["due_ms"]),
-            "yes" if entry["unread"] else "",
+            summary.room[:length],
+            summary.title,
+            summary.role,
+            summary.participant_count,
+            summary.status,
+            ", ".join(_PENDING_LABELS.get(name, name) for name in summary.pending_actions),
+            format_day(summary.due_ms),
+            "yes" if summary.unread else "",
         )
-        for entry in rooms
+        for summary in rooms
     ]
     if rows:
-        output.print_table(("room", "title", "your role", ">people", "status", "pending", "next due", "unread"), rows)
+        output.print_table(
+            ("room", "title", "your role", ">participants", "status", "pending", "next due", "unread"), rows
+        )
     output.print_line(f"{output.pluralize(len(rows), 'room')}.")
 
 
-@room.command("open")
+@room.command("create")
 @click.argument("title")
 @click.option("--invite", "invited", multiple=True, metavar="MEMBER", help="Invite a member as a seller. Repeatable.")
 @click.option("--name", default="", help="Your display name in the room. Default: your shop's name.")
@@ -65,27 +76,25 @@ def list_rooms(state: CliContext, *, as_json: bool) -> None:
 @goal_options
 @json_option
 @with_examples(
-    "coopnode room open 'Energy' --invite 'Solar Hill' --goal 'Halve our energy bill' --budget '12000 EUR'",
-    "coopnode room open 'Point of sale with live stock' --invite 'POS Works'",
+    "coopnode room create 'Energy' --invite 'Solar Hill' --goal 'Halve our energy bill' --budget '12000 EUR'",
+    "coopnode room create 'Point of sale with live stock' --invite 'POS Works'",
 )
 @pass_state
-def open_room(
-    state: CliContext, /, title: str, invited: tuple[str, ...], name: str, *, as_json: bool, **goal: Any
+def create_room(
+    state: CliContext, /, title: str, invited: tuple[str, ...], name: str, *, as_json: bool, **goal: ActionValue | None
 ) -> None:
-    """Open a room with you as its buyer.
+    """Create a room with you as its buyer.
 
     The buyer invites participants and closes the room.
     """
-    response = state.call_and_broadcast(
-        "room.open", title=title, invite=list(invited), name=name, goal=drop_unset_options(goal) or None
-    )
+    response = state.execute_and_broadcast(CreateRoom(title, invited, drop_unset_options(goal) or None, name))
     if as_json:
         output.print_json(response)
         return
-    output.print_line(f"Room {response['room'][:8]} is open: {response['title']}")
+    output.print_line(f"Room {response.room[:8]} created: {response.title}")
     output.print_line(
         RoomPrinter(response).format_participants()
-        if len(response["participants"]) > 1
+        if len(response.participants) > 1
         else "Invite participants with `coopnode room invite`."
     )
 
@@ -106,11 +115,11 @@ def open_room(
 def show_room(state: CliContext, room: str, messages: int, *, as_json: bool) -> None:
     """Show ROOM with its goal, plan, messages and participants."""
     with state.open_client() as client:
-        response = client.call("room.show", room=room)
+        response = client.execute(GetRoom(room))
         if as_json:
             output.print_json(response)
             return
-        client.call("room.seen", room=response["room"])
+        client.execute(MarkRoomSeen(response.room))
     RoomPrinter(response).print(messages)
 
 
@@ -123,9 +132,9 @@ def show_room(state: CliContext, room: str, messages: int, *, as_json: bool) -> 
 @json_option
 @with_examples("coopnode room comment energy 'The meter is behind the oven.'")
 @pass_state
-def post_message(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
+def post_message(state: CliContext, /, room: str, *, as_json: bool, **fields: ActionValue | None) -> None:
     """Post TEXT to everyone in ROOM."""
-    run_room_action(state, room, "comment", fields, as_json, lambda response: f"Posted in {response['title']}.")
+    run_room_action(state, room, "comment", fields, as_json, lambda response: f"Posted in {response.title}.")
 
 
 # Participants
@@ -140,84 +149,104 @@ def post_message(state: CliContext, /, room: str, *, as_json: bool, **fields: An
     type=click.Choice(("seller", "expert", "partner")),
     default="seller",
     show_default=True,
-    help="Sellers co-sign the goal and measures; experts and partners do not.",
+    help="Sellers co-sign the goal and metrics; experts and partners do not.",
 )
 @click.option("--email", default="", help="With --guest: email address for notifications.")
-@click.option(
-    "--without-history", "hide_chat_history", is_flag=True, help="Hide earlier messages from the new participant."
-)
+@click.option("--hide-chat-history", is_flag=True, help="Hide earlier messages from the new participant.")
 @json_option
 @with_examples(
     "coopnode room invite energy 'Heat Works' --role expert",
     "coopnode room invite energy --guest 'Rosa Lind' --role partner",
 )
 @pass_state
-def invite_participant(state: CliContext, /, *, as_json: bool, **fields: Any) -> None:
+def invite_participant(
+    state: CliContext,
+    room: str,
+    member: str,
+    guest: str,
+    role: str,
+    email: str,
+    *,
+    hide_chat_history: bool,
+    as_json: bool,
+) -> None:
     """Invite MEMBER or a guest to ROOM (buyer only)."""
-    response = state.call_and_broadcast("room.invite", **fields)
+    response = state.execute_and_broadcast(InviteToRoom(room, member, guest, role, email, hide_chat_history))
     if as_json:
         output.print_json(response)
         return
     output.print_line(RoomPrinter(response).format_participants())
-    if response["link"]:
-        _print_link(state, response["link"])
+    if response.access_token:
+        _print_link(state, response.access_token)
 
 
-@room.command("guests")
+@room.group("guest")
+@with_examples("coopnode room guest list")
+def guest_group() -> None:
+    """Manage the guests that your node hosts."""
+
+
+@guest_group.command("list")
 @json_option
-@with_examples("coopnode room guests")
+@with_examples("coopnode room guest list")
 @pass_state
 def list_guests(state: CliContext, *, as_json: bool) -> None:
     """List the guests that your node hosts in any room."""
-    response = state.call("room.guests")
+    response = state.execute(ListRoomGuests())
     if as_json:
         output.print_json(response)
         return
-    rows = response["guests"]
-    length = get_unique_prefix_length(entry["room"] for entry in rows)
-    table_rows = [
+    guests = response.guests
+    length = get_unique_prefix_length(guest.room for guest in guests)
+    rows = [
         (
-            entry["name"],
-            entry["role"],
-            entry["room"][:length],
-            entry["title"],
-            entry["status"],
-            format_day(entry["created_ms"]),
-            entry["email"],
+            guest.name,
+            guest.role,
+            guest.room[:length],
+            guest.title,
+            guest.status,
+            format_day(guest.created_ms),
+            guest.email,
         )
-        for entry in rows
+        for guest in guests
     ]
-    if table_rows:
-        output.print_table(("guest", "role", "room", "title", "status", "started", "email"), table_rows)
-    output.print_line(f"{output.pluralize(len(rows), 'guest')}.")
+    if rows:
+        output.print_table(("guest", "role", "room", "title", "status", "started", "email"), rows)
+    output.print_line(f"{output.pluralize(len(guests), 'guest')}.")
 
 
-@room.command("link")
+@guest_group.command("reset-link")
 @click.argument("room")
 @click.argument("guest")
 @json_option
-@with_examples("coopnode room link energy 'Rosa Lind'")
+@with_examples("coopnode room guest reset-link energy 'Rosa Lind'")
 @pass_state
-def replace_guest_link(state: CliContext, room: str, guest: str, *, as_json: bool) -> None:
+def reset_guest_link(state: CliContext, room: str, guest: str, *, as_json: bool) -> None:
     """Replace GUEST's private link to ROOM.
 
     The old link stops working. Verify who is asking: anyone with the link can act as this guest.
     """
-    response = state.call("room.link", room=room, guest=guest)
+    response = state.execute(ResetGuestLink(room, guest))
     if as_json:
         output.print_json(response)
     else:
-        _print_link(state, response["link"])
+        _print_link(state, response.access_token)
 
 
-@room.command("remove")
+@room.group("participant")
+@with_examples("coopnode room participant remove energy 'Heat Works'")
+def participant_group() -> None:
+    """Remove participants. To add one, use `invite`."""
+
+
+@participant_group.command("remove")
 @click.argument("room")
 @click.argument("participant", metavar="PARTICIPANT")
 @click.option("--reason", default="", help="Reason shown to everyone in the room.")
 @json_option
-@with_examples("coopnode room remove energy 'Heat Works' --reason 'They have no time this year.'")
+@with_examples("coopnode room participant remove energy 'Heat Works' --reason 'They have no time this year.'")
 @pass_state
-def remove_participant(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
+def remove_participant(state: CliContext, /, room: str, *, as_json: bool, **fields: ActionValue | None) -> None:
     """Remove PARTICIPANT from ROOM (buyer only).
 
     They keep what they have already received.
@@ -233,26 +262,26 @@ def remove_participant(state: CliContext, /, room: str, *, as_json: bool, **fiel
 @json_option
 @with_examples("coopnode room leave energy --reason 'We have no time this year.'")
 @pass_state
-def leave_room(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
+def leave_room(state: CliContext, /, room: str, *, as_json: bool, **fields: ActionValue | None) -> None:
     """Leave ROOM. The buyer must close it instead."""
-    run_room_action(state, room, "leave", fields, as_json, lambda response: f"You have left {response['title']}.")
+    run_room_action(state, room, "leave", fields, as_json, lambda response: f"You have left {response.title}.")
 
 
-@room.command("forget")
+@room.command("remove")
 @click.argument("room")
 @json_option
-@with_examples("coopnode room forget energy")
+@with_examples("coopnode room remove energy")
 @pass_state
-def delete_room(state: CliContext, room: str, *, as_json: bool) -> None:
+def remove_room(state: CliContext, room: str, *, as_json: bool) -> None:
     """Delete your copy of a ROOM that is closed or that you left."""
-    response = state.call("room.forget", room=room)
+    response = state.execute(RemoveRoom(room))
     if as_json:
         output.print_json(response)
     else:
         output.print_line("The room was deleted from your node.")
 
 
-def _print_link(state: CliContext, secret: str) -> None:
+def _print_link(state: CliContext, access_token: str) -> None:
     """Print a guest link, using the node's public URL if it has one."""
     from coopnode.common import config as config_module
     from coopnode.common.data_dir import read_runtime_info
@@ -262,7 +291,7 @@ def _print_link(state: CliContext, secret: str) -> None:
         runtime_info.url if runtime_info is not None else f"http://{config.host}:{config.port}" if config.port else ""
     )
     public_url = config.public_url.rstrip("/")
-    output.print_line(f"{public_url or local_url}/room/{secret}")
+    output.print_line(f"{public_url or local_url}/room/{access_token}")
     output.print_note(
         "Anyone with this link can act as this guest, so do not share it with others. It is shown only once."
     )
@@ -273,5 +302,5 @@ def _print_link(state: CliContext, secret: str) -> None:
         )
 
 
-for command in (*room_goals.COMMANDS, *room_orders.COMMANDS, testimonial.give_testimonial):
+for command in (*room_actions.COMMANDS, *room_export.COMMANDS, testimonial.give_testimonial):
     room.add_command(command)

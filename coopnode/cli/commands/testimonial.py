@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import click
 
+from coopnode.catalog.schemas import TestimonialSchema
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.goal_rooms.rpc_schemas import HideTestimonial, ListTestimonials, PublishTestimonial, WriteTestimonial
 
 
 @click.group("testimonial")
@@ -23,26 +23,26 @@ def testimonial_group() -> None:
 @pass_state
 def list_testimonials(state: CliContext, member: str, *, as_json: bool) -> None:
     """List your testimonials, or those published by MEMBER."""
-    response = state.call("testimonial.list", member=member)
+    response = state.execute(ListTestimonials(member))
     if as_json:
         output.print_json(response)
         return
     rows = [
         (
-            testimonial["key"],
-            testimonial["goal"],
-            testimonial["result"].replace("_", " "),
-            f"{testimonial['minutes'] / 60:.4g} h" if testimonial["minutes"] else "",
-            f"a guest of {testimonial['buyer_name']}" if testimonial["is_guest"] else testimonial["buyer_name"],
-            output.format_age(testimonial["age_s"]),
-            *(() if member else ("everybody" if testimonial["is_shown"] else "only you",)),
+            testimonial.key,
+            testimonial.goal,
+            testimonial.result.replace("_", " "),
+            f"{testimonial.minutes / 60:.4g} h" if testimonial.minutes else "",
+            f"a guest of {testimonial.buyer_name}" if testimonial.is_guest else testimonial.buyer_name,
+            output.format_age(testimonial.age_s),
+            *(() if member else ("everybody" if testimonial.is_published else "only you",)),
         )
-        for testimonial in response["references"]
+        for testimonial in response.testimonials
     ]
     if rows:
-        columns = ("key", "goal", "result", ">help", "baseline", "age", *(() if member else ("visible to",)))
+        columns = ("key", "goal", "result", ">help", "buyer", "age", *(() if member else ("visible to",)))
         output.print_table(columns, rows)
-    output.print_line(f"{output.pluralize(len(rows), 'testimonial')} for {response['name']}.")
+    output.print_line(f"{output.pluralize(len(rows), 'testimonial')} for {response.name}.")
 
 
 @testimonial_group.command("publish")
@@ -52,11 +52,10 @@ def list_testimonials(state: CliContext, member: str, *, as_json: bool) -> None:
 @pass_state
 def publish_testimonial(state: CliContext, key: str, *, as_json: bool) -> None:
     """Publish a testimonial. KEY is a key or prefix from `list`."""
-    response = state.call("testimonial.publish", key=key)
-    output.legacy_print_published(
+    response = state.execute(PublishTestimonial(key))
+    output.print_published(
         response,
-        f"Published the testimonial from {response['reference']['buyer_name']}: "
-        f"{_format_summary(response['reference'])}",
+        f"Published the testimonial from {response.testimonial.buyer_name}: {_format_summary(response.testimonial)}",
         as_json=as_json,
     )
 
@@ -71,8 +70,8 @@ def hide_testimonial(state: CliContext, key: str, *, as_json: bool) -> None:
 
     You can publish it again as long as you have its room.
     """
-    response = state.call("testimonial.hide", key=key)
-    output.legacy_print_published(response, f"Testimonial {response['key']} is now hidden.", as_json=as_json)
+    response = state.execute(HideTestimonial(key))
+    output.print_published(response, f"Testimonial {response.key} is now hidden.", as_json=as_json)
 
 
 @click.command("testimonial")
@@ -85,14 +84,14 @@ def hide_testimonial(state: CliContext, key: str, *, as_json: bool) -> None:
 @pass_state
 def give_testimonial(state: CliContext, room: str, participant: str, text: str, hours: str, *, as_json: bool) -> None:
     """Give PARTICIPANT a public testimonial for the closed ROOM."""
-    response = state.call("room.vouch", room=room, participant=participant, text=text, hours=hours)
+    response = state.execute(WriteTestimonial(room, participant, text, hours))
     if as_json:
         output.print_json(response)
     else:
-        output.print_line(f"{response['participant']} can now publish: {_format_summary(response['reference'])}")
+        output.print_line(f"{response.participant} can now publish: {_format_summary(response.testimonial)}")
 
 
-def _format_summary(testimonial: dict[str, Any]) -> str:
+def _format_summary(testimonial: TestimonialSchema) -> str:
     """Summarize a goal's result in one line."""
-    summary = f"'{testimonial['goal']}' {testimonial['result'].replace('_', ' ')}"
-    return f"{summary}, {testimonial['minutes'] / 60:.4g} h of help" if testimonial["minutes"] else summary
+    summary = f"'{testimonial.goal}' {testimonial.result.replace('_', ' ')}"
+    return f"{summary}, {testimonial.minutes / 60:.4g} h of help" if testimonial.minutes else summary

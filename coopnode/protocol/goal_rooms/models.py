@@ -149,7 +149,7 @@ class RoomChatMessage:
     author: bytes
     at_ms: int
     entry_id: bytes
-    about: bytes | None
+    item_key: bytes | None
     """Key of the item it refers to."""
 
 

@@ -26,6 +26,8 @@ TESTIMONIAL_KIND = "testimonial"
 COLLECTION = "testimonial"
 KEY_CHARS = 16
 """A testimonial's record key is the first 16 hex digits of its ID."""
+MetricRow = tuple[str, str, str | None, str, str | None]
+"""Name, unit, baseline, target and latest reading."""
 
 _MS = validation.integer(0, 2**53)
 _METRIC = validation.tuple_of(
@@ -68,8 +70,7 @@ class SignedTestimonial:
     goal: str
     result: GoalResult
     text: str
-    metrics: tuple[tuple[str, str, str | None, str, str | None], ...]
-    """Name, unit, baseline, target and latest reading."""
+    metrics: tuple[MetricRow, ...]
     minutes: int
     """Minutes of help given, as confirmed by the buyer."""
     at_ms: int

@@ -9,6 +9,9 @@ from aiohttp import web
 from coopnode.catalog import publication_status
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.schemas import Json
+from coopnode.goal_rooms import operations as room_operations
+from coopnode.goal_rooms import rfq_responses
+from coopnode.goal_rooms.rpc_schemas import ListRfqResponses, ListRooms
 from coopnode.governance.views import GovernanceView
 from coopnode.node import operations as node_operations
 from coopnode.node.registry import require_operation
@@ -32,7 +35,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             shop = catalog.get_member(node.context.member_id)
-            rooms = require_operation("room.list").run_legacy(tx, node.context)[0]["rooms"]
+            rooms = room_operations.list_rooms(tx, node.context, ListRooms()).rooms
             return {
                 "shop": shop,
                 "orders": require_operation("order.list").run_legacy(
@@ -43,10 +46,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "others": max(0, catalog.get_coverage()["members"] - 1),
                 "publication": publication_status.get_publication_status(tx, node.context),
                 "notes": publication_status.list_feed_warnings(tx),
-                "rooms": [room for room in rooms if room["pending_actions"] or room["unread"]][:MAX_DASHBOARD_ITEMS],
-                "answers": sum(
-                    response["room"] is None and response["is_wanted"]
-                    for response in require_operation("rfq.answers").run_legacy(tx, node.context)[0]["answers"]
+                "rooms": [room for room in rooms if room.pending_actions or room.unread][:MAX_DASHBOARD_ITEMS],
+                "rfq_response_count": sum(
+                    response.room is None and response.is_rfq_open
+                    for response in rfq_responses.list_rfq_responses(tx, node.context, ListRfqResponses()).received
                 ),
                 "wishes": len(require_operation("license.list").run_legacy(tx, node.context)[0]["wishes"]),
             }

@@ -14,7 +14,19 @@ from coopnode.common.errors import NodeError
 from coopnode.common.i18n import translate_message
 from coopnode.common.schemas import Json
 from coopnode.goal_rooms import calendar, guest_links
-from coopnode.node.registry import require_operation
+from coopnode.goal_rooms import guests as room_guests
+from coopnode.goal_rooms import operations as room_operations
+from coopnode.goal_rooms.rpc_schemas import (
+    CreateRoom,
+    GetCalendarUrl,
+    GuestLink,
+    HostedGuest,
+    ListRoomGuests,
+    ListRooms,
+    MarkRoomSeen,
+    RemoveRoom,
+    ResetGuestLink,
+)
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 from coopnode.web.rendering import goal_room_forms
@@ -34,9 +46,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         request: web.Request, form: Form, error_message: str, status: int = 200
     ) -> web.StreamResponse:
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            guests = require_operation("room.guests").run_legacy(tx, node.context)[0]["guests"]
+            guests = room_guests.list_guests(tx, node.context, ListRoomGuests()).guests
             return {
-                "rooms": require_operation("room.list").run_legacy(tx, node.context)[0]["rooms"],
+                "rooms": room_operations.list_rooms(tx, node.context, ListRooms()).rooms,
                 "submitted": form,
                 "selected_ids": goal_room_forms.parse_invitees(form),
                 "member_choices": goal_room_forms.list_member_choices(
@@ -50,29 +62,28 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
         return await admin.render_page(request, "admin/goal_rooms.html", build, status=status)
 
-    def find_guest_link(tx: Transaction, guests: Iterable[Json], guest_key: str) -> Json | None:
+    def find_guest_link(tx: Transaction, guests: Iterable[HostedGuest], guest_key: str) -> GuestLink | None:
         """Return the guest identified by `guest_key` (room and seat) together with their private link."""
-        guest = next((guest for guest in guests if guest_key == f"{guest['room']}-{guest['seat']}"), None)
+        guest = next((guest for guest in guests if guest_key == f"{guest.room}-{guest.seat}"), None)
         if guest is None:
             return None
-        row = next(row for row in tx.goal_rooms.list_guests(bytes.fromhex(guest["room"])) if row.seat == guest["seat"])
-        return {**guest, "link": guest_links.decrypt_guest_token(node.context, row)}
+        row = next(row for row in tx.goal_rooms.list_guests(bytes.fromhex(guest.room)) if row.seat == guest.seat)
+        token = guest_links.decrypt_guest_token(node.context, row)
+        return GuestLink(access_token=token, room=guest.room, seat=guest.seat, name=guest.name)
 
     async def create_room(request: web.Request, form: Form) -> web.StreamResponse:
         """Open a room as the buyer. Fields: `problem`, `goal`, `title`, and the invitees in `invite`."""
         title, goal = goal_room_forms.parse_new_room(form)
         try:
-            result = await admin.run_operation(
-                "room.open", title=title, invite=goal_room_forms.parse_invitees(form), goal=goal
-            )
+            result = await node.execute(CreateRoom(title, goal_room_forms.parse_invitees(form), goal))
         except NodeError as error:
             return await render_list(request, form, translate_message(error), 400)
-        return see_other(f"{PATH}/{result['room']}")
+        return see_other(f"{PATH}/{result.room}")
 
     async def show_room(request: web.Request) -> web.StreamResponse:
         """Show a room and mark it as read."""
         response = await render_room(request, {}, "")
-        await admin.run_operation("room.seen", room=request.match_info["room"])
+        await node.execute(MarkRoomSeen(request.match_info["room"]))
         return response
 
     async def render_room(
@@ -99,22 +110,17 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def invite(request: web.Request, form: Form) -> web.StreamResponse:
         """Invite a `member`, or a `guest` by name and show their link. Fields: `role`, `email`, `hide_chat_history`."""
         room = request.match_info["room"]
-        fields = {name: form.get(name, "") for name in ("member", "guest", "role", "email")}
         try:
-            result = await admin.run_operation(
-                "room.invite", room=room, **fields, hide_chat_history="hide_chat_history" in form
-            )
+            result = await node.execute(goal_room_forms.parse_invitation(room, form, email=form.get("email", "")))
         except NodeError as error:
             return await render_room(request, {**form, "action": "invite"}, translate_message(error), 400)
-        if result["link"]:
-            return goal_room_forms.redirect_to_private_link(f"{PATH}/{room}", result["seat"])
-        return goal_room_forms.redirect_to_result(f"{PATH}/{room}", {"action": "remove_participant"})
+        return goal_room_forms.redirect_after_invitation(f"{PATH}/{room}", result)
 
-    async def renew_guest_link(request: web.Request, form: Form) -> web.StreamResponse:
+    async def reset_guest_link(request: web.Request, form: Form) -> web.StreamResponse:
         """Replace a `guest`'s link and show it in the room, or in the list if `source` is "list"."""
         room, from_list = request.match_info["room"], form.get("source") == "list"
         try:
-            result = await admin.run_operation("room.link", room=room, guest=form.get("guest", ""))
+            result = await node.execute(ResetGuestLink(room, form.get("guest", "")))
         except NodeError as error:
             return await (
                 render_list(request, {}, translate_message(error), 400)
@@ -122,8 +128,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 else render_room(request, {}, translate_message(error), 400)
             )
         if from_list:
-            return web.Response(status=303, headers={"Location": f"{PATH}?link={room}-{result['seat']}#link"})
-        return goal_room_forms.redirect_to_private_link(f"{PATH}/{room}", result["seat"])
+            return web.Response(status=303, headers={"Location": f"{PATH}?link={room}-{result.seat}#link"})
+        return goal_room_forms.redirect_to_private_link(f"{PATH}/{room}", result.seat)
 
     async def export_room(request: web.Request) -> web.StreamResponse:
         """Download the whole room."""
@@ -131,29 +137,29 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def download_calendar(request: web.Request) -> web.StreamResponse:
         """Download the room's due dates as iCalendar."""
-        result = await admin.run_operation("room.calendar", room=request.match_info["room"])
-        return goal_room_forms.download_response(result["calendar"], "plan.ics", calendar.MEDIA_TYPE)
+        text = await node.read(calendar.render_room_calendar, node.context, request.match_info["room"])
+        return goal_room_forms.download_response(text, "plan.ics", calendar.MEDIA_TYPE)
 
-    async def renew_calendar_url(_request: web.Request, _: Form) -> web.StreamResponse:
+    async def reset_calendar_url(_request: web.Request, _: Form) -> web.StreamResponse:
         """Replace the member's private calendar URL, invalidating the old one."""
-        await admin.run_operation("room.dates", renew=True)
-        return web.Response(status=303, headers={"Location": f"{PATH}#dates"})
+        await node.execute(GetCalendarUrl(reset=True))
+        return web.Response(status=303, headers={"Location": f"{PATH}#calendar"})
 
-    async def delete_room(request: web.Request, _: Form) -> web.StreamResponse:
+    async def remove_room(request: web.Request, _: Form) -> web.StreamResponse:
         """Delete a room that was closed or left."""
         try:
-            await admin.run_operation("room.forget", room=request.match_info["room"])
+            await node.execute(RemoveRoom(request.match_info["room"]))
         except NodeError as error:
             return await render_room(request, {}, translate_message(error), 400)
         return see_other(PATH, done="gone")
 
     yield admin.page_route(PATH, list_rooms)
     yield admin.form_route(PATH, create_room)
-    yield admin.form_route("/admin/calendar", renew_calendar_url)
+    yield admin.form_route("/admin/calendar", reset_calendar_url)
     yield admin.page_route(f"{PATH}/{{room}}", show_room)
     yield admin.page_route(f"{PATH}/{{room}}/export", export_room)
     yield admin.page_route(f"{PATH}/{{room}}/plan.ics", download_calendar)
     yield admin.form_route(f"{PATH}/{{room}}", post_action)
     yield admin.form_route(f"{PATH}/{{room}}/invite", invite)
-    yield admin.form_route(f"{PATH}/{{room}}/link", renew_guest_link)
-    yield admin.form_route(f"{PATH}/{{room}}/forget", delete_room)
+    yield admin.form_route(f"{PATH}/{{room}}/link", reset_guest_link)
+    yield admin.form_route(f"{PATH}/{{room}}/remove", remove_room)

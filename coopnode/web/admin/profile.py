@@ -13,6 +13,7 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import translate_message
 from coopnode.common.schemas import Json
 from coopnode.goal_rooms import testimonial_operations
+from coopnode.goal_rooms.rpc_schemas import HideTestimonial, ListTestimonials, PublishTestimonial
 from coopnode.node.rpc_schemas import ProfileInput, SetProfile
 from coopnode.shopping import opening_hours
 from coopnode.storage import Transaction
@@ -38,7 +39,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return {
                 "profile": {name: values.get(name, "") for name in (*TEXT_FIELDS, "languages", "place")},
                 "error_message": error_message,
-                **testimonial_operations.serialize_received_testimonials(tx, admin.node.context, catalog),
+                "received": testimonial_operations.list_testimonials(tx, admin.node.context, ListTestimonials()),
             }
 
         return await admin.render_page(request, "admin/profile.html", build, status=status)
@@ -53,12 +54,12 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def publish_testimonial(_: web.Request, form: Form) -> web.StreamResponse:
         """Publish a buyer's testimonial."""
-        await admin.run_operation("testimonial.publish", key=form.get("key", ""))
+        await admin.node.execute(PublishTestimonial(form.get("key", "")))
         return see_other("/admin/profile", done="saved")
 
     async def hide_testimonial(_: web.Request, form: Form) -> web.StreamResponse:
         """Unpublish a testimonial."""
-        await admin.run_operation("testimonial.hide", key=form.get("key", ""))
+        await admin.node.execute(HideTestimonial(form.get("key", "")))
         return see_other("/admin/profile", done="gone")
 
     yield admin.page_route("/admin/profile", show_profile)

@@ -8,12 +8,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from aiohttp import web
+from msgspec import structs
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.schemas import Json
-from coopnode.node.registry import require_operation
+from coopnode.goal_rooms import rfq_responses
+from coopnode.goal_rooms.rpc_schemas import AcceptRfqResponses, ListRfqResponses, RespondToRfq, SendPrivateRfq
 from coopnode.shopping.rpc_schemas import AddRfq, RemoveRfq
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
@@ -29,8 +31,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def show_responses(request: web.Request) -> web.StreamResponse:
         """Show the responses that the member has received and sent."""
 
-        def build(tx: Transaction, _shelf: CatalogReader) -> Json:
-            return require_operation("rfq.answers").run_legacy(tx, admin.node.context)[0]
+        def build(tx: Transaction, _catalog: CatalogReader) -> Json:
+            return structs.asdict(rfq_responses.list_rfq_responses(tx, admin.node.context, ListRfqResponses()))
 
         return await admin.render_page(request, "admin/rfq_responses.html", build)
 
@@ -50,28 +52,33 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def respond_to_rfq(_unused: web.Request, form: Form) -> web.StreamResponse:
         """Respond to another member's request."""
-        fields = {name: form.get(name, "") for name in ("member", "wish", "kind", "text", "goods")}
-        await admin.run_operation("rfq.answer", **fields)
+        await admin.node.execute(
+            RespondToRfq(
+                member=form.get("member", ""),
+                rfq=form.get("rfq", ""),
+                text=form.get("text", ""),
+                kind=form.get("kind", ""),
+                skus=form.get("skus", "").splitlines(),
+            )
+        )
         return see_other("/rfqs", done="answered")
 
-    async def open_room(_unused: web.Request, form: Form) -> web.StreamResponse:
+    async def accept_responses(_unused: web.Request, form: Form) -> web.StreamResponse:
         """Open a goal room with the authors of the selected responses."""
-        room = await admin.run_operation(
-            "rfq.meet", answers=form.get("answers", "").split(), title=form.get("title", "")
-        )
-        return see_other(f"{ROOMS_PATH}/{room['room']}")
+        room = await admin.node.execute(AcceptRfqResponses(form.get("responses", "").split(), form.get("title", "")))
+        return see_other(f"{ROOMS_PATH}/{room.room}")
 
     async def send_private_rfq(_unused: web.Request, form: Form) -> web.StreamResponse:
         """Send a request only to the given members, one per line."""
         members = [line for line in form.get("members", "").splitlines() if line.strip()]
         goal = {"goal": form["goal"]} if form.get("goal", "").strip() else None
-        fields = {"members": members, "title": form.get("title", ""), "goal": goal, "apart": bool(form.get("apart"))}
-        rooms = (await admin.run_operation("rfq.ask", **fields))["rooms"]
-        return see_other(f"{ROOMS_PATH}/{rooms[0]['room']}" if len(rooms) == 1 else ROOMS_PATH)
+        request = SendPrivateRfq(members, form.get("title", ""), goal, separate=bool(form.get("separate")))
+        rooms = (await admin.node.execute(request)).rooms
+        return see_other(f"{ROOMS_PATH}/{rooms[0].room}" if len(rooms) == 1 else ROOMS_PATH)
 
     yield admin.page_route(PATH, show_responses)
     yield admin.form_route(PATH, publish_rfq)
     yield admin.form_route(f"{PATH}/remove", withdraw_rfq)
-    yield admin.form_route(f"{PATH}/answer", respond_to_rfq)
-    yield admin.form_route(f"{PATH}/meet", open_room)
-    yield admin.form_route(f"{PATH}/ask", send_private_rfq)
+    yield admin.form_route(f"{PATH}/respond", respond_to_rfq)
+    yield admin.form_route(f"{PATH}/accept", accept_responses)
+    yield admin.form_route(f"{PATH}/send", send_private_rfq)

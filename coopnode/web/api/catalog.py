@@ -131,12 +131,18 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
         member_id, membership = parse_member_id(request.match_info["member"]), require_coop(node)
         if member_id not in membership.roster.members:
             raise NotFoundError("Member not found in this co-op.")
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            published = testimonials.serialize_published_testimonials(tx, node.context, catalog, member_id)
+            return {
+                **catalog.get_member(member_id),
+                "testimonials": published,
+                "help_minutes": testimonials.sum_help_minutes(published),
+            }
+
         return await respond(
             request,
-            lambda tx, catalog: {
-                **catalog.get_member(member_id),
-                **testimonials.serialize_member_testimonials(tx, node.context, catalog, member_id),
-            },
+            build,
             to_json_ld=lambda value: json_ld.build_organization(value, get_site_url(node), coop=membership.roster.name),
         )
 

@@ -267,10 +267,10 @@ ROOM = ApiEndpoint(
     can_return_404=True,
 )
 ROOM_ACTION = ApiEndpoint(
-    "room_act",
+    "room_action",
     "/api/v1/rooms/{link}",
     "Perform an action in a goal room as a guest.",
-    room_schemas.RoomResponse,
+    room_schemas.RoomActionResponse,
     request_media_types=(JSON,),
     body_type=room_schemas.RoomActionRequest,
     is_mutating=True,

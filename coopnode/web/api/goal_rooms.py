@@ -7,18 +7,17 @@ act in a room.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Any
 
 import msgspec
 from aiohttp import web
 
-from coopnode.common.schemas import Json
-from coopnode.core.post_commit import PostCommit
 from coopnode.goal_rooms import calendar as room_calendar
+from coopnode.goal_rooms import guest_links
 from coopnode.goal_rooms import operations as room_operations
-from coopnode.goal_rooms.schemas import OpenRoomRequest, OpenRoomResponse, RoomActionRequest, RoomResponse
+from coopnode.goal_rooms.rpc_schemas import GetRoom, PerformRoomAction
+from coopnode.goal_rooms.schemas import OpenRoomRequest, RoomActionRequest
 from coopnode.node.runtime import NodeRuntime
-from coopnode.storage import Transaction
+from coopnode.storage.tables.goal_rooms import RoomGuestRow
 from coopnode.web.api import catalog, endpoints
 from coopnode.web.api.routing import bind_operation, parse_json_body
 from coopnode.web.api.shopping import no_store_json_response
@@ -33,49 +32,34 @@ def create_routes(node: NodeRuntime, checkout: CheckoutService) -> Iterator[web.
         body = await parse_json_body(request, OpenRoomRequest)
         catalog.require_coop(node)
         await checkout.check_room_limit(request)
-        arguments = msgspec.structs.asdict(body) | {"invite": list(body.invite)}
-        result = await node.run_action(lambda tx: room_operations.open_room_as_guest(tx, node.context, **arguments))
-        return no_store_json_response(
-            _to_api_schema(result | {"page": f"{catalog.get_site_url(node)}/room/{result['link']}"}, OpenRoomResponse)
-        )
+        site_url = catalog.get_site_url(node)
+        room = await node.run_action(lambda tx: room_operations.create_guest_room(tx, node.context, body, site_url))
+        return no_store_json_response(msgspec.to_builtins(room))
+
+    async def require_guest(request: web.Request) -> RoomGuestRow:
+        """Return the guest that the access token belongs to. Raises NotFoundError."""
+        catalog.require_coop(node)
+        return await node.read(guest_links.require_guest_by_token, request.match_info["link"])
 
     async def get_room(request: web.Request) -> web.Response:
         """Return a room as the guest sees it."""
-        access_token = request.match_info["link"]
-        catalog.require_coop(node)
-
-        def build(tx: Transaction) -> Json:
-            guest = room_operations.require_guest(tx, access_token)
-            view, _ = room_operations.show_room(tx, node.context, room=guest.room_id.hex(), seat=guest.seat)
-            return view
-
-        return no_store_json_response(_to_api_schema(await node.read(build), RoomResponse))
+        guest = await require_guest(request)
+        room = await node.execute(GetRoom(guest.room_id.hex(), guest.seat))
+        return no_store_json_response(msgspec.to_builtins(room))
 
     async def post_action(request: web.Request) -> web.Response:
         """Perform an action in a room."""
-        access_token, body = request.match_info["link"], await parse_json_body(request, RoomActionRequest)
-        catalog.require_coop(node)
-        guest = await node.read(room_operations.require_guest, access_token)
+        body, guest = await parse_json_body(request, RoomActionRequest), await require_guest(request)
         checkout.check_action_limit(guest)
-
-        def perform(tx: Transaction) -> tuple[Json, PostCommit]:
-            return room_operations.perform_room_action(
-                tx, node.context, room=guest.room_id.hex(), seat=guest.seat, action=body.action, data=body.data
-            )
-
-        return no_store_json_response(_to_api_schema(await node.run_action(perform), RoomResponse))
+        room = await node.execute(PerformRoomAction(guest.room_id.hex(), body.action, body.data, guest.seat))
+        return no_store_json_response(msgspec.to_builtins(room))
 
     async def get_room_calendar(request: web.Request) -> web.Response:
         """Return the due dates of a guest's room as iCalendar."""
-        access_token = request.match_info["link"]
-        catalog.require_coop(node)
-
-        def build(tx: Transaction) -> str:
-            guest = room_operations.require_guest(tx, access_token)
-            view, _ = room_calendar.export_room_calendar(tx, node.context, room=guest.room_id.hex(), seat=guest.seat)
-            return str(view["calendar"])
-
-        return _calendar_response(await node.read(build))
+        guest = await require_guest(request)
+        return _calendar_response(
+            await node.read(room_calendar.render_room_calendar, node.context, guest.room_id.hex(), guest.seat)
+        )
 
     async def get_member_calendar(request: web.Request) -> web.Response:
         """Return the member's polls and room due dates as iCalendar."""
@@ -88,11 +72,6 @@ def create_routes(node: NodeRuntime, checkout: CheckoutService) -> Iterator[web.
     yield from bind_operation(endpoints.ROOM_ACTION, post_action)
     yield web.get("/room/{link}/plan.ics", get_room_calendar)
     yield web.get("/calendar/{link}.ics", get_member_calendar)
-
-
-def _to_api_schema(view: Json, schema: type[msgspec.Struct]) -> Any:
-    """Reduce a room to the fields in the API schema; the web pages use more."""
-    return msgspec.to_builtins(msgspec.convert(view, schema))
 
 
 def _calendar_response(text: str) -> web.Response:

@@ -6,20 +6,32 @@ Callers authenticate the user first, by session or private link.
 from __future__ import annotations
 
 import textwrap
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from typing import NamedTuple, TypeVar
 from urllib.parse import quote
 
 from aiohttp import web
+from msgspec import structs
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.goal_rooms import actions, export, guest_links, guests, orders, testimonial_operations
+from coopnode.goal_rooms import export, guest_links, guests, orders, testimonial_operations
 from coopnode.goal_rooms import operations as room_operations
 from coopnode.goal_rooms import parsing as room_parsing
 from coopnode.goal_rooms import service as room_service
+from coopnode.goal_rooms.action_registry import ROOM_ACTIONS
 from coopnode.goal_rooms.notifications import FINISHED_STATES
+from coopnode.goal_rooms.rpc_schemas import (
+    ExportRoom,
+    InviteToRoom,
+    PerformRoomAction,
+    PublishTestimonial,
+    RoomInvitation,
+    WriteTestimonial,
+)
+from coopnode.goal_rooms.schemas import FormFields, RoomItemView, RoomResponse, RoomScenarioSchema
 from coopnode.goal_rooms.service import MEMBER_SEAT
 from coopnode.protocol.limits import MAX_METRICS
 from coopnode.protocol.messaging import messages
@@ -27,15 +39,15 @@ from coopnode.storage import Transaction
 from coopnode.web.middleware import csrf
 
 Form = Mapping[str, str]
+ItemT = TypeVar("ItemT", bound=RoomItemView)
 METRIC_FIELDS = ("name", "unit", "baseline", "target", "due", "method")
-"""The fields of one measure row. Input names end with the row number."""
+"""The fields of one metric row. Input names end with the row number."""
 _METRIC_INPUTS = frozenset(f"{part}{row}" for part in METRIC_FIELDS for row in range(MAX_METRICS))
 _NON_ACTION_INPUTS = _METRIC_INPUTS | {"action", csrf.CSRF_FIELD}
 MAX_INITIAL_INVITEES = 8
 """Members that can be invited when a room is created."""
 MAX_ITEMS_SHOWN = 100
 """Limit per kind of item. A room can hold thousands, and a participant could flood it."""
-ITEM_KINDS = ("scenarios", "tasks", "commitments", "issues", "offers", "orders", "renewals")
 MAX_TITLE_CHARS = 80
 ORIGINAL_PREFIX = "original-"
 """Prefix of hidden inputs that hold a field's value at render time."""
@@ -66,12 +78,12 @@ SECTION_BY_ACTION = {
 """The page section to scroll to after each action."""
 
 
-def parse_action_fields(form: Form) -> Json:
+def parse_action_fields(form: Form) -> FormFields:
     """Return an action's fields from a form, omitting those the user did not change.
 
     This avoids overwriting edits that others made after the page was rendered.
     """
-    fields: Json = {
+    fields: FormFields = {
         name: text
         for name, text in form.items()
         if name not in _NON_ACTION_INPUTS
@@ -79,11 +91,12 @@ def parse_action_fields(form: Form) -> Json:
         and _normalize_text(text) != _normalize_text(form.get(ORIGINAL_PREFIX + name, f"{text}."))
     }
     if "table" in fields and ORIGINAL_PREFIX + "table" in form:
-        fields["rows"] = _diff_scenario_rows(form[ORIGINAL_PREFIX + "table"], fields.pop("table"))
+        del fields["table"]
+        fields["rows"] = _diff_scenario_rows(form[ORIGINAL_PREFIX + "table"], form["table"])
     if not _METRIC_INPUTS.isdisjoint(form):
-        fields["metrics"] = [
+        fields["metrics"] = tuple(
             {part: form.get(f"{part}{row}", "") for part in METRIC_FIELDS} for row in range(MAX_METRICS)
-        ]
+        )
     return fields
 
 
@@ -91,19 +104,17 @@ def _normalize_text(text: str) -> str:
     return text.replace("\r\n", "\n").strip()
 
 
-def _diff_scenario_rows(before: str, after: str) -> list[str]:
-    """Return the changed table rows in the format of the `scenario` action. Raises InvalidInputError."""
+def _diff_scenario_rows(before: str, after: str) -> tuple[str, ...]:
+    """Return the changed table rows in the format of the `save_scenario` action. Raises InvalidInputError."""
     old, new = room_parsing.parse_scenario_table(before), room_parsing.parse_scenario_table(after)
-    return [f"{name} = {new.get(name, '')}" for name in {**old, **new} if old.get(name) != new.get(name)]
+    return tuple(f"{name} = {new.get(name, '')}" for name in {**old, **new} if old.get(name) != new.get(name))
 
 
-def parse_new_room(form: Form) -> tuple[str, Json | None]:
+def parse_new_room(form: Form) -> tuple[str, FormFields | None]:
     """Return a new room's title and goal. The goal is None if neither a goal nor a problem was entered."""
     goal_text, problem = form.get("goal", "").strip(), form.get("problem", "").strip()
     title = form.get("title", "").strip() or _shorten_title(goal_text or problem)
-    terms = {
-        name: value for name, value in parse_action_fields(form).items() if name in actions.ACTION_FIELDS["propose"]
-    }
+    terms = {name: value for name, value in parse_action_fields(form).items() if name in ROOM_ACTIONS["propose"].fields}
     return title, terms if goal_text or problem else None
 
 
@@ -137,22 +148,43 @@ def list_member_choices(catalog: CatalogReader, context: NodeContext, *excluded:
 
 def perform_form_action(
     tx: Transaction, context: NodeContext, room: str, form: Form, seat: int = MEMBER_SEAT
-) -> tuple[Json, PostCommit]:
+) -> tuple[object, PostCommit]:
     """Perform the form's action: a room action, writing or publishing a testimonial, or setting an email address."""
     action, key = form.get("action", ""), form.get("key", "")
     if action == "write_testimonial":
-        fields = {"text": form.get("text", ""), "hours": form.get("hours", "")}
-        return testimonial_operations.write_testimonial(tx, context, room=room, participant=key, **fields, seat=seat)
+        request = WriteTestimonial(room, key, form.get("text", ""), form.get("hours", ""), seat)
+        return testimonial_operations.write_testimonial(tx, context, request)
     if action == "publish_testimonial" and seat == MEMBER_SEAT:
-        return testimonial_operations.publish_testimonial(tx, context, key=key)
+        return testimonial_operations.publish_testimonial(tx, context, PublishTestimonial(key))
     if action == "set_email" and seat != MEMBER_SEAT:
-        guest = next(
-            candidate for candidate in tx.goal_rooms.list_guests(bytes.fromhex(room)) if candidate.seat == seat
-        )
-        return guests.set_guest_email(tx, guest, form.get("email", ""))
+        guest = next(row for row in tx.goal_rooms.list_guests(bytes.fromhex(room)) if row.seat == seat)
+        guests.set_guest_email(tx, guest, form.get("email", ""))
+        return None, PostCommit()
     return room_operations.perform_room_action(
-        tx, context, room=room, action=action, data=parse_action_fields(form), seat=seat
+        tx, context, PerformRoomAction(room, action, parse_action_fields(form), seat)
     )
+
+
+def parse_invitation(room: str, form: Form, *, email: str = "", seat: int = MEMBER_SEAT) -> InviteToRoom:
+    """Return the request for an invitation form with the fields `member`, `guest`, `role` and `hide_chat_history`."""
+    return InviteToRoom(
+        room,
+        member=form.get("member", ""),
+        guest=form.get("guest", ""),
+        role=form.get("role", ""),
+        email=email,
+        hide_chat_history="hide_chat_history" in form,
+        seat=seat,
+    )
+
+
+class AssignedItem(NamedTuple):
+    """An unfinished task or issue of the viewer, with the action that completes it."""
+
+    action: str
+    key: str
+    label: str
+    due_ms: int | None
 
 
 def build_room_context(
@@ -172,51 +204,75 @@ def build_room_context(
     Forms post to `base_path`. `form` holds rejected input to show again. `link_seat` is the seat of a guest whose
     private link should be displayed.
     """
-    stored, me = room_service.resolve_room(tx, context, room, seat), messages.make_party_id(context.member_id, seat)
-    view = room_operations.build_room_response(tx, context, stored, seat)
-    guest_seat = int(link_seat) if link_seat in GUEST_SEATS else MEMBER_SEAT
-    private_link = guest_links.get_shareable_token(tx, context, stored.room, me, guest_seat) if guest_seat else ""
-    testimonials = (
-        testimonial_operations.serialize_received_testimonials(tx, context, catalog)["references"]
-        if stored.room.testimonials.get(me)
-        else []
+    loaded, viewer = room_service.resolve_room(tx, context, room, seat), messages.make_party_id(context.member_id, seat)
+    full_view = room_operations.build_room_response(tx, context, loaded, seat)
+    tasks = sorted(full_view.tasks, key=lambda task: (task.status in FINISHED_STATES, task.due_ms or 2**53, task.at_ms))
+    view = structs.replace(
+        full_view,
+        scenarios=_limit_items(full_view.scenarios),
+        tasks=_limit_items(tasks),
+        commitments=_limit_items(full_view.commitments),
+        issues=_limit_items(full_view.issues),
+        offers=_limit_items(full_view.offers),
+        orders=_limit_items(full_view.orders),
+        renewals=_limit_items(full_view.renewals),
     )
-    view["tasks"].sort(key=lambda item: (item["status"] in FINISHED_STATES, item["due_ms"] or 2**53, item["at_ms"]))
-    present_members = [item["member"] for item in view["participants"] if item["is_active"] and not item["is_guest"]]
-    item_count = sum(len(view[kind]) for kind in ITEM_KINDS)
-    view |= {kind: _limit_items(view[kind]) for kind in ITEM_KINDS}
+    guest_seat = int(link_seat) if link_seat in GUEST_SEATS else MEMBER_SEAT
+    guest_party = messages.make_party_id(context.member_id, guest_seat)
+    guest_token = guest_links.get_shareable_token(tx, context, loaded.room, viewer, guest_seat) if guest_seat else ""
+    has_testimonials = bool(loaded.room.testimonials.get(viewer))
+    testimonials = testimonial_operations.list_received_testimonials(tx, context, catalog) if has_testimonials else []
+    active = [participant for participant in view.participants if participant.is_active]
+    active_members = [participant.member for participant in active if not participant.is_guest]
     return {
         "room": view,
         "base_path": base_path,
-        "omitted_count": item_count - sum(len(view[kind]) for kind in ITEM_KINDS),
+        "omitted_count": _count_items(full_view) - _count_items(view),
         "is_guest": seat != MEMBER_SEAT,
         "submitted": form,
         "error_message": error_message,
-        "active_participants": [item for item in view["participants"] if item["is_active"]],
-        "member_choices": list_member_choices(catalog, context, *present_members),
-        "guest_token": private_link,
-        "guest_name": stored.room.participants[messages.make_party_id(context.member_id, guest_seat)].name
-        if private_link
-        else "",
+        "active_participants": active,
+        "member_choices": list_member_choices(catalog, context, *active_members),
+        "guest_token": guest_token,
+        "guest_name": loaded.get_participant_name(guest_party) if guest_token else "",
         "is_public": bool(context.config.public_url),
-        "supplies": "\n".join(orders.iter_needed_lines(stored.room)),
-        "attachable_orders": orders.list_attachable_orders(tx, context, catalog, stored.room, me),
-        "testimonial_candidates": testimonial_operations.list_testimonial_candidates(context, catalog, stored, me),
-        "received_testimonials": [item for item in testimonials if item["room"] == view["room"]],
-        "my_open_items": [
-            item | {"action": action, "label": item.get("title") or item["text"]}
-            for action, items in (("save_task", view["tasks"]), ("save_issue", view["issues"]))
-            for item in items
-            if item["is_mine"] and item["status"] not in FINISHED_STATES
-        ],
+        "supplies": "\n".join(orders.iter_needed_lines(loaded.room)),
+        "attachable_orders": orders.list_attachable_orders(tx, catalog, loaded.room, viewer),
+        "testimonial_candidates": testimonial_operations.list_testimonial_candidates(context, catalog, loaded, viewer),
+        "received_testimonials": [testimonial for testimonial in testimonials if testimonial.room == view.room],
+        "my_open_items": list(_iter_assigned_items(view)),
     }
 
 
-def _limit_items(items: Sequence[Json]) -> Sequence[Json]:
+def _iter_assigned_items(room: RoomResponse) -> Iterator[AssignedItem]:
+    for task in room.tasks:
+        if task.is_mine and task.status not in FINISHED_STATES:
+            yield AssignedItem("save_task", task.key, task.title, task.due_ms)
+    for issue in room.issues:
+        if issue.is_mine and issue.status not in FINISHED_STATES:
+            yield AssignedItem("save_issue", issue.key, issue.text, issue.due_ms)
+
+
+def _count_items(room: RoomResponse) -> int:
+    lists = (room.scenarios, room.tasks, room.commitments, room.issues, room.offers, room.orders, room.renewals)
+    return sum(len(items) for items in lists)
+
+
+def _limit_items(items: Sequence[ItemT]) -> tuple[ItemT, ...]:
     """Keep the user's own and the newest items up to the limit, in their original order."""
-    ranked = sorted(items, key=lambda item: (not item["is_mine"], not item.get("chosen"), -item["at_ms"]))
-    keys = {item["key"] for item in ranked[:MAX_ITEMS_SHOWN]}
-    return [item for item in items if item["key"] in keys]
+
+    def rank(item: RoomItemView) -> tuple[bool, bool, int]:
+        return not item.is_mine, not (isinstance(item, RoomScenarioSchema) and item.chosen), -item.at_ms
+
+    keys = {item.key for item in sorted(items, key=rank)[:MAX_ITEMS_SHOWN]}
+    return tuple(item for item in items if item.key in keys)
+
+
+def redirect_after_invitation(base_path: str, invitation: RoomInvitation) -> web.Response:
+    """Redirect to an invited guest's private link, or to the list of participants."""
+    if invitation.access_token:
+        return redirect_to_private_link(base_path, invitation.seat)
+    return web.Response(status=303, headers={"Location": f"{base_path}#participants"})
 
 
 def redirect_to_private_link(base_path: str, seat: int) -> web.Response:
@@ -232,8 +288,8 @@ def download_response(text: str, name: str, media_type: str) -> web.Response:
 
 def export_response(tx: Transaction, context: NodeContext, room: str, seat: int = MEMBER_SEAT) -> web.Response:
     """Return the whole room as a Markdown download."""
-    result, _unused = export.export_room(tx, context, room=room, seat=seat)
-    return download_response(result["text"], f"goal-{result['room'][:8]}.md", "text/markdown; charset=utf-8")
+    result = export.export_room(tx, context, ExportRoom(room, seat=seat))
+    return download_response(result.markdown, f"goal-{result.room.room[:8]}.md", "text/markdown; charset=utf-8")
 
 
 def redirect_to_result(base_path: str, form: Form) -> web.Response:

@@ -6,13 +6,14 @@ viewer's time zone.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from datetime import UTC, datetime
-from typing import Any
+from typing import Any, NamedTuple
 
 from coopnode.common import i18n
 from coopnode.common.schemas import Json
 from coopnode.goal_rooms.notifications import PendingRoomAction, RoomNotificationKind
+from coopnode.goal_rooms.schemas import ScenarioRowSchema, TrackedMetricSchema
 from coopnode.protocol.goal_rooms.changes import GoalResult, RoomRole
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.sales.orders import labels as order_labels
@@ -108,26 +109,28 @@ def format_figure(value: str) -> str:
     return i18n.format_decimal(rounded)
 
 
-def format_range(row: Json) -> str:
+def format_range(row: ScenarioRowSchema) -> str:
     """Format the low-to-high range of a scenario row, or "" if it is a single number."""
-    bounds = sorted((row["low"], row["high"]), key=float)
+    if row.low is None or row.high is None:
+        return ""
+    bounds = sorted((row.low, row.high), key=float)
     return "" if bounds[0] == bounds[1] else f"{format_figure(bounds[0])} … {format_figure(bounds[1])}"
 
 
 # Progress charts
 
 
-def build_progress_chart(metric: Json, created_at_ms: int) -> Json:
-    """Return a measure's progress (0 to 100, or None) and SVG paths for its plan and readings."""
-    points = [(reading["date_ms"] or reading["at_ms"], float(reading["value"])) for reading in metric["readings"]]
-    target = float(metric["target"])
-    baseline = float(metric["baseline"]) if metric["baseline"] is not None else points[0][1] if points else target
+def build_progress_chart(metric: TrackedMetricSchema, created_at_ms: int) -> Json:
+    """Return a metric's progress (0 to 100, or None) and SVG paths for its plan and readings."""
+    points = [(reading.date_ms or reading.at_ms, float(reading.value)) for reading in metric.readings]
+    target = float(metric.target)
+    baseline = float(metric.baseline) if metric.baseline is not None else points[0][1] if points else target
     current = points[-1][1] if points else baseline
     percent = (
         None if baseline == target else round(max(0.0, min(1.0, (current - baseline) / (target - baseline))) * 100)
     )
     start_ms = min([created_at_ms, *(at_ms for at_ms, _value in points)])
-    end_ms = max([metric["due_ms"] or 0, start_ms + DAY_MS, *(at_ms for at_ms, _value in points)])
+    end_ms = max([metric.due_ms or 0, start_ms + DAY_MS, *(at_ms for at_ms, _value in points)])
     values = [baseline, target, *(value for _at_ms, value in points)]
     lowest, highest = min(values), max(values)
 
@@ -136,7 +139,7 @@ def build_progress_chart(metric: Json, created_at_ms: int) -> Json:
         y = HEIGHT - PADDING - (HEIGHT - 2 * PADDING) * (value - lowest) / ((highest - lowest) or 1)
         return f"{x:.0f} {y:.1f}"
 
-    plan = [to_xy(start_ms, baseline), to_xy(metric["due_ms"] or end_ms, target)]
+    plan = [to_xy(start_ms, baseline), to_xy(metric.due_ms or end_ms, target)]
     return {
         "percent": percent,
         "plan": "M" + "L".join(plan),
@@ -150,43 +153,42 @@ def build_progress_chart(metric: Json, created_at_ms: int) -> Json:
 # Scenarios
 
 
-def compare_scenarios(scenarios: Sequence[Json]) -> list[Json]:
-    """Return every row name with one cell per scenario, or None where a scenario lacks the row."""
+class ComparedRow(NamedTuple):
+    """A row name with one cell per scenario, or None where a scenario lacks the row."""
+
+    name: str
+    cells: list[ScenarioRowSchema | None]
+
+
+def compare_scenarios(tables: Iterable[Sequence[ScenarioRowSchema]]) -> list[ComparedRow]:
+    """Align the rows of several scenarios by name."""
+    rows_by_scenario = [{row.name.casefold(): row for row in rows} for rows in tables]
     names: dict[str, str] = {}
-    for scenario in scenarios:
-        for row in scenario["rows"]:
-            names.setdefault(row["name"].casefold(), row["name"])
-    rows_by_scenario = [{row["name"].casefold(): row for row in scenario["rows"]} for scenario in scenarios]
-    return [{"name": name, "cells": [rows.get(key) for rows in rows_by_scenario]} for key, name in names.items()]
+    for rows_by_name in rows_by_scenario:
+        for key, row in rows_by_name.items():
+            names.setdefault(key, row.name)
+    return [ComparedRow(name, [rows.get(key) for rows in rows_by_scenario]) for key, name in names.items()]
 
 
-def build_scenario_charts(lines: Sequence[Json]) -> list[Json]:
+def build_scenario_charts(rows: Sequence[ComparedRow]) -> list[Json]:
     """Lay out the last computed rows as bars showing likely values and ranges."""
-    charts = []
-    for line in lines:
-        valued_cells = [cell for cell in line["cells"] if cell is not None and cell["likely"] is not None]
-        if any(cell["is_formula"] for cell in valued_cells):
-            charts.append({"name": line["name"], "bars": _build_bars(line["cells"], valued_cells)})
-    return charts[-MAX_CHARTED_ROWS:]
+    computed = [row for row in rows if any(cell and cell.likely is not None and cell.is_formula for cell in row.cells)]
+    return [{"name": row.name, "bars": _build_bars(row.cells)} for row in computed[-MAX_CHARTED_ROWS:]]
 
 
-def _build_bars(cells: Sequence[Json | None], valued_cells: Sequence[Json]) -> list[Json | None]:
+def _build_bars(cells: Sequence[ScenarioRowSchema | None]) -> list[Json | None]:
     # Halve the values so that the difference between extreme floats does not overflow.
-    values = [0.0, *(float(cell[column]) / 2 for cell in valued_cells for column in ("low", "likely", "high"))]
+    values = [0.0, *(float(text) / 2 for cell in cells if cell for text in (cell.low, cell.likely, cell.high) if text)]
     lowest, extent = min(values), (max(values) - min(values)) or 1.0
 
-    def span(start: float, end: float) -> Json:
-        first, last = sorted(round(WIDTH * ((value / 2 - lowest) / extent)) for value in (start, end))
+    def span(start: str, end: str) -> Json:
+        first, last = sorted(round(WIDTH * ((float(text) / 2 - lowest) / extent)) for text in (start, end))
         return {"x": first, "width": max(4, last - first)}
 
     return [
-        None
-        if cell is None or cell["likely"] is None
-        else {
-            "likely": cell["likely"],
-            "bar": span(0.0, float(cell["likely"])),
-            "range": span(float(cell["low"]), float(cell["high"])),
-        }
+        {"likely": cell.likely, "bar": span("0", cell.likely), "range": span(cell.low, cell.high)}
+        if cell and cell.low and cell.likely and cell.high
+        else None
         for cell in cells
     ]
 

@@ -17,7 +17,10 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import translate_message
 from coopnode.common.schemas import Json
 from coopnode.core.post_commit import PostCommit
+from coopnode.goal_rooms import guest_links
 from coopnode.goal_rooms import operations as room_operations
+from coopnode.goal_rooms.rpc_schemas import MarkRoomSeen
+from coopnode.goal_rooms.schemas import OpenRoomRequest
 from coopnode.node.runtime import NodeRuntime
 from coopnode.storage import Transaction
 from coopnode.storage.tables.goal_rooms import RoomGuestRow
@@ -47,7 +50,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
         return await render_goal_form(request, request.query, "")
 
     async def render_goal_form(request: web.Request, form: Form, error_message: str, status: int = 200) -> web.Response:
-        def build(_tables: Transaction, catalog: CatalogReader) -> Json:
+        def build(_tx: Transaction, catalog: CatalogReader) -> Json:
             return {
                 "submitted": form,
                 "selected_ids": goal_room_forms.parse_invitees(form),
@@ -60,7 +63,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
         return mark_no_store(await render_page(node, cache, request, "shop/new_goal_room.html", build, status=status))
 
     async def create_room(request: web.Request) -> web.Response:
-        """Open a room for a guest and redirect to it. Fields: `problem`, `goal`, `name`, `email`, `invite` (up to 8)."""
+        """Create a guest's room and redirect to it. Fields: `problem`, `goal`, `name`, `email`, `invite`."""
         csrf.check_origin(request, node.context.config.public_url)
         form = await read_form(request)
         try:
@@ -70,16 +73,12 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
                 raise InvalidInputError("Select between 1 and 8 members.")
             await checkout.check_room_limit(request)
 
-            def open_room(tx: Transaction) -> tuple[Json, PostCommit]:
-                name, email = form.get("name", ""), form.get("email", "")
-                return room_operations.open_room_as_guest(
-                    tx, node.context, name=name, title=title, invite=invitees, goal=goal, email=email
-                )
-
-            result = await node.run_action(open_room)
+            name, email = form.get("name", ""), form.get("email", "")
+            new_room = OpenRoomRequest(name=name, title=title, invite=tuple(invitees), goal=goal, email=email)
+            result = await node.run_action(lambda tx: room_operations.create_guest_room(tx, node.context, new_room))
         except NodeError as error:
             return await render_goal_form(request, form, translate_message(error), error.status)
-        return mark_no_store(see_other(f"{PATH}/{result['link']}"))
+        return mark_no_store(see_other(f"{PATH}/{result.access_token}"))
 
     # Existing room
 
@@ -87,7 +86,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
         """Show the room and mark it as read."""
         guest = await require_guest(request)
         response = await render_room(request, guest, {}, "")
-        await node.run_action(lambda tx: room_operations.mark_room_seen(tx, node.context, **_get_seat_arguments(guest)))
+        await node.execute(MarkRoomSeen(guest.room_id.hex(), guest.seat))
         return response
 
     async def render_room(
@@ -117,7 +116,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
         csrf.check_origin(request, node.context.config.public_url)
         guest, form = await require_guest(request), await read_form(request)
 
-        def perform(tx: Transaction) -> tuple[Json, PostCommit]:
+        def perform(tx: Transaction) -> tuple[object, PostCommit]:
             return goal_room_forms.perform_form_action(tx, node.context, guest.room_id.hex(), form, guest.seat)
 
         try:
@@ -132,30 +131,19 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
         csrf.check_origin(request, node.context.config.public_url)
         guest, form = await require_guest(request), await read_form(request)
 
-        def perform(tx: Transaction) -> tuple[Json, PostCommit]:
-            # No email field: guests must not be able to make this node send email.
-            invitee: Json = {name: form.get(name, "") for name in ("member", "guest", "role")}
-            return room_operations.invite_participant(
-                tx, node.context, **invitee, hide_chat_history="hide_chat_history" in form, **_get_seat_arguments(guest)
-            )
-
         try:
             checkout.check_action_limit(guest)
-            if form.get(
-                "member", ""
-            ).strip():  # inviting another guest creates no work for members, so it is not limited
+            if form.get("member", "").strip():  # Inviting another guest creates no work for members.
                 await checkout.check_room_limit(request)
-            result = await node.run_action(perform)
+            # No email address: guests must not be able to make this node send email.
+            invitation = await node.execute(
+                goal_room_forms.parse_invitation(guest.room_id.hex(), form, seat=guest.seat)
+            )
         except NodeError as error:
             return await render_room(
                 request, guest, {**form, "action": "invite"}, translate_message(error), error.status
             )
-        room_path = _get_room_path(request)
-        return mark_no_store(
-            goal_room_forms.redirect_to_private_link(room_path, result["seat"])
-            if result["link"]
-            else goal_room_forms.redirect_to_result(room_path, {"action": "remove_participant"})
-        )
+        return mark_no_store(goal_room_forms.redirect_after_invitation(_get_room_path(request), invitation))
 
     async def export_room(request: web.Request) -> web.Response:
         """Download the whole room."""
@@ -164,14 +152,14 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
 
     async def require_guest(request: web.Request) -> RoomGuestRow:
         """Return the guest that the link belongs to. Raises NotFoundError."""
-        return await node.read(room_operations.require_guest, request.match_info["link"])
+        return await node.read(guest_links.require_guest_by_token, request.match_info["token"])
 
     yield web.get(NEW_GOAL_PATH, show_goal_form)
     yield web.post(NEW_GOAL_PATH, create_room)
-    yield web.get(f"{PATH}/{{link}}", show_room)
-    yield web.post(f"{PATH}/{{link}}", post_action)
-    yield web.post(f"{PATH}/{{link}}/invite", invite)
-    yield web.get(f"{PATH}/{{link}}/export", export_room)
+    yield web.get(f"{PATH}/{{token}}", show_room)
+    yield web.post(f"{PATH}/{{token}}", post_action)
+    yield web.post(f"{PATH}/{{token}}/invite", invite)
+    yield web.get(f"{PATH}/{{token}}/export", export_room)
 
 
 def can_send_email(node: NodeRuntime) -> bool:
@@ -180,8 +168,4 @@ def can_send_email(node: NodeRuntime) -> bool:
 
 
 def _get_room_path(request: web.Request) -> str:
-    return f"{PATH}/{request.match_info['link']}"
-
-
-def _get_seat_arguments(guest: RoomGuestRow) -> Json:
-    return {"room": guest.room_id.hex(), "seat": guest.seat}
+    return f"{PATH}/{request.match_info['token']}"

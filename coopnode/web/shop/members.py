@@ -66,9 +66,11 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             assert membership is not None, "pages are not built without a co-op"
+            published = testimonials.serialize_published_testimonials(tx, node.context, catalog, member_id)
             return {
                 "one": catalog.get_member(member_id),
-                **testimonials.serialize_member_testimonials(tx, node.context, catalog, member_id),
+                "testimonials": published,
+                "help_minutes": testimonials.sum_help_minutes(published),
                 "entry": membership.roster.members[member_id],
                 "ways": [method.to_json() for method in shipping_terms.list_shipping_terms(tx, member_id)],
                 "fronts": [

@@ -48,7 +48,7 @@ def test_requests_have_a_purpose_and_help_is_listed_separately(tmp_path: Path) -
 def test_responses_are_listed_and_unknown_members_rejected(tmp_path: Path) -> None:
     member = NodeCli(tmp_path).init_node()
     assert "0 responses to your requests." in member.invoke("rfq", "responses").stdout
-    assert member.run_json("rfq", "responses") == {"answers": [], "given": []}
+    assert member.run_json("rfq", "responses") == {"received": [], "sent": []}
     assert "No member is named 'bakery'" in member.run_failing("rfq", "respond", "bakery", "rye", "--text", "Here")
-    assert "No member is named 'solar'" in member.run_failing("rfq", "meet", "solar")
-    assert "No member is named 'solar'" in member.run_failing("rfq", "ask", "Energy", "solar", "--goal", "Less")
+    assert "No member is named 'solar'" in member.run_failing("rfq", "accept", "solar")
+    assert "No member is named 'solar'" in member.run_failing("rfq", "send", "Energy", "solar", "--goal", "Less")

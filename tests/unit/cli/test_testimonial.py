@@ -14,52 +14,53 @@ from click.testing import CliRunner, Result
 from coopnode.cli import main
 from coopnode.cli.commands import testimonial
 from coopnode.cli.context import CliContext
-from coopnode.node.registry import OPERATIONS
+from coopnode.common.rpc import RpcRequest, get_operation_name
+from coopnode.node.registry import get_operation
 from tests.unit.goal_rooms.room_environment import GOAL, RoomEnvironment, create_environment
 
 
 @pytest.fixture
-def house(tmp_path: Path) -> Iterator[RoomEnvironment]:
-    house = create_environment(tmp_path, "bakery", "solar")
-    yield house
-    house.net.close()
+def room_env(tmp_path: Path) -> Iterator[RoomEnvironment]:
+    room_env = create_environment(tmp_path, "bakery", "solar")
+    yield room_env
+    room_env.net.close()
 
 
-def invoke_as(house: RoomEnvironment, name: str, *args: str) -> Result:
+def invoke_as(room_env: RoomEnvironment, name: str, *args: str) -> Result:
     """Run a command against an in-memory node and deliver its messages."""
     room = click.Group("room", commands=[testimonial.give_testimonial])
     group = click.Group("coopnode", commands={"room": room, "testimonial": testimonial.testimonial_group})
 
-    def call_operation(_: CliContext, operation: str, /, **arguments: Any) -> Any:
-        return house.post.execute(name, OPERATIONS[operation].run_legacy, **arguments)
+    def execute(_: CliContext, request: RpcRequest[Any]) -> Any:
+        return room_env.post.execute(name, get_operation(get_operation_name(type(request))).run, request=request)
 
     with pytest.MonkeyPatch.context() as patched:
-        patched.setattr(CliContext, "call", call_operation)
-        result = CliRunner().invoke(group, args, obj=CliContext(house.net.get_data_dir(name)))
+        patched.setattr(CliContext, "execute", execute)
+        result = CliRunner().invoke(group, args, obj=CliContext(room_env.net.get_data_dir(name)))
     assert result.exit_code == 0, result.output
     return result
 
 
-def test_buyer_writes_testimonial_and_seller_publishes_it(house: RoomEnvironment) -> None:
-    room = house.open_room("bakery", "solar", goal={**GOAL, "metrics": []})
-    house.perform("solar", room, "agree")
-    house.perform("bakery", room, "log_hours", {"hours": "1.5", "assignee": "solar"})
-    house.perform("bakery", room, "close", {"result": "not_reached", "reason": "no sun"})
-    output = invoke_as(house, "bakery", "room", "testimonial", "Energy", "solar", "--text", "Quick").stdout
+def test_buyer_writes_testimonial_and_seller_publishes_it(room_env: RoomEnvironment) -> None:
+    room = room_env.open_room("bakery", "solar", goal={**GOAL, "metrics": []})
+    room_env.perform("solar", room, "agree")
+    room_env.perform("bakery", room, "log_hours", {"hours": "1.5", "assignee": "solar"})
+    room_env.perform("bakery", room, "close", {"result": "not_reached", "reason": "no sun"})
+    output = invoke_as(room_env, "bakery", "room", "testimonial", "Energy", "solar", "--text", "Quick").stdout
     assert output == "solar can now publish: 'Halve the energy bill' not reached, 1.5 h of help\n"
-    listed = invoke_as(house, "solar", "testimonial", "list").stdout
+    listed = invoke_as(room_env, "solar", "testimonial", "list").stdout
     assert ("only you" in listed, "1 testimonial for solar." in listed) == (True, True)
-    key = json.loads(invoke_as(house, "solar", "testimonial", "list", "--json").stdout)["references"][0]["key"]
-    assert "0 testimonials" in invoke_as(house, "bakery", "testimonial", "list", "solar").stdout
-    assert "testimonial from bakery" in invoke_as(house, "solar", "testimonial", "publish", key[:5]).stdout
-    assert "everybody" in invoke_as(house, "solar", "testimonial", "list").stdout
-    assert "1 testimonial for solar." in invoke_as(house, "bakery", "testimonial", "list", "solar").stdout
-    assert f"Testimonial {key} is now hidden" in invoke_as(house, "solar", "testimonial", "hide", key[:5]).stdout
-    republished = json.loads(invoke_as(house, "solar", "testimonial", "publish", key, "--json").stdout)
-    assert republished["reference"]["key"] == key
-    assert json.loads(invoke_as(house, "solar", "testimonial", "hide", key, "--json").stdout)["key"] == key
+    key = json.loads(invoke_as(room_env, "solar", "testimonial", "list", "--json").stdout)["testimonials"][0]["key"]
+    assert "0 testimonials" in invoke_as(room_env, "bakery", "testimonial", "list", "solar").stdout
+    assert "testimonial from bakery" in invoke_as(room_env, "solar", "testimonial", "publish", key[:5]).stdout
+    assert "everybody" in invoke_as(room_env, "solar", "testimonial", "list").stdout
+    assert "1 testimonial for solar." in invoke_as(room_env, "bakery", "testimonial", "list", "solar").stdout
+    assert f"Testimonial {key} is now hidden" in invoke_as(room_env, "solar", "testimonial", "hide", key[:5]).stdout
+    republished = json.loads(invoke_as(room_env, "solar", "testimonial", "publish", key, "--json").stdout)
+    assert republished["testimonial"]["key"] == key
+    assert json.loads(invoke_as(room_env, "solar", "testimonial", "hide", key, "--json").stdout)["key"] == key
     args = ("room", "testimonial", "Energy", "solar", "--hours", "0", "--json")
-    assert json.loads(invoke_as(house, "bakery", *args).stdout)["reference"]["minutes"] == 0
+    assert json.loads(invoke_as(room_env, "bakery", *args).stdout)["testimonial"]["minutes"] == 0
 
 
 def test_command_group_is_registered() -> None:

@@ -8,15 +8,21 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
+import msgspec
+
 from coopnode.catalog.queries import CatalogReader
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
+from coopnode.goal_rooms import calendar
 from coopnode.goal_rooms import operations as room_operations
 from coopnode.goal_rooms import service as room_service
 from coopnode.goal_rooms import views as room_views
+from coopnode.goal_rooms.rpc_schemas import CreateRoom, GetRoom, InviteToRoom, PerformRoomAction
+from coopnode.goal_rooms.schemas import OpenRoomRequest
 from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.storage import Transaction
 from tests.support.members import FakeClock, InMemoryCoop
+from tests.support.rpc import rpc
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
 
 GOAL = {
@@ -25,6 +31,17 @@ GOAL = {
     "budget": "12000 EUR",
     "metrics": ["Energy [kWh a month]: 5200 -> 2600 by 2027-12-31 (read off the meter)"],
 }
+
+
+def to_plain_data(value: object) -> Any:
+    """Return a struct as its JSON form would be read."""
+    return msgspec.json.decode(msgspec.json.encode(value))
+
+
+def create_guest_room(tx: Transaction, context: NodeContext, /, **fields: Any) -> tuple[Any, PostCommit]:
+    """Create a room for a guest buyer from the fields of the API request."""
+    room, post_commit = room_operations.create_guest_room(tx, context, msgspec.convert(fields, OpenRoomRequest))
+    return to_plain_data(room), post_commit
 
 
 @dataclass
@@ -36,31 +53,34 @@ class RoomEnvironment:
 
     def open_room(self, name: str = "bakery", *invited: str, **fields: Any) -> str:
         """Open a room and return its ID."""
-        view = self.post.execute(name, room_operations.open_room, title="Energy", invite=list(invited), **fields)
+        view = self.post.execute(name, rpc(CreateRoom), title="Energy", invite=list(invited), **fields)
         return str(view["room"])
 
     def perform(self, name: str, room: str, action: str, fields: Mapping[str, Any] | None = None, seat: int = 0) -> Any:
         """Perform a room action and deliver the resulting messages."""
-        return self.post.execute(
-            name, room_operations.perform_room_action, room=room, action=action, data=fields or {}, seat=seat
-        )
+        return self.post.execute(name, rpc(PerformRoomAction), room=room, action=action, data=fields or {}, seat=seat)
 
     def invite(self, name: str, room: str, **invitee: Any) -> Any:
         """Invite a participant and return the inviter's view, including the link for a guest."""
-        return self.post.execute(name, room_operations.invite_participant, room=room, **invitee)
+        return self.post.execute(name, rpc(InviteToRoom), room=room, **invitee)
 
     def write_changes(self, name: str, room: str, *changes: Mapping[str, Any]) -> None:
         """Write raw changes to a room, bypassing input validation."""
 
-        def write(tables: Transaction, core: NodeContext) -> tuple[None, PostCommit]:
-            box = MessageBox(tables, core)
-            room_service.append_entry(box, room_service.resolve_room(tables, core, room), *changes)
-            return None, box.post_commit
+        def write(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
+            mailbox = MessageBox(tx, context)
+            room_service.append_entry(mailbox, room_service.resolve_room(tx, context, room), *changes)
+            return None, mailbox.post_commit
 
         self.post.execute(name, write)
 
     def view_room(self, name: str, room: str, seat: int = 0) -> Any:
-        return self.net.run_operation(name, room_operations.show_room, room=room, seat=seat)
+        return self.net.run_operation(name, rpc(GetRoom), room=room, seat=seat)
+
+    def render_calendar(self, name: str, room: str) -> str:
+        """Return a room's due dates as iCalendar text."""
+        context = self.net[name].context
+        return context.database.read(calendar.render_room_calendar, context, room)
 
     def get_entry_ids(self, name: str, room: str) -> set[bytes]:
         """Return the IDs of all entries in a node's causal order."""
@@ -69,16 +89,16 @@ class RoomEnvironment:
 
     def get_buyer_view(self, name: str, room: str) -> Any:
         """Return the buyer's view as rendered by the named node. Only withheld chat differs between nodes."""
-        core = self.net[name].context
+        context = self.net[name].context
 
-        def show(tables: Transaction) -> Any:
-            loaded_room, _ = room_service.load_room(tables, bytes.fromhex(room))
+        def show(tx: Transaction) -> Any:
+            loaded_room, _ = room_service.load_room(tx, bytes.fromhex(room))
             assert loaded_room is not None
             return room_views.serialize_room(
-                loaded_room.room, loaded_room.room.buyer, CatalogReader(tables, core), core.env.now_ms()
+                loaded_room.room, loaded_room.room.buyer, CatalogReader(tx, context), context.env.now_ms()
             )
 
-        return core.database.read(show)
+        return to_plain_data(context.database.read(show))
 
     def converge(self, minutes: int = 44) -> None:
         """Reconnect all nodes and advance time, running periodic tasks and delivering messages."""
@@ -103,7 +123,7 @@ class RoomEnvironment:
 
     def count_undelivered(self, name: str) -> int:
         """Return the number of undelivered messages in a node's outbox."""
-        return len(self.net[name].context.database.read(lambda tables: tables.messages.list_unacknowledged()))
+        return len(self.net[name].context.database.read(lambda tx: tx.messages.list_unacknowledged()))
 
     def has_text_on_disk(self, name: str, text: str) -> bool:
         """Return whether any file in a member's data directory contains the text."""

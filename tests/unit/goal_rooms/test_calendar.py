@@ -10,6 +10,8 @@ import pytest
 
 from coopnode.common.errors import NotFoundError
 from coopnode.goal_rooms import calendar
+from coopnode.goal_rooms.rpc_schemas import GetCalendarUrl
+from tests.support.rpc import rpc
 from tests.support.voting import open_poll
 from tests.unit.goal_rooms.room_environment import GOAL, RoomEnvironment, create_environment
 from tests.unit.governance.test_calendar import parse_events
@@ -22,17 +24,17 @@ def room_env(tmp_path: Path) -> Iterator[RoomEnvironment]:
     environment.net.close()
 
 
-def get_room_events(house: RoomEnvironment, room: str, name: str = "solar", **options: Any) -> list[dict[str, str]]:
-    return parse_events(house.net.run_operation(name, calendar.export_room_calendar, room=room, **options)["calendar"])
+def get_room_events(room_env: RoomEnvironment, room: str, name: str = "solar") -> list[dict[str, str]]:
+    return parse_events(room_env.render_calendar(name, room))
 
 
-def get_member_calendar(house: RoomEnvironment, token: str, name: str = "solar") -> str:
-    core = house.net[name].context
-    return core.database.read(calendar.render_member_calendar, core, token)
+def get_member_calendar(room_env: RoomEnvironment, token: str, name: str = "solar") -> str:
+    context = room_env.net[name].context
+    return context.database.read(calendar.render_member_calendar, context, token)
 
 
-def get_calendar_token(house: RoomEnvironment, **options: Any) -> str:
-    result = house.net.run_operation("solar", calendar.get_calendar_url, **options)
+def get_calendar_token(room_env: RoomEnvironment, **options: Any) -> str:
+    result = room_env.net.run_operation("solar", rpc(GetCalendarUrl), **options)
     assert result["url"].endswith(result["path"])
     return str(result["path"]).removeprefix("/calendar/").removesuffix(".ics")
 
@@ -75,7 +77,7 @@ def test_member_calendar_covers_polls_and_rooms_and_token_rotates(room_env: Room
     events = {event["SUMMARY"] for event in parse_events(get_member_calendar(room_env, token))}
     assert {"One", "Two"} < events
     assert any("Van" in event for event in events)
-    assert get_calendar_token(room_env, renew=True) != token
+    assert get_calendar_token(room_env, reset=True) != token
     for invalid_token in (token, "", "-", "é"):
         with pytest.raises(NotFoundError):
             get_member_calendar(room_env, invalid_token)

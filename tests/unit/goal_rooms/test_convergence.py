@@ -11,8 +11,9 @@ from hypothesis import strategies as st
 
 from coopnode.common.errors import NodeError
 from coopnode.goal_rooms import handlers as room_handlers
-from coopnode.goal_rooms import operations as room_operations
+from coopnode.goal_rooms.rpc_schemas import InviteToRoom
 from tests.support.members import HYPOTHESIS_SETTINGS
+from tests.support.rpc import rpc
 from tests.unit.goal_rooms.room_environment import RoomEnvironment
 
 NAMES = ("bakery", "solar", "heat", "expert")
@@ -39,60 +40,61 @@ STEPS = st.lists(
 class ChaosScenario:
     """Applies random actions and faults to one room."""
 
-    def __init__(self, house: RoomEnvironment) -> None:
-        self.environment = house
-        self.room = house.open_room("bakery", "solar", "heat")
+    def __init__(self, room_env: RoomEnvironment) -> None:
+        self.environment = room_env
+        self.room = room_env.open_room("bakery", "solar", "heat")
         self.blocked_links: set[tuple[str, str]] = set()
         self.saved: set[str] = set()
         self.count = 0
-        house.post.is_lost = lambda source, target: (source, target) in self.blocked_links
+        room_env.post.is_lost = lambda source, target: (source, target) in self.blocked_links
 
     def apply_step(self, kind: str, member: str, argument: Any) -> None:
         """Apply one step, if it is currently possible."""
-        house, post, self.count = self.environment, self.environment.post, self.count + 1
-        house.net.clock.tick(0.2)
+        room_env, post, self.count = self.environment, self.environment.post, self.count + 1
+        room_env.net.clock.tick(0.2)
         try:
             match kind:  # Steps that are not applicable are skipped.
                 case "write":
                     self.write(member, argument)
                 case "away":
-                    house.net.offline.add(member)
+                    room_env.net.offline.add(member)
                 case "back":
-                    house.net.offline.discard(member)
-                    house.net.connect(member)
+                    room_env.net.offline.discard(member)
+                    room_env.net.connect(member)
                 case "deaf":
                     self.blocked_links ^= {(member, argument)}
                 case "double":
                     _, recipient, data = post.sent[argument % len(post.sent)]
-                    if recipient not in house.net.offline:
+                    if recipient not in room_env.net.offline:
                         post.receive(recipient, [data])
                 case "invite":
                     post.execute(
                         "bakery",
-                        room_operations.invite_participant,
+                        rpc(InviteToRoom),
                         room=self.room,
                         member=member,
                         role="seller",
                         hide_chat_history=argument,
                     )
                 case "remove":
-                    house.perform(
+                    room_env.perform(
                         "bakery", self.room, "remove_participant", {"participant": member, "reason": "enough"}
                     )
                 case "save" if member not in self.saved:
                     self.saved.add(member)
-                    house.net.back_up(member, f"backup of {member}")
-                    house.net.start(member)
-                    house.net.connect(member)
+                    room_env.net.back_up(member, f"backup of {member}")
+                    room_env.net.start(member)
+                    room_env.net.connect(member)
                 case "restore" if member in self.saved:
-                    house.post.run_maintenance()  # Peers must know the latest sequence number to detect the rollback.
-                    house.net.connect(member)
-                    house.net.stop(member)
-                    house.net.restore(member, f"backup of {member}")
-                    house.net.start(member)
-                    house.net.connect(member)
+                    # Peers must know the latest sequence number to detect the rollback.
+                    room_env.post.run_maintenance()
+                    room_env.net.connect(member)
+                    room_env.net.stop(member)
+                    room_env.net.restore(member, f"backup of {member}")
+                    room_env.net.start(member)
+                    room_env.net.connect(member)
                 case "leave":
-                    house.perform(member, self.room, "leave", {"reason": "done"})
+                    room_env.perform(member, self.room, "leave", {"reason": "done"})
         except NodeError:
             return  # The member is not in the room, or is in it already.
         post.deliver_all()
@@ -108,11 +110,11 @@ class ChaosScenario:
         self.environment.perform(member, self.room, "save_task" if argument == "rename_task" else argument, fields)
 
 
-def assert_same_view(house: RoomEnvironment, room: str, names: Sequence[str], ignored: Sequence[str] = ()) -> None:
+def assert_same_view(room_env: RoomEnvironment, room: str, names: Sequence[str], ignored: Sequence[str] = ()) -> None:
     """Assert that all members see the same room, except for chat withheld from later joiners."""
-    first = house.get_buyer_view("bakery", room)
+    first = room_env.get_buyer_view("bakery", room)
     for name in names:
-        view = house.get_buyer_view(name, room)
+        view = room_env.get_buyer_view(name, room)
         assert [message for message in first["messages"] if message in view["messages"]] == view["messages"], name
         differing = {field for field in first if field not in ("messages", *ignored) and view[field] != first[field]}
         assert not differing, (name, {field: (view[field], first[field]) for field in differing})
@@ -124,25 +126,25 @@ def test_all_participants_converge(
     create_room_env: Callable[[], RoomEnvironment], monkeypatch: pytest.MonkeyPatch, steps: list[tuple[str, str, Any]]
 ) -> None:
     monkeypatch.setattr(room_handlers, "MAX_BATCH_ENTRIES", 3)  # Split related entries across several messages.
-    house = create_room_env()
+    room_env = create_room_env()
     try:
-        scenario = ChaosScenario(house)
+        scenario = ChaosScenario(room_env)
         for step in steps:
             scenario.apply_step(*step)
-        house.converge()
+        room_env.converge()
         participants = [
             participant["name"]
-            for participant in house.view_room("bakery", scenario.room)["participants"]
+            for participant in room_env.view_room("bakery", scenario.room)["participants"]
             if participant["is_active"]
         ]
-        assert_same_view(house, scenario.room, participants, ignored=("rejected_changes",))
+        assert_same_view(room_env, scenario.room, participants, ignored=("rejected_changes",))
         for name in (
             participants
         ):  # Entries that a removed member sent to only some peers spread with those peers' next entries.
-            house.perform(name, scenario.room, "comment", {"text": "That was all"})
-        house.converge(11)
-        assert_same_view(house, scenario.room, participants)
-        assert len({frozenset(house.get_entry_ids(name, scenario.room)) for name in participants}) == 1
-        assert [house.count_undelivered(name) for name in NAMES] == [0] * len(NAMES), "all outboxes must drain"
+            room_env.perform(name, scenario.room, "comment", {"text": "That was all"})
+        room_env.converge(11)
+        assert_same_view(room_env, scenario.room, participants)
+        assert len({frozenset(room_env.get_entry_ids(name, scenario.room)) for name in participants}) == 1
+        assert [room_env.count_undelivered(name) for name in NAMES] == [0] * len(NAMES), "all outboxes must drain"
     finally:
-        house.net.close()
+        room_env.net.close()

@@ -11,7 +11,8 @@ import pytest
 from markdown_it import MarkdownIt
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.goal_rooms import export
+from coopnode.goal_rooms.rpc_schemas import ExportRoom
+from tests.support.rpc import rpc
 from tests.unit.goal_rooms.room_environment import GOAL, RoomEnvironment, create_environment
 
 MARKUP_INJECTION = (
@@ -27,8 +28,8 @@ def room_env(tmp_path: Path) -> Iterator[RoomEnvironment]:
     environment.net.close()
 
 
-def export_room(house: RoomEnvironment, room: str, name: str = "bakery", **options: Any) -> Any:
-    return house.net.run_operation(name, export.export_room, room=room, **options)
+def export_room(room_env: RoomEnvironment, room: str, name: str = "bakery", **options: Any) -> Any:
+    return room_env.net.run_operation(name, rpc(ExportRoom), room=room, **options)
 
 
 def test_export_contains_all_room_content(room_env: RoomEnvironment) -> None:
@@ -52,7 +53,7 @@ def test_export_contains_all_room_content(room_env: RoomEnvironment) -> None:
     room_env.perform("solar", room, "log_hours", {"hours": "1.5", "text": "on the roof"})
     room_env.perform("bakery", room, "comment", {"text": "Thank you\nall"})
     room_env.perform("bakery", room, "close", {"result": "partly", "reason": "winter was long"})
-    text = export_room(room_env, room)["text"]
+    text = export_room(room_env, room)["markdown"]
     for expected in (
         *("Halve the energy bill", "12000.00 EUR", "Signed by: solar", "| 2250 |", "pays back soonest", "20 screws"),
         *("Status: done", "photo 7", "Ready by Easter", "9000 EUR", "One is dark", "| 4100 |", "| 1.50 |", "  > all"),
@@ -69,7 +70,7 @@ def test_history_includes_overwritten_and_rejected_changes(room_env: RoomEnviron
     room = room_env.open_room("bakery", "solar")
     room_env.perform("bakery", room, "save_task", {"title": "Bake", "due": "2027-03-20"})
     room_env.perform("solar", room, "save_task", {"key": "Bake", "title": "Rest", "due": "2027-03-21"})
-    history = export_room(room_env, room, form="json")["history"]
+    history = export_room(room_env, room, format="json")["history"]
     assert history[-1]["old_values"]["title"] == "Bake"
     assert json.loads(json.dumps(history)) == history
     room_env.perform("solar", room, "save_task", {"title": "Eat"})
@@ -80,7 +81,7 @@ def test_history_includes_overwritten_and_rejected_changes(room_env: RoomEnviron
     for name in ("bakery", "solar"):
         room_env.post.retry_now(name)
     room_env.post.deliver_all()
-    text = export_room(room_env, room)["text"]
+    text = export_room(room_env, room)["markdown"]
     assert "Rejected: these tasks would depend on each other" in text
     assert "title: Bake → Rest" in text
     assert "due: 2027-03-20 → 2027-03-21" in text
@@ -106,7 +107,7 @@ def test_user_text_cannot_inject_markup(room_env: RoomEnvironment) -> None:
         {"name": "`a` | b", "text": MARKUP_INJECTION, "table": "x`| y = 1\n<b> = 2 | 3 | 4"},
     )
     room_env.perform("solar", room, "save_issue", {"text": MARKUP_INJECTION})
-    tokens = MarkdownIt("gfm-like", {"linkify": False}).parse(export_room(room_env, room)["text"])
+    tokens = MarkdownIt("gfm-like", {"linkify": False}).parse(export_room(room_env, room)["markdown"])
     headings = [tokens[index + 1].content for index, token in enumerate(tokens) if token.type == "heading_open"]
     assert headings == [
         *("Energy", "Proposal awaiting signatures", "Scenarios", r"\`a\` \| b", "Plan", "Issues"),
@@ -119,7 +120,7 @@ def test_user_text_cannot_inject_markup(room_env: RoomEnvironment) -> None:
 
 def test_unknown_format_is_rejected(room_env: RoomEnvironment) -> None:
     with pytest.raises(InvalidInputError, match="markdown, json"):
-        export_room(room_env, room_env.open_room("bakery"), form="pdf")
+        export_room(room_env, room_env.open_room("bakery"), format="pdf")
 
 
 def test_export_keeps_earlier_goals(room_env: RoomEnvironment) -> None:
@@ -128,7 +129,7 @@ def test_export_keeps_earlier_goals(room_env: RoomEnvironment) -> None:
     room_env.perform("bakery", room, "add_reading", {"value": "2500 kWh a month", "text": "with the new oven"})
     room_env.perform("bakery", room, "close", {"result": "reached", "reason": "It is"})
     room_env.perform("bakery", room, "next_goal", {"title": "Less waste"})
-    text = room_env.net.run_operation("solar", export.export_room, room=room)["text"]
+    text = room_env.net.run_operation("solar", rpc(ExportRoom), room=room)["markdown"]
     assert "> Halve the energy bill" in text
     assert "| Energy | 2027-01-15 | 2500 | bakery | with the new oven |" in text
     assert "budget: 12000.00 EUR" in text, "amounts are formatted, not given in minor units"
@@ -139,8 +140,8 @@ def test_guest_export_omits_chat_from_before_joining(room_env: RoomEnvironment) 
     room_env.perform("bakery", room, "comment", {"text": "our secret price"})
     room_env.invite("bakery", room, guest="Gil", hide_chat_history=True)
     room_env.perform("bakery", room, "comment", {"text": "welcome"})
-    text = export_room(room_env, room, seat=1)["text"]
+    text = export_room(room_env, room, seat=1)["markdown"]
     assert "welcome" in text
     assert "secret" not in text
     assert "chat from before you joined" in text
-    assert "secret" in export_room(room_env, room)["text"]
+    assert "secret" in export_room(room_env, room)["markdown"]

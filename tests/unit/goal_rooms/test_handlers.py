@@ -11,10 +11,10 @@ import pytest
 from coopnode.common.errors import InvalidInputError
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.goal_rooms import admission, guests
+from coopnode.goal_rooms import admission
 from coopnode.goal_rooms import handlers as room_handlers
-from coopnode.goal_rooms import operations as room_operations
 from coopnode.goal_rooms import service as room_service
+from coopnode.goal_rooms.rpc_schemas import InviteToRoom, ListRooms, ResetGuestLink
 from coopnode.goal_rooms.service import DecodedRoomEntry
 from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.protocol.crypto.signing import SignedObject
@@ -23,61 +23,62 @@ from coopnode.protocol.messaging import messages
 from coopnode.storage import Transaction
 from coopnode.storage.tables.goal_rooms import StoredRoomEntry
 from coopnode.storage.tables.messages import MAX_INT64
-from tests.unit.goal_rooms.room_environment import RoomEnvironment
+from tests.support.rpc import rpc
+from tests.unit.goal_rooms.room_environment import RoomEnvironment, create_guest_room
 
 CANARY = "the oven is made of chocolate"
 
 
 def sign_raw_entry(
-    house: RoomEnvironment, name: str, room: str, text: str, after: Sequence[bytes], seat: int = 0
+    room_env: RoomEnvironment, name: str, room: str, text: str, after: Sequence[bytes], seat: int = 0
 ) -> DecodedRoomEntry:
     """Sign a chat entry with arbitrary parents without storing it, as a misbehaving node could."""
-    core, payload = house.net[name].context, [{"type": "comment", "text": text}]
-    packed = entry.encode_payload(payload, core.env.random_bytes(16))
+    context, payload = room_env.net[name].context, [{"type": "comment", "text": text}]
+    packed = entry.encode_payload(payload, context.env.random_bytes(16))
     signed_entry = entry.sign_entry(
         packed,
         room_id=bytes.fromhex(room),
-        author=messages.make_party_id(core.member_id, seat),
+        author=messages.make_party_id(context.member_id, seat),
         epoch=0,
         parents=after,
-        at_ms=core.env.now_ms(),
+        at_ms=context.env.now_ms(),
         is_chat=changes.is_chat_only(payload),
-        coop_id=core.require_membership().coop_id,
-        seed=core.keys.signing_seed,
+        coop_id=context.require_membership().coop_id,
+        seed=context.keys.signing_seed,
     )
     return DecodedRoomEntry(signed_entry, packed)
 
 
-def send_entries(house: RoomEnvironment, name: str, to: str, room: str, *pieces: DecodedRoomEntry) -> str:
+def send_entries(room_env: RoomEnvironment, name: str, to: str, room: str, *entries: DecodedRoomEntry) -> str:
     """Send entries to a single member. Return the rejection reason, or "" if they were accepted."""
-    core, member_id = house.net[name].context, house.net[to].member_id
-    room_id, rows = bytes.fromhex(room), [[item.entry.signed.to_bytes(), item.payload] for item in pieces]
+    context, member_id = room_env.net[name].context, room_env.net[to].member_id
+    room_id, rows = bytes.fromhex(room), [[item.entry.signed.to_bytes(), item.payload] for item in entries]
 
-    def send(tables: Transaction, _: NodeContext) -> tuple[bytes, PostCommit]:
-        box = MessageBox(tables, core)
-        thread_id = room_handlers.derive_thread_id(room_id, core.member_id, member_id, core.env.now_ms())
-        tables.goal_rooms.set_thread_cursor(thread_id, MAX_INT64)  # Keep the sender from processing its own message.
-        box.send(
+    def send(tx: Transaction, _: NodeContext) -> tuple[bytes, PostCommit]:
+        mailbox = MessageBox(tx, context)
+        thread_id = room_handlers.derive_thread_id(room_id, context.member_id, member_id, context.env.now_ms())
+        tx.goal_rooms.set_thread_cursor(thread_id, MAX_INT64)  # Keep the sender from processing its own message.
+        mailbox.send(
             entry.ROOM_ENTRY_KIND,
             {"room": room_id, "entries": rows},
             thread_id=thread_id,
             to=[messages.make_party_id(member_id)],
         )
-        return thread_id, box.post_commit
+        return thread_id, mailbox.post_commit
 
-    thread_id = house.post.execute(name, send)
+    thread_id = room_env.post.execute(name, send)
     return "".join(
-        item.last_error for item in core.database.read(lambda tables: tables.messages.list_unacknowledged(thread_id))
+        item.last_error for item in context.database.read(lambda tx: tx.messages.list_unacknowledged(thread_id))
     )
 
 
-def get_tips(house: RoomEnvironment, name: str, room: str) -> list[bytes]:
+def get_tips(room_env: RoomEnvironment, name: str, room: str) -> list[bytes]:
     """Return the IDs of the latest entries that a node has."""
-    return sorted(house.net[name].context.database.read(room_service.load_room, bytes.fromhex(room))[1].tips)
+    return sorted(room_env.net[name].context.database.read(room_service.load_room, bytes.fromhex(room))[1].tips)
 
 
-def get_chat(house: RoomEnvironment, name: str, room: str) -> list[str]:
-    return [message["text"] for message in house.view_room(name, room)["messages"]]
+def get_chat(room_env: RoomEnvironment, name: str, room: str) -> list[str]:
+    return [message["text"] for message in room_env.view_room(name, room)["messages"]]
 
 
 # Recovery from backups
@@ -122,10 +123,10 @@ def test_rooms_are_recovered_with_only_the_keys(room_env: RoomEnvironment) -> No
     for path in (solar.high_water, *solar.path.glob("node.db-*")):
         path.unlink(missing_ok=True)
     shutil.rmtree(solar.index, ignore_errors=True)
-    core, host = net.start("solar").context, net["bakery"].context
-    bundle = host.database.read(lambda tables: tables.blocks.get_genesis())
+    context, host = net.start("solar").context, net["bakery"].context
+    bundle = host.database.read(lambda tx: tx.blocks.get_genesis())
     assert bundle is not None
-    core.write(core.import_genesis, bundle, host.require_membership().coop_id)
+    context.write(context.import_genesis, bundle, host.require_membership().coop_id)
     net.fetch_blocks("solar", "bakery")
     room_env.catch_up("solar")
     room_env.converge()
@@ -160,7 +161,7 @@ def test_participant_invited_without_chat_history_never_receives_it(room_env: Ro
     room = room_env.open_room("bakery", "solar")
     room_env.perform("solar", room, "comment", {"text": CANARY})
     room_env.post.execute(
-        "bakery", room_operations.invite_participant, room=room, member="expert", role="expert", hide_chat_history=True
+        "bakery", rpc(InviteToRoom), room=room, member="expert", role="expert", hide_chat_history=True
     )
     room_env.perform("solar", room, "comment", {"text": "Welcome"})
     room_env.converge()
@@ -172,25 +173,21 @@ def test_participant_invited_without_chat_history_never_receives_it(room_env: Ro
 def test_host_does_not_see_its_guests_rooms(room_env: RoomEnvironment) -> None:
     """The buyer is a guest of the bakery and invites a second guest."""
     view = room_env.net.run_operation(
-        "bakery", room_operations.open_room_as_guest, name="Greta", title="A new roof", invite=["solar"], goal=None
+        "bakery", create_guest_room, name="Greta", title="A new roof", invite=["solar"], goal=None
     )
     room = str(view["room"])
-    room_env.post.execute(
-        "bakery", room_operations.invite_participant, room=room, guest="Gustav", role="expert", seat=1
-    )
+    room_env.post.execute("bakery", rpc(InviteToRoom), room=room, guest="Gustav", role="expert", seat=1)
     room_env.perform("bakery", room, "comment", {"text": "It rains in"}, seat=1)
     room_env.perform("bakery", room, "comment", {"text": "I know roofs"}, seat=2)
     assert get_chat(room_env, "solar", room) == ["It rains in", "I know roofs"]
-    assert room_env.net.run_operation("bakery", room_operations.list_rooms)["rooms"] == []
-    assert [
-        summary["room"] for summary in room_env.net.run_operation("solar", room_operations.list_rooms)["rooms"]
-    ] == [room]
+    assert room_env.net.run_operation("bakery", rpc(ListRooms))["rooms"] == []
+    assert [summary["room"] for summary in room_env.net.run_operation("solar", rpc(ListRooms))["rooms"]] == [room]
 
 
 def test_removed_guest_sees_the_room_as_of_removal(room_env: RoomEnvironment) -> None:
     """The guest's host is still a participant and stores the later entries."""
     room = room_env.open_room("bakery", "solar")
-    room_env.post.execute("bakery", room_operations.invite_participant, room=room, guest="Gustav", role="expert")
+    room_env.post.execute("bakery", rpc(InviteToRoom), room=room, guest="Gustav", role="expert")
     room_env.perform("solar", room, "comment", {"text": "Hello"})
     room_env.perform("bakery", room, "remove_participant", {"participant": "Gustav", "reason": "All is said"})
     room_env.perform("solar", room, "comment", {"text": "Now to the price"})
@@ -203,17 +200,17 @@ def test_removed_guest_sees_the_room_as_of_removal(room_env: RoomEnvironment) ->
 def test_guests_of_two_nodes_share_a_room(room_env: RoomEnvironment) -> None:
     """The buyer hosts one guest, and solar hosts its electrician."""
     room = room_env.open_room("bakery", "solar")
-    room_env.post.execute("bakery", room_operations.invite_participant, room=room, guest="Gustav", role="expert")
+    room_env.post.execute("bakery", rpc(InviteToRoom), room=room, guest="Gustav", role="expert")
     electrician = messages.make_party_id(room_env.net["solar"].member_id, 1)
 
-    def invite(tables: Transaction, core: NodeContext) -> tuple[None, PostCommit]:
-        box, loaded_room = MessageBox(tables, core), room_service.resolve_room(tables, core, room)
+    def invite(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
+        mailbox, loaded_room = MessageBox(tx, context), room_service.resolve_room(tx, context, room)
         payload = {"type": "invite", "party": electrician, "name": "Elke", "role": "expert", "history_access": "all"}
-        room_service.append_entry(box, loaded_room, payload)
-        return None, box.post_commit
+        room_service.append_entry(mailbox, loaded_room, payload)
+        return None, mailbox.post_commit
 
     room_env.post.execute("bakery", invite)
-    assert room_env.net.run_operation("solar", guests.reissue_guest_link, room=room, guest="Elke")["link"]
+    assert room_env.net.run_operation("solar", rpc(ResetGuestLink), room=room, guest="Elke")["access_token"]
     room_env.perform("solar", room, "comment", {"text": "Which fuse?"}, seat=1)
     room_env.perform("bakery", room, "comment", {"text": "The red one"}, seat=1)
     room_env.perform("solar", room, "leave", {"reason": "Elke does it"})
@@ -274,13 +271,13 @@ def test_removed_member_is_notified_and_stops_sending(room_env: RoomEnvironment)
     assert room_env.count_undelivered("heat") == 2
     room_env.converge()
     assert [room_env.count_undelivered(name) for name in ("bakery", "solar", "heat")] == [0, 0, 0]
-    (listed,) = room_env.net.run_operation("heat", room_operations.list_rooms)["rooms"]
+    (listed,) = room_env.net.run_operation("heat", rpc(ListRooms))["rooms"]
     assert (listed["status"], "removed" in listed["unread"]) == ("left", True)
     with pytest.raises(InvalidInputError, match="no longer in this room"):
         room_env.perform("heat", room, "comment", {"text": "But"})
     assert get_chat(room_env, "bakery", room) == ["Heat never answers"]
 
-    room_env.post.execute("bakery", room_operations.invite_participant, room=room, member="heat")
+    room_env.post.execute("bakery", rpc(InviteToRoom), room=room, member="heat")
     room_env.perform("heat", room, "comment", {"text": "Sorry"})
     room_env.converge()
     for name in ("bakery", "solar", "heat"):
@@ -312,8 +309,8 @@ def test_removal_applies_before_its_parents_arrive(room_env: RoomEnvironment) ->
     room_env.perform("bakery", room, "remove_participant", {"participant": "heat", "reason": "too dear"})
     room_env.post.is_lost = lambda source, target: False
     (*_, last) = room_env.net["bakery"].context.database.read(room_service.load_room, bytes.fromhex(room))[1].order
-    stored = room_env.net["bakery"].context.database.read(lambda tables: tables.goal_rooms.get_entry(last.entry_id))
-    room_env.net["solar"].context.write(lambda tables: tables.goal_rooms.add_entry(bytes.fromhex(room), stored, 0))
+    stored = room_env.net["bakery"].context.database.read(lambda tx: tx.goal_rooms.get_entry(last.entry_id))
+    room_env.net["solar"].context.write(lambda tx: tx.goal_rooms.add_entry(bytes.fromhex(room), stored, 0))
     room_env.net.offline.add("bakery")
     room_env.perform("solar", room, "comment", {"text": CANARY})
     assert not room_env.has_text_on_disk("heat", CANARY)
@@ -426,12 +423,12 @@ def test_new_rooms_are_rate_limited_per_member(room_env: RoomEnvironment, monkey
     monkeypatch.setattr(admission, "MAX_NEW_ROOMS_PER_DAY", 3)
     for _ in range(5):
         room_env.open_room("expert", "solar")
-    assert len(room_env.net.run_operation("solar", room_operations.list_rooms)["rooms"]) == 3
+    assert len(room_env.net.run_operation("solar", rpc(ListRooms))["rooms"]) == 3
     room = room_env.open_room("bakery", "solar")
     assert get_chat(room_env, "solar", room) == [], "other members can still open rooms"
     room_env.net.clock.tick(25 * 60)
     room_env.converge()
-    assert len(room_env.net.run_operation("solar", room_operations.list_rooms)["rooms"]) == 6
+    assert len(room_env.net.run_operation("solar", rpc(ListRooms))["rooms"]) == 6
 
 
 def test_room_without_its_first_entry_has_a_size_limit(
@@ -439,12 +436,12 @@ def test_room_without_its_first_entry_has_a_size_limit(
 ) -> None:
     monkeypatch.setattr(admission, "MAX_ROOTLESS_BYTES", 500)
     room = room_env.open_room("bakery", "solar")
-    core, room_id = room_env.net["bakery"].context, bytes.fromhex(room)
+    context, room_id = room_env.net["bakery"].context, bytes.fromhex(room)
     *_, later = room_env.net["bakery"].context.database.read(room_service.load_room, room_id)[1].order
     for number, error in enumerate(["", "", "has not arrived yet"]):
         flood = sign_raw_entry(room_env, "bakery", room, f"{number}" * 300, [later.entry_id])
         assert error in send_entries(room_env, "bakery", "expert", room, flood)
-    stored = core.database.read(lambda tables: tables.goal_rooms.list_entries(room_id))
+    stored = context.database.read(lambda tx: tx.goal_rooms.list_entries(room_id))
     send_entries(
         room_env,
         "bakery",
@@ -458,8 +455,8 @@ def test_room_without_its_first_entry_has_a_size_limit(
 def test_room_without_an_invitation_is_deleted(room_env: RoomEnvironment) -> None:
     """The buyer sends the first entries to a member and never invites them."""
     room = room_env.open_room("bakery", "solar")
-    core, room_id = room_env.net["bakery"].context, bytes.fromhex(room)
-    stored = core.database.read(lambda tables: tables.goal_rooms.list_entries(room_id))
+    context, room_id = room_env.net["bakery"].context, bytes.fromhex(room)
+    stored = context.database.read(lambda tx: tx.goal_rooms.list_entries(room_id))
     send_entries(
         room_env,
         "bakery",
@@ -468,13 +465,13 @@ def test_room_without_an_invitation_is_deleted(room_env: RoomEnvironment) -> Non
         *(DecodedRoomEntry(entry.decode_entry(row.data), row.content) for row in stored),
     )
     expert = room_env.net["expert"].context.database
-    assert expert.read(lambda tables: tables.goal_rooms.has_room(room_id))
-    assert room_env.net.run_operation("expert", room_operations.list_rooms)["rooms"] == []
+    assert expert.read(lambda tx: tx.goal_rooms.has_room(room_id))
+    assert room_env.net.run_operation("expert", rpc(ListRooms))["rooms"] == []
     extra = sign_raw_entry(room_env, "bakery", room, "And this", get_tips(room_env, "bakery", room))
     assert "no one on this node was invited" in send_entries(room_env, "bakery", "expert", room, extra)
     room_env.net.clock.tick(31 * 24 * 60)
     room_env.post.run_maintenance("expert")
-    assert not expert.read(lambda tables: tables.goal_rooms.has_room(room_id))
+    assert not expert.read(lambda tx: tx.goal_rooms.has_room(room_id))
 
 
 # Concurrent edits
@@ -500,24 +497,24 @@ def test_responses_to_entry_requests_are_rate_limited(
 ) -> None:
     monkeypatch.setattr(room_handlers, "MAX_MESSAGES_PER_PERIOD", 5)
     room = room_env.open_room("bakery", "solar")
-    core, bakery = room_env.net["solar"].context, room_env.net["bakery"].member_id
+    context, bakery = room_env.net["solar"].context, room_env.net["bakery"].member_id
     room_id, wanted = bytes.fromhex(room), get_tips(room_env, "solar", room)
 
-    def request_entries(tables: Transaction, _: NodeContext) -> tuple[None, PostCommit]:
-        box = MessageBox(tables, core)
-        thread_id = room_handlers.derive_thread_id(room_id, core.member_id, bakery, core.env.now_ms())
-        box.send(
+    def request_entries(tx: Transaction, _: NodeContext) -> tuple[None, PostCommit]:
+        mailbox = MessageBox(tx, context)
+        thread_id = room_handlers.derive_thread_id(room_id, context.member_id, bakery, context.env.now_ms())
+        mailbox.send(
             entry.ROOM_ENTRY_KIND,
             {"room": room_id, "want": wanted},
             thread_id=thread_id,
             to=[messages.make_party_id(bakery)],
         )
-        return None, box.post_commit
+        return None, mailbox.post_commit
 
     for _ in range(10):
         room_env.post.execute("solar", request_entries)
-    thread_id = room_handlers.derive_thread_id(room_id, bakery, core.member_id, core.env.now_ms())
-    assert len(core.database.read(lambda tables: tables.messages.list_thread(thread_id))) == 5
+    thread_id = room_handlers.derive_thread_id(room_id, bakery, context.member_id, context.env.now_ms())
+    assert len(context.database.read(lambda tx: tx.messages.list_thread(thread_id))) == 5
     room_env.perform("bakery", room, "comment", {"text": "What is new goes out all the same"})
     assert len(get_chat(room_env, "solar", room)) == 1
 
@@ -528,9 +525,9 @@ def test_nonexistent_parents_do_not_starve_real_missing_entries(
     monkeypatch.setattr(room_handlers, "MAX_BATCH_ENTRIES", 4)
     room = room_env.open_room("bakery", "solar")
     missing = sign_raw_entry(room_env, "solar", room, "At last", get_tips(room_env, "solar", room))
-    core = room_env.net["solar"].context
+    context = room_env.net["solar"].context
     stored = StoredRoomEntry(missing.entry.entry_id, missing.entry.signed.to_bytes(), missing.payload)
-    core.write(lambda tables: tables.goal_rooms.add_entry(bytes.fromhex(room), stored, 0))
+    context.write(lambda tx: tx.goal_rooms.add_entry(bytes.fromhex(room), stored, 0))
     invented = [bytes([number]) * 32 for number in range(12)]
     send_entries(room_env, "solar", "bakery", room, sign_raw_entry(room_env, "solar", room, "Never seen", invented))
     send_entries(

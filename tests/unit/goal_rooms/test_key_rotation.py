@@ -15,11 +15,11 @@ from tests.unit.goal_rooms.room_environment import RoomEnvironment
 from tests.unit.goal_rooms.test_handlers import get_chat, get_tips, send_entries, sign_raw_entry
 
 
-def get_announced_epochs(house: RoomEnvironment, name: str, room: str, member: str) -> Any:
+def get_announced_epochs(room_env: RoomEnvironment, name: str, room: str, member: str) -> Any:
     """Return the key rotations that a member has announced in a room, as seen by the named node."""
-    loaded_room, _ = house.net[name].context.database.read(room_service.load_room, bytes.fromhex(room))
+    loaded_room, _ = room_env.net[name].context.database.read(room_service.load_room, bytes.fromhex(room))
     assert loaded_room is not None
-    return list(loaded_room.room.key_rotations.get(house.net[member].member_id, ()))
+    return list(loaded_room.room.key_rotations.get(room_env.net[member].member_id, ()))
 
 
 def test_entry_signed_with_rotated_key_is_rejected(room_env: RoomEnvironment) -> None:

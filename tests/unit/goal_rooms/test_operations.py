@@ -10,13 +10,14 @@ import pytest
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError
-from coopnode.goal_rooms import operations as room_operations
 from coopnode.goal_rooms import scenarios
 from coopnode.goal_rooms import views as room_views
+from coopnode.goal_rooms.rpc_schemas import RemoveRoom
 from coopnode.goal_rooms.service import DecodedRoomEntry
 from coopnode.protocol.goal_rooms import entry
 from coopnode.protocol.messaging import messages
-from tests.unit.goal_rooms.room_environment import GOAL, RoomEnvironment
+from tests.support.rpc import rpc
+from tests.unit.goal_rooms.room_environment import GOAL, RoomEnvironment, create_guest_room
 from tests.unit.goal_rooms.test_handlers import get_tips, send_entries
 
 
@@ -85,7 +86,7 @@ def test_duplicate_participant_names_are_disambiguated(
     monkeypatch.setattr(
         CatalogReader,
         "get_member_name",
-        lambda shelf, member_id: "Bakery" if member_id == heat else original_name(shelf, member_id),
+        lambda catalog, member_id: "Bakery" if member_id == heat else original_name(catalog, member_id),
     )
     room = room_env.open_room("bakery", "solar")
     room_env.invite("bakery", room, member=heat.hex(), role="seller")
@@ -96,15 +97,13 @@ def test_duplicate_participant_names_are_disambiguated(
 def test_room_cannot_be_deleted_while_hosted_guests_use_it(room_env: RoomEnvironment) -> None:
     """The buyer is a guest and would lose the room if the host deleted it."""
     arguments: Any = {"name": "Greta", "title": "A new roof", "invite": ["bakery", "solar"], "goal": None}
-    view = room_env.post.execute(
-        "bakery", lambda tables, core: room_operations.open_room_as_guest(tables, core, **arguments)
-    )
+    view = room_env.post.execute("bakery", create_guest_room, **arguments)
     room = view["room"]
     room_env.perform("bakery", room, "leave")
     with pytest.raises(InvalidInputError, match="Greta"):
-        room_env.post.execute("bakery", room_operations.delete_room, room=room)
+        room_env.post.execute("bakery", rpc(RemoveRoom), room=room)
     room_env.perform("bakery", room, "close", {"result": "reached", "reason": "It is dry"}, seat=1)
-    room_env.post.execute("bakery", room_operations.delete_room, room=room)
+    room_env.post.execute("bakery", rpc(RemoveRoom), room=room)
     assert room_env.get_entry_ids("bakery", room) == set()
 
 
@@ -129,22 +128,21 @@ def test_formulas_accept_only_numbers() -> None:
     """Multiplying a string by a number could exhaust the memory of any node that opens the room."""
     for formula in ("'a' * 9999", "b'a' * 9999", "True + n", "1; 2", "a = 1", "1if n else 2"):
         [row, _] = scenarios.evaluate_table({"price": formula, "n": "1"})
-        assert "Invalid formula" in row["error_message"], formula
+        assert "Invalid formula" in row.error_message, formula
 
 
 def test_round_with_huge_precision_terminates() -> None:
     """Runs in a subprocess, because a long integer computation cannot be interrupted."""
     rows = {"far": "round(1, -999999999)", "near": "round(1234, -2) + round(2.6)"}
     program = (
-        "from coopnode.goal_rooms.scenarios import evaluate_table; print([one['low'] for one in "
-        f"evaluate_table({rows})])"
+        f"from coopnode.goal_rooms.scenarios import evaluate_table; print([row.low for row in evaluate_table({rows})])"
     )
     assert subprocess.check_output([sys.executable, "-c", program], timeout=60, text=True) == "['0', '1203']\n"
 
 
 def test_dotless_i_makes_a_different_row_name() -> None:
     [_, row] = scenarios.evaluate_table({"price": "2", "cost": "pr\u0131ce"})
-    assert "This table has no row named" in row["error_message"]
+    assert "This table has no row named" in row.error_message
 
 
 def test_excess_formulas_do_not_make_the_room_unreadable(
@@ -171,17 +169,17 @@ def test_only_the_latest_proposals_are_shown(room_env: RoomEnvironment, monkeypa
 def test_undecodable_payload_does_not_block_the_room(room_env: RoomEnvironment) -> None:
     """Other nodes store the entry too and use it as a parent. See protocol/spec/goal-rooms.md."""
     room = room_env.open_room("bakery", "solar", "heat")
-    core, payload = room_env.net["solar"].context, bytes(17)
+    context, payload = room_env.net["solar"].context, bytes(17)
     signed_entry = entry.sign_entry(
         payload,
         room_id=bytes.fromhex(room),
-        author=messages.make_party_id(core.member_id),
+        author=messages.make_party_id(context.member_id),
         epoch=0,
         parents=get_tips(room_env, "solar", room),
-        at_ms=core.env.now_ms(),
+        at_ms=context.env.now_ms(),
         is_chat=False,
-        coop_id=core.require_membership().coop_id,
-        seed=core.keys.signing_seed,
+        coop_id=context.require_membership().coop_id,
+        seed=context.keys.signing_seed,
     )
     assert send_entries(room_env, "solar", "bakery", room, DecodedRoomEntry(signed_entry, payload)) == ""
     room_env.perform("bakery", room, "comment", {"text": "I have read it"})

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from coopnode.common.errors import InvalidInputError, NotFoundError
-from coopnode.goal_rooms import orders
+from coopnode.goal_rooms.rpc_schemas import GetRoomShoppingList
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.sales.cart import checkout
 from coopnode.sales.cart.checkout import SellerOrderDraft
@@ -33,29 +33,29 @@ def room_env(tmp_path: Path) -> Iterator[RoomEnvironment]:
     environment.net.close()
 
 
-def set_up_seller(house: RoomEnvironment, name: str) -> None:
-    house.net.run_operation(name, rpc(AddListing), sku="panel", listing=PANEL, quantity_milli=50_000)
-    house.net.run_operation(
+def set_up_seller(room_env: RoomEnvironment, name: str) -> None:
+    room_env.net.run_operation(name, rpc(AddListing), sku="panel", listing=PANEL, quantity_milli=50_000)
+    room_env.net.run_operation(
         name, shipping_operations.set_shipping_method, way="parcel", data={"fee_minor": 0, "currency": "EUR"}
     )
 
 
-def place_order(house: RoomEnvironment, name: str = "bakery") -> str:
+def place_order(room_env: RoomEnvironment, name: str = "bakery") -> str:
     arguments = {"person": {"name": "Bea"}, "agreed": {"max_minor": 1_000_000, "currency": "EUR"}}
-    solar = house.net["solar"].member_id.hex()
+    solar = room_env.net["solar"].member_id.hex()
     return str(
-        house.post.execute(name, order_operations.buy_from_member, member=solar, items=[["panel", 2]], **arguments)[
+        room_env.post.execute(name, order_operations.buy_from_member, member=solar, items=[["panel", 2]], **arguments)[
             "thread"
         ]
     )
 
 
-def attach_order(house: RoomEnvironment, name: str, room: str, order: str, **options: Any) -> Any:
-    return house.post.execute(name, orders.attach_order_to_room, room=room, order=order, **options)
+def attach_order(room_env: RoomEnvironment, name: str, room: str, order: str, **options: Any) -> Any:
+    return room_env.perform(name, room, "link_order", {"order": order, **options})
 
 
-def ship_order(house: RoomEnvironment, order: str) -> None:
-    house.post.execute(
+def ship_order(room_env: RoomEnvironment, order: str) -> None:
+    room_env.post.execute(
         "solar", order_operations.submit_order_event, order=order, step="parcel", data={"lines": [[0, 2]]}
     )
 
@@ -157,12 +157,12 @@ def test_task_supplies_form_one_shopping_list(room_env: RoomEnvironment) -> None
     for title, supplies in (("Mount", "2 panels\n\n20 screws"), ("Paint", "1 l paint"), ("Done", "glue")):
         room_env.perform("bakery", room, "save_task", {"title": title, "supplies": supplies})
     room_env.perform("bakery", room, "save_task", {"key": "Done", "status": "done"})
-    result = room_env.net.run_operation("solar", orders.get_room_shopping_list, room=room)
+    result = room_env.net.run_operation("solar", rpc(GetRoomShoppingList), room=room)
     assert result["lines"] == ["2 panels", "20 screws", "1 l paint"]
     assert shopping_models.decode_list_link(result["path"].removeprefix("/list#")).text == result["text"]
     attach_order(room_env, "bakery", room, place_order(room_env), task="Mount")
-    assert room_env.net.run_operation("bakery", orders.get_room_shopping_list, room=room)["lines"] == ["1 l paint"], (
+    assert room_env.net.run_operation("bakery", rpc(GetRoomShoppingList), room=room)["lines"] == ["1 l paint"], (
         "the other supplies are already ordered"
     )
     room_env.perform("bakery", room, "save_task", {"key": "Paint", "status": "canceled"})
-    assert room_env.net.run_operation("bakery", orders.get_room_shopping_list, room=room)["path"] == ""
+    assert room_env.net.run_operation("bakery", rpc(GetRoomShoppingList), room=room)["path"] == ""

@@ -8,37 +8,38 @@ from typing import Any
 import pytest
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.goal_rooms import calendar, export, reminders
+from coopnode.goal_rooms import reminders
 from coopnode.goal_rooms.export import format_date
+from coopnode.goal_rooms.rpc_schemas import ExportRoom, MarkRoomSeen
 from coopnode.node.notifications import orders
-from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel
+from tests.support.rpc import rpc
 from tests.unit.goal_rooms.room_environment import RoomEnvironment
 
 DAY_MS = 24 * 3600 * 1000
 
 
-def date_in_days(house: RoomEnvironment, days: int) -> str:
+def date_in_days(room_env: RoomEnvironment, days: int) -> str:
     """Return the date `notice_days` from now in input format."""
-    return format_date(house.net["bakery"].context.env.now_ms() + days * DAY_MS)
+    return format_date(room_env.net["bakery"].context.env.now_ms() + days * DAY_MS)
 
 
-def advance_days(house: RoomEnvironment, days: int) -> None:
-    house.net.clock.tick(days * 24 * 60)
-    house.post.run_maintenance()
+def advance_days(room_env: RoomEnvironment, days: int) -> None:
+    room_env.net.clock.tick(days * 24 * 60)
+    room_env.post.run_maintenance()
 
 
-def create_room_with_renewal(house: RoomEnvironment, **fields: Any) -> str:
+def create_room_with_renewal(room_env: RoomEnvironment, **fields: Any) -> str:
     """Return a room whose goal is reached and in which solar has recorded an expiring contract."""
-    room = house.open_room("bakery", "solar")
-    house.perform("bakery", room, "close", {"result": "reached", "reason": "It works"})
-    house.perform("solar", room, "save_renewal", {"title": "Care of the panels", "assignee": "solar", **fields})
+    room = room_env.open_room("bakery", "solar")
+    room_env.perform("bakery", room, "close", {"result": "reached", "reason": "It works"})
+    room_env.perform("solar", room, "save_renewal", {"title": "Care of the panels", "assignee": "solar", **fields})
     return room
 
 
-def get_unseen_notifications(house: RoomEnvironment, name: str, room: str) -> list[str]:
-    core = house.net[name].context
-    unseen = core.database.read(lambda tables: tables.notifications.get_unseen("room", [bytes.fromhex(room)]))
+def get_unseen_notifications(room_env: RoomEnvironment, name: str, room: str) -> list[str]:
+    context = room_env.net[name].context
+    unseen = context.database.read(lambda tx: tx.notifications.get_unseen("room", [bytes.fromhex(room)]))
     return unseen.get(bytes.fromhex(room), [])
 
 
@@ -64,17 +65,11 @@ def test_buyer_is_reminded_even_after_the_goal_is_closed(room_env: RoomEnvironme
     view = room_env.view_room("solar", room)
     assert (view["pending_actions"], view["renewals"][0]["decision"]) == ([], None)
     assert format_date(view["renewals"][0]["expires_ms"]) == date_in_days(room_env, 100)
-    room_env.net.run_operation("bakery", lambda tables, core: mark_seen(tables, room))
+    room_env.net.run_operation("bakery", rpc(MarkRoomSeen), room=room)
     advance_days(room_env, 81)
     assert "expiring" in get_unseen_notifications(room_env, "bakery", room), (
         "the buyer is reminded again before the new expiry date"
     )
-
-
-def mark_seen(tables: Transaction, room: str) -> Any:
-    from coopnode.core.post_commit import PostCommit
-
-    return tables.notifications.mark_seen(bytes.fromhex(room), "room"), PostCommit()
 
 
 def test_renewal_can_become_the_next_goal(room_env: RoomEnvironment) -> None:
@@ -100,7 +95,7 @@ def test_declined_renewal_is_raised_again_only_if_its_date_changes(room_env: Roo
     room = create_room_with_renewal(room_env, expires=date_in_days(room_env, 10))
     room_env.perform("bakery", room, "decide_renewal", {"key": "Care", "decision": "expire", "reason": "Too dear"})
     assert room_env.view_room("bakery", room)["renewals"][0]["decision"] == "expire"
-    assert "Too dear" in room_env.net.run_operation("bakery", export.export_room, room=room)["text"]
+    assert "Too dear" in room_env.net.run_operation("bakery", rpc(ExportRoom), room=room)["markdown"]
     room_env.perform("solar", room, "save_renewal", {"key": "Care", "expires": date_in_days(room_env, 12)})
     assert room_env.view_room("bakery", room)["pending_actions"] == ["renewal"]
 
@@ -128,7 +123,7 @@ def test_invalid_renewal_input_is_rejected(room_env: RoomEnvironment) -> None:
 def test_calendar_reminder_uses_the_notice_period(room_env: RoomEnvironment) -> None:
     room = create_room_with_renewal(room_env, expires=date_in_days(room_env, 60), notice_days="20")
     for name, reminds in (("bakery", True), ("solar", False)):
-        text = room_env.net.run_operation(name, calendar.export_room_calendar, room=room)["calendar"]
+        text = room_env.render_calendar(name, room)
         assert "SUMMARY:Care of the panels" in text
         assert ("TRIGGER:-P20D" in text) is reminds
 
@@ -141,15 +136,17 @@ def test_assignee_is_reminded_a_day_before_the_due_date(room_env: RoomEnvironmen
         "save_task",
         {"title": "Mount the panels", "assignee": "solar", "due": date_in_days(room_env, 3)},
     )
-    core = room_env.net["solar"].context
-    core.config = replace(core.config, webhook_url="http://127.0.0.1:9/")
+    context = room_env.net["solar"].context
+    context.config = replace(context.config, webhook_url="http://127.0.0.1:9/")
     advance_days(room_env, 1)
     assert "due" not in get_unseen_notifications(room_env, "solar", room)
     advance_days(room_env, 1)
     room_env.perform("bakery", room, "comment", {"text": "Tomorrow!"})
     advance_days(room_env, 1)
     assert get_unseen_notifications(room_env, "solar", room).count("due") == 1
-    notifications = core.database.read(orders.get_due_notifications, core, "http://solar", DeliveryChannel.WEBHOOK)
+    notifications = context.database.read(
+        orders.get_due_notifications, context, "http://solar", DeliveryChannel.WEBHOOK
+    )
     assert any("due within a day" in notification.body["text"] for notification in notifications)
 
 
@@ -162,14 +159,14 @@ def test_no_reminders_after_leaving(room_env: RoomEnvironment) -> None:
         {"title": "Mount the panels", "assignee": "solar", "due": date_in_days(room_env, 3)},
     )
     room_env.perform("solar", room, "leave")
-    due_rooms = room_env.net["solar"].context.database.read(lambda tables: tables.goal_rooms.list_due_reminders(2**53))
+    due_rooms = room_env.net["solar"].context.database.read(lambda tx: tx.goal_rooms.list_due_reminders(2**53))
     assert due_rooms == []
     assert list(reminders.iter_reminders(load_room(room_env, room), room_env.net["solar"].member_id + b"\0")) == []
 
 
-def load_room(house: RoomEnvironment, room: str) -> Any:
+def load_room(room_env: RoomEnvironment, room: str) -> Any:
     from coopnode.goal_rooms import service as room_service
 
-    loaded_room, _ = house.net["bakery"].context.database.read(room_service.load_room, bytes.fromhex(room))
+    loaded_room, _ = room_env.net["bakery"].context.database.read(room_service.load_room, bytes.fromhex(room))
     assert loaded_room is not None
     return loaded_room.room

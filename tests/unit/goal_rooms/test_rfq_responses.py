@@ -10,8 +10,14 @@ from typing import Any
 import pytest
 
 from coopnode.common.errors import InvalidInputError, NotFoundError
-from coopnode.goal_rooms import operations as room_operations
 from coopnode.goal_rooms import rfq_responses
+from coopnode.goal_rooms.rpc_schemas import (
+    AcceptRfqResponses,
+    ListRfqResponses,
+    ListRooms,
+    RespondToRfq,
+    SendPrivateRfq,
+)
 from coopnode.node.notifications import orders
 from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -40,41 +46,41 @@ def room_env(tmp_path: Path) -> Iterator[RoomEnvironment]:
     environment.net.close()
 
 
-def publish_rfq(house: RoomEnvironment, name: str = "bakery", **fields: Any) -> str:
+def publish_rfq(room_env: RoomEnvironment, name: str = "bakery", **fields: Any) -> str:
     """Publish a request, replicate it and return its key."""
-    result = house.net.run_operation(name, rpc(AddRfq), **(fields or RFQ))
-    house.net.deliver_all()
+    result = room_env.net.run_operation(name, rpc(AddRfq), **(fields or RFQ))
+    room_env.net.deliver_all()
     return str(result["key"])
 
 
-def send_response(house: RoomEnvironment, name: str, text: str = "We can.", **fields: Any) -> Any:
-    arguments = {"member": "bakery", "wish": "less energy", "text": text, **fields}
-    return house.post.execute(name, rfq_responses.respond_to_rfq, **arguments)
+def send_response(room_env: RoomEnvironment, name: str, text: str = "We can.", **fields: Any) -> Any:
+    arguments = {"member": "bakery", "rfq": "less energy", "text": text, **fields}
+    return room_env.post.execute(name, rpc(RespondToRfq), **arguments)
 
 
 def test_responses_are_carried_into_one_room(room_env: RoomEnvironment) -> None:
     publish_rfq(room_env)
     room_env.net.publish_listings("solar", {"panel-400": "Solar panel"})
-    send_response(room_env, "solar", "Panels on your roof", goods=["panel-400"])
+    send_response(room_env, "solar", "Panels on your roof", skus=["panel-400"])
     send_response(room_env, "heat", "Let us look at the goal first", kind="goal")
     send_response(room_env, "heat", "Let us look at the goal first!", kind="goal")
-    received = room_env.net.run_operation("bakery", rfq_responses.list_rfq_responses)["answers"]
+    received = room_env.net.run_operation("bakery", rpc(ListRfqResponses))["received"]
     assert {(item["member_name"], item["kind"], item["text"], item["title"], item["room"]) for item in received} == {
         ("solar", "offer", "Panels on your roof", "less energy for our ovens", None),
         ("heat", "goal", "Let us look at the goal first!", "less energy for our ovens", None),
     }
-    assert not room_env.net.run_operation("solar", rfq_responses.list_rfq_responses)["answers"], (
+    assert not room_env.net.run_operation("solar", rpc(ListRfqResponses))["received"], (
         "responses are visible only to the requester"
     )
 
-    view = room_env.post.execute("bakery", rfq_responses.open_room_from_responses, answers=["solar"])
+    view = room_env.post.execute("bakery", rpc(AcceptRfqResponses), responses=["solar"])
     room = view["room"]
     assert (view["title"], view["proposals"][0]["goal"]) == ("less energy for our ovens", "Halve the energy bill")
     assert (view["proposals"][0]["constraints"], view["proposals"][0]["budget"]["text"]) == ("Basel", "12000.00 EUR")
     assert (
-        room_env.post.execute(
-            "bakery", rfq_responses.open_room_from_responses, answers=[received[0]["answer"], received[1]["answer"]]
-        )["room"]
+        room_env.post.execute("bakery", rpc(AcceptRfqResponses), responses=[received[0]["id"], received[1]["id"]])[
+            "room"
+        ]
         == room
     )
     for name in ("bakery", "solar", "heat"):
@@ -89,10 +95,8 @@ def test_responses_are_carried_into_one_room(room_env: RoomEnvironment) -> None:
             ("heat", "Let us look at the goal first!")
         ]
         assert not view["rejected_changes"]
-    assert {
-        item["room"] for item in room_env.net.run_operation("bakery", rfq_responses.list_rfq_responses)["answers"]
-    } == {room}
-    assert room_env.net.run_operation("solar", rfq_responses.list_rfq_responses)["given"][0]["room"] == room
+    assert {item["room"] for item in room_env.net.run_operation("bakery", rpc(ListRfqResponses))["received"]} == {room}
+    assert room_env.net.run_operation("solar", rpc(ListRfqResponses))["sent"][0]["room"] == room
     with pytest.raises(InvalidInputError, match="already share a goal room"):
         send_response(room_env, "solar")
 
@@ -100,14 +104,12 @@ def test_responses_are_carried_into_one_room(room_env: RoomEnvironment) -> None:
 def test_response_after_room_is_closed_starts_a_new_room(room_env: RoomEnvironment) -> None:
     publish_rfq(room_env)
     send_response(room_env, "solar", "First")
-    first = room_env.post.execute("bakery", rfq_responses.open_room_from_responses, answers=["solar"])["room"]
+    first = room_env.post.execute("bakery", rpc(AcceptRfqResponses), responses=["solar"])["room"]
     room_env.perform("bakery", first, "close", {"result": "reached", "reason": "it was easy"})
     room_env.net.clock.tick(5)
     send_response(room_env, "solar", "Second")
-    assert room_env.net.run_operation("bakery", rfq_responses.list_rfq_responses)["answers"][0]["room"] is None
-    second = room_env.post.execute(
-        "bakery", rfq_responses.open_room_from_responses, answers=["solar"], title="Even less"
-    )["room"]
+    assert room_env.net.run_operation("bakery", rpc(ListRfqResponses))["received"][0]["room"] is None
+    second = room_env.post.execute("bakery", rpc(AcceptRfqResponses), responses=["solar"], title="Even less")["room"]
     assert second != first
     assert [item["text"] for item in room_env.view_room("bakery", second)["offers"]] == ["Second"]
 
@@ -120,71 +122,73 @@ def test_help_is_requested_and_offered(room_env: RoomEnvironment) -> None:
         ("someone who connects our till", "help"),
         ("connecting tills", "offer"),
     }
-    send_response(room_env, "expert", "On Monday", wish="someone", kind="help")
-    view = room_env.post.execute("bakery", rfq_responses.open_room_from_responses, answers=["expert"])
+    send_response(room_env, "expert", "On Monday", rfq="someone", kind="help")
+    view = room_env.post.execute("bakery", rpc(AcceptRfqResponses), responses=["expert"])
     assert (view["messages"], [item["role"] for item in view["participants"]]) == ([], ["buyer", "expert"])
     with pytest.raises(InvalidInputError, match="is offering this help"):
-        send_response(room_env, "solar", member="expert", wish="connecting")
+        send_response(room_env, "solar", member="expert", rfq="connecting")
 
 
 def test_members_are_invited_to_one_room_or_separate_rooms(room_env: RoomEnvironment) -> None:
     goal = {"goal": "Halve the energy bill"}
     (room,) = room_env.post.execute(
-        "bakery", rfq_responses.send_private_rfq, members=["solar", "heat", "solar"], title="Energy", goal=goal
+        "bakery", rpc(SendPrivateRfq), members=["solar", "heat", "solar"], title="Energy", goal=goal
     )["rooms"]
     assert len(room_env.view_room("heat", room["room"])["participants"]) == 3
     rooms = room_env.post.execute(
-        "bakery", rfq_responses.send_private_rfq, members=["solar", "heat"], title="Water", apart=True
+        "bakery", rpc(SendPrivateRfq), members=["solar", "heat"], title="Water", separate=True
     )["rooms"]
     assert [[item["name"] for item in room["participants"]] for room in rooms] == [
         ["bakery", "solar"],
         ["bakery", "heat"],
     ]
-    assert len(room_env.net.run_operation("solar", room_operations.list_rooms)["rooms"]) == 2
+    assert len(room_env.net.run_operation("solar", rpc(ListRooms))["rooms"]) == 2
     with pytest.raises(InvalidInputError, match="Choose at least one member"):
-        room_env.net.run_operation("bakery", rfq_responses.send_private_rfq, members=[], title="Energy")
+        room_env.net.run_operation("bakery", rpc(SendPrivateRfq), members=[], title="Energy")
 
 
 def test_requester_is_notified_of_responses(room_env: RoomEnvironment) -> None:
-    core = room_env.net["bakery"].context
-    core.config = replace(core.config, webhook_url="http://127.0.0.1:9/")
+    context = room_env.net["bakery"].context
+    context.config = replace(context.config, webhook_url="http://127.0.0.1:9/")
     publish_rfq(room_env)
     send_response(room_env, "solar")
     send_response(room_env, "solar", "We can, and cheaper.")
-    (notification,) = core.database.read(orders.get_due_notifications, core, "http://bakery", DeliveryChannel.WEBHOOK)
+    (notification,) = context.database.read(
+        orders.get_due_notifications, context, "http://bakery", DeliveryChannel.WEBHOOK
+    )
     assert (notification.body["kind"], notification.body["step"]) == ("rfq", "responded")
     assert notification.body["text"].endswith("http://bakery/admin/rfqs")
     assert "cheaper" not in str(notification.body), "notifications pass through third parties"
-    core.database.write(lambda tables: tables.rfq_responses.delete_before(2**53))
-    assert core.database.read(orders.get_due_notifications, core, "http://bakery", DeliveryChannel.WEBHOOK) == []
+    context.database.write(lambda tx: tx.rfq_responses.delete_before(2**53))
+    assert context.database.read(orders.get_due_notifications, context, "http://bakery", DeliveryChannel.WEBHOOK) == []
 
 
 def test_invalid_response_is_rejected(room_env: RoomEnvironment) -> None:
     publish_rfq(room_env)
     publish_rfq(room_env, item="less energy for lamps")
     for fields, message in (
-        ({"member": "solar", "wish": "x"}, "your own request"),
+        ({"member": "solar", "rfq": "x"}, "your own request"),
         ({"kind": "gift"}, "must be offer, goal or help"),
         ({"text": " "}, "Enter a message"),
-        ({"wish": "less energy"}, "several requests that begin"),
-        ({"wish": "less energy for lamps", "text": "x" * 9_000}, "could not be sent"),
+        ({"rfq": "less energy"}, "several requests that begin"),
+        ({"rfq": "less energy for lamps", "text": "x" * 9_000}, "could not be sent"),
     ):
         with pytest.raises(InvalidInputError, match=message):
             send_response(room_env, "solar", **fields)
     with pytest.raises(NotFoundError, match="no open request 'gold'"):
-        send_response(room_env, "solar", wish="gold")
+        send_response(room_env, "solar", rfq="gold")
     with pytest.raises(NotFoundError, match="no product with SKU 'panel'"):
-        send_response(room_env, "solar", wish="less energy for lamps", goods="panel")
+        send_response(room_env, "solar", rfq="less energy for lamps", skus=["panel"])
 
 
 def test_ambiguous_response_selection_is_rejected(room_env: RoomEnvironment) -> None:
     publish_rfq(room_env)
     publish_rfq(room_env, item="rye")
     for name, request in (("solar", "rye"), ("solar", "less"), ("heat", "less")):
-        send_response(room_env, name, wish=request)
+        send_response(room_env, name, rfq=request)
     response_ids = {
-        (item["member_name"], item["title"]): item["answer"]
-        for item in room_env.net.run_operation("bakery", rfq_responses.list_rfq_responses)["answers"]
+        (item["member_name"], item["title"]): item["id"]
+        for item in room_env.net.run_operation("bakery", rpc(ListRfqResponses))["received"]
     }
     for chosen, message in (
         ([], "Choose at least one response"),
@@ -192,9 +196,9 @@ def test_ambiguous_response_selection_is_rejected(room_env: RoomEnvironment) -> 
         ([response_ids["solar", "rye"], "heat"], "different requests"),
     ):
         with pytest.raises(InvalidInputError, match=message):
-            room_env.net.run_operation("bakery", rfq_responses.open_room_from_responses, answers=chosen)
+            room_env.net.run_operation("bakery", rpc(AcceptRfqResponses), responses=chosen)
     with pytest.raises(NotFoundError, match="no response from"):
-        room_env.net.run_operation("bakery", rfq_responses.open_room_from_responses, answers=["expert"])
+        room_env.net.run_operation("bakery", rpc(AcceptRfqResponses), responses=["expert"])
 
 
 def test_response_to_withdrawn_request_is_rejected_and_dropped(room_env: RoomEnvironment) -> None:
@@ -203,14 +207,14 @@ def test_response_to_withdrawn_request_is_rejected_and_dropped(room_env: RoomEnv
     room_env.net.run_operation("bakery", rpc(RemoveRfq), rfq=key)
     room_env.net.offline.clear()
     send_response(room_env, "solar", "Too late")
-    assert not room_env.net.run_operation("bakery", rfq_responses.list_rfq_responses)["answers"]
-    (given,) = room_env.net.run_operation("solar", rfq_responses.list_rfq_responses)["given"]
-    assert "this request is no longer open" in given["error_message"]
+    assert not room_env.net.run_operation("bakery", rpc(ListRfqResponses))["received"]
+    (sent,) = room_env.net.run_operation("solar", rpc(ListRfqResponses))["sent"]
+    assert "this request is no longer open" in sent["delivery_error"]
     room_env.net.deliver_all()
     room_env.net.connect("solar", "bakery")
     room_env.post.run_maintenance("solar")
-    assert not room_env.net["solar"].context.database.read(lambda tables: tables.messages.list_unacknowledged())
-    assert not room_env.net.run_operation("solar", rfq_responses.list_rfq_responses)["given"][0]["is_wanted"]
+    assert not room_env.net["solar"].context.database.read(lambda tx: tx.messages.list_unacknowledged())
+    assert not room_env.net.run_operation("solar", rpc(ListRfqResponses))["sent"][0]["is_rfq_open"]
 
 
 def test_responses_are_rate_limited(room_env: RoomEnvironment, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -220,29 +224,29 @@ def test_responses_are_rate_limited(room_env: RoomEnvironment, monkeypatch: pyte
     monkeypatch.setattr(rfq_responses, "MAX_RESPONSE_REVISIONS", 2)
     for text in ("one", "two", "three"):
         send_response(room_env, "solar", text)
-    send_response(room_env, "solar", wish="rye")
-    (received,) = room_env.net.run_operation("bakery", rfq_responses.list_rfq_responses)["answers"]
+    send_response(room_env, "solar", rfq="rye")
+    (received,) = room_env.net.run_operation("bakery", rpc(ListRfqResponses))["received"]
     assert received["text"] == "two"
-    given = {
-        item["title"]: item["error_message"]
-        for item in room_env.net.run_operation("solar", rfq_responses.list_rfq_responses)["given"]
+    sent = {
+        item["title"]: item["delivery_error"]
+        for item in room_env.net.run_operation("solar", rpc(ListRfqResponses))["sent"]
     }
-    assert "at most 1 requests per day" in given["rye"]
-    assert "revised at most 2 times" in given["less energy for our ovens"]
+    assert "at most 1 requests per day" in sent["rye"]
+    assert "revised at most 2 times" in sent["less energy for our ovens"]
 
 
 def test_response_must_have_a_single_recipient(room_env: RoomEnvironment) -> None:
     key = publish_rfq(room_env)
-    core = room_env.net["solar"].context
+    context = room_env.net["solar"].context
     bakery, heat = (messages.make_party_id(room_env.net[name].member_id) for name in ("bakery", "heat"))
-    thread_id = rfq_response.derive_response_thread_id(bakery[:-1], core.member_id, key)
+    thread_id = rfq_response.derive_response_thread_id(bakery[:-1], context.member_id, key)
 
-    def write(tables: Transaction) -> None:
+    def write(tx: Transaction) -> None:
         body = {"rfq": key, "kind": "offer", "text": "x"}
-        MessageBox(tables, core).send(rfq_response.RFQ_RESPONSE_KIND, body, thread_id=thread_id, to=[bakery, heat])
+        MessageBox(tx, context).send(rfq_response.RFQ_RESPONSE_KIND, body, thread_id=thread_id, to=[bakery, heat])
 
     with pytest.raises(ProtocolError) as error:
-        core.write(write)
+        context.write(write)
     assert error.value.reason is RejectionReason.NOT_A_PARTY
 
 
@@ -253,15 +257,15 @@ def test_deferred_response_is_posted_to_the_room_exactly_once(
     send_response(room_env, "solar", "Panels")
     with monkeypatch.context() as patched:
         patched.setattr(MessageBox, "can_auto_reply", False)
-        room = room_env.post.execute("bakery", rfq_responses.open_room_from_responses, answers=["solar"])["room"]
+        room = room_env.post.execute("bakery", rpc(AcceptRfqResponses), responses=["solar"])["room"]
     assert not room_env.view_room("bakery", room)["offers"]
     room_env.post.run_maintenance("solar")
     room_env.post.deliver_all()
     assert [item["text"] for item in room_env.view_room("bakery", room)["offers"]] == ["Panels"]
 
-    core = room_env.net["solar"].context
-    (given,) = core.database.read(lambda tables: tables.rfq_responses.list_all())
-    core.write(lambda tables: tables.rfq_responses.set_room(given.thread_id, None))
+    context = room_env.net["solar"].context
+    (sent,) = context.database.read(lambda tx: tx.rfq_responses.list_all())
+    context.write(lambda tx: tx.rfq_responses.set_room(sent.thread_id, None))
     room_env.perform("bakery", room, "comment", {"text": "Hello"})
     assert len(room_env.view_room("bakery", room)["offers"]) == 1, (
         "the offer is not repeated after the database loses track of it"

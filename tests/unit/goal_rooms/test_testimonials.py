@@ -12,9 +12,16 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.goal_rooms import operations as room_operations
 from coopnode.goal_rooms import service as room_service
-from coopnode.goal_rooms import testimonial_operations, testimonials
+from coopnode.goal_rooms import testimonials
+from coopnode.goal_rooms.rpc_schemas import (
+    HideTestimonial,
+    InviteToRoom,
+    ListTestimonials,
+    PublishTestimonial,
+    RemoveRoom,
+    WriteTestimonial,
+)
 from coopnode.governance.members.rpc_schemas import LeaveCoop, RotateKey
 from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.protocol.catalog import records
@@ -28,7 +35,13 @@ from coopnode.storage import Transaction
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time
-from tests.unit.goal_rooms.room_environment import GOAL, RoomEnvironment, create_environment
+from tests.unit.goal_rooms.room_environment import (
+    GOAL,
+    RoomEnvironment,
+    create_environment,
+    create_guest_room,
+    to_plain_data,
+)
 from tests.unit.goal_rooms.testimonial_builders import make_testimonial_record, sign_testimonial
 
 
@@ -41,52 +54,51 @@ def room_env(tmp_path: Path) -> Iterator[RoomEnvironment]:
 
 def read_testimonials(net: InMemoryCoop, reader: str, about: str) -> list[Any]:
     """Return a member's testimonials as the reader's node shows them."""
-    core = net[reader].context
+    context = net[reader].context
 
-    def read(tables: Transaction) -> Any:
-        return testimonials.serialize_member_testimonials(
-            tables, core, CatalogReader(tables, core), net[about].member_id
-        )
+    def read(tx: Transaction) -> Any:
+        catalog = CatalogReader(tx, context)
+        return testimonials.serialize_published_testimonials(tx, context, catalog, net[about].member_id)
 
-    published: list[Any] = core.database.read(read)["references"]
+    published: list[Any] = to_plain_data(context.database.read(read))
     return published
 
 
 def publish_raw_records(net: InMemoryCoop, name: str, *rows: tuple[str, bytes, bytes]) -> None:
     """Publish records without validating them."""
 
-    def put(tables: Transaction, core: NodeContext) -> tuple[None, PostCommit]:
-        tables.pending_edits.add(list(rows))
-        return None, core.publish(tables)
+    def put(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
+        tx.pending_edits.add(list(rows))
+        return None, context.publish(tx)
 
     net.run_operation(name, put)
 
 
-def create_closed_room(house: RoomEnvironment, result: str = "reached") -> str:
+def create_closed_room(room_env: RoomEnvironment, result: str = "reached") -> str:
     """Return a closed room in which solar helped bakery for three hours."""
-    room = house.open_room("bakery", "solar", goal=GOAL)
-    house.perform("solar", room, "agree")
-    house.perform("solar", room, "log_hours", {"hours": "2"})
-    house.perform("bakery", room, "log_hours", {"hours": "1", "assignee": "solar"})
-    house.perform("bakery", room, "log_hours", {"hours": "8", "assignee": "bakery"})
-    house.perform("bakery", room, "add_reading", {"value": "3000", "date": "2027-03-01"})
-    house.perform("bakery", room, "add_reading", {"value": "2500", "date": "2027-04-01"})
-    house.perform("bakery", room, "add_reading", {"value": "4000", "date": "2027-02-01"})
-    house.perform("bakery", room, "close", {"result": result, "reason": "it worked"})
+    room = room_env.open_room("bakery", "solar", goal=GOAL)
+    room_env.perform("solar", room, "agree")
+    room_env.perform("solar", room, "log_hours", {"hours": "2"})
+    room_env.perform("bakery", room, "log_hours", {"hours": "1", "assignee": "solar"})
+    room_env.perform("bakery", room, "log_hours", {"hours": "8", "assignee": "bakery"})
+    room_env.perform("bakery", room, "add_reading", {"value": "3000", "date": "2027-03-01"})
+    room_env.perform("bakery", room, "add_reading", {"value": "2500", "date": "2027-04-01"})
+    room_env.perform("bakery", room, "add_reading", {"value": "4000", "date": "2027-02-01"})
+    room_env.perform("bakery", room, "close", {"result": result, "reason": "it worked"})
     return room
 
 
 def test_testimonial_is_public_only_once_the_seller_publishes_it(room_env: RoomEnvironment) -> None:
     room = create_closed_room(room_env)
     given = room_env.post.execute(
-        "bakery", testimonial_operations.write_testimonial, room=room, participant="solar", text="Quick and clean"
+        "bakery", rpc(WriteTestimonial), room=room, participant="solar", text="Quick and clean"
     )
-    key = given["reference"]["key"]
+    key = given["testimonial"]["key"]
     assert read_testimonials(room_env.net, "heat", "solar") == []
-    (received,) = room_env.net.run_operation("solar", testimonial_operations.list_testimonials)["references"]
-    assert (received["key"], received["is_shown"], received["room"]) == (key, False, room)
-    room_env.net.run_operation("solar", testimonial_operations.publish_testimonial, key=key[:6])
-    assert room_env.net.run_operation("solar", testimonial_operations.list_testimonials)["references"][0]["is_shown"]
+    (received,) = room_env.net.run_operation("solar", rpc(ListTestimonials))["testimonials"]
+    assert (received["key"], received["is_published"], received["room"]) == (key, False, room)
+    room_env.net.run_operation("solar", rpc(PublishTestimonial), key=key[:6])
+    assert room_env.net.run_operation("solar", rpc(ListTestimonials))["testimonials"][0]["is_published"]
     (testimonial,) = read_testimonials(room_env.net, "heat", "solar")
     assert (testimonial["buyer_name"], testimonial["is_guest"], testimonial["result"], testimonial["minutes"]) == (
         "bakery",
@@ -97,25 +109,25 @@ def test_testimonial_is_public_only_once_the_seller_publishes_it(room_env: RoomE
     assert (testimonial["goal"], testimonial["text"]) == ("Halve the energy bill", "Quick and clean")
     energy = {"name": "Energy", "unit": "kWh a month", "baseline": "5200", "target": "2600", "actual": "2500"}
     assert testimonial["metrics"] == [energy]
-    by_name = room_env.net.run_operation("heat", testimonial_operations.list_testimonials, member="solar")
-    assert (by_name["name"], by_name["help_minutes"], by_name["references"]) == ("solar", 180, [testimonial])
-    room_env.net.run_operation("solar", testimonial_operations.hide_testimonial, key=key)
+    by_name = room_env.net.run_operation("heat", rpc(ListTestimonials), member="solar")
+    assert (by_name["name"], by_name["help_minutes"], by_name["testimonials"]) == (
+        "solar",
+        180,
+        [{**testimonial, "is_published": True, "room": None, "room_title": ""}],
+    )
+    room_env.net.run_operation("solar", rpc(HideTestimonial), key=key)
     assert read_testimonials(room_env.net, "heat", "solar") == []
-    room_env.net.run_operation("solar", testimonial_operations.publish_testimonial, room=room)
+    room_env.net.run_operation("solar", rpc(PublishTestimonial), room=room)
     assert len(read_testimonials(room_env.net, "heat", "solar")) == 1
 
 
 def test_newer_testimonial_for_the_same_goal_replaces_the_older(room_env: RoomEnvironment) -> None:
     room = create_closed_room(room_env)
-    room_env.post.execute(
-        "bakery", testimonial_operations.write_testimonial, room=room, participant="solar", text="Quikc"
-    )
-    room_env.net.run_operation("solar", testimonial_operations.publish_testimonial, room=room)
+    room_env.post.execute("bakery", rpc(WriteTestimonial), room=room, participant="solar", text="Quikc")
+    room_env.net.run_operation("solar", rpc(PublishTestimonial), room=room)
     room_env.net.clock.tick()
-    room_env.post.execute(
-        "bakery", testimonial_operations.write_testimonial, room=room, participant="solar", text="Quick", hours="2.5"
-    )
-    room_env.net.run_operation("solar", testimonial_operations.publish_testimonial, room=room)
+    room_env.post.execute("bakery", rpc(WriteTestimonial), room=room, participant="solar", text="Quick", hours="2.5")
+    room_env.net.run_operation("solar", rpc(PublishTestimonial), room=room)
     assert [
         (testimonial["text"], testimonial["minutes"])
         for testimonial in read_testimonials(room_env.net, "heat", "solar")
@@ -126,13 +138,9 @@ def test_hours_are_counted_per_goal(room_env: RoomEnvironment) -> None:
     room = create_closed_room(room_env)
     room_env.perform("bakery", room, "next_goal", {"title": "Heat from the oven"})
     room_env.perform("solar", room, "log_hours", {"hours": "1"})
-    first = room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, participant="solar")[
-        "reference"
-    ]
+    first = room_env.post.execute("bakery", rpc(WriteTestimonial), room=room, participant="solar")["testimonial"]
     room_env.perform("bakery", room, "close", {"result": "partly", "reason": "summer came"})
-    second = room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, participant="solar")[
-        "reference"
-    ]
+    second = room_env.post.execute("bakery", rpc(WriteTestimonial), room=room, participant="solar")["testimonial"]
     assert (first["goal"], first["minutes"], first["result"]) == ("Halve the energy bill", 180, "reached")
     assert (second["goal"], second["minutes"], second["result"]) == ("Heat from the oven", 60, "partly")
     assert second["metrics"] == []
@@ -140,32 +148,28 @@ def test_hours_are_counted_per_goal(room_env: RoomEnvironment) -> None:
 
 def test_invalid_author_subject_or_text_is_rejected(room_env: RoomEnvironment) -> None:
     room = room_env.open_room("bakery", "solar", goal={**GOAL, "goal": "é" * 400, "metrics": []})
-    room_env.post.execute("bakery", room_operations.invite_participant, room=room, guest="Gil", role="expert")
+    room_env.post.execute("bakery", rpc(InviteToRoom), room=room, guest="Gil", role="expert")
     for name, subject, message in (
         ("bakery", "solar", "Close the goal with"),
         ("solar", "bakery", "Only the buyer"),
     ):
         with pytest.raises(InvalidInputError, match=message):
-            room_env.post.execute(name, testimonial_operations.write_testimonial, room=room, participant=subject)
+            room_env.post.execute(name, rpc(WriteTestimonial), room=room, participant=subject)
     room_env.perform("solar", room, "agree")
     room_env.perform("bakery", room, "close", {"result": "reached", "reason": "it worked"})
     with pytest.raises(InvalidInputError, match="is a guest"):
-        room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, participant="Gil")
+        room_env.post.execute("bakery", rpc(WriteTestimonial), room=room, participant="Gil")
     with pytest.raises(NotFoundError, match=r"No participant is named 'bakery'\. Participants: solar, Gil"):
-        room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, participant="bakery")
+        room_env.post.execute("bakery", rpc(WriteTestimonial), room=room, participant="bakery")
     with pytest.raises(InvalidInputError, match="could not be saved: 'text'"):
-        room_env.post.execute(
-            "bakery", testimonial_operations.write_testimonial, room=room, participant="solar", text="x" * 2001
-        )
-    goal = room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, participant="sol")[
-        "reference"
-    ]["goal"]
+        room_env.post.execute("bakery", rpc(WriteTestimonial), room=room, participant="solar", text="x" * 2001)
+    goal = room_env.post.execute("bakery", rpc(WriteTestimonial), room=room, participant="sol")["testimonial"]["goal"]
     assert (goal[-1], len(goal.encode()) <= 500) == ("…", True)
 
 
 def test_guest_can_write_testimonials_except_for_their_host(room_env: RoomEnvironment) -> None:
     view, _ = room_env.net["bakery"].context.write(
-        room_operations.open_room_as_guest,
+        create_guest_room,
         room_env.net["bakery"].context,
         name="Gil",
         title="Bread",
@@ -173,14 +177,12 @@ def test_guest_can_write_testimonials_except_for_their_host(room_env: RoomEnviro
         goal=None,
     )
     room = view["room"]
-    room_env.post.execute("bakery", room_operations.invite_participant, room=room, member="bakery", seat=1)
+    room_env.post.execute("bakery", rpc(InviteToRoom), room=room, member="bakery", seat=1)
     room_env.perform("bakery", room, "close", {"result": "reached", "reason": "good bread"}, seat=1)
     with pytest.raises(InvalidInputError, match="they run the site that hosts you"):
-        room_env.post.execute(
-            "bakery", testimonial_operations.write_testimonial, room=room, participant="bakery", seat=1
-        )
-    room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, participant="solar", seat=1)
-    room_env.net.run_operation("solar", testimonial_operations.publish_testimonial, room=room)
+        room_env.post.execute("bakery", rpc(WriteTestimonial), room=room, participant="bakery", seat=1)
+    room_env.post.execute("bakery", rpc(WriteTestimonial), room=room, participant="solar", seat=1)
+    room_env.net.run_operation("solar", rpc(PublishTestimonial), room=room)
     (testimonial,) = read_testimonials(room_env.net, "heat", "solar")
     assert (testimonial["buyer_name"], testimonial["is_guest"], testimonial["goal"]) == ("bakery", True, "Bread")
 
@@ -206,20 +208,20 @@ def test_invalid_testimonial_records_are_ignored(room_env: RoomEnvironment) -> N
     assert [testimonial["key"] for testimonial in read_testimonials(net, "heat", "solar")] == [good.key.decode()]
 
 
-def send_raw_testimonial(house: RoomEnvironment, room: str, testimonial: SignedTestimonial) -> None:
+def send_raw_testimonial(room_env: RoomEnvironment, room: str, testimonial: SignedTestimonial) -> None:
     """Have the buyer write a testimonial to the room without validating it."""
 
-    def write_change(tables: Transaction, core: NodeContext) -> tuple[None, PostCommit]:
-        box = MessageBox(tables, core)
+    def write_change(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
+        mailbox = MessageBox(tx, context)
         change = {
             "type": ChangeKind.TESTIMONIAL,
-            "party": make_party_id(house.net["solar"].member_id),
+            "party": make_party_id(room_env.net["solar"].member_id),
             "testimonial": testimonial.signed.to_bytes(),
         }
-        room_service.append_entry(box, room_service.resolve_room(tables, core, room), change)
-        return None, box.post_commit
+        room_service.append_entry(mailbox, room_service.resolve_room(tx, context, room), change)
+        return None, mailbox.post_commit
 
-    house.post.execute("bakery", write_change)
+    room_env.post.execute("bakery", write_change)
 
 
 def test_seller_cannot_publish_an_invalid_testimonial(room_env: RoomEnvironment) -> None:
@@ -227,23 +229,23 @@ def test_seller_cannot_publish_an_invalid_testimonial(room_env: RoomEnvironment)
     forged = sign_testimonial(room_env.net, "heat", "solar", by="bakery")
     send_raw_testimonial(room_env, room, forged)
     send_raw_testimonial(room_env, room, sign_testimonial(room_env.net, "bakery", "heat"))
-    assert room_env.net.run_operation("solar", testimonial_operations.list_testimonials)["references"] == []
+    assert room_env.net.run_operation("solar", rpc(ListTestimonials))["testimonials"] == []
     with pytest.raises(InvalidInputError, match="This testimonial is invalid"):
-        room_env.net.run_operation("solar", testimonial_operations.publish_testimonial, key=forged.key.decode())
+        room_env.net.run_operation("solar", rpc(PublishTestimonial), key=forged.key.decode())
     for key in ("", "ffffffffffffffff"):
         with pytest.raises(NotFoundError, match="Testimonial not found"):
-            room_env.net.run_operation("solar", testimonial_operations.publish_testimonial, key=key)
+            room_env.net.run_operation("solar", rpc(PublishTestimonial), key=key)
         with pytest.raises(NotFoundError, match="does not match exactly one published testimonial"):
-            room_env.net.run_operation("solar", testimonial_operations.hide_testimonial, key=key)
+            room_env.net.run_operation("solar", rpc(HideTestimonial), key=key)
 
 
 def test_published_testimonials_are_limited(room_env: RoomEnvironment, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(testimonials, "MAX_TESTIMONIALS", 1)
     publish_raw_records(room_env.net, "solar", make_testimonial_record(sign_testimonial(room_env.net, "heat", "solar")))
     room = create_closed_room(room_env)
-    room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, participant="solar")
+    room_env.post.execute("bakery", rpc(WriteTestimonial), room=room, participant="solar")
     with pytest.raises(InvalidInputError, match="Hide one first"):
-        room_env.net.run_operation("solar", testimonial_operations.publish_testimonial, room=room)
+        room_env.net.run_operation("solar", rpc(PublishTestimonial), room=room)
 
 
 def test_testimonial_survives_buyers_key_rotation_and_departure(room_env: RoomEnvironment) -> None:
@@ -267,48 +269,47 @@ def test_former_members_testimonials_are_hidden(room_env: RoomEnvironment) -> No
     net = room_env.net
     testimonial = sign_testimonial(net, "bakery", "solar")
     publish_raw_records(net, "solar", make_testimonial_record(testimonial))
-    core = net["heat"].context
+    context = net["heat"].context
     assert (
-        core.database.read(testimonials.find_testimonial, core, net["solar"].member_id, testimonial.key) == testimonial
+        context.database.read(testimonials.find_testimonial, context, net["solar"].member_id, testimonial.key)
+        == testimonial
     )
     net.run_operation("solar", rpc(LeaveCoop))
     advance_time(net, 30)
     assert read_testimonials(net, "heat", "solar") == []
-    assert core.database.read(testimonials.find_testimonial, core, net["solar"].member_id, testimonial.key) is None
+    assert (
+        context.database.read(testimonials.find_testimonial, context, net["solar"].member_id, testimonial.key) is None
+    )
 
 
 def test_published_testimonial_survives_room_deletion(room_env: RoomEnvironment) -> None:
     room = create_closed_room(room_env)
-    key = room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, participant="solar")[
-        "reference"
-    ]["key"]
-    room_env.net.run_operation("solar", testimonial_operations.publish_testimonial, key=key)
-    room_env.net.run_operation("solar", room_operations.delete_room, room=room)
-    (testimonial,) = room_env.net.run_operation("solar", testimonial_operations.list_testimonials)["references"]
-    assert (testimonial["key"], testimonial["room"], testimonial["is_shown"]) == (key, None, True)
+    key = room_env.post.execute("bakery", rpc(WriteTestimonial), room=room, participant="solar")["testimonial"]["key"]
+    room_env.net.run_operation("solar", rpc(PublishTestimonial), key=key)
+    room_env.net.run_operation("solar", rpc(RemoveRoom), room=room)
+    (testimonial,) = room_env.net.run_operation("solar", rpc(ListTestimonials))["testimonials"]
+    assert (testimonial["key"], testimonial["room"], testimonial["is_published"]) == (key, None, True)
 
 
 def test_unpublished_testimonial_survives_room_deletion(room_env: RoomEnvironment) -> None:
     room = create_closed_room(room_env)
-    room_env.post.execute(
-        "bakery", testimonial_operations.write_testimonial, room=room, participant="solar", text="Quick and clean"
-    )
+    room_env.post.execute("bakery", rpc(WriteTestimonial), room=room, participant="solar", text="Quick and clean")
     send_raw_testimonial(room_env, room, sign_testimonial(room_env.net, "bakery", "heat"))
-    room_env.net.run_operation("solar", room_operations.delete_room, room=room)
-    (given,) = room_env.net.run_operation("solar", testimonial_operations.list_testimonials)["references"]
-    assert (given["text"], given["room"], given["is_shown"]) == ("Quick and clean", None, False)
-    room_env.post.execute("solar", testimonial_operations.publish_testimonial, key=given["key"])
+    room_env.net.run_operation("solar", rpc(RemoveRoom), room=room)
+    (given,) = room_env.net.run_operation("solar", rpc(ListTestimonials))["testimonials"]
+    assert (given["text"], given["room"], given["is_published"]) == ("Quick and clean", None, False)
+    room_env.post.execute("solar", rpc(PublishTestimonial), key=given["key"])
     assert [testimonial["text"] for testimonial in read_testimonials(room_env.net, "solar", "solar")] == [
         "Quick and clean"
     ]
 
 
 def test_testimonial_from_unknown_buyer_is_rejected(room_env: RoomEnvironment) -> None:
-    core = room_env.net["heat"].context
+    context = room_env.net["heat"].context
     stranger = testimonial.decode_testimonial(
         sign_testimonial(room_env.net, "bakery", "solar")
         .signed.to_bytes()
         .replace(room_env.net["bakery"].member_id, bytes(20))
     )
     with pytest.raises(ProtocolError, match="signing key is unknown"):
-        testimonials.check_testimonial(core, stranger, room_env.net["solar"].member_id)
+        testimonials.check_testimonial(context, stranger, room_env.net["solar"].member_id)

@@ -28,8 +28,10 @@ def sign_testimonial(
         "at_ms": net.clock.now_us // 1_000,
         **fields,
     }
-    core = net[by or buyer].context
-    return testimonial.sign_testimonial(body, coop_id=core.require_membership().coop_id, seed=core.keys.signing_seed)
+    context = net[by or buyer].context
+    return testimonial.sign_testimonial(
+        body, coop_id=context.require_membership().coop_id, seed=context.keys.signing_seed
+    )
 
 
 def make_testimonial_record(testimonial: SignedTestimonial, key: bytes = b"") -> tuple[str, bytes, bytes]:

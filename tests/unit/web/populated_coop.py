@@ -7,8 +7,8 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from typing import Any
 
-from coopnode import goal_rooms
 from coopnode.goal_rooms import testimonials
+from coopnode.goal_rooms.rpc_schemas import PerformRoomAction
 from coopnode.governance.rpc_schemas import CommentOnProposal
 from coopnode.node.rpc_schemas import SetProfile
 from coopnode.sales.cart import checkout
@@ -20,6 +20,7 @@ from coopnode.web.api.endpoints import ApiEndpoint
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 from tests.support.voting import cast_ballots, open_poll, run_poll
+from tests.unit.goal_rooms.room_environment import create_guest_room
 from tests.unit.goal_rooms.testimonial_builders import make_testimonial_record, sign_testimonial
 from tests.unit.web.harness import MemberNode, RunningNode, listing_record, running_node, stock_record
 
@@ -128,7 +129,7 @@ async def _open_room(node: RunningNode) -> str:
     """Open a guest's goal room with one item of each kind and return its access token."""
     goal = {"goal": "Build a shed", "budget": "900 EUR", "metrics": ["Area [m2]: 0 -> 12 by 2031-06-30 (a rule)"]}
     request = {"name": "Gil", "title": "Shed", "invite": [], "goal": goal}
-    opened = await node.perform(goal_rooms.operations.open_room_as_guest, **request)
+    opened = await node.perform(create_guest_room, **request)
     room = {"room": opened["room"], "seat": 1}
     for action, fields in (
         ("comment", {"text": "Hello"}),
@@ -147,5 +148,5 @@ async def _open_room(node: RunningNode) -> str:
         ("next_goal", {"title": "A roof"}),
         ("propose", goal),
     ):
-        await node.perform(goal_rooms.operations.perform_room_action, **room, action=action, data=fields)
-    return str(opened["link"])
+        await node.perform(rpc(PerformRoomAction), **room, action=action, data=fields)
+    return str(opened["access_token"])

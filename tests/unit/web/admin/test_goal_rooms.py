@@ -10,10 +10,16 @@ from typing import Any
 
 import pytest
 
-from coopnode.goal_rooms import guests, testimonial_operations
-from coopnode.goal_rooms import operations as room_operations
+from coopnode.goal_rooms.rpc_schemas import (
+    GetRoom,
+    ListRoomGuests,
+    ListTestimonials,
+    PerformRoomAction,
+    WriteTestimonial,
+)
 from coopnode.web.rendering import goal_room_forms
 from coopnode.web.services import checkout
+from tests.support.rpc import rpc
 from tests.unit.goal_rooms.room_environment import GOAL, RoomEnvironment, create_environment
 from tests.unit.goal_rooms.test_orders import place_order, set_up_seller
 from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
@@ -55,7 +61,7 @@ async def submit_action(member: AdminSession, room: str, action: str, **fields: 
 
 
 async def room_detail(node: RunningNode, room: str, seat: int = 0) -> Any:
-    return await node.perform(room_operations.show_room, room=room, seat=seat)
+    return await node.perform(rpc(GetRoom), room=room, seat=seat)
 
 
 async def test_every_action_has_a_form(room_coop: RoomEnvironment, room: str, bakery: AdminSession) -> None:
@@ -215,9 +221,9 @@ async def test_guest_link_grants_access_and_can_be_reset(room: str, bakery: Admi
 
 
 async def test_room_can_be_deleted_after_closing(room_coop: RoomEnvironment, room: str, bakery: AdminSession) -> None:
-    assert "Leave or close the room" in parse_page(await bakery.post_form(f"{ROOMS}/{room}/forget"), 400).text
+    assert "Leave or close the room" in parse_page(await bakery.post_form(f"{ROOMS}/{room}/remove"), 400).text
     await submit_action(bakery, room, "close", result="reached", reason="it is")
-    assert (await bakery.post_form(f"{ROOMS}/{room}/forget")).headers["Location"] == f"{ROOMS}?done=gone"
+    assert (await bakery.post_form(f"{ROOMS}/{room}/remove")).headers["Location"] == f"{ROOMS}?done=gone"
     assert (await bakery.get(f"{ROOMS}/{room}")).status == 404
 
 
@@ -258,7 +264,7 @@ async def test_operator_resets_a_lost_guest_link(node: RunningNode, bakery: Admi
     ] == f"{room_path}#save-link"
     assert "emails sent to gil@a.test" in (await guest.page(room_path)).text
     assert "Your guests" in parse_page(await bakery.get(ROOMS)).text
-    (entry,) = (await node.perform(guests.list_guests))["guests"]
+    (entry,) = (await node.perform(rpc(ListRoomGuests)))["guests"]
     response = await bakery.post_form(f"{ROOMS}/{entry['room']}/link", source="list", guest="Gil")
     text = parse_page(await bakery.get(response.headers["Location"])).text
     again = re.search(r"/room/[\w-]{28}", text)
@@ -315,11 +321,11 @@ async def test_guest_actions_are_rate_limited(node: RunningNode, monkeypatch: py
 async def test_guest_goals_respect_the_hourly_setting(node: RunningNode) -> None:
     guest, solar = GuestBrowser(node), (await member_ids(node))["solar"]
     fields = {"goal": "Warm", "name": "Gil", "invite": solar}
-    core = node.node.context
-    core.config = replace(core.config, guests_an_hour=1)
+    context = node.node.context
+    context.config = replace(context.config, guests_an_hour=1)
     assert (await guest.post("/goal", fields)).status == 303
     assert "Try again later" in parse_page(await guest.post("/goal", fields), 429).text
-    core.config = replace(core.config, guests_an_hour=0)
+    context.config = replace(context.config, guests_an_hour=0)
     assert "does not accept guest requests" in (await guest.page("/goal")).text
     assert (await guest.post("/goal", fields)).status == 404
 
@@ -329,7 +335,7 @@ async def test_conflicting_edit_is_shown_and_resolved(room_coop: RoomEnvironment
     (task,) = room_coop.view_room("bakery", room)["tasks"]
     room_coop.net.run_operation(
         "bakery",
-        room_operations.perform_room_action,
+        rpc(PerformRoomAction),
         room=room,
         action="save_task",
         data={"key": task["key"], "title": "Flat roof"},
@@ -363,7 +369,7 @@ async def test_editing_one_field_keeps_concurrent_changes(room: str, bakery: Adm
         ("save_task", {"key": task, "title": "Flat roof", "assignee": "solar"}),
         ("save_scenario", {"key": scenario, "rows": ["price = 9"]}),
     ):
-        await bakery.node.perform(room_operations.perform_room_action, room=room, action=action, data=fields)
+        await bakery.node.perform(rpc(PerformRoomAction), room=room, action=action, data=fields)
     task_before = {
         "original-title": "Roof",
         "original-text": "The old one",
@@ -436,7 +442,7 @@ async def test_seller_publishes_a_received_testimonial(room_coop: RoomEnvironmen
     room_coop.perform("bakery", room, "close", {"result": "partly", "reason": "so it is"})
     room_coop.post.execute(
         "bakery",
-        testimonial_operations.write_testimonial,
+        rpc(WriteTestimonial),
         room=room,
         participant="solar",
         text="They came when it snowed.",
@@ -445,7 +451,7 @@ async def test_seller_publishes_a_received_testimonial(room_coop: RoomEnvironmen
         member = await log_in_admin(node)
         text = parse_page(await member.get(f"{ROOMS}/{room}")).text
         assert "The buyer's testimonial about you" in text
-        (testimonial,) = (await node.perform(testimonial_operations.list_testimonials))["references"]
+        (testimonial,) = (await node.perform(rpc(ListTestimonials)))["testimonials"]
         await submit_action(member, room, "publish_testimonial", key=testimonial["key"])
         assert "Published on" in parse_page(await member.get(f"{ROOMS}/{room}")).text
         assert "They came when it snowed." in (await GuestBrowser(node).page(f"/members/{testimonial['member']}")).text

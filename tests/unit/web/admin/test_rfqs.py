@@ -50,7 +50,7 @@ async def test_response_to_a_request_leads_to_a_goal_room(bakery: RunningNode) -
     page = parse_page(await member.get("/admin/rfqs")).text
     assert "Let us see" in page
     assert "Accept response" in page
-    room = (await member.post_form("/admin/rfqs/meet", answers=thread_id.hex())).headers["Location"]
+    room = (await member.post_form("/admin/rfqs/accept", responses=thread_id.hex())).headers["Location"]
     assert room.startswith("/admin/rooms/")
     assert "Open goal room" in parse_page(await member.get("/admin/rfqs")).text
 
@@ -61,10 +61,10 @@ async def test_member_responds_and_requests_help(bakery: RunningNode) -> None:
     assert "Send response" in page.text
     assert "Request this help" in page.text
     fields = {str(single["name"]): str(single["value"]) for tag, single in page.tags if single.get("type") == "hidden"}
-    form = {"member": "Mill", "wish": "someone", "kind": "help", "text": "On Monday"}
-    assert (await member.post_form("/admin/rfqs/answer", **form)).headers["Location"] == "/rfqs?done=answered"
+    form = {"member": "Mill", "rfq": "someone", "kind": "help", "text": "On Monday"}
+    assert (await member.post_form("/admin/rfqs/respond", **form)).headers["Location"] == "/rfqs?done=answered"
     assert "On Monday" in parse_page(await member.get("/admin/rfqs")).text
-    field = await member.post_form("/admin/rfqs/ask", members=fields["members"], title=fields["title"], goal="A till")
+    field = await member.post_form("/admin/rfqs/send", members=fields["members"], title=fields["title"], goal="A till")
     assert field.headers["Location"].startswith("/admin/rooms/")
-    many = await member.post_form("/admin/rfqs/ask", members="Mill\r\nExpert\r\n", title="Tills", apart="1")
+    many = await member.post_form("/admin/rfqs/send", members="Mill\r\nExpert\r\n", title="Tills", separate="1")
     assert many.headers["Location"] == "/admin/rooms"

@@ -280,7 +280,7 @@ async def test_member_list_and_detail(solo_node: RunningNode) -> None:
     assert member["profile"] == {"name": "Anna Ltd", "place": {"lat_e7": 1, "lon_e7": -2}}
     assert (member["listings"], member["records"], member["complete"]) == (0, 1, True)
     assert await solo_node.json(f"/api/v1/members/{own_id(solo_node)}") == member | {
-        "references": [],
+        "testimonials": [],
         "help_minutes": 0,
     }
     assert (await solo_node.json("/api/v1/members?offset=1"))["members"] == []

@@ -9,7 +9,8 @@ from typing import Any
 
 import pytest
 
-from coopnode import goal_rooms
+from coopnode.goal_rooms.rpc_schemas import CreateRoom, GetCalendarUrl, PerformRoomAction
+from tests.support.rpc import rpc
 from tests.unit.governance.test_calendar import parse_events
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node
 
@@ -34,8 +35,8 @@ async def post_json(node: RunningNode, path: str, body: Any, status: int = 200) 
 
 async def test_guest_opens_a_room_and_adds_a_task(node: RunningNode) -> None:
     opened = await post_json(node, "", ROOM_REQUEST)
-    link = opened["link"]
-    assert opened["page"] == f"{node.url}/room/{link}"
+    link = opened["access_token"]
+    assert opened["url"] == f"{node.url}/room/{link}"
     assert (opened["role"], [entry["name"] for entry in opened["participants"]]) == ("buyer", ["Gil", "Solar"])
     updated = await post_json(
         node, f"/{link}", {"action": "save_task", "data": {"title": "Look at the oven", "due": "2031-01-02"}}
@@ -43,17 +44,17 @@ async def test_guest_opens_a_room_and_adds_a_task(node: RunningNode) -> None:
     assert updated["tasks"][0]["title"] == "Look at the oven"
     detail = await node.json(f"/api/v1/rooms/{link}")
     assert detail["proposals"][0]["metrics"][0]["baseline"] == "5200"
-    assert "link" not in detail
+    assert "access_token" not in detail
     calendar = await node.get(f"/room/{link}/plan.ics")
     assert calendar.headers["Cache-Control"] == "no-store"
     assert [entry["SUMMARY"] for entry in parse_events(calendar.text)] == ["Look at the oven"]
 
 
 async def test_member_calendar_has_a_private_url(node: RunningNode) -> None:
-    opened = await node.perform(goal_rooms.operations.open_room, title="Energy")
+    opened = await node.perform(rpc(CreateRoom), title="Energy")
     task = {"title": "Bake", "due": "2031-01-02"}
-    await node.perform(goal_rooms.operations.perform_room_action, room=opened["room"], action="save_task", data=task)
-    path = (await node.perform(goal_rooms.calendar.get_calendar_url))["path"]
+    await node.perform(rpc(PerformRoomAction), room=opened["room"], action="save_task", data=task)
+    path = (await node.perform(rpc(GetCalendarUrl)))["path"]
     assert "SUMMARY:Bake" in (await node.get(path)).text
     assert (await node.get("/calendar/x.ics")).status == 404
 
@@ -71,21 +72,21 @@ async def test_member_calendar_has_a_private_url(node: RunningNode) -> None:
     ],
 )
 async def test_invalid_request_is_rejected(node: RunningNode, path: str, body: Any, status: int) -> None:
-    link = (await post_json(node, "", ROOM_REQUEST))["link"] if path else ""
+    link = (await post_json(node, "", ROOM_REQUEST))["access_token"] if path else ""
     assert "detail" in await post_json(node, path.replace("{link}", link), body, status)
 
 
 async def test_guest_rooms_respect_the_hourly_setting(node: RunningNode) -> None:
-    core = node.node.context
-    core.config = replace(core.config, guests_an_hour=1)
+    context = node.node.context
+    context.config = replace(context.config, guests_an_hour=1)
     await post_json(node, "", ROOM_REQUEST)
     assert (await post_json(node, "", ROOM_REQUEST, 429))["type"].endswith("too_many_orders")
-    core.config = replace(core.config, guests_an_hour=0)
+    context.config = replace(context.config, guests_an_hour=0)
     await post_json(node, "", ROOM_REQUEST, 404)
 
 
 async def test_cross_site_writes_are_rejected(node: RunningNode) -> None:
-    link = (await post_json(node, "", ROOM_REQUEST))["link"]
+    link = (await post_json(node, "", ROOM_REQUEST))["access_token"]
     preflight_headers = {"Origin": "https://evil.example", "Access-Control-Request-Method": "POST"}
     for path in ("", f"/{link}"):
         preflight = await node.request("OPTIONS", f"/api/v1/rooms{path}", headers=preflight_headers)

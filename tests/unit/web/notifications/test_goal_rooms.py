@@ -11,10 +11,11 @@ from typing import Any
 
 import pytest
 
-from coopnode.goal_rooms import operations as room_operations
 from coopnode.goal_rooms.notifications import RoomNotificationKind
+from coopnode.goal_rooms.rpc_schemas import MarkRoomSeen, RemoveRoom
 from coopnode.node.notifications import goal_rooms, orders, scheduler
 from coopnode.storage.tables.notifications import DeliveryChannel
+from tests.support.rpc import rpc
 from tests.unit.goal_rooms.room_environment import GOAL, RoomEnvironment, create_environment
 from tests.unit.web.api.test_governance import serve_member
 from tests.unit.web.harness import RunningNode, wait_until
@@ -32,14 +33,14 @@ def room_coop(tmp_path: Path) -> Iterator[RoomEnvironment]:
     scenario.net.close()
 
 
-def configure(house: RoomEnvironment, name: str, **settings: Any) -> None:
-    core = house.net[name].context
-    core.config = replace(core.config, **settings)
+def configure(room_env: RoomEnvironment, name: str, **settings: Any) -> None:
+    context = room_env.net[name].context
+    context.config = replace(context.config, **settings)
 
 
 @asynccontextmanager
-async def running_notifier(house: RoomEnvironment, name: str) -> AsyncIterator[RunningNode]:
-    async with serve_member(house.net, name) as node:
+async def running_notifier(room_env: RoomEnvironment, name: str) -> AsyncIterator[RunningNode]:
+    async with serve_member(room_env.net, name) as node:
         task = asyncio.create_task(scheduler.run_notification_scheduler(node.node, poll_interval_s=0.01))
         try:
             yield node
@@ -49,9 +50,11 @@ async def running_notifier(house: RoomEnvironment, name: str) -> AsyncIterator[R
                 await task
 
 
-def due_notifications(house: RoomEnvironment, name: str, channel: DeliveryChannel = DeliveryChannel.EMAIL) -> list[Any]:
-    core = house.net[name].context
-    return core.database.read(orders.get_due_notifications, core, "https://x", channel)
+def due_notifications(
+    room_env: RoomEnvironment, name: str, channel: DeliveryChannel = DeliveryChannel.EMAIL
+) -> list[Any]:
+    context = room_env.net[name].context
+    return context.database.read(orders.get_due_notifications, context, "https://x", channel)
 
 
 async def test_member_is_notified_once_per_channel(
@@ -77,7 +80,7 @@ async def test_member_is_notified_once_per_channel(
 async def test_guest_notification_includes_the_room_link(room_coop: RoomEnvironment, smtp: FakeSmtpServer) -> None:
     configure(room_coop, "bakery", **mail_settings(smtp))
     room = room_coop.open_room("bakery", "solar")
-    link = room_coop.invite("bakery", room, guest="Gil", email="gil@example.org")["link"]
+    link = room_coop.invite("bakery", room, guest="Gil", email="gil@example.org")["access_token"]
     for text in ("Hello", "Are you there?"):
         room_coop.perform("solar", room, "comment", {"text": text})
     async with running_notifier(room_coop, "bakery") as node:
@@ -97,7 +100,7 @@ def test_notifications_resume_after_viewing_and_stop_on_removal(room_coop: RoomE
     room = room_coop.open_room("bakery", "solar")
     room_coop.invite("bakery", room, guest="Gil", email="gil@example.org")
     room_coop.perform("solar", room, "comment", {"text": "One"})
-    room_coop.net.run_operation("bakery", room_operations.mark_room_seen, room=room, seat=1)
+    room_coop.net.run_operation("bakery", rpc(MarkRoomSeen), room=room, seat=1)
     room_coop.perform("solar", room, "comment", {"text": "Two"})
     to_guest = [message.body["step"] for message in due_notifications(room_coop, "bakery") if message.recipient]
     assert to_guest == ["invited", "commented", "commented"]
@@ -116,7 +119,7 @@ def test_deleted_room_sends_no_notifications(room_coop: RoomEnvironment) -> None
     room = room_coop.open_room("bakery", "solar")
     assert len(due_notifications(room_coop, "solar", DeliveryChannel.WEBHOOK)) == 1
     room_coop.perform("bakery", room, "close", {"result": "reached", "reason": "done"})
-    room_coop.net.run_operation("solar", room_operations.delete_room, room=room)
+    room_coop.net.run_operation("solar", rpc(RemoveRoom), room=room)
     assert due_notifications(room_coop, "solar", DeliveryChannel.WEBHOOK) == []
 
 

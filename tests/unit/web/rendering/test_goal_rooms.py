@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -13,14 +14,14 @@ from coopnode.web.rendering import goal_rooms
 DAY_MS = goal_rooms.DAY_MS
 
 
-def make_metric(first: str | None, to: str, *values: str) -> Any:
+def make_metric(baseline: str | None, target: str, *values: str) -> Any:
     """Return a metric with a reading every ten days and a deadline on day 100."""
-    readings = [{"date_ms": 10 * day * DAY_MS, "at_ms": 0, "value": value} for day, value in enumerate(values, 1)]
-    return {"baseline": first, "target": to, "due_ms": 100 * DAY_MS, "readings": readings}
+    readings = [SimpleNamespace(date_ms=10 * day * DAY_MS, at_ms=0, value=value) for day, value in enumerate(values, 1)]
+    return SimpleNamespace(baseline=baseline, target=target, due_ms=100 * DAY_MS, readings=readings)
 
 
 @pytest.mark.parametrize(
-    ("first", "to", "values", "percent"),
+    ("baseline", "target", "values", "percent"),
     [
         ("100", "0", ("75", "50"), 50),
         ("0", "10", ("12",), 100),
@@ -29,8 +30,10 @@ def make_metric(first: str | None, to: str, *values: str) -> Any:
         (None, "10", (), None),
     ],
 )
-def test_metric_progress_percentage(first: str | None, to: str, values: tuple[str, ...], percent: int | None) -> None:
-    assert goal_rooms.build_progress_chart(make_metric(first, to, *values), 0)["percent"] == percent
+def test_metric_progress_percentage(
+    baseline: str | None, target: str, values: tuple[str, ...], percent: int | None
+) -> None:
+    assert goal_rooms.build_progress_chart(make_metric(baseline, target, *values), 0)["percent"] == percent
 
 
 def test_plan_and_readings_share_one_scale() -> None:
@@ -40,11 +43,12 @@ def test_plan_and_readings_share_one_scale() -> None:
 
 
 def test_scenarios_are_compared_and_charted() -> None:
-    tables = ({"price": "10 | 20 | 30", "left": "100 - price"}, {"Price": "40"})
-    lines = goal_rooms.compare_scenarios([{"rows": scenarios.evaluate_table(table)} for table in tables])
-    assert [line["name"] for line in lines] == ["price", "left"]
-    assert [cell and cell["likely"] for cell in lines[1]["cells"]] == ["80", None]
-    assert goal_rooms.format_range(lines[1]["cells"][0]) == "70 … 90"
+    tx = ({"price": "10 | 20 | 30", "left": "100 - price"}, {"Price": "40"})
+    lines = goal_rooms.compare_scenarios(map(scenarios.evaluate_table, tx))
+    assert [line.name for line in lines] == ["price", "left"]
+    assert [cell and cell.likely for cell in lines[1].cells] == ["80", None]
+    assert lines[1].cells[0] is not None
+    assert goal_rooms.format_range(lines[1].cells[0]) == "70 … 90"
     (chart,) = goal_rooms.build_scenario_charts(lines)
     assert chart["bars"] == [
         {"likely": "80", "bar": {"x": 0, "width": 889}, "range": {"x": 778, "width": 222}},
@@ -60,7 +64,7 @@ def test_negative_numbers_are_supported() -> None:
         "3",
     ]
     (row,) = scenarios.evaluate_table({"outside": "-10 | -2.5 | 8"})
-    assert (row["low"], row["likely"], row["high"]) == ("-10", "-2.5", "8")
+    assert (row.low, row.likely, row.high) == ("-10", "-2.5", "8")
 
 
 def test_figures_are_rounded_to_significant_digits() -> None:

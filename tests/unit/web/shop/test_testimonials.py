@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from coopnode.goal_rooms import testimonial_operations
+from coopnode.goal_rooms.rpc_schemas import WriteTestimonial
 from tests.support.members import InMemoryCoop
+from tests.support.rpc import rpc
 from tests.unit.goal_rooms.room_environment import GOAL, create_environment
 from tests.unit.goal_rooms.testimonial_builders import make_testimonial_record, sign_testimonial
 from tests.unit.web.admin.test_admin_pages import log_in_admin
@@ -14,7 +15,7 @@ from tests.unit.web.shop.test_catalog import HOSTILE_TEXT, parse_page
 async def test_published_testimonials_are_public(net: InMemoryCoop) -> None:
     net.create_coop("anna", "bert")
     for name in ("anna", "bert"):
-        net.run_operation(name, lambda tables, core: (None, core.publish_contact(tables, [])))
+        net.run_operation(name, lambda tx, context: (None, context.publish_contact(tx, [])))
     anna = net["anna"].member_id.hex()
     metrics = [
         ["Energy", "kWh", "5200.5", "2600", "2500"],
@@ -39,8 +40,8 @@ async def test_published_testimonials_are_public(net: InMemoryCoop) -> None:
             assert text in page.text
         assert ("Guest via bert" in page.text, "Forged" in page.text, "script" in page.text) == (True, False, True)
         member = await node.json(f"/api/v1/members/{anna}")
-        assert (len(member["references"]), member["help_minutes"]) == (3, 120)
-        proof = f"/api/v1/proof/reference/{anna}/{member['references'][0]['key']}"
+        assert (len(member["testimonials"]), member["help_minutes"]) == (3, 120)
+        proof = f"/api/v1/proof/reference/{anna}/{member['testimonials'][0]['key']}"
         assert any(attributes.get("href") == proof for _, attributes in page.tags)
         assert (await node.get(proof)).status == 200
         assert (await node.get(f"/api/v1/proof/reference/{anna}/{'0' * 16}")).status == 404
@@ -50,9 +51,7 @@ async def test_member_publishes_and_hides_testimonials(net: InMemoryCoop) -> Non
     scenario = create_environment(net.path / "house", "bakery", "solar")
     room = scenario.open_room("bakery", "solar", goal=GOAL)
     scenario.perform("bakery", room, "close", {"result": "reached", "reason": "it works"})
-    key = scenario.post.execute("bakery", testimonial_operations.write_testimonial, room=room, participant="solar")[
-        "reference"
-    ]["key"]
+    key = scenario.post.execute("bakery", rpc(WriteTestimonial), room=room, participant="solar")["testimonial"]["key"]
     solar = scenario.net["solar"]
     async with running_node(MemberNode(solar.context, solar.lock)) as node:
         member = await log_in_admin(node)

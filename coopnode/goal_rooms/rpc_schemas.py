@@ -1,0 +1,377 @@
+"""Requests and results of the RPC operations on goal rooms, RFQ responses and testimonials.
+
+`room` is a prefix of a room's ID or title. `seat` selects the local participant: 0 is the member, and guests have the
+seat that belongs to their link.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from msgspec import Struct
+
+from coopnode.catalog.rpc_schemas import PublishResult
+from coopnode.catalog.schemas import TestimonialSchema
+from coopnode.common.rpc import RpcRequest
+from coopnode.goal_rooms.schemas import RoomActionResponse, RoomResponse
+
+ActionValue = str | int | bool | Sequence[str | Mapping[str, str]]
+ActionFields = Mapping[str, ActionValue]
+"""The input of a room action, as entered by the user. `action_registry` lists the fields of each action."""
+
+
+# Rooms
+
+
+class RoomSummary(Struct, kw_only=True):
+    """One row of the room list."""
+
+    room: str
+    title: str
+    role: str
+    status: str
+    pending_actions: list[str]
+    participant_count: int
+    due_ms: int | None
+    changed_ms: int
+    unread: list[str]
+    """The kinds of notification since the room was last viewed."""
+
+
+class RoomList(Struct):
+    """The member's rooms, most recently changed first."""
+
+    rooms: list[RoomSummary]
+
+
+class ListRooms(RpcRequest[RoomList], tag="room.list"):
+    """List the member's rooms."""
+
+
+class GetRoom(RpcRequest[RoomResponse], tag="room.show"):
+    """Get a room as one participant sees it."""
+
+    room: str
+    seat: int = 0
+
+
+class RoomReference(Struct):
+    """The full ID of the affected room."""
+
+    room: str
+
+
+class MarkRoomSeen(RpcRequest[RoomReference], tag="room.mark_seen"):
+    """Mark a room as viewed, so that new changes trigger notifications again."""
+
+    room: str
+    seat: int = 0
+
+
+class CreateRoom(RpcRequest[RoomResponse], tag="room.create"):
+    """Create a room as its buyer."""
+
+    title: str
+    invite: Sequence[str] = ()
+    """Members to invite as sellers."""
+    goal: ActionFields | None = None
+    """The fields of the `propose` action."""
+    name: str = ""
+    """The buyer's display name. Defaults to the member's name."""
+    rfq: str = ""
+    """Key of the buyer's RFQ that the room is about."""
+    seat: int = 0
+
+
+class PerformRoomAction(RpcRequest[RoomActionResponse], tag="room.perform_action"):
+    """Perform a named action in a room."""
+
+    room: str
+    action: str
+    data: ActionFields
+    seat: int = 0
+
+
+class RoomInvitation(RoomResponse, frozen=True, kw_only=True):
+    """A room after an invitation."""
+
+    access_token: str
+    """The token of an invited guest's private link; empty for a member."""
+    seat: int
+
+
+class InviteToRoom(RpcRequest[RoomInvitation], tag="room.invite"):
+    """Invite either a member, or a guest by name."""
+
+    room: str
+    member: str = ""
+    guest: str = ""
+    role: str = "seller"
+    email: str = ""
+    hide_chat_history: bool = False
+    seat: int = 0
+
+
+class RemoveRoom(RpcRequest[RoomReference], tag="room.remove"):
+    """Delete this node's copy of a room that was closed or left."""
+
+    room: str
+
+
+class RoomShoppingList(Struct, kw_only=True):
+    """The supplies that open tasks need and that no one has ordered."""
+
+    room: str
+    title: str
+    text: str
+    lines: list[str]
+    path: str
+    """The page that finds offers for the list; empty if nothing is needed."""
+
+
+class GetRoomShoppingList(RpcRequest[RoomShoppingList], tag="room.shopping_list"):
+    """Get the shopping list of a room's plan."""
+
+    room: str
+    seat: int = 0
+
+
+class RoomHistoryEntry(Struct, kw_only=True):
+    """One change in a room's history."""
+
+    entry: str
+    author: str
+    at_ms: int
+    is_withheld: bool
+    change: dict[str, Any]
+    """As signed by its author. A rejected change can have any shape."""
+    item_label: str
+    old_values: dict[str, Any]
+    """The item fields that the change overwrote."""
+    rejection_reason: str
+
+
+class RoomExport(Struct, omit_defaults=True):
+    """A room with its whole chat and history."""
+
+    room: RoomResponse
+    history: list[RoomHistoryEntry]
+    markdown: str = ""
+    """The same content as a document, if that format was requested."""
+
+
+class ExportRoom(RpcRequest[RoomExport], tag="room.export"):
+    """Export a room in the format `markdown` or `json`."""
+
+    room: str
+    format: str = "markdown"
+    seat: int = 0
+
+
+class CalendarUrl(Struct):
+    """The secret address of the member's calendar."""
+
+    path: str
+    url: str
+
+
+class GetCalendarUrl(RpcRequest[CalendarUrl], tag="room.calendar"):
+    """Get the member's calendar URL, creating it if necessary."""
+
+    reset: bool = False
+    """Whether to replace the URL, which revokes the old one."""
+
+
+# Guests
+
+
+class HostedGuest(Struct, kw_only=True):
+    """A guest who takes part in a room through this node."""
+
+    room: str
+    title: str
+    seat: int
+    name: str
+    role: str
+    status: str
+    email: str
+    created_ms: int
+    changed_ms: int
+
+
+class HostedGuestList(Struct):
+    """The guests of the most recently changed rooms."""
+
+    guests: list[HostedGuest]
+
+
+class ListRoomGuests(RpcRequest[HostedGuestList], tag="room.guest.list"):
+    """List the guests that this node hosts, including in rooms that its member is not in."""
+
+
+class GuestLink(Struct, kw_only=True):
+    """The token of a guest's private link."""
+
+    access_token: str
+    room: str
+    seat: int
+    name: str
+
+
+class ResetGuestLink(RpcRequest[GuestLink], tag="room.guest.reset_link"):
+    """Replace a guest's private link and notify them by email."""
+
+    room: str
+    guest: str
+
+
+# RFQ responses
+
+
+class SentRfqResponse(Struct, kw_only=True):
+    """Confirmation of a response, with the requester and the title of their RFQ."""
+
+    id: str
+    member: str
+    member_name: str
+    title: str
+
+
+class RespondToRfq(RpcRequest[SentRfqResponse], tag="rfq.respond"):
+    """Respond to a member's RFQ, replacing any earlier response to it."""
+
+    member: str
+    rfq: str
+    """Key or title prefix."""
+    text: str
+    kind: str = "offer"
+    """`offer`, `help`, or `goal` to discuss the goal first."""
+    skus: Sequence[str] = ()
+
+
+class RfqResponseView(Struct, kw_only=True):
+    """A sent or received response to an RFQ."""
+
+    id: str
+    member: str
+    """The other member."""
+    member_name: str
+    rfq: str
+    title: str
+    """The RFQ's title; empty if it was withdrawn."""
+    is_rfq_open: bool
+    kind: str
+    text: str
+    skus: list[str]
+    at_ms: int
+    room: str | None
+    delivery_error: str
+    """Why a sent response has not been delivered yet, or empty."""
+
+
+class RfqResponseList(Struct):
+    """The member's RFQ responses, newest first."""
+
+    received: list[RfqResponseView]
+    sent: list[RfqResponseView]
+
+
+class ListRfqResponses(RpcRequest[RfqResponseList], tag="rfq.responses"):
+    """List the responses that the member has received and sent."""
+
+
+class AcceptRfqResponses(RpcRequest[RoomResponse], tag="rfq.accept"):
+    """Invite the authors of responses to one RFQ to its goal room, creating the room if necessary."""
+
+    responses: Sequence[str]
+    """Each identified by its ID or author."""
+    title: str = ""
+
+
+class CreatedRooms(Struct):
+    """The rooms created for a request."""
+
+    rooms: list[RoomResponse]
+
+
+class SendPrivateRfq(RpcRequest[CreatedRooms], tag="rfq.send"):
+    """Send a request to selected members by creating a goal room with them."""
+
+    members: Sequence[str]
+    title: str
+    goal: ActionFields | None = None
+    """The fields of the `propose` action."""
+    separate: bool = False
+    """Whether each member gets a separate room and does not learn who else was asked."""
+
+
+# Testimonials
+
+
+class WrittenTestimonial(Struct):
+    """A testimonial and the name of the participant who received it."""
+
+    room: str
+    participant: str
+    testimonial: TestimonialSchema
+
+
+class WriteTestimonial(RpcRequest[WrittenTestimonial], tag="room.testimonial"):
+    """Sign a testimonial about a participant for the last closed goal."""
+
+    room: str
+    participant: str
+    text: str = ""
+    hours: str = ""
+    """Overrides the hours logged in the room."""
+    seat: int = 0
+
+
+class ListedTestimonial(TestimonialSchema, frozen=True, kw_only=True):
+    """A testimonial with its publication status."""
+
+    is_published: bool = True
+    room: str | None = None
+    """Known only for the member's own testimonials, until the room is deleted."""
+    room_title: str = ""
+
+
+class MemberTestimonials(Struct):
+    """A member's testimonials, newest first."""
+
+    name: str
+    testimonials: list[ListedTestimonial]
+    help_minutes: int
+    """The total of the published ones."""
+
+
+class ListTestimonials(RpcRequest[MemberTestimonials], tag="testimonial.list"):
+    """List this member's testimonials, or the published ones of `member`."""
+
+    member: str = ""
+
+
+class PublishedTestimonial(PublishResult):
+    """The testimonial that was published."""
+
+    testimonial: TestimonialSchema
+
+
+class PublishTestimonial(RpcRequest[PublishedTestimonial], tag="testimonial.publish"):
+    """Publish a testimonial by `key` prefix, or the latest one received in `room`."""
+
+    key: str = ""
+    room: str = ""
+
+
+class HiddenTestimonial(PublishResult):
+    """The key of the testimonial that was hidden."""
+
+    key: str
+
+
+class HideTestimonial(RpcRequest[HiddenTestimonial], tag="testimonial.hide"):
+    """Unpublish a testimonial by `key` prefix. It remains in its room."""
+
+    key: str
