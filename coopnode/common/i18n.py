@@ -31,8 +31,8 @@ DOMAIN = "coopnode"
 
 _CLDR_LOCALES = {ENGLISH: "en_GB"}
 """Plain "en" means American formats, which put the month before the day."""
-_MAX_DIGITS = 100
-"""The precision of formatting. Python's default of 28 digits is too small for some numbers that peers can send."""
+_MAX_DIGITS = 400
+"""The precision of formatting. Peers can send any float, which has up to 309 digits; Python defaults to 28."""
 _current_locale: ContextVar[str] = ContextVar("locale", default=ENGLISH)
 
 
