@@ -17,7 +17,7 @@ from unittest.mock import patch
 from xml.etree.ElementTree import Element, SubElement
 
 from coopnode.common.errors import ParseError
-from coopnode.inventory.feeds import connectors as feed_registry
+from coopnode.inventory.feeds import connectors
 from coopnode.inventory.feeds.http_client import FeedHttpClient
 from coopnode.inventory.feeds.models import build_feed_config
 from coopnode.inventory.feeds.requests import FeedRequest, FeedResponse, with_retries
@@ -247,7 +247,7 @@ def _shop_target(kind: str, secret: str, make_fake_shop: Callable[[], Any]) -> F
 
     def run_import(respond: Callable[[FeedRequest], FeedResponse]) -> str:
         listings = run_conversation(
-            with_retries(feed_registry.create_connector(feed, secret).fetch_listings("EUR")), respond
+            with_retries(connectors.create_connector(feed, secret).fetch_listings("EUR")), respond
         )
         return _summarize(
             import_reader._validate_rows((replace(listing, row=1) for listing in listings), 1)
