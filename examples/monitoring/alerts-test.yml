@@ -1,9 +1,9 @@
-# What the rules say of some days: `promtool test rules alerts-test.yml`.
+# Unit tests for the alert rules: `promtool test rules alerts-test.yml`.
 rule_files:
   - alerts.yml
 
 tests:
-  - name: A node that works wakes nobody.
+  - name: A healthy node raises no alerts.
     interval: 1m
     input_series:
       - { series: 'up{job="coopnode"}', values: "1x60" }
@@ -16,11 +16,11 @@ tests:
     alert_rule_test:
       - { eval_time: 1h, alertname: NodeDown }
       - { eval_time: 1h, alertname: NodeNotReady }
-      - { eval_time: 1h, alertname: NodeAlone }
+      - { eval_time: 1h, alertname: NoPeersConnected }
       - { eval_time: 1h, alertname: DiskNearlyFull }
-      - { eval_time: 1h, alertname: ErrorsForBuyers }
+      - { eval_time: 1h, alertname: HighErrorRate }
 
-  - name: One that stands still, alone and with a full disk wakes its owner.
+  - name: An unready node with no peers, a filling disk and server errors raises alerts.
     interval: 1m
     input_series:
       - { series: coopnode_ready, values: "0x60" }
@@ -34,6 +34,6 @@ tests:
         eval_time: 50m
         exp_samples:
           - { labels: '{alertname="DiskNearlyFull"}', value: 1 }
-          - { labels: '{alertname="ErrorsForBuyers"}', value: 1 }
-          - { labels: '{alertname="NodeAlone"}', value: 1 }
+          - { labels: '{alertname="HighErrorRate"}', value: 1 }
+          - { labels: '{alertname="NoPeersConnected"}', value: 1 }
           - { labels: '{alertname="NodeNotReady"}', value: 1 }

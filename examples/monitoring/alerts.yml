@@ -1,4 +1,4 @@
-# What is worth being woken for, and what can wait until morning (severity: page, ticket).
+# Prometheus alert rules. Severity "page" needs immediate attention; "ticket" can wait until the next working day.
 groups:
   - name: coopnode
     rules:
@@ -7,19 +7,19 @@ groups:
         for: 5m
         labels: { severity: page }
         annotations:
-          summary: The node does not answer.
-          advice: Look at its log, and start it again. Buyers see nothing of it meanwhile; letters wait for it.
+          summary: The node is down.
+          description: Check its log and restart it. The shop is offline until then; peers keep messages for it.
 
       - alert: NodeNotReady
         expr: coopnode_ready == 0
         for: 5m
         labels: { severity: page }
         annotations:
-          summary: The node runs, but cannot do its work.
-          advice: "`coopnode status` and /readyz say why, `coopnode doctor` what to do."
+          summary: The node is running but not ready.
+          description: "`coopnode status` and /readyz give the reason; `coopnode doctor` suggests a fix."
 
       - alert: DiskNearlyFull
-        # A forecast from a few minutes is worth little, so it counts only where little is left.
+        # Short-term forecasts are noisy, so the forecast applies only below 20 GB.
         expr: >
           coopnode_disk_free_bytes < 1e9
           or (coopnode_disk_free_bytes < 20e9 and predict_linear(coopnode_disk_free_bytes[6h], 86400) < 0)
@@ -27,25 +27,25 @@ groups:
         labels: { severity: page }
         annotations:
           summary: The disk has less than 1 GB left, or will be full within a day.
-          advice: Free some space. A node with a full disk takes no orders; it goes on by itself when there is room.
+          description: Free some space. A node with a full disk accepts no orders, and resumes automatically.
 
-      - alert: NodeAlone
+      - alert: NoPeersConnected
         expr: coopnode_connected_peers == 0 and coopnode_members > 1
         for: 30m
         labels: { severity: ticket }
         annotations:
-          summary: No other member's node has been linked for half an hour.
-          advice: "Look at the machine's way to the internet. `coopnode peers` shows which addresses are known."
+          summary: No peer has been connected for 30 minutes.
+          description: "Check the network connection. `coopnode peers` lists the known addresses."
 
-      - alert: ErrorsForBuyers
+      - alert: HighErrorRate
         expr: >
           sum by (instance) (rate(coopnode_http_requests_total{status=~"5.."}[10m]))
           / sum by (instance) (rate(coopnode_http_requests_total[10m])) > 0.05
         for: 10m
         labels: { severity: page }
         annotations:
-          summary: More than one in twenty answers is an error.
-          advice: The log says why.
+          summary: More than 5% of HTTP responses are server errors.
+          description: Check the node's log.
 
       - alert: SlowSearches
         expr: >
@@ -54,37 +54,37 @@ groups:
         for: 15m
         labels: { severity: ticket }
         annotations:
-          summary: One search in twenty takes longer than a second.
-          advice: Raise the setting `workers` if the machine has cores left.
+          summary: The 95th percentile of search latency exceeds one second.
+          description: Increase the `workers` setting if the machine has idle cores.
 
-      - alert: SearchesBehind
+      - alert: SearchIndexLagging
         expr: coopnode_search_index_lag_seconds > 300
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: Searches do not find what has changed since some minutes.
-          advice: "After a large import this passes. Else look at the log, and run `coopnode doctor`."
+          summary: The search index is more than five minutes behind.
+          description: "This is normal after a large import. Otherwise, check the log and run `coopnode doctor`."
 
-      - alert: LettersDoNotArrive
+      - alert: MessagesUndelivered
         expr: coopnode_outbox_oldest_message_age_seconds > 2 * 86400
         for: 1h
         labels: { severity: ticket }
         annotations:
-          summary: A letter has not been acknowledged for two days.
-          advice: "`coopnode outbox` shows for whom it is. Call that member: its node may be off."
+          summary: A direct message has not been acknowledged for two days.
+          description: "`coopnode outbox` shows the recipient. Contact them; their node may be offline."
 
-      - alert: OrdersWait
+      - alert: OrdersAwaitingAction
         expr: min_over_time(coopnode_orders_awaiting_action[1d]) > 0
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: All day long at least one order has been waiting for you.
-          advice: Open the page of your orders.
+          summary: Orders have been waiting for your action for a whole day.
+          description: Open /admin/orders.
 
       - alert: BallotMissing
         expr: coopnode_polls_awaiting_ballot > 0
         for: 1d
         labels: { severity: ticket }
         annotations:
-          summary: A vote has been open for a day without your ballot.
-          advice: "`coopnode vote list` shows it."
+          summary: A poll has been open for a day without your ballot.
+          description: "`coopnode vote list` shows it."

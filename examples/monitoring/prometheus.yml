@@ -1,4 +1,4 @@
-# Asks a node on this machine for its numbers, and looks at them with the rules beside this file.
+# Scrapes a node on this machine and evaluates the alert rules in alerts.yml.
 scrape_configs:
   - job_name: coopnode
     scrape_interval: 15s
