@@ -108,7 +108,7 @@ def _benchmark_search(server: PostgresServer, count: int, path: Path, workers: i
     if not path.exists():
         populate_hub(path, count)
     data_dir = DataDirectory(path)
-    if config.load_config(data_dir.config).store:
+    if config.load_config(data_dir.config).database_url:
         migrate_database(data_dir, "", replace=True)
     sqlite_values = {figure.name: figure.value for figure in _mixed_query_figures(count, path, workers)}
     size, started = data_dir.database.stat().st_size, time.perf_counter()

@@ -62,7 +62,7 @@ def benchmark_large_hub(
                 create_nodes(base, count)
             path = Path(shutil.copytree(base / "hub", Path(scratch) / "hub"))
             url = "" if server is None else server.url(path)
-            config.update_setting(path / "config.toml", "store", url)
+            config.update_setting(path / "config.toml", "database_url", url)
             yield from _benchmark_replication(base / "sender", path, count, server)
             yield from _measure_disk_usage(path, url, count)
             yield from _benchmark_search(path, count, server)

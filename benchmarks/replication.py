@@ -36,7 +36,7 @@ def measure_replication(
 def _run_nodes(base: Path, count: int, seed: int, throttled: bool, database_url: str) -> dict[str, Any]:
     for name in ("author", "follower"):
         subprocess.run(_worker_command("make", base / name, name), check=True)
-    config.update_setting(base / "follower" / "config.toml", "store", database_url)
+    config.update_setting(base / "follower" / "config.toml", "database_url", database_url)
     with subprocess.Popen(
         _worker_command("author", base / "author", str(count), str(seed)), stdin=subprocess.PIPE, stdout=subprocess.PIPE
     ) as author:

@@ -93,7 +93,7 @@ def postgresql(request: pytest.FixtureRequest) -> Iterator[None]:
             from tests.support.postgres_backend import RedirectedDatabase
 
             patch.setattr(database, "Database", RedirectedDatabase)
-            patch.setattr(ShopProcess, "store_of", postgres.get_server().url)
+            patch.setattr(ShopProcess, "get_database_url", postgres.get_server().url)
         yield
     if postgres.get_server.cache_info().currsize:
         postgres.get_server().remove()

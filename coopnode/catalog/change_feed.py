@@ -31,7 +31,7 @@ class CatalogChangeKind(StrEnum):
     """A listing or its stock changed."""
     CATALOG = "catalog"
     """Too much of a member's catalog changed to report listings individually."""
-    BLOCK = "page"
+    BLOCK = "block"
     """A new block was finalized."""
 
 

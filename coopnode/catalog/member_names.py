@@ -85,5 +85,5 @@ def resolve_member(text: str, members: Iterable[tuple[bytes, str]], list_command
     )
     more = "" if len(matches) <= MAX_LISTED_MATCHES else f" and {len(matches) - MAX_LISTED_MATCHES} more"
     raise InvalidInputError(
-        "'{text}' matches {listing}{more}. Enter more of the name, or the ID.", text=text, listing=listing, more=more
+        "'{text}' matches {names}{more}. Enter more of the name, or the ID.", text=text, names=listing, more=more
     )

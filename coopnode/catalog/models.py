@@ -35,11 +35,11 @@ class SearchSort(StrEnum):
 class ProductGrouping(StrEnum):
     """Which offers are grouped into one product."""
 
-    SIMILAR = "alike"
+    SIMILAR = "similar"
     """Same GTIN, else same brand and MPN, else an equivalent title."""
     CODES = "codes"
     """Same GTIN, else same brand and MPN."""
-    NONE = "nothing"
+    NONE = "none"
     """No grouping."""
 
 

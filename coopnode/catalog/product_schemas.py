@@ -20,7 +20,7 @@ from coopnode.catalog.schemas import (
 from coopnode.common.schemas import LAT_LON_PATTERN, MAX_LIMIT, ApiRequest, ApiResponse, Count, Flag, describe_field
 
 MAX_PRICE = 10**15
-ProductNumber = Annotated[str, Meta(pattern="^[0-9]{1,20}$", description="Product identifier; the same on every node.")]
+ProductId = Annotated[str, Meta(pattern="^[0-9]{1,20}$", description="Product identifier; the same on every node.")]
 MinorUnits = Annotated[int, Meta(ge=0, le=MAX_PRICE, description="In minor currency units, such as cents.")]
 MilliMinorUnits = Annotated[int, Meta(ge=0, le=MAX_PRICE, description="In thousandths of a minor currency unit.")]
 FilterText = Annotated[str, Meta(max_length=100)]
@@ -29,7 +29,7 @@ FilterText = Annotated[str, Meta(max_length=100)]
 class OfferFilterRequest(ApiRequest, frozen=True, kw_only=True):
     """Seller filters and sort order."""
 
-    here: LocalOnlyFlag = 0
+    local_only: LocalOnlyFlag = 0
     near: Annotated[
         str,
         Meta(
@@ -69,12 +69,12 @@ class ProductSearchRequest(OfferFilterRequest, frozen=True, kw_only=True):
     ] = ""
     unit_price_from: MilliMinorUnits | None = None
     unit_price_to: MilliMinorUnits | None = None
-    same: Annotated[
-        Literal["alike", "codes", "nothing"],
+    grouping: Annotated[
+        Literal["similar", "codes", "none"],
         describe_field(
-            "Product grouping. alike: equal codes or equivalent titles. codes: equal codes only. nothing: no grouping."
+            "Product grouping. similar: equal codes or equivalent titles. codes: equal codes only. none: no grouping."
         ),
-    ] = "alike"
+    ] = "similar"
     facets: Annotated[Flag, describe_field("0: skip facet counts.")] = 1
     explain: Annotated[Flag, describe_field("1: explain each product's rank.")] = 0
     limit: Annotated[int, Meta(ge=1, le=MAX_LIMIT, description="Maximum number of products.")] = 20
@@ -91,8 +91,8 @@ class ProductSearchRequest(OfferFilterRequest, frozen=True, kw_only=True):
 class ScoreComponentSchema(ApiResponse, frozen=True, kw_only=True):
     """One component of a product's ranking score."""
 
-    name: Annotated[str, describe_field("The policy parameter that sets its weight, or `code` or `words`.")]
-    points: Annotated[int, describe_field("Score in hundredths; comparable only within one response.")]
+    name: Annotated[str, describe_field("The policy parameter that sets its weight, or `code` or `exact_match`.")]
+    score: Annotated[int, describe_field("Score in hundredths; comparable only within one response.")]
     text: str
 
 
@@ -106,14 +106,14 @@ class OfferSchema(ApiResponse, frozen=True, kw_only=True):
 class ProductSchema(OfferSchema, frozen=True, kw_only=True):
     """A product, represented by its top offer."""
 
-    number: ProductNumber
-    same_by: Annotated[
-        Literal["gtin", "maker", "title"] | None,
+    id: ProductId
+    matched_by: Annotated[
+        Literal["gtin", "mpn", "title"] | None,
         describe_field("How other offers were matched to this product; null if there is no basis for matching."),
     ]
-    offers: Annotated[int, describe_field("Number of offers on this node, including this one.")]
-    lowest: Annotated[PriceSchema | None, describe_field("The lowest price among the offers.")]
-    reasons: tuple[ScoreComponentSchema, ...]
+    offer_count: Annotated[int, describe_field("Number of offers on this node, including this one.")]
+    lowest_price: Annotated[PriceSchema | None, describe_field("The lowest price among the offers.")]
+    score_components: tuple[ScoreComponentSchema, ...]
 
 
 class FacetCountSchema(ApiResponse, frozen=True, kw_only=True):
@@ -139,18 +139,20 @@ class ProductSearchResponse(ApiResponse, frozen=True, kw_only=True):
     products: tuple[ProductSchema, ...]
     facets: tuple[FacetSchema, ...]
     cursor: Annotated[str, describe_field("Cursor for the next page; empty on the last page.")]
-    loosened: Annotated[bool, describe_field("No product matched all keywords, so partial matches are returned.")]
+    is_partial_match: Annotated[
+        bool, describe_field("No product matched all keywords, so partial matches are returned.")
+    ]
     currency: Annotated[str, describe_field("Currency in which prices were compared; empty if there are no prices.")]
     coverage: CoverageSchema
-    passed_on: Annotated[UpstreamSchema | None, describe_field("Null if served from local data.")]
+    upstream: Annotated[UpstreamSchema | None, describe_field("Null if served from local data.")]
     note: Annotated[str, describe_field("Human-readable note on the data source.")]
 
 
 class ProductOffersResponse(ApiResponse, frozen=True, kw_only=True):
     """All offers for one product."""
 
-    number: ProductNumber
+    id: ProductId
     offers: tuple[OfferSchema, ...]
     coverage: CoverageSchema
-    passed_on: Annotated[UpstreamSchema | None, describe_field("Null if served from local data.")]
+    upstream: Annotated[UpstreamSchema | None, describe_field("Null if served from local data.")]
     note: Annotated[str, describe_field("Human-readable note on the data source.")]

@@ -265,9 +265,9 @@ class CatalogReader:
         return {
             "members": len(member_ids),
             "complete": len(self._cache.signed_at_ms),
-            "older_than_a_day": bisect_left(self._cache.signed_at_ms, self._now_ms - DAY_MS),
+            "stale": bisect_left(self._cache.signed_at_ms, self._now_ms - DAY_MS),
             "replica": self._context.scope.replica.value,
-            "not_kept": self._cache.remote_count,
+            "not_replicated": self._cache.remote_count,
         }
 
     def is_remote(self, member_id: bytes) -> bool:
@@ -298,7 +298,7 @@ class CatalogReader:
             "listings": summaries[LISTING].count if LISTING in summaries else 0,
             "records": sum(summary.count for summary in summaries.values()),
             "signed_records": None if latest_head is None else latest_head.record_count,
-            "elsewhere": sorted(remote_collections),
+            "remote_collections": sorted(remote_collections),
             "state_root": None if head is None else head.state_root.hex(),
             "as_of_ms": as_of_ms,
             "complete": complete,

@@ -36,7 +36,7 @@ class ListingSearchRequest(ApiRequest, frozen=True, kw_only=True):
     q: QueryText = ""
     limit: Annotated[int, Meta(ge=1, le=MAX_LIMIT, description="Maximum number of listings.")] = 20
     offset: Annotated[int, Meta(ge=0, le=MAX_OFFSET, description="Number of listings to skip.")] = 0
-    here: LocalOnlyFlag = 0
+    local_only: LocalOnlyFlag = 0
 
 
 class ListingLookupRequest(ApiRequest, frozen=True, kw_only=True):
@@ -45,7 +45,7 @@ class ListingLookupRequest(ApiRequest, frozen=True, kw_only=True):
     sku: Annotated[
         str, describe_field("For a SKU that cannot appear in a path, such as `..`. Leave the last path segment empty.")
     ] = ""
-    here: LocalOnlyFlag = 0
+    local_only: LocalOnlyFlag = 0
 
 
 class ListingDetailRequest(ListingLookupRequest, frozen=True, kw_only=True):
@@ -59,7 +59,7 @@ class ListingProofRequest(ApiRequest, frozen=True, kw_only=True):
 
     member: MemberId
     sku: Annotated[str, describe_field("The seller's SKU.")]
-    here: LocalOnlyFlag = 0
+    local_only: LocalOnlyFlag = 0
 
 
 class PriceSchema(ApiResponse, frozen=True, kw_only=True):
@@ -91,8 +91,8 @@ class UpstreamSchema(ApiResponse, frozen=True, kw_only=True):
 
     member: MemberId
     name: str
-    dropped: Annotated[int, describe_field("Number of records omitted because they failed verification.")]
-    behind: Annotated[int, describe_field("Number of records older than their seller's latest signed head.")]
+    rejected: Annotated[int, describe_field("Number of records omitted because they failed verification.")]
+    stale: Annotated[int, describe_field("Number of records older than their seller's latest signed head.")]
 
 
 class ListingSchema(ApiResponse, frozen=True, kw_only=True):
@@ -130,13 +130,13 @@ class ListingSchema(ApiResponse, frozen=True, kw_only=True):
     image_urls: tuple[str, ...] = ()
     images: Annotated[tuple[HexHash, ...], describe_field("SHA-256 hashes of the images.")] = ()
     proof: Annotated[str, describe_field("With proof=1: the response of /api/v1/proof/listing, base64-encoded.")] = ""
-    proved: Annotated[bool, describe_field("For upstream results: verified against a head signed by the seller.")] = (
-        False
-    )
-    behind: Annotated[bool, describe_field("For upstream results: the seller has since published a newer version.")] = (
-        False
-    )
-    passed_on: UpstreamSchema | None = None
+    is_verified: Annotated[
+        bool, describe_field("For upstream results: verified against a head signed by the seller.")
+    ] = False
+    is_stale: Annotated[
+        bool, describe_field("For upstream results: the seller has since published a newer version.")
+    ] = False
+    upstream: UpstreamSchema | None = None
     note: Annotated[str, describe_field("Human-readable note on the data source.")] = ""
 
 
@@ -145,9 +145,9 @@ class CoverageSchema(ApiResponse, frozen=True, kw_only=True):
 
     members: Count
     complete: Annotated[int, describe_field("Members whose latest signed catalog is fully synced.")]
-    older_than_a_day: Annotated[int, describe_field("How many of those catalogs were signed more than a day ago.")]
+    stale: Annotated[int, describe_field("How many of those catalogs were signed more than a day ago.")]
     replica: Annotated[ReplicaModeName, describe_field("How much of other members' catalogs this node replicates.")]
-    not_kept: Annotated[int, describe_field("Members whose listings or stock this node does not replicate.")]
+    not_replicated: Annotated[int, describe_field("Members whose listings or stock this node does not replicate.")]
 
 
 class ListingSearchResponse(PaginatedResponse, frozen=True, kw_only=True):
@@ -155,7 +155,7 @@ class ListingSearchResponse(PaginatedResponse, frozen=True, kw_only=True):
 
     listings: tuple[ListingSchema, ...]
     coverage: CoverageSchema
-    passed_on: Annotated[UpstreamSchema | None, describe_field("Null if served from local data.")] = None
+    upstream: Annotated[UpstreamSchema | None, describe_field("Null if served from local data.")] = None
     note: Annotated[str, describe_field("Human-readable note on the data source.")] = ""
 
 
@@ -192,7 +192,7 @@ class MemberSchema(ApiResponse, frozen=True, kw_only=True):
         int | None, describe_field("Record count in the latest signed head; null if no head is known.")
     ]
     complete: Annotated[bool, describe_field("Whether the latest catalog version is fully synced.")]
-    elsewhere: Annotated[tuple[str, ...], describe_field("Collections that this node does not replicate.")]
+    remote_collections: Annotated[tuple[str, ...], describe_field("Collections that this node does not replicate.")]
     as_of_ms: Annotated[int | None, describe_field("When the stored catalog version was signed.")]
     age_s: int | None
     state_root: HexHash | None
@@ -330,15 +330,15 @@ class ChangeStreamRequest(ApiRequest, frozen=True, kw_only=True):
 class ChangeEventSchema(ApiResponse, frozen=True, kw_only=True):
     """Identifies a resource that changed. Fetch the resource for its new content."""
 
-    what: Annotated[
-        Literal["listing", "catalog", "page", "vote", "missed"],
+    kind: Annotated[
+        Literal["listing", "catalog", "block", "poll", "missed"],
         describe_field(
-            "listing: a listing or its stock. catalog: a bulk change to a member's catalog. page: a new "
-            "finalized block. vote: a poll opened. missed: the cursor is older than the retained history."
+            "listing: a listing or its stock. catalog: a bulk change to a member's catalog. block: a new "
+            "finalized block. poll: a poll opened. missed: the cursor is older than the retained history."
         ),
     ]
     member: str = ""
     sku: str = ""
-    page: int | None = None
+    block: int | None = None
     proposal: str = ""
     title: str = ""

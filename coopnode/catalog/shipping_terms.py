@@ -56,6 +56,8 @@ class ShippingTerms:
         return {
             "name": self.name,
             "fee_minor": self.fee_minor,
+            "free_from_minor": self.free_from_minor,
+            "minimum_minor": self.minimum_minor,
             "fee": format_amount(self.fee_minor),
             "free_from": format_amount(self.free_from_minor),
             "minimum": format_amount(self.minimum_minor or None),

@@ -24,7 +24,7 @@ from coopnode.common.errors import NodeError
 
 _DISK_FULL_ERRNOS = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG)
 _KNOWN_ERRORS = (
-    ("coopnode.storage.database", "StorageError", "store", "{}"),
+    ("coopnode.storage.database", "StorageError", "storage", "{}"),
     ("coopnode.inventory.importers.tables", "UnreadableFileError", "bad_input", "{}"),
     ("coopnode.catalog.search.index", "CorruptIndexError", "corrupt_index", "{}"),
     ("coopnode.protocol.errors", "ProtocolError", "rejected", "Rejected: {}."),

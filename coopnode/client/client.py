@@ -68,9 +68,9 @@ class ApiClient(HttpTransport):
         """Yield matching products, best match first."""
         return (product for page in self.iter_pages(endpoints.PRODUCTS, params) for product in page.products)
 
-    def get_offers(self, number: str, params: OfferFilterRequest | None = None) -> ProductOffersResponse:
-        """Return all offers for a product, by product number."""
-        return self.get(endpoints.PRODUCT, params, number=number)
+    def get_offers(self, product_id: str, params: OfferFilterRequest | None = None) -> ProductOffersResponse:
+        """Return all offers for a product, by product ID."""
+        return self.get(endpoints.PRODUCT, params, product_id=product_id)
 
     def search_listings(self, params: ListingSearchRequest) -> Iterator[ListingSchema]:
         """Yield matching listings, best match first."""

@@ -30,16 +30,24 @@ MAX_PRIVILEGED_PORT = 1023
 ENV_PREFIX = "COOPNODE_"
 MAX_REQUESTS_PER_MINUTE = 1_000_000
 MAX_WORKERS = 64
-MAX_GUESTS_PER_HOUR = 100_000
-MAX_GUEST_DAYS = 3_650
+MAX_GUEST_CHECKOUTS_PER_HOUR = 100_000
+MAX_GUEST_RETENTION_DAYS = 3_650
 _FILE_HEADER = "# coopnode settings. See the configuration reference in the documentation.\n\n"
-_SELLERS_URL_PATTERN = re.compile(r"https?://\*\.[a-z0-9.-]+(?::[0-9]{1,5})?")
+_TENANT_URL_PATTERN = re.compile(r"https?://\*\.[a-z0-9.-]+(?::[0-9]{1,5})?")
 _SMART_QUOTES = ("\u201c", "\u201d", "\u201e", "\u2018", "\u2019", "\u00ab")
 """Typographic quotes that word processors substitute for straight ones."""
 LIST_SEPARATOR = ";"
 """Separates list items in environment variables. Names and regions may contain commas."""
 
-SECRET_SETTINGS = frozenset({"smtp_password", "store"})
+_INTEGER_RANGES = {
+    "port": (0, 65535),
+    "workers": (0, MAX_WORKERS),
+    "requests_per_minute": (0, MAX_REQUESTS_PER_MINUTE),
+    "guest_checkouts_per_hour": (0, MAX_GUEST_CHECKOUTS_PER_HOUR),
+    "guest_retention_days": (1, MAX_GUEST_RETENTION_DAYS),
+}
+"""The minimum and maximum of each bounded setting."""
+SECRET_SETTINGS = frozenset({"smtp_password", "database_url"})
 """Settings whose values never appear in messages."""
 
 
@@ -81,9 +89,9 @@ class NodeConfig:
     """SMTP password. Never logged or displayed."""
     language: str = "en"
     """Language of notifications to the operator."""
-    route_server: str = ""
+    routing_server_url: str = ""
     """URL of an OSRM-compatible routing server for trip planning."""
-    store: str = field(default="", repr=False)
+    database_url: str = field(default="", repr=False)
     """PostgreSQL URL ("postgresql://..."). If empty, SQLite in the data directory is used."""
     workers: int = 0
     """Number of additional worker processes that serve buyers."""
@@ -93,26 +101,26 @@ class NodeConfig:
     """Disk quota for other members' images; 0 disables the cache."""
     max_own_images_mb: int = 0
     """Disk quota for this member's images; 0 for no limit."""
-    requests_a_minute: int = 3_000
+    requests_per_minute: int = 3_000
     """Rate limit per client; 0 for no limit."""
     trusted_proxies: tuple[str, ...] = ()
     """Addresses or networks of remote proxies whose forwarding headers are trusted."""
-    accept_orders: bool = True
+    auto_accept_orders: bool = True
     """Accept orders automatically when all items are in stock."""
-    guests_an_hour: int = 60
+    guest_checkouts_per_hour: int = 60
     """Maximum guest checkouts per hour; 0 disables guest checkout."""
-    guest_days: int = 30
+    guest_retention_days: int = 30
     """Days after completion until a guest's order is deleted."""
     max_listings: int = 0
     """Maximum number of this member's listings; 0 for the co-op's limit."""
     max_disk_mb: int = 0
     """Disk usage at which the node stops accepting data; 0 for no limit."""
 
-    sellers_url: str = ""
+    tenant_url_pattern: str = ""
     """Wildcard URL for hosted sellers, such as "https://*.shops.example". If empty, they are served under /at/."""
     hosted_by: str = ""
     """URL of the node that hosts this one, if it cannot be derived from `public_url`."""
-    metrics_to: tuple[str, ...] = ()
+    metrics_allowed_networks: tuple[str, ...] = ()
     """Addresses or networks, besides localhost, that may read the metrics."""
     log_format: str = "text"
     """Log format: "text" or "json"."""
@@ -158,17 +166,17 @@ def _merge_sources(path: Path) -> NodeConfig:
         if name not in types:
             suggestions = get_close_matches(name.lower(), types, 1)
             hint = f"Did you mean '{suggestions[0]}'?" if suggestions else f"The settings are: {', '.join(types)}."
-            raise NodeError("{path} is not a setting. {hint}", path=_describe_source(path, name), hint=hint)
+            raise NodeError("{setting} is not a setting. {hint}", setting=_describe_source(path, name), hint=hint)
         if _has_oversized_int(value):
-            raise NodeError("{path} is far too large.", path=_describe_source(path, name))
+            raise NodeError("{setting} is far too large.", setting=_describe_source(path, name))
         if types[name] is tuple and type(value) is list and all(type(item) is str for item in value):
             values[name] = tuple(value)
         elif type(value) is not types[name]:
             actual = "" if name in SECRET_SETTINGS else f", not {value!r}"
             raise NodeError(
-                "{path} must be {type_descriptions}{actual}.",
-                path=_describe_source(path, name),
-                type_descriptions=_TYPE_DESCRIPTIONS[types[name]],
+                "{setting} must be {expected}{actual}.",
+                setting=_describe_source(path, name),
+                expected=_TYPE_DESCRIPTIONS[types[name]],
                 actual=actual,
             )
     config = replace(NodeConfig(), **values)
@@ -190,93 +198,73 @@ def _validate_config(path: Path, config: NodeConfig) -> None:
         raise NodeError("Invalid settings in {path}: {detail}.", path=path, detail=rejection.detail) from rejection
     if not config.host.strip():
         raise NodeError(
-            "{path} must not be empty: use 127.0.0.1 for local access only, or 0.0.0.0 for all interfaces.",
-            path=_describe_source(path, "host"),
+            "{setting} must not be empty: use 127.0.0.1 for local access only, or 0.0.0.0 for all interfaces.",
+            setting=_describe_source(path, "host"),
         )
-    if not 0 <= config.port <= 65535:
-        raise NodeError(
-            "{path} must be from 0 to 65535, not {port}.", path=_describe_source(path, "port"), port=config.port
-        )
+    for name, (minimum, maximum) in _INTEGER_RANGES.items():
+        value = getattr(config, name)
+        if not minimum <= value <= maximum:
+            raise NodeError(
+                "{setting} must be from {minimum} to {maximum}, not {value}.",
+                setting=_describe_source(path, name),
+                minimum=minimum,
+                maximum=maximum,
+                value=value,
+            )
     _validate_replica(path, config)
-    if not 0 <= config.workers <= MAX_WORKERS:
-        raise NodeError(
-            "{path} must be from 0 to {limit}, not {workers}.",
-            path=_describe_source(path, "workers"),
-            limit=MAX_WORKERS,
-            workers=config.workers,
-        )
-    if not 0 <= config.requests_a_minute <= MAX_REQUESTS_PER_MINUTE:
-        raise NodeError(
-            "{path} must be from 1 to {limit}, or 0 for no limit, not {requests_a_minute}.",
-            path=_describe_source(path, "requests_a_minute"),
-            limit=MAX_REQUESTS_PER_MINUTE,
-            requests_a_minute=config.requests_a_minute,
-        )
     try:
         parse_networks(config.trusted_proxies)
     except ValueError as error:
         raise NodeError(
-            "{path} is invalid: {reason}.", path=_describe_source(path, "trusted_proxies"), reason=error
+            "{setting} is invalid: {reason}.", setting=_describe_source(path, "trusted_proxies"), reason=error
         ) from error
-    if not 0 <= config.guests_an_hour <= MAX_GUESTS_PER_HOUR:
-        raise NodeError(
-            "{path} must be from 0 to {limit}, not {guests_an_hour}.",
-            path=_describe_source(path, "guests_an_hour"),
-            limit=MAX_GUESTS_PER_HOUR,
-            guests_an_hour=config.guests_an_hour,
-        )
-    if not 1 <= config.guest_days <= MAX_GUEST_DAYS:
-        raise NodeError(
-            "{path} must be from 1 to {limit}, not {guest_days}.",
-            path=_describe_source(path, "guest_days"),
-            limit=MAX_GUEST_DAYS,
-            guest_days=config.guest_days,
-        )
     if config.language not in LANGUAGES:
         raise NodeError(
-            "{path} must be one of {languages}, not {language!r}.",
-            path=_describe_source(path, "language"),
+            "{setting} must be one of {languages}, not {language!r}.",
+            setting=_describe_source(path, "language"),
             languages=", ".join(LANGUAGES),
             language=config.language,
         )
     if config.email and not is_email_address(config.email):
         raise NodeError(
-            "{path} must be an address such as shop@example.org, not {email!r}.",
-            path=_describe_source(path, "email"),
+            "{setting} must be an address such as shop@example.org, not {email!r}.",
+            setting=_describe_source(path, "email"),
             email=config.email,
         )
     if config.smtp_server and not config.email:
-        raise NodeError("{path} requires 'email' to be set.", path=_describe_source(path, "smtp_server"))
+        raise NodeError("{setting} requires 'email' to be set.", setting=_describe_source(path, "smtp_server"))
     for name in ("max_listings", "max_disk_mb", "max_images_mb", "max_own_images_mb"):
         if getattr(config, name) < 0:
             raise NodeError(
-                "{path} must be 0 or more, not {config}.",
-                path=_describe_source(path, name),
-                config=getattr(config, name),
+                "{setting} must be 0 or more, not {value}.",
+                setting=_describe_source(path, name),
+                value=getattr(config, name),
             )
     _validate_monitoring(path, config)
-    if config.sellers_url and not _SELLERS_URL_PATTERN.fullmatch(config.sellers_url):
+    if config.tenant_url_pattern and not _TENANT_URL_PATTERN.fullmatch(config.tenant_url_pattern):
         raise NodeError(
-            "{path} must look like https://*.shops.example, not {sellers_url!r}.",
-            path=_describe_source(path, "sellers_url"),
-            sellers_url=config.sellers_url,
+            "{setting} must look like https://*.shops.example, not {tenant_url_pattern!r}.",
+            setting=_describe_source(path, "tenant_url_pattern"),
+            tenant_url_pattern=config.tenant_url_pattern,
         )
-    if config.store and not config.store.startswith(("postgresql://", "postgres://")):
+    if config.database_url and not config.database_url.startswith(("postgresql://", "postgres://")):
         raise NodeError(
-            "{path} must begin with postgresql://, or be empty to use SQLite in the data directory.",
-            path=_describe_source(path, "store"),
+            "{setting} must begin with postgresql://, or be empty to use SQLite in the data directory.",
+            setting=_describe_source(path, "database_url"),
         )
-    for name in ("public_url", "webhook_url", "route_server", "hosted_by"):
+    for name in ("public_url", "webhook_url", "routing_server_url", "hosted_by"):
         url = getattr(config, name)
         if url and not url.startswith(("http://", "https://")):
             raise NodeError(
-                "{path} must begin with http:// or https://, not {url!r}.", path=_describe_source(path, name), url=url
+                "{setting} must begin with http:// or https://, not {url!r}.",
+                setting=_describe_source(path, name),
+                url=url,
             )
     if config.public_url and not _is_dialable_url(config.public_url):
         raise NodeError(
-            "{path} must be a host with an optional port (80, 443 or above 1023), such as "
+            "{setting} must be a host with an optional port (80, 443 or above 1023), such as "
             "https://shop.example, not {public_url!r}.",
-            path=_describe_source(path, "public_url"),
+            setting=_describe_source(path, "public_url"),
             public_url=config.public_url,
         )
 
@@ -306,10 +294,10 @@ def _read_toml(path: Path) -> dict[str, Any]:
         match = re.search(r"at line ([0-9]+)", reason)
         value = lines[int(match[1]) - 1].decode().partition("=")[2].strip() if match else ""
         raise NodeError(
-            "The settings in {path} cannot be read: {reason}.{value}",
+            "The settings in {path} cannot be read: {reason}.{hint}",
             path=path,
             reason=reason,
-            value=_get_syntax_hint(value),
+            hint=_get_syntax_hint(value),
         ) from error
 
 
@@ -393,10 +381,9 @@ def _check_environment(types: dict[str, type]) -> None:
         suggestions = get_close_matches(name, types, 1, _TYPO_SIMILARITY)
         if suggestions:
             raise NodeError(
-                "{variable} is not a setting. Did you mean {env_prefix}{suggestions}?",
+                "{variable} is not a setting. Did you mean {suggestion}?",
                 variable=variable,
-                env_prefix=ENV_PREFIX,
-                suggestions=suggestions[0].upper(),
+                suggestion=ENV_PREFIX + suggestions[0].upper(),
             )
 
 
@@ -404,21 +391,21 @@ def _validate_replica(path: Path, config: NodeConfig) -> None:
     """Validate the replica settings. Member names are resolved later."""
     if config.replica not in set(ReplicaMode):
         raise NodeError(
-            '{path} must be "full", "scoped" or "light", not {replica!r}.',
-            path=_describe_source(path, "replica"),
+            '{setting} must be "full", "scoped" or "light", not {replica!r}.',
+            setting=_describe_source(path, "replica"),
             replica=config.replica,
         )
     active = [name for name in _SCOPE_SETTINGS if getattr(config, name)]
     if active and config.replica != ReplicaMode.SCOPED:
         raise NodeError(
-            '{path} has no effect while \'replica\' is "{replica}": set replica = "scoped" or clear it.',
-            path=_describe_source(path, active[0]),
+            '{setting} has no effect while \'replica\' is "{replica}": set replica = "scoped" or clear it.',
+            setting=_describe_source(path, active[0]),
             replica=config.replica,
         )
     if not 0 <= config.replica_max_records <= MAX_INT:
         raise NodeError(
-            "{path} must be 0 or more, not {replica_max_records}.",
-            path=_describe_source(path, "replica_max_records"),
+            "{setting} must be 0 or more, not {replica_max_records}.",
+            setting=_describe_source(path, "replica_max_records"),
             replica_max_records=config.replica_max_records,
         )
     try:
@@ -428,11 +415,13 @@ def _validate_replica(path: Path, config: NodeConfig) -> None:
             parse_region(text)
     except ProtocolError as rejection:
         raise NodeError(
-            "{path} is invalid: {detail}.", path=_describe_source(path, "replica_collections"), detail=rejection.detail
+            "{setting} is invalid: {detail}.",
+            setting=_describe_source(path, "replica_collections"),
+            detail=rejection.detail,
         ) from rejection
     except ValueError as error:
         raise NodeError(
-            "{path} is invalid: {reason}.", path=_describe_source(path, "replica_regions"), reason=error
+            "{setting} is invalid: {reason}.", setting=_describe_source(path, "replica_regions"), reason=error
         ) from error
 
 
@@ -441,18 +430,18 @@ def _validate_monitoring(path: Path, config: NodeConfig) -> None:
     for name, allowed in (("log_format", LOG_FORMATS), ("log_level", LOG_LEVELS)):
         if getattr(config, name) not in allowed:
             raise NodeError(
-                "{path} must be one of {allowed}, not {config!r}.",
-                path=_describe_source(path, name),
+                "{setting} must be one of {allowed}, not {value!r}.",
+                setting=_describe_source(path, name),
                 allowed=", ".join(allowed),
-                config=getattr(config, name),
+                value=getattr(config, name),
             )
-    for network in config.metrics_to:
+    for network in config.metrics_allowed_networks:
         try:
             ip_network(network)
         except ValueError as error:
             raise NodeError(
-                "{path} must be addresses such as 192.0.2.7, or networks such as 10.0.0.0/8: {reason}.",
-                path=_describe_source(path, "metrics_to"),
+                "{setting} must be addresses such as 192.0.2.7, or networks such as 10.0.0.0/8: {reason}.",
+                setting=_describe_source(path, "metrics_allowed_networks"),
                 reason=error,
             ) from error
 
@@ -467,9 +456,8 @@ def _parse_env_value(name: str, expected_type: type, text: str) -> Any:
     if expected_type is int and text.isascii() and text.isdigit():
         return int(text)
     raise NodeError(
-        "{env_prefix}{name} must be {type_descriptions}, not {text!r}.",
-        env_prefix=ENV_PREFIX,
-        name=name.upper(),
-        type_descriptions=_TYPE_DESCRIPTIONS[expected_type],
+        "{variable} must be {expected}, not {text!r}.",
+        variable=ENV_PREFIX + name.upper(),
+        expected=_TYPE_DESCRIPTIONS[expected_type],
         text=text,
     )

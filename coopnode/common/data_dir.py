@@ -21,7 +21,7 @@ HOME_ENV_VAR = "COOPNODE_HOME"
 PREVIOUS_PREFIX = "before-"
 """Name prefix of data moved aside by a restore. It is never deleted automatically."""
 _RESTORE_PLAN_FILE = "plan.json"
-_KEPT_ON_RESTORE = frozenset({"lock", "backup.lock", "hosted", "incoming", "spare"})
+_KEPT_ON_RESTORE = frozenset({"lock", "backup.lock", "hosted", "incoming", "disk-reserve"})
 """Entries that a restore leaves in place. Hosted sellers are separate members with their own backups."""
 
 
@@ -51,9 +51,9 @@ class DataDirectory:
         self.images = path / "images"
         self.columns = path / "columns.json"
         self.runtime_file = path / "control.json"
-        self.database_copy = path / "copied.db"
+        self.database_copy = path / "snapshot.db"
         self.incoming = path / "incoming"
-        self.disk_reserve = path / "spare"
+        self.disk_reserve = path / "disk-reserve"
         self._lock_path = path / "lock"
 
     def exists(self) -> bool:

@@ -487,7 +487,7 @@ def open_context(
     lock = data_dir.lock()
     try:
         disk_reserve.release_reserve(data_dir)
-        return NodeContext(data_dir, keys, config, env, open_database(data_dir.database, config.store)), lock
+        return NodeContext(data_dir, keys, config, env, open_database(data_dir.database, config.database_url)), lock
     except BaseException:
         lock.release()
         raise

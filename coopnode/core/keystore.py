@@ -36,6 +36,8 @@ ARGON2_LANES = 4
 ARGON2_KIB = 64 * 1024
 CLAIM_PREFIX = "coopnode-key:"
 RandomBytes = Callable[[int], bytes]
+_MAX_ARGON2_COST = {"passes": 64, "lanes": 64, "memory_kib": 2 * 1024 * 1024}
+"""Upper bounds for stored parameters, so that a damaged file cannot exhaust memory or hang the process."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -212,7 +214,9 @@ def load_keys(path: Path, passphrase: str | None) -> MemberKeys:
                 raise WrongPassphraseError(
                     "This node's keys are encrypted. Enter the passphrase at the prompt or set COOPNODE_PASSPHRASE."
                 )
-            cipher = ChaCha20Poly1305(derive_passphrase_key(passphrase, _decode_base64(content["salt"])))
+            cipher = ChaCha20Poly1305(
+                derive_passphrase_key(passphrase, _decode_base64(content["salt"]), _parse_cost(content))
+            )
             secret = cipher.decrypt(_decode_base64(content["nonce"]), secret, b"coopnode keys v1")
         value = json.loads(secret)
         log = tuple(_decode_base64(statement) for statement in value["log"])
@@ -286,11 +290,18 @@ def _read_key_file(path: Path) -> dict[str, Any]:
     return content
 
 
-def derive_passphrase_key(passphrase: str, salt: bytes) -> bytes:
-    """Derive a 32-byte key from a passphrase with Argon2id."""
-    return Argon2id(salt=salt, length=32, iterations=ARGON2_PASSES, lanes=ARGON2_LANES, memory_cost=ARGON2_KIB).derive(
-        passphrase.encode()
-    )
+def _parse_cost(content: dict[str, Any]) -> tuple[int, int, int]:
+    """Return the Argon2 parameters that a key file was written with. Raises ValueError, KeyError or TypeError."""
+    if not all(1 <= content[name] <= maximum for name, maximum in _MAX_ARGON2_COST.items()):
+        raise ValueError("Argon2 parameters out of range")
+    return content["passes"], content["lanes"], content["memory_kib"]
+
+
+def derive_passphrase_key(passphrase: str, salt: bytes, cost: tuple[int, int, int] | None = None) -> bytes:
+    """Derive a 32-byte key with Argon2id. `cost` is (passes, lanes, KiB) and defaults to the current parameters."""
+    passes, lanes, memory_kib = cost or (ARGON2_PASSES, ARGON2_LANES, ARGON2_KIB)
+    kdf = Argon2id(salt=salt, length=32, iterations=passes, lanes=lanes, memory_cost=memory_kib)
+    return kdf.derive(passphrase.encode())
 
 
 def _sha256(data: bytes) -> bytes:

@@ -50,7 +50,7 @@ def get_alerts(tx: Transaction, context: NodeContext) -> list[Json]:
 
 
 def _format_storage_failure(context: NodeContext) -> str:
-    if context.config.store:
+    if context.config.database_url:
         return _(
             "The PostgreSQL database is unreachable, full or read-only, so nothing can be saved. Run `coopnode "
             "doctor` for help. The node resumes automatically once the problem is fixed."

@@ -172,7 +172,7 @@ def restore_backup(file: Path, passphrase: str | None, data_dir: DataDirectory, 
             info = _extract_backup(file, passphrase, staging)
             if staging.config.exists() and b"postgres" in staging.config.read_bytes():
                 config.update_setting(
-                    staging.config, "store", ""
+                    staging.config, "database_url", ""
                 )  # the restored database is SQLite; leave the PostgreSQL one untouched
             database = open_database(staging.database)
             try:

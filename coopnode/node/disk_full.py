@@ -17,16 +17,16 @@ RETRY_INTERVAL_S = 2.0
 """Delay between write attempts while the disk is failing."""
 PROBE_KEY = "tried"
 """Key in `meta` that is written to probe the disk."""
-Link = TypeVar("Link")
+ConnectionT = TypeVar("ConnectionT")
 
 
-class CatchUpPeers(Protocol[Link]):
+class CatchUpPeers(Protocol[ConnectionT]):
     """The peers to catch up with once writes succeed again."""
 
-    def get_connections(self) -> Mapping[bytes, Link]:
+    def get_connections(self) -> Mapping[bytes, ConnectionT]:
         """Return the open connections."""
 
-    def schedule_catch_up(self, connection: Link) -> None:
+    def schedule_catch_up(self, connection: ConnectionT) -> None:
         """Request missing data from a peer."""
 
 
@@ -40,7 +40,9 @@ async def retry_on_disk_error(work: Callable[[], Coroutine[Any, Any, None]]) -> 
             await asyncio.sleep(RETRY_INTERVAL_S)
 
 
-async def monitor_disk(database: Database, write: Callable[..., Awaitable[None]], peers: CatchUpPeers[Link]) -> None:
+async def monitor_disk(
+    database: Database, write: Callable[..., Awaitable[None]], peers: CatchUpPeers[ConnectionT]
+) -> None:
     """Probe the disk after write failures, then catch up with peers. Runs forever."""
     seen_failures = database.write_failures
     while True:

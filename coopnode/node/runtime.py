@@ -119,16 +119,16 @@ class NodeRuntime:
         await self._trim_replica()
         for name, work in (
             ("batches", self._run_ingest_loop),
-            ("look", self._run_tick_loop),
+            ("tick", self._run_tick_loop),
             ("throttle", self.throttle.run),
-            ("tree", self.gossiper.broadcaster.run_timer),
+            ("broadcast", self.gossiper.broadcaster.run_timer),
             ("dial", self._dialer.run),
             ("anti-entropy", anti_entropy.run),
             ("join", partial(poll_for_admission, self, self._client)),
             ("feeds", self.feeds.run_forever),
-            ("letters", self.delivery_loop.run),
+            ("messages", self.delivery_loop.run),
             ("images", partial(image_gc.run_image_gc, self)),
-            ("upkeep", partial(periodic_tasks.run_periodic_tasks, self)),
+            ("periodic-tasks", partial(periodic_tasks.run_periodic_tasks, self)),
             ("disk", partial(disk_full.monitor_disk, self.context.database, self.write, self.gossiper)),
         ):
             task = asyncio.create_task(disk_full.retry_on_disk_error(work), name=name)

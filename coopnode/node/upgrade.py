@@ -35,7 +35,7 @@ def backup_before_upgrade(data_dir: DataDirectory, passphrase: str | None, env: 
 
     Raises StorageError if this version cannot use the database, and NodeError if it is in use.
     """
-    url = config.load_config(data_dir.config).store
+    url = config.load_config(data_dir.config).database_url
     if not url and not data_dir.database.exists():
         return ""
     try:

@@ -1,7 +1,7 @@
 """Forward buyer queries to nodes that replicate more than this one, and verify the responses.
 
 Every record must come with a proof under a head signed by its author, and is marked stale if a newer head is known
-locally. A query goes to a few nodes at most, with bounded time and size, and carries `here=1` so that it is not
+locally. A query goes to a few nodes at most, with bounded time and size, and carries `local_only=1` so that it is not
 forwarded again. Requests follow the address policy and use fixed paths. The buyer is never redirected.
 
 Limitation: the responding node can omit records undetectably.
@@ -156,9 +156,9 @@ class QueryForwarder:
             f"{PRODUCTS_PATH}?{urlencode(params)}", None, partial(verify_search_response, limit=limit)
         )
 
-    async def fetch_product(self, number: str, params: Mapping[str, str | int]) -> ForwardedResult | None:
+    async def fetch_product(self, product_id: str, params: Mapping[str, str | int]) -> ForwardedResult | None:
         """Fetch all offers for one product."""
-        path = f"{PRODUCTS_PATH}/{number}?{urlencode(params)}"
+        path = f"{PRODUCTS_PATH}/{product_id}?{urlencode(params)}"
         return await self._forward(path, None, partial(verify_search_response, limit=MAX_PROVED_ROWS))
 
     async def iter_fetchers(self) -> AsyncIterator[Callable[[str], Awaitable[bytes | None]]]:
@@ -190,7 +190,7 @@ class QueryForwarder:
         if self._pending >= MAX_PENDING_QUERIES:
             self.counts["too_many"] += 1
             return None
-        self.counts["passed_on"] += 1
+        self.counts["upstream"] += 1
         self._pending += 1
         best: ForwardedResult | None = None
         try:

@@ -9,7 +9,7 @@ from typing import Annotated, Literal
 
 from msgspec import Meta, field
 
-from coopnode.catalog.product_schemas import ProductNumber
+from coopnode.catalog.product_schemas import ProductId
 from coopnode.catalog.schemas import CoverageSchema, PriceSchema
 from coopnode.common.schemas import ApiRequest, ApiResponse, Count, MemberId, describe_field
 
@@ -23,7 +23,7 @@ LatLonText = Annotated[
     ),
 ]
 LocalTimeText = Annotated[str, describe_field("Local time at the starting point: 2027-03-14T09:30.")]
-ProductNumbers = Annotated[tuple[ProductNumber, ...], Meta(max_length=50)]
+ProductNumbers = Annotated[tuple[ProductId, ...], Meta(max_length=50)]
 
 
 class LinePreferenceInput(ApiRequest, frozen=True, kw_only=True):
@@ -103,7 +103,7 @@ class ListOfferSchema(ApiResponse, frozen=True, kw_only=True):
 class ListCandidateSchema(ApiResponse, frozen=True, kw_only=True):
     """A candidate product for a line."""
 
-    number: ProductNumber
+    number: ProductId
     is_acceptable: Annotated[
         bool, describe_field("Whether a plan may use it; otherwise it is a substitute that the buyer must choose.")
     ]

@@ -64,7 +64,7 @@ from coopnode.web.workers.pool import WorkerPool
 
 log = logging.getLogger(__name__)
 SHOPPING_SERVICE_KEY = web.AppKey("shopping", ShoppingService)
-METRICS_KEY = web.AppKey("pulse", MetricsCollector)
+METRICS_KEY = web.AppKey("metrics", MetricsCollector)
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 
@@ -158,10 +158,10 @@ async def serve(
         await node.start(url)
         worker_pool.start()
         await control.start(context.data_dir)
-        supervisor.start(context.config.public_url or node.local_url, context.config.sellers_url)
+        supervisor.start(context.config.public_url or node.local_url, context.config.tenant_url_pattern)
         background_tasks += (
-            asyncio.create_task(run_notification_scheduler(node), name="reminding"),
-            asyncio.create_task(disk_reserve.maintain_reserve(context.data_dir), name="spare"),
+            asyncio.create_task(run_notification_scheduler(node), name="notifications"),
+            asyncio.create_task(disk_reserve.maintain_reserve(context.data_dir), name="disk-reserve"),
         )
         shutdown.install_signal_handlers()
         if on_ready is not None:

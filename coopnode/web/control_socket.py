@@ -161,7 +161,7 @@ class ControlServer:
             arguments = msgpack.unpackb(await request.read(), raw=False, strict_map_key=True) or {}
             result = await self._dispatch(request.match_info["name"], arguments)
         except (NodeError, StorageError) as error:
-            return _msgpack_response({"error": str(error), "code": getattr(error, "code", "store")}, status=409)
+            return _msgpack_response({"error": str(error), "code": getattr(error, "code", "storage")}, status=409)
         except (TypeError, ValueError) as error:
             return _msgpack_response({"error": f"Invalid command: {error}.", "code": "bad_input"}, status=400)
         return _msgpack_response(result, status=200)

@@ -218,7 +218,7 @@ async def all_page_paths(shop: RunningNode) -> dict[str, str]:
     invoice = await test_invoices.latest_document_number(shop, order, "invoice")
     return {
         "front": "/",
-        "search": "/?q=cable&why=1",
+        "search": "/?q=cable&explain=1",
         "near": "/?q=lamp&near=47.03,8.3&sort=distance",
         "nothing": "/?q=xyzzyx",
         "shop": f"/shop/{front['key']}",

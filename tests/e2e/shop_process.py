@@ -39,8 +39,8 @@ def wait_until(condition: Callable[[], Any], description: str, seconds: float = 
 class ShopProcess:
     """One member's data directory and, while it runs, its node process."""
 
-    store_of: ClassVar[Callable[[Path], str]] = staticmethod(lambda _: "")
-    """Maps a new data directory to its `store` setting. Replaced by `pytest --postgresql`."""
+    get_database_url: ClassVar[Callable[[Path], str]] = staticmethod(lambda _: "")
+    """Maps a new data directory to its `database_url` setting. Replaced by `pytest --postgresql`."""
 
     def __init__(self, home: Path) -> None:
         self.home = home
@@ -57,7 +57,7 @@ class ShopProcess:
         shop.cli("init", "--name", name, "--port", "0")
         config = shop.home / "config.toml"
         config.write_text(config.read_text().replace("discovery = true", "discovery = false"))
-        config_module.update_setting(config, "store", cls.store_of(shop.home))
+        config_module.update_setting(config, "database_url", cls.get_database_url(shop.home))
         return shop
 
     @classmethod
@@ -67,7 +67,12 @@ class ShopProcess:
         folder.create()
         keys, _ = keystore.generate_keys(os.urandom)
         keystore.save_keys(folder.keys, keys, None, os.urandom)
-        defaults: dict[str, Any] = {"name": name, "port": 0, "discovery": False, "store": cls.store_of(base / name)}
+        defaults: dict[str, Any] = {
+            "name": name,
+            "port": 0,
+            "discovery": False,
+            "database_url": cls.get_database_url(base / name),
+        }
         config_module.save_config(folder.config, config_module.NodeConfig(**defaults | settings))
         return cls(base / name)
 
@@ -170,7 +175,7 @@ class ShopProcess:
 
     def query_rows(self, sql: str) -> list[Any]:
         """Run a read-only SQL query on the node's database."""
-        if url := config_module.load_config(self.home / "config.toml").store:
+        if url := config_module.load_config(self.home / "config.toml").database_url:
             from coopnode.storage.postgres.database import open_read_only
 
             with open_read_only(url) as tables:

@@ -16,7 +16,7 @@ StartShop = Callable[[str], ShopProcess]
 
 def get_coverage(shop: ShopProcess, member: str) -> tuple[int, list[str], bool]:
     info = shop.get(f"/api/v1/members/{member}")
-    return info["listings"], info["elsewhere"], info["as_of_ms"] is not None
+    return info["listings"], info["remote_collections"], info["as_of_ms"] is not None
 
 
 def have_same_frontier(shops: list[ShopProcess]) -> bool:
@@ -58,21 +58,21 @@ def test_full_scoped_and_light_replicas(start_shop: StartShop, tmp_path: Path) -
     wait_until(lambda: ash.get("/api/v1/listings?q=oak")["total"] == 4_503, "everything to be searchable at ash")
     for shop in (birch, cedar):
         results: Any = wait_until(
-            lambda shop=shop: (response := shop.get("/api/v1/listings?q=oak&limit=5"))["passed_on"] and response,  # type: ignore[misc]
+            lambda shop=shop: (response := shop.get("/api/v1/listings?q=oak&limit=5"))["upstream"] and response,  # type: ignore[misc]
             "a forwarded response",
         )
-        assert (results["total"], len(results["listings"]), results["passed_on"]["name"]) == (4_503, 5, "ash")
-        assert all(entry["proved"] for entry in results["listings"])
+        assert (results["total"], len(results["listings"]), results["upstream"]["name"]) == (4_503, 5, "ash")
+        assert all(entry["is_verified"] for entry in results["listings"])
         entry = shop.get(f"/api/v1/listings/{members['ash']}/S000003")
-        assert (entry["title"], entry["proved"]) == ("Article 3 of oak", True)
+        assert (entry["title"], entry["is_verified"]) == ("Article 3 of oak", True)
     # An offline seller's listings come from the full replica. Without one, the response carries a note.
     ash_id = members["ash"]
     cedar.stop()
     entry = birch.get(f"/api/v1/listings/{members['cedar']}/S000007")
-    assert (entry["title"], entry["passed_on"]["name"]) == ("Article 7 of oak", "ash")
+    assert (entry["title"], entry["upstream"]["name"]) == ("Article 7 of oak", "ash")
     ash.stop()
     response = birch.get("/api/v1/listings?q=oak")
-    assert response["passed_on"] is None
+    assert response["upstream"] is None
     assert "stores only some of the catalogs" in response["note"]
     entry = birch.get(f"/api/v1/listings/{ash_id}/S000003")
     assert (entry["title"], entry["stock"]) == ("Article 3 of oak", []), (

@@ -166,7 +166,7 @@ def reverse_proxy(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempP
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("SSL_CERT_FILE", str(write_certificate(folder)))
         backend = ShopProcess.create(
-            folder, "anna", public_url=f"https://{LOCALHOST}:{port}", requests_a_minute=REQUESTS_PER_MINUTE
+            folder, "anna", public_url=f"https://{LOCALHOST}:{port}", requests_per_minute=REQUESTS_PER_MINUTE
         )
         shops = [backend, ShopProcess.create(folder, "bert", host="0.0.0.0")]
         proxy: subprocess.Popen[bytes] | None = None

@@ -181,7 +181,12 @@ class SupervisedHub:
         self.server = server
         self._port = socket.create_server(("127.0.0.1", 0), backlog=1_024)
         port = self._port.getsockname()[1]
-        settings = {"port": port, "workers": WORKERS, "guests_an_hour": 10_000, "store": server.url(folder)}
+        settings = {
+            "port": port,
+            "workers": WORKERS,
+            "guest_checkouts_per_hour": 10_000,
+            "database_url": server.url(folder),
+        }
         shop_class = SocketActivatedShop if is_activated else ShopProcess
         self.shop = shop_class.create(folder, "hub", **settings)
         if isinstance(self.shop, SocketActivatedShop):

@@ -61,7 +61,7 @@ async def call_client(node: RunningNode, action: Callable[[ApiClient], T]) -> T:
 
 async def test_pagination_returns_every_result_once(node: RunningNode) -> None:
     assert len(await call_client(node, lambda api: list(api.search_listings(ListingSearchRequest(q="nail"))))) == 130
-    query = ProductSearchRequest(q="nail", same="nothing", sort="price", price_from=5, limit=7)
+    query = ProductSearchRequest(q="nail", grouping="none", sort="price", price_from=5, limit=7)
     prices = await call_client(
         node, lambda api: [hit.listing.price.minor for hit in api.search_products(query) if hit.listing.price]
     )
@@ -69,7 +69,7 @@ async def test_pagination_returns_every_result_once(node: RunningNode) -> None:
     (first,) = await call_client(
         node, lambda api: list(islice(api.search_products(ProductSearchRequest(q="hammer", in_stock=1)), 1))
     )
-    offers = await call_client(node, lambda api: api.get_offers(first.number, OfferFilterRequest(in_stock=1)))
+    offers = await call_client(node, lambda api: api.get_offers(first.id, OfferFilterRequest(in_stock=1)))
     assert [offer.listing.sku for offer in offers.offers] == ["plain"]
 
 

@@ -32,9 +32,9 @@ class SearchCursor:
             round_number, turn, seller_key, listing_key = rest
         except ValueError:
             raise InvalidInputError(
-                "The link to the next page is invalid. Please search again.", code="cursor"
+                "The link to the next page is invalid. Please search again.", code="invalid_cursor"
             ) from None
         if min(seed, sort_value, *rest) < 0 or not 0 <= variant < 5 or not 0 < total < 2**40 or seed >= 2**128:
-            raise InvalidInputError("The link to the next page is invalid. Please search again.", code="cursor")
+            raise InvalidInputError("The link to the next page is invalid. Please search again.", code="invalid_cursor")
         key = (-sort_value if sort is SearchSort.RELEVANCE else sort_value, round_number, turn, seller_key, listing_key)
         return cls(TieBreakShuffle(seed, total), variant, key)

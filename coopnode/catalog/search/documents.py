@@ -19,16 +19,16 @@ from coopnode.catalog.search import tokenizer
 from coopnode.common.units import BaseUnit
 from coopnode.protocol.limits import MAX_PRICE_MINOR, MAX_QUANTITY_MILLI
 
-TITLE, LABEL, TEXT, SUFFIXES = "title", "label", "text", "endings"
+TITLE, LABEL, TEXT, SUFFIXES = "title", "label", "text", "suffixes"
 """Full-text fields. LABEL holds brand, category and tags.
 
 SUFFIXES holds the reversed title for compounding languages, so that "mehl" finds "weizenmehl".
 """
-FILTER_TERMS = "fact"
+FILTER_TERMS = "filter_terms"
 KEY, SELLER, LISTING_HASH, PRODUCT, PRICE, UNIT_PRICE, BRAND, CATEGORY = (
-    *("key", "seller", "lot", "product", "price", "unit_price", "brand", "category"),
+    *("key", "seller", "listing_hash", "product", "price", "unit_price", "brand", "category"),
 )
-CHECKPOINT = "mark"
+CHECKPOINT = "checkpoint"
 MAX_TOKEN_BYTES = 40
 """Longer tokens are not indexed. This is the limit of Tantivy's default tokenizer."""
 
@@ -89,13 +89,13 @@ class IndexDocument(msgspec.Struct, omit_defaults=True, gc=False):
 
     key: bytes
     seller: str
-    lot: int
+    listing_hash: int
     product: int
     title: str
-    fact: str
+    filter_terms: str
     label: str = ""
     text: str = ""
-    endings: str = ""
+    suffixes: str = ""
     brand: str = ""
     category: str = ""
     price: int | None = None

@@ -38,8 +38,8 @@ WRITER_THREADS = 1
 MAX_RESULT_WINDOW = 10_000
 """Maximum offset plus limit. Larger result sets need a narrower query or an export."""
 
-Answered = TypeVar("Answered")
-_CHECKPOINT_KEY = b"mark"  # Shorter than a member ID, so it cannot collide with a listing key.
+ResultT = TypeVar("ResultT")
+_CHECKPOINT_KEY = b"checkpoint"  # Shorter than a member ID, so it cannot collide with a listing key.
 
 
 @dataclass(frozen=True, slots=True)
@@ -207,7 +207,7 @@ class SearchIndex:
             lambda builder: SearchExecutor(builder, search, ranking_context).find_offers(product_id)
         )
 
-    def _run_guarded(self, run_search: Callable[[SearchQueryBuilder], Answered]) -> Answered:
+    def _run_guarded(self, run_search: Callable[[SearchQueryBuilder], ResultT]) -> ResultT:
         try:
             return run_search(self._builder)
         except BaseException as error:

@@ -21,7 +21,7 @@ ALL_TERMS, ALL_BUT_ONE_TERM, ANY_TERM, SYNONYMS, RELAXED_SYNONYMS = range(5)
 SYNONYM_THRESHOLD = 5
 """With fewer literal matches than this, synonym matches are included."""
 _FALLBACK_ORDER = (ALL_TERMS, SYNONYMS, RELAXED_SYNONYMS, ALL_BUT_ONE_TERM, ANY_TERM)
-_LITERAL_COMPONENT = ScoreComponent("words", ranking.LITERAL_MATCH_SCORE, "It contains your exact search words.")
+_LITERAL_COMPONENT = ScoreComponent("exact_match", ranking.LITERAL_MATCH_SCORE, "It contains your exact search words.")
 
 
 class QueryVariants:
@@ -78,7 +78,7 @@ class QueryVariants:
                 interpretation.groups if variant == SYNONYMS else interpretation.required, (), listing, sku
             )
         ]  # The interpretation with the highest score applies.
-        return max(explanations, key=lambda explanation: sum(component.points for component in explanation), default=())
+        return max(explanations, key=lambda explanation: sum(component.score for component in explanation), default=())
 
     @cached_property
     def _expanded(self) -> ExpandedQuery | None:

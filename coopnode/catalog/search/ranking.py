@@ -61,8 +61,8 @@ class ScoreComponent:
     """One component of a result's score, with a human-readable explanation."""
 
     name: str
-    """The policy parameter it comes from (such as `rank_title`), or `code` or `words`."""
-    points: int
+    """The policy parameter it comes from (such as `rank_title`), or `code` or `exact_match`."""
+    score: int
     """In hundredths of a point."""
     text: str
 

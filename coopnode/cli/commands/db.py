@@ -44,7 +44,7 @@ def migrate(state: CliContext, *, backends: tuple[str, ...], replace: bool, as_j
     *sources, target = backends
     data_dir, setting = state.data_dir, _resolve_target(target)
     data_dir.check_exists()
-    kind = POSTGRES if config.load_config(data_dir.config).store else SQLITE
+    kind = POSTGRES if config.load_config(data_dir.config).database_url else SQLITE
     if sources not in ([], [kind]):
         raise InvalidInputError("This node's database is in {kind}. Use that as FROM, or omit FROM.", kind=kind)
     if SocketRpcClient.find(data_dir) is not None:
@@ -62,7 +62,7 @@ def migrate(state: CliContext, *, backends: tuple[str, ...], replace: bool, as_j
 
 
 def _resolve_target(target: str) -> str:
-    """Return the value of the `store` setting for a migration target."""
+    """Return the value of the `database_url` setting for a migration target."""
     from coopnode.storage.postgres import dsn
 
     if target == SQLITE:
@@ -84,11 +84,11 @@ def migrate_database(data_dir: DataDirectory, target_url: str, *, replace: bool)
     from coopnode.storage import open_database
     from coopnode.storage.transfer import clear_database, transfer_database
 
-    current_url = config.load_config(data_dir.config).store
+    current_url = config.load_config(data_dir.config).database_url
     if current_url == target_url:
         raise InvalidInputError("This node already uses that database.")
-    if os.environ.get(f"{config.ENV_PREFIX}STORE") is not None:
-        raise NodeError("The database is set by the environment variable COOPNODE_STORE. Unset it first.")
+    if os.environ.get(f"{config.ENV_PREFIX}DATABASE_URL") is not None:
+        raise NodeError("The database is set by the environment variable COOPNODE_DATABASE_URL. Unset it first.")
     staging_path = data_dir.database.with_name("node.db.migrating")
     source = open_database(data_dir.database, current_url)
     try:
@@ -108,7 +108,7 @@ def migrate_database(data_dir: DataDirectory, target_url: str, *, replace: bool)
         if data_dir.database.exists():
             data_dir.database.replace(previous_path)
         staging_path.replace(data_dir.database)
-    config.update_setting(data_dir.config, "store", target_url)
+    config.update_setting(data_dir.config, "database_url", target_url)
     if target_url:
         data_dir.database.replace(previous_path)
         return rows, previous_path

@@ -82,7 +82,7 @@ def _parse_unit_name(_context: click.Context, _option: click.Parameter, name: st
 
 
 name_option = click.option(
-    "--name", "place", default="coopnode", callback=_parse_unit_name, help="Service name. Default: coopnode."
+    "--name", "unit", default="coopnode", callback=_parse_unit_name, help="Service name. Default: coopnode."
 )
 
 
@@ -98,51 +98,51 @@ def service() -> None:
 
 @service.command()
 @name_option
-@click.option("--as", "account", help="As root: the account to run under. Default: coopnode, created if missing.")
+@click.option("--user", "account", help="As root: the account to run under. Default: coopnode, created if missing.")
 @click.option(
     "--passphrase-file",
     type=click.Path(path_type=Path, dir_okay=False, exists=True, resolve_path=True),
     help="File containing the passphrase for encrypted keys.",
 )
-@click.option("--print", "only_print", is_flag=True, help="Print the unit without installing it.")
+@click.option("--print", "print_only", is_flag=True, help="Print the unit without installing it.")
 @with_examples(
     "coopnode service install --print", "coopnode service install --passphrase-file /etc/coopnode/passphrase"
 )
 @pass_state
 def install(
-    state: CliContext, place: SystemdUnit, account: str | None, passphrase_file: Path | None, *, only_print: bool
+    state: CliContext, unit: SystemdUnit, account: str | None, passphrase_file: Path | None, *, print_only: bool
 ) -> None:
     """Install the service and start it now and at boot."""
     from coopnode.node.systemd import ServiceDefinition
 
-    if account is not None and not place.is_system:
+    if account is not None and not unit.is_system:
         raise InvalidInputError("Only root can use --as. Without it, the node runs as you.")
-    account = (account or DEFAULT_ACCOUNT) if place.is_system else None
-    data_dir = _resolve_data_dir(state, place, account)
+    account = (account or DEFAULT_ACCOUNT) if unit.is_system else None
+    data_dir = _resolve_data_dir(state, unit, account)
     definition = ServiceDefinition(
         _get_program(), data_dir.path.absolute(), account, _get_port(data_dir), passphrase_file
     )
-    if only_print:
+    if print_only:
         click.echo(definition.render_unit(), nl=False)
         return
-    _check_installable(place, data_dir, definition)
+    _check_installable(unit, data_dir, definition)
     if account is not None:
         _prepare_account(account, data_dir)
-    place.path.parent.mkdir(parents=True, exist_ok=True)
-    place.path.write_text(definition.render_unit(), "utf-8")
-    output.print_line(f"Wrote {place.path}.")
-    _run_command(place.build_command("daemon-reload"))
-    _run_command(place.build_command("enable", place.name))
-    if not place.is_system:
+    unit.path.parent.mkdir(parents=True, exist_ok=True)
+    unit.path.write_text(definition.render_unit(), "utf-8")
+    output.print_line(f"Wrote {unit.path}.")
+    _run_command(unit.build_command("daemon-reload"))
+    _run_command(unit.build_command("enable", unit.name))
+    if not unit.is_system:
         _enable_linger()
     if not data_dir.exists():
         output.print_line(f"There is no node in {data_dir.path} yet. Next:")
         output.print_line(f"  {format_command_as_account(account, data_dir, 'init', '--name', 'Your shop')}")
-        output.print_line(f"  {shlex.join(place.build_command('start', place.name))}")
+        output.print_line(f"  {shlex.join(unit.build_command('start', unit.name))}")
         return
-    _run_command(place.build_command("restart", place.name))
+    _run_command(unit.build_command("restart", unit.name))
     output.print_line("The node is running and will start at boot.")
-    output.print_line(f"Log: {_format_log_command(place)}")
+    output.print_line(f"Log: {_format_log_command(unit)}")
     if account is not None:
         output.print_line(f"To run commands: {format_command_as_account(account, data_dir, 'status')}")
 
@@ -150,36 +150,36 @@ def install(
 @service.command()
 @name_option
 @with_examples("coopnode service remove")
-def remove(place: SystemdUnit) -> None:
+def remove(unit: SystemdUnit) -> None:
     """Stop and remove the service, keeping data and account."""
-    if not place.is_installed():
-        raise NodeError("There is no service '{name}' ({path}).", name=place.name, path=place.path)
+    if not unit.is_installed():
+        raise NodeError("There is no service '{name}' ({path}).", name=unit.name, path=unit.path)
     if SYSTEMD_RUNTIME_DIR.is_dir():
-        _run_command(place.build_command("disable", "--now", place.name))
-    place.path.unlink()
+        _run_command(unit.build_command("disable", "--now", unit.name))
+    unit.path.unlink()
     if SYSTEMD_RUNTIME_DIR.is_dir():
-        _run_command(place.build_command("daemon-reload"))
-    output.print_line(f"Removed {place.path}. The data directory is unchanged.")
+        _run_command(unit.build_command("daemon-reload"))
+    output.print_line(f"Removed {unit.path}. The data directory is unchanged.")
 
 
 @service.command("show")
 @name_option
 @json_option
 @with_examples("coopnode service show")
-def show_service(place: SystemdUnit, *, as_json: bool) -> None:
+def show_service(unit: SystemdUnit, *, as_json: bool) -> None:
     """Show the service's state and unit file."""
-    installed = place.is_installed()
-    state = place.get_state() if installed else "missing"
+    installed = unit.is_installed()
+    state = unit.get_state() if installed else "missing"
     if as_json:
-        output.print_json({"name": place.name, "unit": str(place.path), "state": state})
+        output.print_json({"name": unit.name, "unit": str(unit.path), "state": state})
         return
     if not installed:
-        output.print_line(f"There is no service '{place.name}'. Create it with `coopnode service install`.")
+        output.print_line(f"There is no service '{unit.name}'. Create it with `coopnode service install`.")
         return
-    output.print_line(f"{place.path}: {state}")
-    output.print_line(f"Log: {_format_log_command(place)}")
+    output.print_line(f"{unit.path}: {state}")
+    output.print_line(f"Log: {_format_log_command(unit)}")
     output.print_line("")
-    output.print_line(place.path.read_text("utf-8").rstrip())
+    output.print_line(unit.path.read_text("utf-8").rstrip())
 
 
 # Helpers
@@ -269,10 +269,11 @@ def _prepare_account(account: str, data_dir: DataDirectory) -> None:
     owner = data_dir.path.stat().st_uid
     if owner != entry.pw_uid:
         raise NodeError(
-            "{path} is not owned by '{account}'. Run `chown -R {account}: {path2}`, or pass its owner with --as.",
+            "{path} is not owned by '{account}'. Run `chown -R {account}: {quoted_path}`, or pass its owner "
+            "with --user.",
             path=data_dir.path,
             account=account,
-            path2=shlex.quote(str(data_dir.path)),
+            quoted_path=shlex.quote(str(data_dir.path)),
         )
 
 

@@ -14,7 +14,7 @@ from coopnode.common.errors import InvalidInputError
 
 
 @click.command()
-@click.argument("store", metavar="[DATABASE]", envvar="COOPNODE_STORE", default="")
+@click.argument("database_url", metavar="[DATABASE]", envvar="COOPNODE_DATABASE_URL", default="")
 @click.option(
     "--node", "node_url", default="", help="URL of the node, if this machine reaches it at a different address."
 )
@@ -22,11 +22,11 @@ from coopnode.common.errors import InvalidInputError
 @click.option("--port", type=click.IntRange(0, 65535), help="Listen port; 0 picks a free one. Overrides the setting.")
 @with_examples("coopnode worker postgresql://reader@db.example/hub --node http://10.0.0.5:8420 --host 0.0.0.0")
 @pass_state
-def worker(state: CliContext, store: str, node_url: str, host: str | None, port: int | None) -> None:
+def worker(state: CliContext, database_url: str, node_url: str, host: str | None, port: int | None) -> None:
     """Serve buyers from a remote node's PostgreSQL database.
 
-    DATABASE is the database URL and defaults to COOPNODE_STORE. Requests that only the node can handle are forwarded to
-    it. Runs until Ctrl-C.
+    DATABASE is the database URL and defaults to COOPNODE_DATABASE_URL. Requests that only the node can handle
+    are forwarded to it. Runs until Ctrl-C.
     """
     import asyncio
 
@@ -38,11 +38,11 @@ def worker(state: CliContext, store: str, node_url: str, host: str | None, port:
     config = config_module.load_config(data_dir.config)
     config = replace(
         config,
-        store=store or config.store,
+        database_url=database_url or config.database_url,
         host=host or config.host,
         port=config.port if port is None else port,
     )
-    if not config.store.startswith(("postgresql://", "postgres://")):
+    if not config.database_url.startswith(("postgresql://", "postgres://")):
         raise InvalidInputError("Specify the node's database as a postgresql:// URL.")
     if node_url and not node_url.startswith(("http://", "https://")):
         raise InvalidInputError("--node must start with http:// or https://.")

@@ -119,7 +119,7 @@ def run_checks(
 def _check_directory(data_dir: DataDirectory) -> Iterator[CheckResult]:
     if not os.access(data_dir.path, os.W_OK):
         advice = "Check its owner and whether the disk is mounted read-only."
-        yield error_result("folder", f"{data_dir.path} is not writable.", advice)
+        yield error_result("data_dir", f"{data_dir.path} is not writable.", advice)
     free_mb = data_dir.get_free_bytes() // 1_000_000
     if free_mb < MIN_FREE_MB:
         message = f"Only {free_mb:,} MB of disk space is free."
@@ -138,7 +138,7 @@ def _check_settings(data_dir: DataDirectory) -> CheckResult:
 
 def _get_database_url(data_dir: DataDirectory) -> str:
     try:
-        return config.load_config(data_dir.config).store
+        return config.load_config(data_dir.config).database_url
     except NodeError:
         return ""  # reported by `_check_settings`
 
@@ -196,15 +196,15 @@ def _check_database(tx: Transaction, keys: MemberKeys | None, is_timed_out: Dead
     if last_valid_slot is not None:
         is_damaged = True
         problem = "cannot be read" if last_valid_slot < 0 else f"is corrupt after block {last_valid_slot}"
-        yield error_result("minutes", f"The chain {problem}.", REPAIR_ADVICE, is_repairable=True)
+        yield error_result("chain", f"The chain {problem}.", REPAIR_ADVICE, is_repairable=True)
     elif membership is None:
         advice = "Create one with `coopnode coop create NAME`, or join one with `coopnode coop join INVITATION`."
-        yield note_result("minutes", "This node does not belong to a co-op yet.", advice)
+        yield note_result("chain", "This node does not belong to a co-op yet.", advice)
     corrupt_counts = Counter(table for table, _ in signature_checks.iter_corrupt_rows(tx, membership, is_timed_out))
     if corrupt_counts:
         is_damaged = True
         message = f"{corrupt_counts.total():,} signed items failed verification: {_describe_tables(corrupt_counts)}."
-        yield error_result("words", message, REPAIR_ADVICE, is_repairable=True)
+        yield error_result("signed_items", message, REPAIR_ADVICE, is_repairable=True)
     own_id = b"" if keys is None else keys.identity.member_id
     corrupt_members = {stream_state.stream.member_id for stream_state in iter_corrupt_streams(tx, is_timed_out, own_id)}
     if corrupt_members:
@@ -251,7 +251,7 @@ def _check_high_water_mark(data_dir: DataDirectory, tx: Transaction, keys: Membe
         message = "The database is older than this node's last published version. It was restored from a backup."
     if message:
         advice = "Start the node. It will fetch its latest state from its peers and continue from there."
-        yield note_result("mark", message, advice)
+        yield note_result("high_water_mark", message, advice)
 
 
 def _check_clock(tx: Transaction, env: Environment) -> Iterator[CheckResult]:

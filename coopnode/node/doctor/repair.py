@@ -1,6 +1,6 @@
 """Repair a data directory by salvaging readable data into a new database.
 
-The damaged database is kept in `set-aside` until the operator deletes it. The new one is marked as restored from
+The damaged database is kept in `quarantine` until the operator deletes it. The new one is marked as restored from
 backup, so the node syncs with its peers before publishing and asks them to redeliver all its messages
 (protocol/spec/messaging.md).
 """
@@ -41,7 +41,7 @@ from coopnode.storage.salvage import (
     schedule_reprocessing,
 )
 
-SET_ASIDE_DIR = "set-aside"
+QUARANTINE_DIR = "quarantine"
 DATABASE_SUFFIXES = ("", "-wal", "-shm")
 """The file name suffixes of a SQLite database."""
 REDELIVER_ALL_SINCE_MS = 100_000
@@ -65,7 +65,7 @@ def repair_data_directory(data_dir: DataDirectory, report: DoctorReport, env: En
     """
     damaged = {result.component for result in report.results if result.is_repairable}
     messages = []
-    if damaged - {"index"} and config.load_config(data_dir.config).store:
+    if damaged - {"index"} and config.load_config(data_dir.config).database_url:
         raise NodeError("This node uses PostgreSQL, which the doctor cannot repair. Restore a backup.")
     if damaged - {"index"}:
         if report.keys is None:
@@ -100,7 +100,7 @@ def _database_files(database: Path) -> Iterator[Path]:
 
 def _rebuild_database(data_dir: DataDirectory, own_id: bytes, env: Environment) -> tuple[str, Path]:
     """Replace the damaged database. Return a summary and the directory that holds the old one."""
-    new_path = data_dir.database.with_name("node.db.mending")
+    new_path = data_dir.database.with_name("node.db.repairing")
     for leftover in _database_files(new_path):
         leftover.unlink()
     pad_truncated_file(data_dir.database)
@@ -141,7 +141,7 @@ def _recover_chain(data_dir: DataDirectory, keys: MemberKeys, env: Environment) 
 
 def _swap_database(data_dir: DataDirectory, new_path: Path, env: Environment) -> Path:
     """Move the old database to a new timestamped directory and install the new one."""
-    set_aside_dir = data_dir.path / SET_ASIDE_DIR / str(env.now_ms())
+    set_aside_dir = data_dir.path / QUARANTINE_DIR / str(env.now_ms())
     set_aside_dir.mkdir(parents=True, mode=0o700)
     files = list(_database_files(data_dir.database))
     for path in files:  # link first, so that a database exists at every moment

@@ -26,7 +26,7 @@ from coopnode.node.hosting import archive
 from coopnode.node.hosting.tenants import HostedTenant, TenantRegistry, TenantStatus
 
 log = logging.getLogger(__name__)
-OPENING = "opening"
+STARTING = "starting"
 INITIAL_BACKOFF_S = 1.0
 MAX_BACKOFF_S = 60.0
 """The longest delay before restarting a node that exited."""
@@ -52,13 +52,13 @@ class TenantSupervisor:
     def __init__(self, host: DataDirectory, env: Environment) -> None:
         self.tenants = TenantRegistry(host)
         self._env = env
-        self._url = self._sellers_url = ""
+        self._url = self._tenant_url_pattern = ""
         self._processes: dict[str, TenantProcess] = {}
         self._stopping = False
 
-    def start(self, url: str, sellers_url: str = "") -> None:
-        """Start all enabled tenants. `url` is the host's public URL; `sellers_url` is the setting of that name."""
-        self._url, self._sellers_url = url.rstrip("/"), sellers_url
+    def start(self, url: str, tenant_url_pattern: str = "") -> None:
+        """Start all enabled tenants. `url` is the host's public URL."""
+        self._url, self._tenant_url_pattern = url.rstrip("/"), tenant_url_pattern
         for tenant in self.tenants.list_all():
             if tenant.status is not TenantStatus.ACTIVE:
                 continue
@@ -99,7 +99,7 @@ class TenantSupervisor:
             try:
                 return self.locate_tenant(name)
             except NodeError as error:
-                if error.code != OPENING or self._has_exited(name):
+                if error.code != STARTING or self._has_exited(name):
                     raise
             await asyncio.sleep(READY_POLL_INTERVAL_S)
         return self.locate_tenant(name)
@@ -157,7 +157,7 @@ class TenantSupervisor:
         return supervised.tenant, run_info.url
 
     def _starting_error(self) -> NodeError:
-        return NodeError("This shop is starting up. Please try again in a moment.", status=503, code=OPENING)
+        return NodeError("This shop is starting up. Please try again in a moment.", status=503, code=STARTING)
 
     def _has_exited(self, name: str) -> bool:
         """Return whether a tenant has exited and is waiting to be restarted."""
@@ -212,28 +212,30 @@ class TenantSupervisor:
                 stdin=PIPE,
                 stdout=log_file,
                 stderr=log_file,
-                env=build_tenant_environment(supervised.tenant, self._url, supervised.passphrase, self._sellers_url),
+                env=build_tenant_environment(
+                    supervised.tenant, self._url, supervised.passphrase, self._tenant_url_pattern
+                ),
                 start_new_session=True,  # Ctrl-C goes to the host, which then stops the tenant
             )
 
 
 def build_tenant_environment(
-    tenant: HostedTenant, host_url: str, passphrase: str | None, sellers_url: str = ""
+    tenant: HostedTenant, host_url: str, passphrase: str | None, tenant_url_pattern: str = ""
 ) -> dict[str, str]:
     """Return a tenant's environment variables: the hosting overrides and none of the host's own settings."""
     variables = {name: value for name, value in os.environ.items() if not name.startswith("COOPNODE_")}
     settings = {
         "HOST": "127.0.0.1",
         "PORT": "0",
-        "PUBLIC_URL": tenant.get_public_url(host_url, sellers_url),
-        "HOSTED_BY": host_url if sellers_url else "",
-        "SELLERS_URL": "",
+        "PUBLIC_URL": tenant.get_public_url(host_url, tenant_url_pattern),
+        "HOSTED_BY": host_url if tenant_url_pattern else "",
+        "TENANT_URL_PATTERN": "",
         "DISCOVERY": "false",
         "REPLICA": "light",
         **dict.fromkeys(("REPLICA_MEMBERS", "REPLICA_REGIONS", "REPLICA_COLLECTIONS"), ""),
         "REPLICA_MAX_RECORDS": "0",
         "WORKERS": "0",
-        "REQUESTS_A_MINUTE": "0",  # the host does the rate limiting, because it sees client addresses
+        "REQUESTS_PER_MINUTE": "0",  # the host does the rate limiting, because it sees client addresses
         "MAX_LISTINGS": str(tenant.max_listings),
         "MAX_DISK_MB": str(tenant.max_disk_mb),
         **({} if passphrase is None else {"PASSPHRASE": passphrase}),

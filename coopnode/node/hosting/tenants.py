@@ -54,18 +54,18 @@ class HostedTenant:
         """The path of the tenant's pages on the host."""
         return f"{TENANT_PATH_PREFIX}/{self.name}"
 
-    def get_public_url(self, host_url: str, sellers_url: str) -> str:
-        """Return the tenant's own subdomain URL if `sellers_url` is set, otherwise a path under the host's."""
-        return sellers_url.replace("*", self.name) if sellers_url else f"{host_url}{self.url_path}"
+    def get_public_url(self, host_url: str, tenant_url_pattern: str) -> str:
+        """Return the tenant's own subdomain URL if `tenant_url_pattern` is set, otherwise a path under the host's."""
+        return tenant_url_pattern.replace("*", self.name) if tenant_url_pattern else f"{host_url}{self.url_path}"
 
     def get_disk_usage_bytes(self) -> int:
         """Return the size of the tenant's data directory."""
         return self.data_dir.get_used_bytes()
 
 
-def parse_tenant_host(host_header: str, sellers_url: str) -> str:
+def parse_tenant_host(host_header: str, tenant_url_pattern: str) -> str:
     """Return the tenant name in a Host header, or "" if there is none."""
-    suffix = sellers_url.partition("*")[2]
+    suffix = tenant_url_pattern.partition("*")[2]
     name = host_header.lower().removesuffix(suffix)
     return name if suffix and name != host_header.lower() and _NAME.fullmatch(name) else ""
 

@@ -61,10 +61,10 @@ def get_due_reminders(
         assert poll.opens_ms is not None, "the poll is open"
         assert poll.closes_ms is not None
         soon_ms = poll.closes_ms - DAY_MS
-        kind, notification_id = "opened", f"{poll.id}.opened"
+        kind, notification_id = "poll_opened", f"{poll.id}.opened"
         if soon_ms > poll.opens_ms and context.env.now_ms() >= soon_ms:
             # The ID includes the closing time, so an extended poll gets another reminder.
-            kind, notification_id = "closes_soon", f"{poll.id}.{poll.closes_ms}"
+            kind, notification_id = "poll_closing", f"{poll.id}.{poll.closes_ms}"
         if notification_id in sent:
             continue
         deadline, vote_url = format_datetime(poll.closes_ms), f"{url}/votes/{poll.id}"
@@ -97,19 +97,20 @@ def _build_alerts(tx: Transaction, context: NodeContext, url: str) -> Iterator[O
             "member": context.member_id.hex(),
         }
         yield OutgoingNotification(
-            notification_id, {"id": notification_id, "kind": "tellers", "text": f"{common['coop']}: {text}", **common}
+            notification_id,
+            {"id": notification_id, "kind": "term_ending", "text": f"{common['coop']}: {text}", **common},
         )
-    for alarm in get_alerts(tx, context):
-        if alarm["proposal"] is not None:
-            notification_id = f"{alarm['proposal']}.alarm"
+    for alert in get_alerts(tx, context):
+        if alert["proposal"] is not None:
+            notification_id = f"{alert['proposal']}.alert"
             body = {
                 "id": notification_id,
-                "kind": "alarm",
-                "text": f"{membership.roster.name}: {alarm['text']} {url}/votes/{alarm['proposal']}",
+                "kind": "alert",
+                "text": f"{membership.roster.name}: {alert['text']} {url}/votes/{alert['proposal']}",
                 "coop": membership.roster.name,
                 "coop_id": membership.coop_id.hex(),
                 "member": context.member_id.hex(),
-                "proposal": alarm["proposal"],
+                "proposal": alert["proposal"],
             }
             yield OutgoingNotification(notification_id, body)
 

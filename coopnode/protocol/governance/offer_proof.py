@@ -71,10 +71,12 @@ def verify_offer_proof(data: bytes, coop_id: bytes | None) -> VerifiedOffer:
 
     state = state_proofs.verify_state_proof(state_proof, coop_id)
     seller = state.get_member(seller_id)
-    if seller is None or not seller.is_current or seller.suspended_until_ms:
+    if seller is None or not seller.is_current:
         raise ProtocolError(
             RejectionReason.NOT_MEMBER, "the seller is not a member of the co-op" if seller is None else seller.status
         )
+    if seller.suspended_until_ms:
+        raise ProtocolError(RejectionReason.NOT_MEMBER, "suspended")
     identity = state.get_identity(seller_id)
     if identity is None:
         raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the state proof does not include the seller's identity")

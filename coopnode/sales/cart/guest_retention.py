@@ -17,7 +17,7 @@ INACTIVE_DAYS = 180
 
 def purge_expired_guests(mailbox: MessageBox) -> None:
     """Delete guest orders that are past the configured retention period."""
-    now_ms, days = mailbox.context.env.now_ms(), mailbox.context.config.guest_days
+    now_ms, days = mailbox.context.env.now_ms(), mailbox.context.config.guest_retention_days
     ended_ms, inactive_ms = now_ms - days * DAY_MS, now_ms - max(days, INACTIVE_DAYS) * DAY_MS
     expired = mailbox.tx.orders.list_expired_guest_orders(ended_ms, inactive_ms)
     for thread_id in expired:

@@ -53,7 +53,7 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
         if not _can_honor_quote(mailbox, thread_id, order):
             _send_quote(mailbox, thread_id, order)
             return
-        if context.config.accept_orders and "untaxed" not in (
+        if context.config.auto_accept_orders and "untaxed" not in (
             order.quote or {}
         ):  # a person must verify the buyer's VAT ID
             number = allocate_number(mailbox.tx, ORDER_SERIES, context.env.now_ms())

@@ -303,11 +303,11 @@ _STALE_MESSAGE = (
     "was promoted. The node will restart and fetch the missing data from other members' nodes."
 )
 _INVALID_DSN_MESSAGE = (
-    "The `store` setting is not a valid PostgreSQL URI. Expected postgresql://NAME@HOST/DATABASE, optionally "
+    "The `database_url` setting is not a valid PostgreSQL URI. Expected postgresql://NAME@HOST/DATABASE, optionally "
     "with libpq parameters."
 )
 _READ_ONLY_MESSAGE = (
-    "The PostgreSQL database is read-only; it may be a standby. Point `store` to the primary or promote this "
+    "The PostgreSQL database is read-only; it may be a standby. Point `database_url` to the primary or promote this "
     "server; the node then resumes automatically."
 )
 _TRANSIENT_ERRORS = {
@@ -320,19 +320,23 @@ _TRANSIENT_ERRORS = {
     "40001": "PostgreSQL canceled a query, which can happen on a lagging standby. Try again.",
     "53100": "The PostgreSQL server's disk is full. Free up space there. No data was lost.",
 }
-_AUTH_FAILED_MESSAGE = "PostgreSQL authentication failed. Check the user name and password in the `store` setting."
+_AUTH_FAILED_MESSAGE = (
+    "PostgreSQL authentication failed. Check the user name and password in the `database_url` setting."
+)
 _PERMANENT_ERRORS = {
     "55P03": "Another node is writing to this PostgreSQL database. Stop it first, or give each node its own schema.",
     **dict.fromkeys(("28P01", "28000", connect.AUTH_FAILED), _AUTH_FAILED_MESSAGE),
     connect.TLS_UNAVAILABLE: (
-        "The PostgreSQL server does not support TLS, but `sslmode` in the `store` setting requires it. "
+        "The PostgreSQL server does not support TLS, but `sslmode` in the `database_url` setting requires it. "
         "Enable TLS on the server."
     ),
     connect.UNTRUSTED_CERTIFICATE: (
-        "The PostgreSQL server's certificate is not trusted. Add its CA certificate to the `store` setting "
+        "The PostgreSQL server's certificate is not trusted. Add its CA certificate to the `database_url` setting "
         "with `sslrootcert=FILE`."
     ),
-    "3D000": "The PostgreSQL database does not exist. Create it with `createdb`, or correct the `store` setting.",
+    "3D000": (
+        "The PostgreSQL database does not exist. Create it with `createdb`, or correct the `database_url` setting."
+    ),
     "42501": (
         "PostgreSQL denied permission. A node's role must own the schema, and a worker's role needs SELECT "
         "on the tables it reads."

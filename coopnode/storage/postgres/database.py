@@ -30,7 +30,7 @@ try:
     from coopnode.storage.postgres.connection import PostgresConnection
 except ImportError as error:
     raise StorageError(
-        "The `store` setting points to PostgreSQL, but the driver is not installed. Run: pip install "
+        "The `database_url` setting points to PostgreSQL, but the driver is not installed. Run: pip install "
         "'coopnode[postgresql]'."
     ) from error
 

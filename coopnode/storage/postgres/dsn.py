@@ -1,4 +1,4 @@
-"""Parser for PostgreSQL connection URIs (the `store` setting).
+"""Parser for PostgreSQL connection URIs (the `database_url` setting).
 
 Follows libpq: values come from the URI, then from the PG* environment variables, then from the password file. Errors
 never quote the URI, because it may contain a password.

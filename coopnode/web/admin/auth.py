@@ -65,7 +65,7 @@ class AdminAuth:
         csrf.check_host(request, self.node.context.config.public_url)
         csrf.check_origin(request, self.node.context.config.public_url)
         if not await self.is_logged_in(request):
-            raise NodeError("Your session has expired. Log in and try again.", status=401, code="login")
+            raise NodeError("Your session has expired. Log in and try again.", status=401, code="login_required")
 
     async def is_authorized_form(self, request: web.Request, csrf_token: str) -> bool:
         """Return whether a public form was submitted by the logged-in member with a valid CSRF token."""

@@ -36,15 +36,15 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await render_login(request, token, "")
 
     async def render_login(request: web.Request, token: str, error_message: str, status: int = 200) -> web.Response:
-        def build(tx: Transaction, _shelf: CatalogReader) -> Json:
+        def build(tx: Transaction, _catalog: CatalogReader) -> Json:
             return {
                 "token": token,
-                "is_good": bool(token) and sessions.is_valid_login_token(tx, token, node.context.env.now_ms()),
+                "is_valid_token": bool(token) and sessions.is_valid_login_token(tx, token, node.context.env.now_ms()),
                 "has_passphrase": sessions.has_passphrase(tx),
-                "to": _get_safe_next_path(request.query.get("to", "")),
+                "next_path": _get_safe_next_path(request.query.get("next", "")),
                 "error_message": error_message,
-                "hosted_as": _get_tenant_name(node.context.config),
-                "is_open": _is_insecure_connection(request, node.context.config.public_url),
+                "tenant_name": _get_tenant_name(node.context.config),
+                "is_insecure": _is_insecure_connection(request, node.context.config.public_url),
             }
 
         response = await admin.render_page(request, "admin/login.html", build, status=status)
@@ -57,7 +57,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         csrf.check_origin(request, node.context.config.public_url)
         form, env = await request.post(), node.context.env
         user_agent = request.headers.get("User-Agent", "")
-        next_path = _get_safe_next_path(str(form.get("to", "")))
+        next_path = _get_safe_next_path(str(form.get("next", "")))
         link_token = str(form.get("token", ""))
         if link_token:
             token = await node.write(sessions.redeem_login_token, env, link_token, user_agent)
@@ -101,16 +101,16 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Show the active sessions and the passphrase form."""
         token = admin.get_session_token(request)
 
-        def build(tx: Transaction, _shelf: CatalogReader) -> Json:
+        def build(tx: Transaction, _catalog: CatalogReader) -> Json:
             now_ms = node.context.env.now_ms()
             current = sessions.find_session(tx, token, now_ms)
             rows = [
                 {
                     "id": session.token_hash.hex(),
                     "device": _describe_user_agent(session.device),
-                    "seen_s": (now_ms - session.last_seen_ms) // 1_000,
-                    "began_ms": session.created_at_ms,
-                    "is_mine": session == current,
+                    "idle_s": (now_ms - session.last_seen_ms) // 1_000,
+                    "created_at_ms": session.created_at_ms,
+                    "is_current": session == current,
                 }
                 for session in tx.sessions.list_all()
             ]
@@ -136,7 +136,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield web.get("/login", show_login)
     yield web.get("/login/{token}", show_login)
     yield web.post("/login", log_in)
-    yield admin.form_route("/admin/leave", log_out)
+    yield admin.form_route("/admin/logout", log_out)
     yield admin.page_route("/admin/sessions", show_sessions)
     yield admin.form_route("/admin/sessions/end", revoke_session)
     yield admin.form_route("/admin/passphrase", set_passphrase)

@@ -19,11 +19,11 @@ from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.middleware import sessions
 
 MOVE_PATH = "/admin/move"
-HOST_COMMAND_HEADER = "Coopnode-Ask-Host"
+HOST_COMMAND_HEADER = "Coopnode-Host-Command"
 """Response header that carries a command to the host, which strips it: `EXPORT_COMMAND` and a code, or
 `CLOSE_COMMAND`.
 """
-EXPORT_COMMAND, CLOSE_COMMAND = "pack", "close"
+EXPORT_COMMAND, CLOSE_COMMAND = "export", "close"
 RECENT_LOGIN_MS = 15 * sessions.MINUTE_MS
 
 
@@ -47,8 +47,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         require_tenant()
         code = archive_encryption.format_code(node.context.env.random_bytes(archive_encryption.CODE_BYTES))
 
-        def build(tx: Transaction, _shelf: CatalogReader) -> Json:
-            return {"code": code, "is_fresh": is_recent_login(tx, admin.get_session_token(request))}
+        def build(tx: Transaction, _catalog: CatalogReader) -> Json:
+            return {"code": code, "is_recent_login": is_recent_login(tx, admin.get_session_token(request))}
 
         return await admin.render_page(request, "admin/tenant_export.html", build)
 
@@ -60,7 +60,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             raise NodeError(
                 "The export contains your keys. For security, log out and log in again first.",
                 status=403,
-                code="login",
+                code="login_required",
             )
         return web.Response(status=204, headers={HOST_COMMAND_HEADER: f"{EXPORT_COMMAND} {code}"})
 

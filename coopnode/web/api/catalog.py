@@ -59,7 +59,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
         """Search the co-op's catalog. Query parameters: `q`, `limit`, `offset`."""
         params = parse_query(request, ListingSearchRequest)
         search_args = params.q, params.limit, params.offset
-        forwarded = None if params.here else await listings.search_remote(node, cache, *search_args)
+        forwarded = None if params.local_only else await listings.search_remote(node, cache, *search_args)
         if forwarded is not None:
             return uncached_response(request, forwarded)
         return await respond(
@@ -70,12 +70,12 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
         """Return one listing of a member."""
         member_id, sku = parse_listing_path(request)
         params = parse_query(request, ListingDetailRequest)
-        forwarded = None if params.here else await listings.fetch_remote_listing(node, cache, member_id, sku)
+        forwarded = None if params.local_only else await listings.fetch_remote_listing(node, cache, member_id, sku)
         extra: Json = {}
         if params.proof:
             require_coop(node)
             extra["proof"] = b64encode(
-                await proofs.get_offer_proof(member_id, sku, allow_forwarding=not params.here)
+                await proofs.get_offer_proof(member_id, sku, allow_forwarding=not params.local_only)
             ).decode()
 
         def to_json_ld(value: Json) -> Json:
@@ -96,7 +96,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
         params = parse_query(request, ListingSearchRequest)
         search_args = params.q, params.limit, params.offset
         return msgpack_response(
-            await listings.search_with_proofs(node, cache, *search_args, allow_forwarding=not params.here)
+            await listings.search_with_proofs(node, cache, *search_args, allow_forwarding=not params.local_only)
         )
 
     async def get_listing_with_proof(request: web.Request) -> web.Response:
@@ -105,7 +105,9 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
         params = parse_query(request, ListingProofRequest)
         member_id = parse_member_id(params.member)
         return msgpack_response(
-            await listings.get_listing_bundle(node, cache, member_id, params.sku, allow_forwarding=not params.here)
+            await listings.get_listing_bundle(
+                node, cache, member_id, params.sku, allow_forwarding=not params.local_only
+            )
         )
 
     async def list_members(request: web.Request) -> web.Response:
@@ -294,7 +296,7 @@ def parse_listing_path(request: web.Request) -> tuple[bytes, str]:
 
 def is_local_only(request: web.Request) -> bool:
     """Return whether the client wants only local data. Nodes set this when they forward a query."""
-    return parse_int_param(request, "here", 0, 0, 1) == 1
+    return parse_int_param(request, "local_only", 0, 0, 1) == 1
 
 
 def uncached_response(request: web.Request, value: Json, to_json_ld: JsonLdConverter | None = None) -> web.Response:

@@ -73,7 +73,7 @@ class ApiEndpoint(Generic[ResponseT]):
     @property
     def path_params(self) -> list[str]:
         """The names of the path parameters."""
-        return re.findall(r"\{([a-z]+)", self.path)
+        return re.findall(r"\{([a-z_]+)", self.path)
 
 
 PATH_PARAMS: dict[str, Any] = {
@@ -85,7 +85,7 @@ PATH_PARAMS: dict[str, Any] = {
     "block": Annotated[str, Meta(pattern="^[0-9]+$", description="Block number.")],
     "name": Annotated[str, Meta(min_length=1, description="Name of the requested item.")],
     "front": Annotated[str, describe_field("Storefront key.")],
-    "number": product_schemas.ProductNumber,
+    "product_id": product_schemas.ProductId,
     "link": Annotated[str, describe_field("Access token from the private link.")],
     "kind": Annotated[
         Literal["member", "policy", "charter", "office", "outcome"], describe_field("Kind of state entry to prove.")
@@ -157,7 +157,7 @@ PRODUCTS = ApiEndpoint(
 )
 PRODUCT = ApiEndpoint(
     "product",
-    "/api/v1/products/{number}",
+    "/api/v1/products/{product_id}",
     "List all offers for a product.",
     product_schemas.ProductOffersResponse,
     product_schemas.OfferFilterRequest,
@@ -174,7 +174,7 @@ PROVED_PRODUCTS: ApiEndpoint[ApiResponse] = ApiEndpoint(
 )
 PROVED_PRODUCT: ApiEndpoint[ApiResponse] = ApiEndpoint(
     "proved_product",
-    "/api/v1/proved/products/{number}",
+    "/api/v1/proved/products/{product_id}",
     "List a product's offers with proofs.",
     query_type=product_schemas.OfferFilterRequest,
     media_type=MSGPACK,

@@ -116,7 +116,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
     async def get_offer_proof(request: web.Request) -> web.Response:
         """Return a listing with proofs for it and its seller, as used by the verification page."""
         member_id, sku = parse_listing_path(request)
-        allow_forwarding = not parse_query(request, ListingLookupRequest).here
+        allow_forwarding = not parse_query(request, ListingLookupRequest).local_only
         require_coop(node)
         return msgpack_response(await proofs.get_offer_proof(member_id, sku, allow_forwarding=allow_forwarding))
 

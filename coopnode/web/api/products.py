@@ -35,7 +35,7 @@ from coopnode.web.api.routing import bind_operation, parse_query
 from coopnode.web.services import listings, remote_products
 from coopnode.web.shop import json_ld
 
-INVALID_PRODUCT_NUMBER = 2**64
+INVALID_PRODUCT_ID = 2**64
 
 
 def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[web.RouteDef]:
@@ -55,7 +55,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             payload = format_results(catalog, get_search_service().search(tx, query))
-            return payload | {"passed_on": None, "note": listings.get_partial_replica_note(node, catalog)}
+            return payload | {"upstream": None, "note": listings.get_partial_replica_note(node, catalog)}
 
         return await respond_from_snapshot(
             node, catalog_cache, request, build, etag_suffix=_get_hourly_etag_suffix(node), cacheable=True
@@ -63,23 +63,23 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
 
     async def get_product(request: web.Request) -> web.Response:
         """Return all offers of a product."""
-        params, number = parse_query(request, OfferFilterRequest), parse_product_number(request)
+        params, product_id = parse_query(request, OfferFilterRequest), parse_product_id(request)
         query = SearchQuery(**_get_offer_filters(params))
         forwarded = (
-            await remote_products.fetch_remote_offers(node, catalog_cache, str(number), params)
-            if number < INVALID_PRODUCT_NUMBER
+            await remote_products.fetch_remote_offers(node, catalog_cache, str(product_id), params)
+            if product_id < INVALID_PRODUCT_ID
             else None
         )
         if forwarded is not None:
             return uncached_response(request, forwarded, to_json_ld)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            offers = get_search_service().find_offers(tx, number, query) if number < INVALID_PRODUCT_NUMBER else ()
+            offers = get_search_service().find_offers(tx, product_id, query) if product_id < INVALID_PRODUCT_ID else ()
             rows = [row for offer in offers if (row := _format_offer(catalog, offer)) is not None]
             if not rows:
                 raise NotFoundError("This product is not currently available from any seller.")
-            origin = {"passed_on": None, "note": listings.get_partial_replica_note(node, catalog)}
-            return {"number": str(number), "offers": rows, "coverage": catalog.get_coverage(), **origin}
+            origin = {"upstream": None, "note": listings.get_partial_replica_note(node, catalog)}
+            return {"id": str(product_id), "offers": rows, "coverage": catalog.get_coverage(), **origin}
 
         return await respond_from_snapshot(
             node,
@@ -109,9 +109,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         require_coop(node)
         query = SearchQuery(**_get_offer_filters(parse_query(request, OfferFilterRequest)))
         return msgpack_response(
-            await node.read(
-                remote_products.build_offers_bundle, get_search_service(), parse_product_number(request), query
-            )
+            await node.read(remote_products.build_offers_bundle, get_search_service(), parse_product_id(request), query)
         )
 
     yield from bind_operation(endpoints.PROVED_PRODUCTS, search_products_with_proofs)
@@ -120,13 +118,13 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
     yield from bind_operation(endpoints.PRODUCT, get_product)
 
 
-def parse_product_number(request: web.Request) -> int:
-    """Return the product number from the URL, or `INVALID_PRODUCT_NUMBER` if it is malformed or too large."""
-    text = request.match_info["number"]
+def parse_product_id(request: web.Request) -> int:
+    """Return the product ID from the URL, or `INVALID_PRODUCT_ID` if it is malformed or too large."""
+    text = request.match_info["product_id"]
     return (
-        min(int(text), INVALID_PRODUCT_NUMBER)
+        min(int(text), INVALID_PRODUCT_ID)
         if text.isascii() and text.isdigit() and len(text) <= 20
-        else INVALID_PRODUCT_NUMBER
+        else INVALID_PRODUCT_ID
     )
 
 
@@ -144,7 +142,7 @@ def to_search_query(params: ProductSearchRequest) -> SearchQuery:
         measure=BaseUnit(params.measure) if params.measure else None,
         unit_price_from=params.unit_price_from,
         unit_price_to=params.unit_price_to,
-        grouping=ProductGrouping(params.same),
+        grouping=ProductGrouping(params.grouping),
         limit=params.limit,
         cursor=params.cursor,
         facets=bool(params.facets),
@@ -171,7 +169,7 @@ def format_results(catalog: CatalogReader, results: SearchResults) -> Json:
             for facet in results.facets
         ],
         "cursor": results.cursor,
-        "loosened": results.is_partial_match,
+        "is_partial_match": results.is_partial_match,
         "currency": results.currency,
         "coverage": catalog.get_coverage(),
     }
@@ -199,12 +197,13 @@ def _format_product(product: ProductHit, currency: str) -> Json:
         text = format_minor(product.min_price_minor, currency)
         lowest = {"minor": product.min_price_minor, "currency": currency, "text": text}
     return {
-        "number": str(product.product_id),
-        "same_by": None if product.match_kind is None else product.match_kind.name.lower(),
-        "offers": product.offer_count,
-        "lowest": lowest,
-        "reasons": [
-            {"name": reason.name, "points": reason.points, "text": reason.text} for reason in product.score_components
+        "id": str(product.product_id),
+        "matched_by": None if product.match_kind is None else product.match_kind.name.lower(),
+        "offer_count": product.offer_count,
+        "lowest_price": lowest,
+        "score_components": [
+            {"name": component.name, "score": component.score, "text": component.text}
+            for component in product.score_components
         ],
     }
 

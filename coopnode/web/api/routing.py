@@ -14,6 +14,7 @@ import msgspec
 from aiohttp import web
 
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.i18n import Message
 from coopnode.common.schemas import ApiRequest, get_query_schemas
 from coopnode.web.api.endpoints import JSON, ApiEndpoint
 
@@ -65,9 +66,9 @@ def parse_query(request: web.Request, request_type: type[RequestT]) -> RequestT:
         return msgspec.convert(values, request_type)
     except msgspec.ValidationError as error:
         missing, invalid = _ERROR_FIELD.findall(str(error))[-1]
-        raise InvalidInputError(
-            f"'{missing}' is required." if missing else _describe_constraint(invalid, fields[invalid])
-        ) from None
+        if missing:
+            raise InvalidInputError("'{name}' is required.", name=missing) from None
+        raise InvalidInputError(_describe_constraint(invalid, fields[invalid])) from None
 
 
 async def parse_json_body(request: web.Request, request_type: type[RequestT]) -> RequestT:
@@ -80,14 +81,17 @@ async def parse_json_body(request: web.Request, request_type: type[RequestT]) ->
         raise InvalidInputError("Invalid request body: {reason}.", reason=error) from None
 
 
-def _describe_constraint(name: str, field: dict[str, Any]) -> str:
+def _describe_constraint(name: str, field: dict[str, Any]) -> Message:
     """Return an error message that states a field's valid values."""
     if field.get("type") == "integer":
-        return f"'{name}' must be an integer from {field['minimum']} to {field['maximum']}."
+        minimum, maximum = field["minimum"], field["maximum"]
+        return Message(
+            "'{name}' must be an integer from {minimum} to {maximum}.", name=name, minimum=minimum, maximum=maximum
+        )
     if "enum" in field:
-        return f"'{name}' must be one of: {', '.join(field['enum'])}."
+        return Message("'{name}' must be one of: {choices}.", name=name, choices=", ".join(field["enum"]))
     if "pattern" in field and len(field["pattern"]) > _MAX_SHOWN_PATTERN_CHARS:
-        return f"'{name}' has an invalid format. Expected: {field['description']}"
+        return Message("'{name}' has an invalid format. Expected: {expected}", name=name, expected=field["description"])
     if "pattern" in field:
-        return f"'{name}' must match {field['pattern'].strip('^$')}."
-    return f"'{name}' must be at most {field['maxLength']} characters long."
+        return Message("'{name}' must match {pattern}.", name=name, pattern=field["pattern"].strip("^$"))
+    return Message("'{name}' must be at most {limit} characters long.", name=name, limit=field["maxLength"])

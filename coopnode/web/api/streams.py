@@ -139,7 +139,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
                     changes = node.recent_changes.get_changes_after(seq)
                     if changes is None:
                         seq = node.recent_changes.last_number
-                        await response.write(_encode_event({"what": "missed"}, _format_event_id(node, seq)))
+                        await response.write(_encode_event({"kind": "missed"}, _format_event_id(node, seq)))
                     for change in changes or ():
                         await response.write(await _encode_change(node, change))
                         seq = change.number
@@ -183,7 +183,7 @@ def _parse_event_id(node: NodeRuntime, event_id: str) -> int:
 async def _encode_change(node: NodeRuntime, event: CatalogChangeEvent) -> bytes:
     """Encode a change as events. Polls opened by a block precede it, and only the last event has the ID."""
     if event.kind is not CatalogChangeKind.BLOCK:
-        payload: Json = {"what": event.kind.value, "member": event.member_id.hex()}
+        payload: Json = {"kind": event.kind.value, "member": event.member_id.hex()}
         return _encode_event(
             payload | {"sku": event.sku} if event.sku else payload, _format_event_id(node, event.number)
         )
@@ -198,18 +198,21 @@ async def _encode_change(node: NodeRuntime, event: CatalogChangeEvent) -> bytes:
             if change.kind == "opened"
         ]
         return [
-            {"what": "vote", "proposal": poll.poll_id.hex(), "title": poll.proposal.fields["title"]}
+            {"kind": "poll", "proposal": poll.poll_id.hex(), "title": poll.proposal.fields["title"]}
             for poll in polls
             if poll
         ]
 
-    votes = [_encode_event(vote) for vote in await node.read(read_opened_polls)]
+    poll_events = [_encode_event(poll) for poll in await node.read(read_opened_polls)]
     return b"".join(
-        [*votes, _encode_event({"what": "page", "page": event.block_slot}, _format_event_id(node, event.number))]
+        [
+            *poll_events,
+            _encode_event({"kind": "block", "block": event.block_slot}, _format_event_id(node, event.number)),
+        ]
     )
 
 
 def _encode_event(payload: Json, event_id: str = "") -> bytes:
     """Encode a server-sent event named after the kind of change."""
     id_line = f"id: {event_id}\n" if event_id else ""
-    return f"{id_line}event: {payload['what']}\ndata: ".encode() + msgspec.json.encode(payload) + b"\n\n"
+    return f"{id_line}event: {payload['kind']}\ndata: ".encode() + msgspec.json.encode(payload) + b"\n\n"

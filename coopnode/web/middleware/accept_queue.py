@@ -90,7 +90,7 @@ class AcceptQueue:
 
     def _release(self, connection: socket.socket) -> None:
         self._delayed.pop(connection).cancel()
-        task = asyncio.create_task(self._hand_off(connection), name="entering")
+        task = asyncio.create_task(self._hand_off(connection), name="hand-off")
         self._handoff_tasks.add(task)
         task.add_done_callback(self._handoff_tasks.discard)
 

@@ -223,7 +223,7 @@ def create_limited_runner(
     limiter = app[CONNECTION_LIMITER_KEY] = ConnectionLimiter(env)
     app.middlewares.insert(0, limiter.create_middleware())
     limiter.proxies = app[TRUSTED_PROXIES_KEY] = parse_networks(config.trusted_proxies)
-    limiter.per_minute = config.requests_a_minute
+    limiter.per_minute = config.requests_per_minute
     runner = web.AppRunner(
         app,
         access_log=None,

@@ -77,7 +77,7 @@ def _csrf_error() -> NodeError:
         "This form has expired or was sent from another site. Nothing was changed. Go back, reload the page "
         "and try again.",
         status=403,
-        code="foreign_form",
+        code="csrf_failed",
     )
 
 

@@ -23,8 +23,8 @@ from coopnode.web.middleware.responses import Handler
 
 SEARCH_ROUTES = frozenset(
     (
-        *("/", "/product/{number}", "/api/v1/products", "/api/v1/products/{number}", "/api/v1/listings"),
-        *("/api/v1/proved/products", "/api/v1/proved/products/{number}", "/api/v1/proved/listings"),
+        *("/", "/product/{product_id}", "/api/v1/products", "/api/v1/products/{product_id}", "/api/v1/listings"),
+        *("/api/v1/proved/products", "/api/v1/proved/products/{product_id}", "/api/v1/proved/listings"),
     )
 )
 """Routes that run a search."""
@@ -39,7 +39,7 @@ PACING_THRESHOLD = 32
 PACING_INTERVAL_S = 0.005
 """Allows more than any sustained rate limit, but only a fraction of the node's capacity."""
 TOO_MANY_REQUESTS_TEXT = "Too many requests. Wait a moment and try again.\n"
-SLOT_KEY = web.RequestKey("lane", ExitStack)
+SLOT_KEY = web.RequestKey("slot", ExitStack)
 MAX_QUEUED_SEARCHES = 256
 """Total across all clients. Beyond this, the longest queue is shed first."""
 MAX_LOCAL_SEARCHES, MAX_FORWARDED_SEARCHES = 2 * MAX_CONCURRENT_REQUESTS, 32

@@ -91,12 +91,12 @@ def create_rate_limit_middleware(node: NodeRuntime) -> Middleware:
 
     @cache
     def get_limiter() -> ClientRateLimiter:
-        return ClientRateLimiter(node.context.config.requests_a_minute)
+        return ClientRateLimiter(node.context.config.requests_per_minute)
 
     @web.middleware
     async def apply_rate_limit(request: web.Request, handler: Handler) -> web.StreamResponse:
         client = get_client_key(request)
-        if client is None or not node.context.config.requests_a_minute:
+        if client is None or not node.context.config.requests_per_minute:
             return await handler(request)
         quota = get_limiter().acquire(client, node.context.env.monotonic_ms())
         if quota.wait_ms:
@@ -126,31 +126,31 @@ async def error_middleware(request: web.Request, handler: Handler) -> web.Stream
     try:
         return await handler(request)
     except NodeError as error:
-        status, kind, detail = error.status, error.code, error.message
+        status, code, detail = error.status, error.code, error.message
     except (StorageUnavailableError, StaleDatabaseError):  # buyers cannot fix this; the admin pages show the details
-        status, kind, detail = (
+        status, code, detail = (
             503,
-            "store",
-            "The shop cannot save changes right now. Nothing was changed. Try again later.",
+            "storage",
+            Message("The shop cannot save changes right now. Nothing was changed. Try again later."),
         )
     except StorageError as error:
-        status, kind, detail = 503, "store", str(error)
+        status, code, detail = 503, "storage", getattr(error, "message", str(error))
     except CorruptIndexError as error:
         log.error("The search index is corrupt")
-        status, kind, detail = 503, "search_index", str(error)
+        status, code, detail = 503, "search_index", str(error)
     except web.HTTPException as error:
         if error.status < 400:
             raise
         default_problem = (error.reason.lower().replace(" ", "_"), f"{error.reason}.")
-        status, (kind, detail) = error.status, HTTP_PROBLEMS.get(error.status, default_problem)
+        status, (code, detail) = error.status, HTTP_PROBLEMS.get(error.status, default_problem)
         if "Allow" in error.headers:
             headers["Allow"] = error.headers["Allow"]
     except Exception:
         log.exception("Request failed: %s %s", request.method, _get_route_pattern(request))
-        status, kind, detail = 500, "internal", "Internal server error. See the server log for details."
+        status, code, detail = 500, "internal", Message("Internal server error. See the server log for details.")
     if status == 503:
         headers["Retry-After"] = str(RETRY_AFTER_S)
-    response = error_response(request, status, kind, detail)
+    response = error_response(request, status, code, detail)
     response.headers.update(headers)
     return response
 
@@ -161,13 +161,13 @@ def _get_route_pattern(request: web.Request) -> str:
     return "an unknown route" if resource is None else resource.canonical
 
 
-def error_response(request: web.Request, status: int, kind: str, detail: Message | str) -> web.Response:
+def error_response(request: web.Request, status: int, code: str, detail: Message | str) -> web.Response:
     """Return problem details (RFC 9457) for API requests, otherwise an error page."""
     if not is_api_request(request):
         return templates.render_error_page(status, detail)
     body = {
-        "type": f"urn:coopnode:problem:{kind}",
-        "title": kind.replace("_", " "),
+        "type": f"urn:coopnode:problem:{code}",
+        "title": code.replace("_", " "),
         "status": status,
         "detail": str(detail),
     }
@@ -181,11 +181,9 @@ async def validate_request_middleware(request: web.Request, handler: Handler) ->
     Guessing an encoding could answer a different query, and a small compressed body can expand to gigabytes.
     """
     if hdrs.CONTENT_ENCODING in request.headers:
-        raise NodeError("Compressed request bodies are not supported.", status=415, code="packed_body")
+        raise NodeError("Compressed request bodies are not supported.", status=415, code="unsupported_encoding")
     if len(request.raw_path) > MAX_URL_BYTES:
-        raise NodeError(
-            "The URL must not exceed {limit} bytes.", limit=MAX_URL_BYTES, status=414, code="address_too_long"
-        )
+        raise NodeError("The URL must not exceed {limit} bytes.", limit=MAX_URL_BYTES, status=414, code="uri_too_long")
     try:
         decoded = unquote_to_bytes(request.raw_path).decode()
     except UnicodeError:

@@ -104,9 +104,9 @@ def set_passphrase(tx: Transaction, env: Environment, passphrase: str) -> None:
         return
     if not MIN_PASSPHRASE_CHARS <= len(passphrase) <= MAX_PASSPHRASE_CHARS:
         raise InvalidInputError(
-            "The passphrase must have {least} to {most} characters. A few words are easy to remember.",
-            least=MIN_PASSPHRASE_CHARS,
-            most=MAX_PASSPHRASE_CHARS,
+            "The passphrase must have {minimum} to {maximum} characters. A few words are easy to remember.",
+            minimum=MIN_PASSPHRASE_CHARS,
+            maximum=MAX_PASSPHRASE_CHARS,
         )
     salt = env.random_bytes(SALT_BYTES)
     tx.meta.set(PASSPHRASE_META_KEY, salt + _derive_key(passphrase, salt))
@@ -148,7 +148,7 @@ class LoginThrottle:
                 "Too many failed attempts. Try again in {minutes} min, or use `coopnode login`.",
                 minutes=minutes,
                 status=429,
-                code="too_many_tries",
+                code="too_many_attempts",
             )
 
     def record_attempt(self, now_ms: int, *, success: bool) -> None:

@@ -64,10 +64,10 @@ class TenantProxy:
 
         async def handle_tenant_request(request: web.Request) -> web.StreamResponse:
             """Proxy the request to the tenant's node, or redirect to the tenant's subdomain."""
-            name, sellers_url = request.match_info["name"], self._node.context.config.sellers_url
-            if sellers_url:  # separate origins isolate tenants from each other in the browser
+            name, tenant_url_pattern = request.match_info["name"], self._node.context.config.tenant_url_pattern
+            if tenant_url_pattern:  # separate origins isolate tenants from each other in the browser
                 rest = request.rel_url.raw_path_qs.removeprefix(f"{TENANT_PATH_PREFIX}/{name}")
-                address = self._require_supervisor().tenants.get(name).get_public_url("", sellers_url)
+                address = self._require_supervisor().tenants.get(name).get_public_url("", tenant_url_pattern)
                 return web.Response(status=308, headers={hdrs.LOCATION: f"{address}/{rest.lstrip('/')}"})
             return await self._forward(request, name, f"{TENANT_PATH_PREFIX}/{name}")
 
@@ -80,7 +80,7 @@ class TenantProxy:
 
         @web.middleware
         async def route_by_host(request: web.Request, handler: Handler) -> web.StreamResponse:
-            name = parse_tenant_host(request.host, self._node.context.config.sellers_url)
+            name = parse_tenant_host(request.host, self._node.context.config.tenant_url_pattern)
             return await (self._forward(request, name, "") if name else handler(request))
 
         return route_by_host

@@ -1,7 +1,7 @@
 """Liveness, readiness and Prometheus metrics endpoints.
 
 The probes are public, cheap and reveal nothing sensitive. Metrics are limited to direct connections from localhost and
-the `metrics_to` addresses. Proxied requests are rejected because forwarding headers can be forged.
+the `metrics_allowed_networks` addresses. Proxied requests are rejected because forwarding headers can be forged.
 """
 
 from __future__ import annotations
@@ -37,8 +37,10 @@ def create_routes(
 
     async def metrics(request: web.Request) -> web.Response:
         """Return the metrics in Prometheus text format."""
-        if not can_read_metrics(request, node.context.config.metrics_to):
-            return _text_response("Metrics are available only from localhost and the addresses in 'metrics_to'.", 403)
+        if not can_read_metrics(request, node.context.config.metrics_allowed_networks):
+            return _text_response(
+                "Metrics are available only from localhost and the addresses in 'metrics_allowed_networks'.", 403
+            )
         text = metrics_module.render_metrics(await collector.get_series())
         headers = {hdrs.CONTENT_TYPE: metrics_module.CONTENT_TYPE, hdrs.CACHE_CONTROL: "no-store"}
         return web.Response(body=text.encode(), headers=headers)

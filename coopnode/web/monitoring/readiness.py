@@ -46,7 +46,7 @@ class ReadinessChecker:
         if not await self._can_write():
             reasons.append(
                 _("This node's database is not writable.")
-                if node.context.config.store
+                if node.context.config.database_url
                 else _("This node's disk is not writable.")
             )
         if not node.indexer.is_ready:
@@ -56,11 +56,11 @@ class ReadinessChecker:
         return reasons
 
     async def _can_write(self) -> bool:
-        store, now_ms = self._node.context.database, self._node.context.env.monotonic_ms()
-        if store.write_error:  # the disk-full handler retries by itself
+        database, now_ms = self._node.context.database, self._node.context.env.monotonic_ms()
+        if database.write_error:  # the disk-full handler retries by itself
             return False
-        if store.version != self._version:
-            self._version, self._checked_at_ms, self._is_writable = store.version, now_ms, True
+        if database.version != self._version:
+            self._version, self._checked_at_ms, self._is_writable = database.version, now_ms, True
         elif now_ms - self._checked_at_ms >= (PROBE_INTERVAL_MS if self._is_writable else PROBE_RETRY_MS):
             self._checked_at_ms = now_ms
             try:

@@ -291,11 +291,11 @@ def format_policy_value(value: PolicyValue, name: str) -> str:
     return governance_labels.format_policy_value(name, value)
 
 
-def format_ranking_reason(name: str) -> str:
+def format_score_component(name: str) -> str:
     """Return the label for a component of a search result's score."""
     labels = {
         "code": _("matching product code"),
-        "words": _("exact word match"),
+        "exact_match": _("exact word match"),
         "rank_title": _("match in the title"),
         "rank_label": _("match in brand, category or tags"),
         "rank_text": _("match in the description"),
@@ -318,7 +318,7 @@ def get_listing_path(listing: Json) -> str:
 
 def get_image_path(listing: Json, size: str = "small") -> str:
     """Return the versioned local URL of a listing's first image, or "" if it has none."""
-    if not images.get_image_source(listing) or listing.get("proved"):  # forwarded listings are not stored here
+    if not images.get_image_source(listing) or listing.get("is_verified"):  # forwarded listings are not stored here
         return ""
     path = get_listing_path(listing).replace("/listing/", "/image/", 1)
     return f"{path}{'&' if '?' in path else '?'}size={size}&v={images.get_image_version(listing)}"
@@ -399,7 +399,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "price": format_price,
     "priced": localize_price,
     "quantity": format_quantity,
-    "ranking_reason": format_ranking_reason,
+    "score_component": format_score_component,
     "shipment_status": order_labels.get_shipment_status_label,
     "stacked_bar": layout_stacked_bar,
     "stock": format_stock,

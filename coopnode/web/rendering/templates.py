@@ -165,7 +165,7 @@ async def render_page(
             "site": node.context.config.public_url.rstrip("/") or node.url,
             "me": node.context.member_id.hex(),
             "now_ms": node.context.env.now_ms(),
-            "alarms": get_alerts(tx, node.context),
+            "alerts": get_alerts(tx, node.context),
             "images": node.context.config.images,
             "sponsor": sponsors.get_current_sponsor(tx, node.context, catalog),
             "owner": session is not None,

@@ -58,7 +58,7 @@ class CheckoutService:
     @property
     def accepts_guests(self) -> bool:
         """Whether guests may order here."""
-        return self._node.context.config.guests_an_hour > 0
+        return self._node.context.config.guest_checkouts_per_hour > 0
 
     def estimate_cart(
         self, tx: Transaction, catalog: CatalogReader, cart: ShoppingCart, location: SearchLocation | None
@@ -128,7 +128,7 @@ class CheckoutService:
             lambda tx: tx.orders.count_guest_checkouts(since_ms) + tx.goal_rooms.count_guest_rooms(since_ms)
         )
         client, now_ms = get_client_key(request), node.context.env.monotonic_ms() // _MINUTES_PER_HOUR
-        return recent_count < node.context.config.guests_an_hour and not (
+        return recent_count < node.context.config.guest_checkouts_per_hour and not (
             client and self._checkout_limiter.acquire(client, now_ms).wait_ms
         )
 

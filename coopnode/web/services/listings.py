@@ -10,7 +10,7 @@ from __future__ import annotations
 from coopnode.catalog.proofs import RecordProver
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.common.errors import NodeError, NotFoundError
-from coopnode.common.i18n import _
+from coopnode.common.i18n import Message, _
 from coopnode.common.schemas import Json
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.query_forwarding import ForwardedResult
@@ -20,14 +20,14 @@ from coopnode.protocol.catalog.scope import ReplicaMode
 from coopnode.protocol.errors import ProtocolError
 from coopnode.storage import Transaction
 
-UNREACHABLE_MESSAGE = "No other site that has it can be reached right now. Try again later."
+_UNREACHABLE_MESSAGE = Message("No other site that has it can be reached right now. Try again later.")
 
 
 async def is_partial_replica(node: NodeRuntime, cache: CatalogCache) -> bool:
     """Return whether any member's listings are not stored here."""
     if node.context.scope.replica is ReplicaMode.FULL:
         return False
-    return await node.read(lambda tx: bool(CatalogReader(tx, node.context, cache).get_coverage()["not_kept"]))
+    return await node.read(lambda tx: bool(CatalogReader(tx, node.context, cache).get_coverage()["not_replicated"]))
 
 
 async def search_remote(node: NodeRuntime, cache: CatalogCache, text: str, limit: int, offset: int) -> Json | None:
@@ -68,8 +68,8 @@ async def fetch_remote_listing(node: NodeRuntime, cache: CatalogCache, member_id
         listings = format_forwarded_listings(catalog, forwarded)
         if not listings:
             raise NotFoundError(
-                "This seller does not offer this product (confirmed through {member_id}).",
-                member_id=catalog.get_member_name(forwarded.member_id),
+                "This seller does not offer this product (confirmed through {name}).",
+                name=catalog.get_member_name(forwarded.member_id),
             )
         return listings[0] | describe_origin(node, catalog, forwarded, single=True)
 
@@ -129,14 +129,14 @@ async def _get_proved_rows(
 def search_local(node: NodeRuntime, catalog: CatalogReader, text: str, limit: int, offset: int) -> Json:
     """Search the locally stored listings."""
     results = catalog.build_search_page(node.indexer.search(text, limit, offset), limit, offset)
-    return {**results, "passed_on": None, "note": get_partial_replica_note(node, catalog)}
+    return {**results, "upstream": None, "note": get_partial_replica_note(node, catalog)}
 
 
 def get_partial_replica_note(node: NodeRuntime, catalog: CatalogReader) -> str:
     """Return a notice if only some catalogs are stored here, otherwise ""."""
-    if not catalog.get_coverage()["not_kept"]:
+    if not catalog.get_coverage()["not_replicated"]:
         return ""
-    return f"{_describe_replica(node)} {_('Showing only the products stored on this site.')}"
+    return f"{_describe_replica(node).translate()} {_('Showing only the products stored on this site.')}"
 
 
 def get_local_listing(catalog: CatalogReader, member_id: bytes, sku: str) -> Json:
@@ -145,14 +145,14 @@ def get_local_listing(catalog: CatalogReader, member_id: bytes, sku: str) -> Jso
     if catalog.is_remote(member_id):
         if listing is None:
             raise NodeError(
-                "This seller's catalog is not stored on this site. {unreachable_message}",
-                unreachable_message=UNREACHABLE_MESSAGE,
+                "This seller's catalog is not stored on this site. {advice}",
+                advice=_UNREACHABLE_MESSAGE,
                 status=503,
-                code="elsewhere",
+                code="not_replicated",
             )
         # Without the note, data that is not replicated (such as stock) would look as if the seller never published it.
         return listing | {
-            "passed_on": None,
+            "upstream": None,
             "note": _("Only part of this seller's catalog is available here, so some details may be missing."),
         }
     if listing is None:
@@ -178,20 +178,20 @@ async def _is_remote_listing(node: NodeRuntime, cache: CatalogCache, member_id: 
 
 def _unreachable_error(node: NodeRuntime) -> NodeError:
     return NodeError(
-        "{node} {unreachable_message}",
-        node=_describe_replica(node),
-        unreachable_message=UNREACHABLE_MESSAGE,
+        "{explanation} {advice}",
+        explanation=_describe_replica(node),
+        advice=_UNREACHABLE_MESSAGE,
         status=503,
-        code="elsewhere",
+        code="not_replicated",
     )
 
 
-def _describe_replica(node: NodeRuntime) -> str:
+def _describe_replica(node: NodeRuntime) -> Message:
     """Describe which catalogs this node stores."""
     name = node.context.config.name
     if node.context.scope.replica is ReplicaMode.LIGHT:
-        return _("The site of {name} does not store other sellers' catalogs.", name=name)
-    return _("The site of {name} stores only some of the catalogs.", name=name)
+        return Message("The site of {name} does not store other sellers' catalogs.", name=name)
+    return Message("The site of {name} stores only some of the catalogs.", name=name)
 
 
 def format_forwarded_listings(catalog: CatalogReader, forwarded: ForwardedResult) -> list[Json]:
@@ -205,12 +205,12 @@ def format_forwarded_listings(catalog: CatalogReader, forwarded: ForwardedResult
             else catalog.decode_listing(result.listing.head, result.sku, value, result.stock.value)
         )
         if listing is not None:
-            listings.append(listing | {"proved": True, "behind": result.is_stale})
+            listings.append(listing | {"is_verified": True, "is_stale": result.is_stale})
     return listings
 
 
 def describe_origin(node: NodeRuntime, catalog: CatalogReader, forwarded: ForwardedResult, *, single: bool) -> Json:
-    """Return the `passed_on` and `note` fields that explain where forwarded results came from."""
+    """Return the `upstream` and `note` fields that explain where forwarded results came from."""
     name = catalog.get_member_name(forwarded.member_id)
     if not single:
         explanation = _(
@@ -223,17 +223,17 @@ def describe_origin(node: NodeRuntime, catalog: CatalogReader, forwarded: Forwar
             "This product was provided by {name} and verified against the seller's own data.",
             name=name,
         )
-    note = f"{_describe_replica(node)} {explanation}"
+    note = f"{_describe_replica(node).translate()} {explanation}"
     if forwarded.stale_count:
         note += " " + _("{number} of the results may be out of date.", number=forwarded.stale_count)
     if forwarded.rejections:
         note += " " + _("{number} could not be verified and had to be left out.", number=len(forwarded.rejections))
     return {
-        "passed_on": {
+        "upstream": {
             "member": forwarded.member_id.hex(),
             "name": name,
-            "dropped": len(forwarded.rejections),
-            "behind": forwarded.stale_count,
+            "rejected": len(forwarded.rejections),
+            "stale": forwarded.stale_count,
         },
         "note": note,
     }

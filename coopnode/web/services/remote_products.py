@@ -21,16 +21,17 @@ from coopnode.catalog.search import documents, tokenizer
 from coopnode.catalog.search.seller_signals import compute_distance_m
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import NotFoundError
+from coopnode.common.i18n import Message
 from coopnode.common.money import format_minor
 from coopnode.common.schemas import Json
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.catalog import proved_records
 from coopnode.protocol.limits import MAX_PROVED_ROWS
 from coopnode.storage import Transaction
-from coopnode.web.services import listings as services_listings
+from coopnode.web.services import listings as listing_service
 
 ROWS_PER_LISTING = 2
-NO_OFFERS_MESSAGE = "This product is not currently available from any seller."
+NO_OFFERS_MESSAGE = Message("This product is not currently available from any seller.")
 MAX_OFFERS_PER_PRODUCT = 6
 """Offers per product in a result page. A request for a single product returns all of them."""
 
@@ -67,9 +68,9 @@ def build_products_bundle(tx: Transaction, search_service: SearchService, query:
     return results.cursor, proved_records.encode_proved_records(results.total, page_rows)
 
 
-def build_offers_bundle(tx: Transaction, search_service: SearchService, number: int, query: SearchQuery) -> bytes:
+def build_offers_bundle(tx: Transaction, search_service: SearchService, product_id: int, query: SearchQuery) -> bytes:
     """Return a proof bundle with a product's offers. Raises NotFoundError."""
-    offers = search_service.find_offers(tx, number, query)
+    offers = search_service.find_offers(tx, product_id, query)
     if not offers:
         raise NotFoundError(NO_OFFERS_MESSAGE)
     return proved_records.encode_proved_records(
@@ -82,7 +83,7 @@ def build_offers_bundle(tx: Transaction, search_service: SearchService, number: 
 
 async def search_remote_products(node: NodeRuntime, cache: CatalogCache, params: ProductSearchRequest) -> Json | None:
     """Search for products on another node. Returns None if local data suffices or no node answered."""
-    if params.here or not await services_listings.is_partial_replica(node, cache):
+    if params.local_only or not await listing_service.is_partial_replica(node, cache):
         return None
     forwarded = await node.forwarder.search_products(
         _build_forwarded_query(params), limit=params.limit * MAX_OFFERS_PER_PRODUCT
@@ -92,54 +93,56 @@ async def search_remote_products(node: NodeRuntime, cache: CatalogCache, params:
 
     def build(tx: Transaction) -> Json:
         catalog = CatalogReader(tx, node.context, cache)
-        listings = services_listings.format_forwarded_listings(catalog, forwarded)
+        listings = listing_service.format_forwarded_listings(catalog, forwarded)
         return {
             "total": forwarded.total,
             "exact": True,
             "products": _group_into_products(node, listings, params)[: params.limit],
             "facets": [],
             "cursor": forwarded.cursor,
-            "loosened": False,
+            "is_partial_match": False,
             "currency": params.currency or _get_first_currency(listings),
             "coverage": catalog.get_coverage(),
-            **services_listings.describe_origin(node, catalog, forwarded, single=False),
+            **listing_service.describe_origin(node, catalog, forwarded, single=False),
         }
 
     return await node.read(build)
 
 
 async def fetch_remote_offers(
-    node: NodeRuntime, cache: CatalogCache, number: str, params: OfferFilterRequest
+    node: NodeRuntime, cache: CatalogCache, product_id: str, params: OfferFilterRequest
 ) -> Json | None:
     """Fetch a product's offers from another node. Returns None if local data suffices or no node answered."""
-    if params.here or not await services_listings.is_partial_replica(node, cache):
+    if params.local_only or not await listing_service.is_partial_replica(node, cache):
         return None
-    forwarded = await node.forwarder.fetch_product(number, _build_forwarded_query(params))
+    forwarded = await node.forwarder.fetch_product(product_id, _build_forwarded_query(params))
     if forwarded is None:
         return None
 
     def build(tx: Transaction) -> Json | None:
         catalog = CatalogReader(tx, node.context, cache)
         candidates = [
-            (listing, _get_identity_marks(listing))
-            for listing in services_listings.format_forwarded_listings(catalog, forwarded)
+            (listing, _get_fingerprints(listing))
+            for listing in listing_service.format_forwarded_listings(catalog, forwarded)
         ]
-        target_marks = [marks for listing, marks in candidates if str(_get_product_number(listing)) == number]
+        target_fingerprints = [
+            fingerprints for listing, fingerprints in candidates if str(_get_product_id(listing)) == product_id
+        ]
         listings = [
             listing
-            for listing, marks in candidates
-            if any(product_identity.is_same_product(marks, other) for other in target_marks)
+            for listing, fingerprints in candidates
+            if any(product_identity.is_same_product(fingerprints, other) for other in target_fingerprints)
         ]
         listings = listings or [
-            listing for listing, _ in candidates if str(_get_product_number(listing)) == number
+            listing for listing, _ in candidates if str(_get_product_id(listing)) == product_id
         ]  # too little data to compare
         if not listings:
             return None
         offer_rows = [
             {"listing": listing, "distance_m": _get_distance_m(node, listing, params)} for listing in listings
         ]
-        origin = services_listings.describe_origin(node, catalog, forwarded, single=False)
-        return {"number": number, "offers": offer_rows, "coverage": catalog.get_coverage(), **origin}
+        origin = listing_service.describe_origin(node, catalog, forwarded, single=False)
+        return {"id": product_id, "offers": offer_rows, "coverage": catalog.get_coverage(), **origin}
 
     return await node.read(build)
 
@@ -164,25 +167,25 @@ def to_products_request(query: SearchQuery) -> ProductSearchRequest:
 def _build_forwarded_query(params: OfferFilterRequest) -> dict[str, str | int]:
     """Return the query parameters for another node, with forwarding and facets disabled."""
     fields = {name: value for name, value in structs.asdict(params).items() if value not in ("", None)}
-    return {name: value for name, value in fields.items() if name not in ("facets", "explain")} | {"here": 1}
+    return {name: value for name, value in fields.items() if name not in ("facets", "explain")} | {"local_only": 1}
 
 
 def _group_into_products(node: NodeRuntime, listings: Sequence[Json], params: ProductSearchRequest) -> list[Json]:
     """Group listings into products, each represented by its first offer."""
-    grouping = ProductGrouping(params.same)
+    grouping = ProductGrouping(params.grouping)
     groups: dict[int, list[Json]] = {}
     for listing in listings:
-        number = _get_product_number(listing)
-        kind = product_identity.get_match_kind(number) if number != _get_tie_break_key(listing) else None
+        product_id = _get_product_id(listing)
+        kind = product_identity.get_match_kind(product_id) if product_id != _get_tie_break_key(listing) else None
         is_same = kind is not None and (
             grouping is ProductGrouping.SIMILAR
             or (grouping is ProductGrouping.CODES and kind is not ProductMatchKind.TITLE)
         )
-        groups.setdefault(number if is_same else _get_tie_break_key(listing), []).append(listing)
+        groups.setdefault(product_id if is_same else _get_tie_break_key(listing), []).append(listing)
     if grouping is not ProductGrouping.NONE:
         merges = product_identity.find_merge_targets(
             {
-                key: product_grouping.select_fingerprints(_get_identity_marks(first), grouping)
+                key: product_grouping.select_fingerprints(_get_fingerprints(first), grouping)
                 for key, (first, *_) in groups.items()
             }
         )
@@ -192,22 +195,24 @@ def _group_into_products(node: NodeRuntime, listings: Sequence[Json], params: Pr
         {
             "listing": first,
             "distance_m": _get_distance_m(node, first, params),
-            "number": str(_get_product_number(first) if key == _get_tie_break_key(first) else key),
-            "same_by": product_identity.get_match_kind(key).name.lower() if key != _get_tie_break_key(first) else None,
-            "offers": 1 + len(others),
-            "lowest": _get_lowest_price([first, *others]),
-            "reasons": [],
+            "id": str(_get_product_id(first) if key == _get_tie_break_key(first) else key),
+            "matched_by": product_identity.get_match_kind(key).name.lower()
+            if key != _get_tie_break_key(first)
+            else None,
+            "offer_count": 1 + len(others),
+            "lowest_price": _get_lowest_price([first, *others]),
+            "score_components": [],
         }
         for key, (first, *others) in groups.items()
     ]
 
 
-def _get_product_number(listing: Json) -> int:
-    """Return the product number that the index would assign to a listing."""
-    return next(filter(None, _get_identity_marks(listing)), _get_tie_break_key(listing))
+def _get_product_id(listing: Json) -> int:
+    """Return the product ID that the index would assign to a listing."""
+    return next(filter(None, _get_fingerprints(listing)), _get_tie_break_key(listing))
 
 
-def _get_identity_marks(listing: Json) -> product_identity.Fingerprints:
+def _get_fingerprints(listing: Json) -> product_identity.Fingerprints:
     return product_identity.compute_fingerprints(
         listing, tokenizer.fold_title(listing["title"]), unit_prices.get_listing_amount(listing)
     )

@@ -1,4 +1,4 @@
-"""Road distances from the routing server in the `route_server` setting.
+"""Road distances from the routing server in the `routing_server_url` setting.
 
 It is opt-in because the server learns where buyers start. On a timeout or error, planning falls back to straight-line
 estimates.

@@ -89,7 +89,7 @@ class ShoppingService:
         if too many solvers are running.
         """
         trip_problem = await self._node.read(self._build_trip_problem, matches, trip)
-        if server := self._node.context.config.route_server:
+        if server := self._node.context.config.routing_server_url:
             trip_problem = await add_road_distances(trip_problem, server)
         requests = [
             PlanRequest(candidate, SELECTED_MODE_BUDGET_MS if candidate is mode else OTHER_MODE_BUDGET_MS)

@@ -162,7 +162,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
                 "person": {name: defaults.get(name, "") for name in CUSTOMER_FIELDS},
                 "needs_address": any(map(_is_delivered, parts)),
                 "cart": cart,
-                "days": node.context.config.guest_days,
+                "days": node.context.config.guest_retention_days,
                 "mails": bool(node.context.config.smtp_server) and not is_member,
                 "error_message": error_message,
             }

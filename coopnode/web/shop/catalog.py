@@ -32,7 +32,7 @@ from coopnode.web.api import catalog as catalog_api
 from coopnode.web.rendering import member_map
 from coopnode.web.rendering.filters import get_gross_price_minor
 from coopnode.web.rendering.templates import render_page
-from coopnode.web.services import listings as services_listings
+from coopnode.web.services import listings as listing_service
 from coopnode.web.services import remote_products
 from coopnode.web.shop.search_urls import WITHIN_KM, SearchParams, is_member_id
 
@@ -57,20 +57,20 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
             views = PublicGovernanceView(tx, node.context, catalog)
             featured = get_search_service().search(tx, SearchQuery(limit=HOME_FEATURED))
             members = sorted(catalog.list_members(), key=lambda member: -member["listings"])
-            newcomers = [
+            new_members = [
                 member
                 for member in views.list_members(catalog_api.MAX_ROWS, 0).members
                 if member.invited_by is not None
             ]
             return {
                 "total": featured.total,
-                "listed": sum(member["listings"] for member in members),
+                "listing_count": sum(member["listings"] for member in members),
                 "categories": get_category_counts(featured),
-                "drawn": format_products(catalog, featured),
+                "featured": format_products(catalog, featured),
                 "members": members[:HOME_MEMBERS],
-                "count": len(members),
+                "member_count": len(members),
                 "polls": views.list_proposals(HOME_POLLS, 0).proposals,
-                "newcomers": newcomers[: -HOME_NEW_MEMBERS - 1 : -1],
+                "new_members": new_members[: -HOME_NEW_MEMBERS - 1 : -1],
             }
 
         return await render_page(node, catalog_cache, request, "shop/home.html", build, cacheable=True)
@@ -101,18 +101,18 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
                 return catalog.get_member_name(bytes.fromhex(member))
 
             return {
-                "asked": params,
-                "answer": results,
+                "search": params,
+                "results": results,
                 "products": format_products(catalog, results, params.near if near else ""),
-                "chosen": params.get_active_filters(get_name, results.currency),
-                "narrowings": params.get_filter_groups(results, get_name),
+                "active_filters": params.get_active_filters(get_name, results.currency),
+                "filter_groups": params.get_filter_groups(results, get_name),
                 "map": _build_seller_map(catalog, params, results, near),
-                "lost": bool(params.near) and near is None,
-                "near_typed": "" if is_member_id(params.near) else params.near,
+                "is_unknown_location": bool(params.near) and near is None,
+                "location_text": "" if is_member_id(params.near) else params.near,
                 "distances_km": WITHIN_KM if node.indexer.locations else (),
                 "coverage": catalog.get_coverage(),
-                "note": services_listings.get_partial_replica_note(node, catalog),
-                "shelves": ()
+                "note": listing_service.get_partial_replica_note(node, catalog),
+                "categories": ()
                 if results.products
                 else get_category_counts(get_search_service().search(tx, SearchQuery(limit=1))),
             }
@@ -121,7 +121,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
 
     async def show_product(request: web.Request) -> web.Response:
         """Compare all offers of one product."""
-        text = request.match_info["number"]
+        text = request.match_info["product_id"]
         forwarded = (
             None
             if catalog_api.is_local_only(request)
@@ -136,15 +136,15 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
             return await render_page(node, catalog_cache, request, "shop/product.html", build_forwarded)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            number = int(text) if text.isascii() and text.isdigit() and len(text) <= 20 else -1
+            product_id = int(text) if text.isascii() and text.isdigit() and len(text) <= 20 else -1
             query = SearchQuery(near=resolve_location(catalog, request.query.get("near", "")))
-            offers = get_search_service().find_offers(tx, number, query) if 0 <= number < 2**64 else ()
+            offers = get_search_service().find_offers(tx, product_id, query) if 0 <= product_id < 2**64 else ()
             listings = _load_listings(catalog, ((offer.member_id, offer.sku) for offer in offers))
             if not listings:
                 raise NotFoundError("This product is no longer available.")
             distances = {offer.member_id.hex(): offer.distance_m for offer in offers}
             return {
-                "note": services_listings.get_partial_replica_note(node, catalog),
+                "note": listing_service.get_partial_replica_note(node, catalog),
                 **_build_comparison(tx, catalog, listings, distances),
             }
 
@@ -157,23 +157,23 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
         forwarded = (
             None
             if catalog_api.is_local_only(request)
-            else await services_listings.fetch_remote_listing(node, catalog_cache, member_id, sku)
+            else await listing_service.fetch_remote_listing(node, catalog_cache, member_id, sku)
         )
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             listing = (
                 catalog.personalize(forwarded)
                 if forwarded
-                else services_listings.get_local_listing(catalog, member_id, sku)
+                else listing_service.get_local_listing(catalog, member_id, sku)
             )
             alternatives = find_alternative_offers(get_search_service(), tx, catalog, listing["member"], listing["sku"])
             sellers = _get_seller_details(tx, catalog, alternatives, {})
-            shipping_methods = [method.to_json() for method in shipping_terms.list_shipping_terms(tx, member_id)]
+            shipping_methods = shipping_terms.list_shipping_terms(tx, member_id)
             return {
-                "one": listing,
+                "listing": listing,
                 "seller": catalog.get_member(member_id),
-                "ways": shipping_methods,
-                "others": alternatives,
+                "shipping_methods": shipping_methods,
+                "other_offers": alternatives,
                 "sellers": sellers,
                 "via": "" if via is None else str(via),
                 "coop_brand": brands.get_listing_brand(tx, node.context, catalog, listing),
@@ -186,7 +186,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
     ) -> Json:
         """Return the context for comparing offers. The most detailed listing describes the product."""
         return {
-            "one": max(offers, key=_detail_score),
+            "listing": max(offers, key=_detail_score),
             "offers": sorted(offers, key=_price_sort_key),
             "sellers": _get_seller_details(tx, catalog, offers, distances),
         }
@@ -201,7 +201,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
         return {
             member: {
                 "criteria": criteria.get(member, ()),
-                "ways": [method.to_json() for method in shipping_terms.list_shipping_terms(tx, bytes.fromhex(member))],
+                "shipping_methods": shipping_terms.list_shipping_terms(tx, bytes.fromhex(member)),
                 "distance_m": distances.get(member),
             }
             for member in {offer["member"] for offer in offers}
@@ -209,7 +209,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
 
     return [
         web.get("/", show_home),
-        web.get("/product/{number}", show_product),
+        web.get("/product/{product_id}", show_product),
         web.get("/listing/{member}/{sku:.*}", show_listing),
     ]
 
@@ -246,7 +246,7 @@ def get_seller_showcase(
 ) -> Json:
     """Return a sample of a member's products, and their categories."""
     results = search_service.search(tx, SearchQuery(seller=member_id, grouping=ProductGrouping.NONE, limit=limit))
-    return {"window": format_products(catalog, results), "categories": get_category_counts(results)}
+    return {"products": format_products(catalog, results), "categories": get_category_counts(results)}
 
 
 def get_category_counts(results: SearchResults) -> Sequence[FacetCount]:
@@ -267,10 +267,10 @@ def format_products(catalog: CatalogReader, results: SearchResults, near: str = 
             cards.append(
                 listing
                 | {
-                    "offers": product.offer_count,
+                    "offer_count": product.offer_count,
                     "path": f"/product/{product.product_id}{query_string}",
-                    "lowest": product.min_price_minor,
-                    "reasons": product.score_components,
+                    "lowest_price_minor": product.min_price_minor,
+                    "score_components": product.score_components,
                     "distance_m": product.offer.distance_m,
                 }
             )
@@ -289,9 +289,7 @@ def resolve_location(catalog: CatalogReader, text: str, within_m: int | None = N
     return None if coordinates is None else SearchLocation(*coordinates, within_m)
 
 
-def _build_forwarded_context(
-    params: SearchParams, forwarded: Json, _tables: Transaction, catalog: CatalogReader
-) -> Json:
+def _build_forwarded_context(params: SearchParams, forwarded: Json, _tx: Transaction, catalog: CatalogReader) -> Json:
     """Convert another node's search results to the local template context."""
 
     def get_name(member: str) -> str:
@@ -300,19 +298,19 @@ def _build_forwarded_context(
     cards = [
         catalog.personalize(product["listing"])
         | {
-            "offers": product["offers"],
-            "path": f"/product/{product['number']}",
-            "lowest": None if product["lowest"] is None else product["lowest"]["minor"],
-            "reasons": (),
+            "offer_count": product["offer_count"],
+            "path": f"/product/{product['id']}",
+            "lowest_price_minor": None if product["lowest_price"] is None else product["lowest_price"]["minor"],
+            "score_components": (),
             "distance_m": None,
         }
         for product in forwarded["products"]
     ]
     return {
         **forwarded,
-        "asked": params,
+        "search": params,
         "products": cards,
-        "chosen": params.get_active_filters(get_name, forwarded["currency"]),
+        "active_filters": params.get_active_filters(get_name, forwarded["currency"]),
     }
 
 

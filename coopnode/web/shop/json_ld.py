@@ -12,6 +12,7 @@ from urllib.parse import quote
 import msgspec
 from markupsafe import Markup
 
+from coopnode.common.money import format_amount
 from coopnode.common.schemas import Json
 
 SCHEMA_ORG_CONTEXT = "https://schema.org"
@@ -42,7 +43,7 @@ def build_product(listings: Sequence[Json], site_url: str) -> Json:
             {"@type": "PropertyValue", "name": name, "value": value}
             for name, value in first.get("attributes", {}).items()
         ],
-        "offers": _aggregate_offers([build_offer(listing, site_url) for listing in listings]),
+        "offers": _aggregate_offers(listings, site_url),
     }
     return _drop_empty(data)
 
@@ -57,7 +58,7 @@ def build_offer(listing: Json, site_url: str) -> Json:
         "@type": "Offer",
         "url": get_listing_url(listing, site_url),
         "sku": listing["sku"],
-        "price": None if price is None else price["text"].partition(" ")[0],
+        "price": None if price is None else format_amount(price["minor"], price["currency"]),
         "priceCurrency": None if price is None else price["currency"],
         "availability": availability,
         "inventoryLevel": _quantitative_value(stock[0]["quantity"], "C62")
@@ -118,25 +119,23 @@ def render_script_tag(value: Json) -> Markup:
     for char, escaped in _SCRIPT_ESCAPES.items():
         text = text.replace(char, escaped)
     html = f'<script type="application/ld+json">{text}</script>'
-    return Markup(html)  # noqa: S704 - - characters that could close the element are escaped above
+    return Markup(html)  # noqa: S704 - characters that could close the element are escaped above
 
 
-def _aggregate_offers(offers: list[Json]) -> Json:
-    """Return a single offer as is, or an AggregateOffer with a price range if the currencies match."""
+def _aggregate_offers(listings: Sequence[Json], site_url: str) -> Json:
+    """Return a single Offer, or an AggregateOffer with a price range if the currencies match."""
+    offers = [build_offer(listing, site_url) for listing in listings]
     if len(offers) == 1:
         return offers[0]
     data: Json = {"@type": "AggregateOffer", "offerCount": len(offers), "offers": offers}
-    prices = [offer["price"] for offer in offers if "price" in offer]
-    currencies = {offer["priceCurrency"] for offer in offers if "price" in offer}
+    prices = [listing["price"] for listing in listings if listing["price"] is not None]
+    currencies = {price["currency"] for price in prices}
     if len(currencies) == 1:
-        data |= {"lowPrice": min(prices, key=_price_sort_key), "highPrice": max(prices, key=_price_sort_key)}
-        data["priceCurrency"] = currencies.pop()
+        currency, amounts_minor = currencies.pop(), [price["minor"] for price in prices]
+        data["lowPrice"] = format_amount(min(amounts_minor), currency)
+        data["highPrice"] = format_amount(max(amounts_minor), currency)
+        data["priceCurrency"] = currency
     return data
-
-
-def _price_sort_key(price: str) -> int:
-    """Return a sort key. Prices in one currency all have the same number of decimals."""
-    return int(price.replace(".", ""))
 
 
 def _quantitative_value(value: str, unit: str) -> Json:

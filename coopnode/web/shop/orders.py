@@ -80,7 +80,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
                 "left": int(left_in_cart)
                 if left_in_cart.isascii() and left_in_cart.isdigit() and len(left_in_cart) < 4
                 else None,
-                "days": node.context.config.guest_days,
+                "days": node.context.config.guest_retention_days,
                 "is_asked": tx.notifications.get_email_consent(checkout.hash_access_token(access_token))
                 is GuestEmailConsent.PENDING,
                 "error_message": error_message,

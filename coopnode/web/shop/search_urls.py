@@ -37,7 +37,7 @@ class FilterLink:
     text: str
     path: str
     count: int | None = None
-    is_chosen: bool = False
+    is_selected: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,8 +55,8 @@ class SearchParams:
     def __init__(self, query: Mapping[str, str]) -> None:
         """Parse a query string. Raises InvalidInputError if it is invalid."""
         self._params = {name: value for name in SEARCH_PARAMS if (value := query.get(name, ANY).strip())}
-        self._cursor = query.get("after", "")
-        self.explains = query.get("why") == "1"
+        self._cursor = query.get("cursor", "")
+        self.explain = query.get("explain") == "1"
         if self._params.get("within", str(WITHIN_KM[0])) not in map(str, WITHIN_KM):
             raise _invalid_url_error()
 
@@ -99,7 +99,7 @@ class SearchParams:
             sort=SearchSort.RELEVANCE if sort is SearchSort.DISTANCE and near is None else sort,
             limit=limit,
             cursor=self._cursor,
-            explain=self.explains,
+            explain=self.explain,
         )
 
     def path(self, **changed: str) -> str:
@@ -109,7 +109,7 @@ class SearchParams:
 
     def next_page_path(self, cursor: str) -> str:
         """Return the URL of the next page."""
-        return f"{self.path()}&{urlencode({'after': cursor})}"
+        return f"{self.path()}&{urlencode({'cursor': cursor})}"
 
     def get_hidden_fields(self, *excluded: str) -> list[tuple[str, str]]:
         """Return the current parameters, except `excluded`, for use as hidden form fields."""
@@ -149,7 +149,7 @@ class SearchParams:
         }
         return [
             FilterLink(
-                text, self.path(sort=ANY if sort is SearchSort.RELEVANCE else sort.value), is_chosen=current == sort
+                text, self.path(sort=ANY if sort is SearchSort.RELEVANCE else sort.value), is_selected=current == sort
             )
             for sort, text in labels.items()
             if (currency or sort not in (SearchSort.PRICE, SearchSort.UNIT_PRICE))

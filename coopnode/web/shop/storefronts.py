@@ -96,7 +96,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
                 "total": results.total + len(curated_matches),
                 "cursor": results.cursor,
                 "seller": catalog.get_member(member_id),
-                "ways": [method.to_json() for method in shipping_terms.list_shipping_terms(tx, member_id)],
+                "ways": shipping_terms.list_shipping_terms(tx, member_id),
             }
 
         return await render_page(node, catalog_cache, request, "shop/storefront.html", build, cacheable=True)

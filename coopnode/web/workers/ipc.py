@@ -14,8 +14,8 @@ from coopnode.protocol.catalog.records import PROFILE, STOCK
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage.trie.collections import CollectionChanges
 
-INIT_MESSAGE, CHANGE_MESSAGE, PROGRESS_MESSAGE = "begin", "changed", "done"
-PROGRESS_HEADER, AGES_HEADER = "Coopnode-Done", "Coopnode-Ages"
+INIT_MESSAGE, CHANGE_MESSAGE, PROGRESS_MESSAGE = "init", "change", "progress"
+PROGRESS_HEADER, AGES_HEADER = "Coopnode-Progress", "Coopnode-Ages"
 """Worker response headers: the change and block the response reflects, and the ages for its placeholders."""
 _LENGTH_BYTES = 4
 
@@ -46,7 +46,7 @@ def encode_change(stream: StreamId, changed: Mapping[str, CollectionChanges]) ->
         CHANGE_MESSAGE,
         member=stream.member_id,
         stock=None if stock is None else asdict(stock),
-        moved=PROFILE in changed,
+        profile_changed=PROFILE in changed,
     )
 
 
@@ -56,5 +56,5 @@ def decode_change(message: dict[str, Any]) -> tuple[StreamId, CollectionChanges 
     return (
         StreamId(message["member"], STREAM_PUBLIC),
         None if stock is None else CollectionChanges(**stock),
-        message["moved"],
+        message["profile_changed"],
     )

@@ -39,16 +39,16 @@ log = logging.getLogger(__name__)
 
 def open_read_only_node(init: dict[str, Any]) -> NodeRuntime:
     """Open the running node's data directory, using the node's `init` message."""
-    data_dir = DataDirectory(Path(init["folder"]))
-    keys = MemberKeys(b"", b"", tuple(init["log"]), init["claim"])
+    data_dir = DataDirectory(Path(init["data_dir"]))
+    keys = MemberKeys(b"", b"", tuple(init["identity_log"]), init["claim_id"])
     config = config_module.load_config(data_dir.config)
-    context = NodeContext(data_dir, keys, config, Environment(), open_database(data_dir.database, config.store))
+    context = NodeContext(data_dir, keys, config, Environment(), open_database(data_dir.database, config.database_url))
     context.publisher.instance = init["instance"]
     watcher = IndexWatcher(data_dir.index, context.database)
     node = NodeRuntime(context, watcher)
     node.url = init["url"]
     watcher.load_sellers()
-    watcher.advance_to(init["done"])
+    watcher.advance_to(init["searchable_seq"])
     return node
 
 
@@ -84,14 +84,14 @@ async def follow_node(node: NodeRuntime, pipe: asyncio.StreamReader) -> None:
     assert isinstance(watcher, IndexWatcher)
     while (message := await ipc.read_message(pipe)) is not None:
         if message["kind"] == ipc.CHANGE_MESSAGE:
-            stream, stock, moved = ipc.decode_change(message)
-            await asyncio.to_thread(watcher.apply_change, stream, stock, profile_changed=moved)
+            stream, stock, profile_changed = ipc.decode_change(message)
+            await asyncio.to_thread(watcher.apply_change, stream, stock, profile_changed=profile_changed)
             continue
         if (
-            context.membership is None or message["page"] != context.membership.roster.slot
+            context.membership is None or message["block"] != context.membership.roster.slot
         ):  # the node may have just joined a co-op
             await node.read(context.reload)
-        await asyncio.to_thread(watcher.advance_to, message["done"])
+        await asyncio.to_thread(watcher.advance_to, message["searchable_seq"])
 
 
 async def run_worker() -> None:

@@ -32,14 +32,22 @@ from coopnode.web.workers import ipc
 log = logging.getLogger(__name__)
 WORKER_ROUTES = frozenset(
     (
-        *("/", "/product/{number}", "/listing/{member}/{sku}"),
-        *("/api/v1/products", "/api/v1/products/{number}", "/api/v1/listings", "/api/v1/listings/{member}/{sku}"),
+        *("/", "/product/{product_id}", "/listing/{member}/{sku}"),
+        *("/api/v1/products", "/api/v1/products/{product_id}", "/api/v1/listings", "/api/v1/listings/{member}/{sku}"),
     )
 )
 """Routes that are expensive and return the same response to everyone."""
 WORKER_INFO_META_KEY = "workers"
 """Key in `meta` under which the node describes itself to remote workers. The value is public."""
-SHARED_SETTINGS = ("name", "public_url", "currency", "language", "images", "requests_a_minute", "guest_days")
+SHARED_SETTINGS = (
+    "name",
+    "public_url",
+    "currency",
+    "language",
+    "images",
+    "requests_per_minute",
+    "guest_retention_days",
+)
 """Settings that appear on pages or apply to clients."""
 _REQUEST_HEADERS = (hdrs.ACCEPT, hdrs.ACCEPT_LANGUAGE, hdrs.COOKIE, hdrs.IF_NONE_MATCH)
 _RESPONSE_HEADERS = (*responses.NOT_MODIFIED_HEADERS, hdrs.CONTENT_TYPE, hdrs.LINK)
@@ -56,8 +64,8 @@ def publish_worker_info(tx: Transaction, node: NodeRuntime) -> None:
     """Store the node's details for remote workers, or clear them if it is not a full replica."""
     context = node.context
     info = {
-        "log": list(context.keys.identity_log),
-        "claim": context.keys.claim_id or b"",
+        "identity_log": list(context.keys.identity_log),
+        "claim_id": context.keys.claim_id or b"",
         "instance": context.publisher.instance,
         "url": node.url,
         "settings": {name: getattr(context.config, name) for name in SHARED_SETTINGS},
@@ -99,8 +107,8 @@ class WorkerPool:
 
     def start(self) -> None:
         """Start the configured workers. Partial replicas run none, since workers cannot forward queries to peers."""
-        if self.node.context.config.store:
-            self._tasks = [asyncio.create_task(self.node.write(publish_worker_info, self.node), name="introduction")]
+        if self.node.context.config.database_url:
+            self._tasks = [asyncio.create_task(self.node.write(publish_worker_info, self.node), name="worker-info")]
         worker_count = self.node.context.config.workers
         if not worker_count or self.node.context.scope.replica is not ReplicaMode.FULL:
             return
@@ -209,13 +217,13 @@ class WorkerPool:
             worker = self.workers[index] = WorkerProcess(process, client)
             try:
                 init = {
-                    "folder": str(node.context.data_dir.path),
-                    "log": node.context.keys.identity_log,
-                    "claim": node.context.keys.claim_id,
+                    "data_dir": str(node.context.data_dir.path),
+                    "identity_log": node.context.keys.identity_log,
+                    "claim_id": node.context.keys.claim_id,
                     "instance": node.context.publisher.instance,
                     "url": node.url,
                     "socket": str(path),
-                    "done": node.indexer.searchable_seq,
+                    "searchable_seq": node.indexer.searchable_seq,
                 }
                 worker.send(ipc.encode_message(ipc.INIT_MESSAGE, **init))
                 exited = asyncio.create_task(process.wait())
@@ -247,7 +255,7 @@ class WorkerPool:
             if current != last_sent:
                 last_sent = current
                 for worker in self.workers.values():
-                    worker.send(ipc.encode_message(ipc.PROGRESS_MESSAGE, done=current[0], page=current[1]))
+                    worker.send(ipc.encode_message(ipc.PROGRESS_MESSAGE, searchable_seq=current[0], block=current[1]))
             if current[0] < self._seq:
                 await asyncio.sleep(INDEX_POLL_INTERVAL_S)
                 continue

@@ -108,5 +108,5 @@ class NodeProxy:
             raise NodeError(
                 "This feature is temporarily unavailable, but you can still search. Try again in a minute.",
                 status=503,
-                code="node_away",
+                code="node_unavailable",
             ) from error

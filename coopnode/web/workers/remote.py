@@ -61,22 +61,26 @@ class RemoteWorker:
     """A read-only node that follows the main node's database."""
 
     def __init__(self, data_dir: DataDirectory, config: NodeConfig, node_url: str) -> None:
-        """Open the database named by the `store` setting. Raises NodeError or StoreError."""
-        self.store: ReadOnlyPostgresDatabase = open_reader_database(data_dir.database, config.store)
+        """Open the database named by the `database_url` setting. Raises NodeError or StorageError."""
+        self.database: ReadOnlyPostgresDatabase = open_reader_database(data_dir.database, config.database_url)
         try:
-            info, self._nonce = self.store.read(_read_worker_info)
+            info, self._nonce = self.database.read(_read_worker_info)
             url = node_url or info["url"]
             if not node_url and url.startswith(("http://0.0.0.0:", "http://[::]:")):
                 raise NodeError("Specify how this worker reaches its node: `--node http://HOST:8420`.")
             _discard_foreign_index(data_dir, self._nonce)
-            keys = MemberKeys(b"", b"", tuple(info["log"]), info["claim"] or None)
+            keys = MemberKeys(b"", b"", tuple(info["identity_log"]), info["claim_id"] or None)
             context = NodeContext(
-                data_dir, keys, replace(config, store="", workers=0, **info["settings"]), Environment(), self.store
+                data_dir,
+                keys,
+                replace(config, database_url="", workers=0, **info["settings"]),
+                Environment(),
+                self.database,
             )
             context.publisher.instance = info["instance"]
             self.node = NodeRuntime(context)
         except BaseException:
-            self.store.close()
+            self.database.close()
             raise
         self.node.url = url
         self.proxy = NodeProxy(url)
@@ -84,7 +88,7 @@ class RemoteWorker:
         """Why the database is unavailable, or "" while it is available."""
         self._trail = ChangePoller()
         self._index_executor = ThreadPoolExecutor(1, "index")
-        self._listen_executor = ThreadPoolExecutor(1, "news")
+        self._listen_executor = ThreadPoolExecutor(1, "listener")
 
     async def start(self) -> None:
         """Start building or updating the search index."""
@@ -95,7 +99,7 @@ class RemoteWorker:
         """Follow database changes. Raises once the database belongs to another node or schema version."""
         while True:
             try:
-                notified = await _run_in(self._listen_executor, self.store.wait_for_change, POLL_INTERVAL_S)
+                notified = await _run_in(self._listen_executor, self.database.wait_for_change, POLL_INTERVAL_S)
                 changes, has_new_block = await self.node.read(self._poll_changes)
                 for change in changes:  # do this before anything else can fail, as these changes are not returned again
                     self.node.indexer.submit_change(*change)
@@ -111,7 +115,7 @@ class RemoteWorker:
                 log.info("Database connection restored")
             self.database_error = ""
             if notified:
-                self.store.version += 1  # invalidates the response cache
+                self.database.version += 1  # invalidates the response cache
                 await asyncio.sleep(DEBOUNCE_S)
 
     async def stop(self) -> None:
@@ -119,7 +123,7 @@ class RemoteWorker:
         await self.node.indexer.stop()
         self._listen_executor.shutdown()
         self._index_executor.shutdown()
-        self.store.close()
+        self.database.close()
 
     @property
     def unready_reasons(self) -> list[str]:
@@ -182,7 +186,7 @@ def create_app(worker: RemoteWorker) -> web.Application:
 
 
 async def serve(data_dir: DataDirectory, config: NodeConfig, node_url: str, on_ready: Callable[[str], None]) -> None:
-    """Run a worker until it is stopped. Raises NodeError or StoreError on a fatal error."""
+    """Run a worker until it is stopped. Raises NodeError or StorageError on a fatal error."""
     gc.set_threshold(20_000, 20, 50)
     worker = await asyncio.to_thread(RemoteWorker, data_dir, config, node_url)
     runner = create_limited_runner(create_app(worker), config, worker.node.context.env, SHUTDOWN_TIMEOUT_S)

@@ -69,7 +69,7 @@ def _create_template(shop_count: int) -> tuple[Path, FakeClock]:
     net.close()
     if MANUAL_ACCEPT_SHOP in names:
         file = net.get_data_dir(MANUAL_ACCEPT_SHOP).config
-        config.save_config(file, replace(config.load_config(file), accept_orders=False))
+        config.save_config(file, replace(config.load_config(file), auto_accept_orders=False))
     return path, net.clock
 
 

@@ -76,7 +76,7 @@ def test_stock_and_locations_are_loaded_at_startup(anna: NodeContext, search_ind
 
 def test_explanation_uses_stored_seller_data(anna: NodeContext, search_indexer: SearchIndexer) -> None:
     for product in run_search(anna, search_indexer, "flour", explain=True).products:
-        assert sum(reason.points for reason in product.score_components) == product.offer.score
+        assert sum(component.score for component in product.score_components) == product.offer.score
         assert [reason.name for reason in product.score_components][-1] == "rank_freshness", (
             "the listings were just published"
         )
@@ -138,4 +138,4 @@ def test_seller_score_components() -> None:
     assert names == ["rank_proximity", "rank_freshness"], "criteria have no weight by default"
     assert ranking.explain_seller_score(ranking.DEFAULT_WEIGHTS, age_ms=10**9, distance_m=90, within_m=90) == ()
     custom_weights = ranking.get_weights({"rank_criterion": 15})
-    assert ranking.explain_seller_score(custom_weights, criteria_count=2)[0].points == 3_000
+    assert ranking.explain_seller_score(custom_weights, criteria_count=2)[0].score == 3_000

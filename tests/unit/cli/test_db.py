@@ -30,13 +30,13 @@ def test_migrate_to_postgresql_and_back(member: NodeCli, url: str) -> None:
     assert "verified all catalogs" in result.stdout
     assert (member.home / "node.db.previous").exists()
     assert not (member.home / "node.db").exists()
-    assert config.load_config(member.home / "config.toml").store == url
+    assert config.load_config(member.home / "config.toml").database_url == url
     assert member.list_skus() == ["A1", "B2"]
     member.invoke("stock", "remove", "A1")
     assert member.run_json("doctor")["is_healthy"] is True
     assert "already uses that database" in member.run_failing("db", "migrate", url)
     assert member.run_json("db", "migrate", "sqlite")["previous_path"] is None
-    assert config.load_config(member.home / "config.toml").store == ""
+    assert config.load_config(member.home / "config.toml").database_url == ""
     assert member.list_skus() == ["B2"]
 
 
@@ -52,7 +52,7 @@ def test_source_and_target_can_be_given_by_backend_name(
             shell.setenv(f"PG{name}", value)
         assert member.invoke("db", "migrate", "sqlite", "postgres").exit_code == 0
         assert "is in postgres" in member.run_failing("db", "migrate", "sqlite", "postgres")
-    assert dsn.parse_dsn(config.load_config(member.home / "config.toml").store) == parsed
+    assert dsn.parse_dsn(config.load_config(member.home / "config.toml").database_url) == parsed
     assert member.invoke("db", "migrate", "postgres", "sqlite").exit_code == 0
     assert member.list_skus() == ["A1", "B2"]
 
@@ -71,7 +71,7 @@ def test_postgresql_backup_restores_as_sqlite(member: NodeCli, url: str, tmp_pat
     assert member.invoke("backup", str(tmp_path / "hub.backup")).exit_code == 0
     member.invoke("stock", "remove", "A1")
     assert member.invoke("restore", str(tmp_path / "hub.backup")).exit_code == 0
-    assert config.load_config(member.home / "config.toml").store == ""
+    assert config.load_config(member.home / "config.toml").database_url == ""
     assert member.list_skus() == ["A1", "B2"]
 
 

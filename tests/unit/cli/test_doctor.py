@@ -39,7 +39,7 @@ def test_damaged_node_is_repaired(member: NodeCli) -> None:
     assert "coopnode doctor --repair" in result.stdout
     repair = member.invoke("doctor", "--repair")
     assert repair.exit_code == 0, repair.output
-    assert "set-aside" in repair.stdout
+    assert "quarantine" in repair.stdout
     assert member.list_skus() == ["A1", "B2"]
 
 

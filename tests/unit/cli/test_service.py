@@ -82,19 +82,19 @@ def test_user_installs_shows_and_removes_service(machine: FakeSystem, member: No
 
 def test_root_installs_service_under_an_account(machine: FakeSystem, member: NodeCli) -> None:
     machine.set_root(is_root=True)
-    result = member.invoke("service", "install", "--as", CURRENT_USER, "--name", "mill")
+    result = member.invoke("service", "install", "--user", CURRENT_USER, "--name", "mill")
     assert result.exit_code == 0, result.output
     assert f"sudo -u {CURRENT_USER} " in result.stdout
     unit = (machine.units / "mill.service").read_text()
     assert f"\nUser={CURRENT_USER}\n" in unit
     assert machine.pop_calls()[-1] == "systemctl restart mill"
-    assert "'nobody-here' does not exist" in member.run_failing("service", "install", "--as", "nobody-here")
+    assert "'nobody-here' does not exist" in member.run_failing("service", "install", "--user", "nobody-here")
 
 
 def test_install_before_init_prints_next_steps(machine: FakeSystem, member: NodeCli, tmp_path: Path) -> None:
     machine.set_root(is_root=True)
     fresh = NodeCli(tmp_path / "fresh")
-    result = fresh.invoke("service", "install", "--as", CURRENT_USER)
+    result = fresh.invoke("service", "install", "--user", CURRENT_USER)
     assert result.exit_code == 0, result.output
     assert f"--home {fresh.home} init --name" in result.stdout
     assert "systemctl start coopnode" in result.stdout
@@ -112,7 +112,7 @@ def test_missing_systemd_suggests_running_directly(
 
 
 def test_install_rejects_unusable_configurations(machine: FakeSystem, member: NodeCli, tmp_path: Path) -> None:
-    assert "Only root" in member.invoke("service", "install", "--as", CURRENT_USER).output
+    assert "Only root" in member.invoke("service", "install", "--user", CURRENT_USER).output
     assert "letters" in member.invoke("service", "install", "--name", "a/b").output
     with member.run_node():
         assert "already running" in member.run_failing("service", "install")

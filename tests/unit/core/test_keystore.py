@@ -59,6 +59,23 @@ def test_encrypted_file_uses_full_strength_argon2(tmp_path: Path, monkeypatch: p
     assert keystore.load_keys(path, "correct horse") == member_keys
 
 
+def test_file_stays_readable_when_argon2_parameters_change(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    path = tmp_path / "keys.json"
+    member_keys = save_keys(path, "correct horse")
+    for name, value in (("ARGON2_PASSES", 2), ("ARGON2_LANES", 2), ("ARGON2_KIB", 128)):
+        monkeypatch.setattr(keystore, name, value)
+    assert keystore.load_keys(path, "correct horse") == member_keys
+
+
+@pytest.mark.parametrize("change", [{"memory_kib": 2**40}, {"memory_kib": 1}, {"passes": 0}, {"lanes": "4"}])
+def test_invalid_argon2_parameters_are_reported_as_damage(tmp_path: Path, change: dict[str, object]) -> None:
+    path = tmp_path / "keys.json"
+    save_keys(path, "correct horse")
+    path.write_text(json.dumps(json.loads(path.read_text()) | change))
+    with pytest.raises(NodeError, match=DAMAGED_MESSAGE):
+        keystore.load_keys(path, "correct horse")
+
+
 def test_wrong_or_missing_passphrase_is_not_reported_as_damage(tmp_path: Path) -> None:
     path = tmp_path / "keys.json"
     member_keys = save_keys(path, "correct horse")

@@ -412,7 +412,7 @@ def test_takeover_is_immediate_if_latest_state_is_stored(trio: InMemoryCoop) -> 
 
 def test_edits_stay_pending_while_halted(trio: InMemoryCoop) -> None:
     anna = trio["anna"].context
-    anna.write(anna.publisher.halt, "for a test")
+    anna.write(anna.publisher.halt, HaltReason.DUPLICATE_NODE)
     trio.publish_listings("anna", {"rye": "waits"})
     restart(trio, "anna")
     trio.connect("anna")

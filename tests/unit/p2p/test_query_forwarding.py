@@ -89,25 +89,25 @@ async def test_light_node_forwards_search(tmp_path: Path) -> None:
         status, result = await get(bert, "/api/v1/listings", q="nails")
         assert (status, result["total"]) == (200, 2)
         assert {entry["title"] for entry in result["listings"]} == {"Nails, 50 mm", "Steel nails"}
-        assert all((entry["proved"], entry["behind"]) == (True, False) for entry in result["listings"])
+        assert all((entry["is_verified"], entry["is_stale"]) == (True, False) for entry in result["listings"])
         assert result["listings"][0]["stock"][0]["quantity"] == "7"
-        assert result["passed_on"]["name"] in ("anna", "cleo")
-        assert (result["passed_on"]["dropped"], result["passed_on"]["behind"]) == (0, 0)
+        assert result["upstream"]["name"] in ("anna", "cleo")
+        assert (result["upstream"]["rejected"], result["upstream"]["stale"]) == (0, 0)
         assert "does not store other sellers' catalogs" in result["note"]
         assert "the list may be incomplete." in result["note"]
         assert result["coverage"]["replica"] == "light"
-        assert result["coverage"]["not_kept"] == 2
+        assert result["coverage"]["not_replicated"] == 2
         # The full node gives the same results, without the forwarding fields.
         _, full_result = await get(anna, "/api/v1/listings", q="nails")
-        assert full_result["passed_on"] is None
+        assert full_result["upstream"] is None
         assert full_result["note"] == ""
         plain = [
             {name: entry[name] for name in full_result["listings"][0] if name != "age_s"}
             for entry in result["listings"]
         ]
         assert {entry["sku"] for entry in plain} == {entry["sku"] for entry in full_result["listings"]}
-        _, local_result = await get(bert, "/api/v1/listings", q="nails", here=1)
-        assert (local_result["total"], local_result["passed_on"]) == (0, None)
+        _, local_result = await get(bert, "/api/v1/listings", q="nails", local_only=1)
+        assert (local_result["total"], local_result["upstream"]) == (0, None)
         assert "Showing only the products stored" in local_result["note"]
 
 
@@ -122,18 +122,22 @@ async def test_light_node_forwards_product_comparison(tmp_path: Path) -> None:
         query = {"q": "sledge hammer", "price_to": 5_000, "near": "47.0,8.0"}
         _, result = await get(bert, "/api/v1/products", **query)
         _, full_result = await get(anna, "/api/v1/products", **query)
-        assert full_result["passed_on"] is None
-        assert result["passed_on"]["name"] in ("anna", "cleo")
+        assert full_result["upstream"] is None
+        assert result["upstream"]["name"] in ("anna", "cleo")
         (product,), (expected,) = result["products"], full_result["products"]
-        for name in ("number", "same_by", "offers", "lowest"):
+        for name in ("id", "matched_by", "offer_count", "lowest_price"):
             assert product[name] == expected[name], name
-        assert (product["offers"], product["lowest"]["minor"], product["listing"]["proved"]) == (2, 3_900, True)
-        _, offers = await get(bert, f"/api/v1/products/{product['number']}")
+        assert (product["offer_count"], product["lowest_price"]["minor"], product["listing"]["is_verified"]) == (
+            2,
+            3_900,
+            True,
+        )
+        _, offers = await get(bert, f"/api/v1/products/{product['id']}")
         assert sorted(entry["listing"]["price"]["minor"] for entry in offers["offers"]) == [3_900, 4_500]
-        assert offers["passed_on"] is not None
+        assert offers["upstream"] is not None
         assert (await get(bert, "/api/v1/products/5"))[0] == 404
-        _, local_result = await get(bert, "/api/v1/products", q="hammer", here=1)
-        assert (local_result["products"], local_result["passed_on"]) == ([], None)
+        _, local_result = await get(bert, "/api/v1/products", q="hammer", local_only=1)
+        assert (local_result["products"], local_result["upstream"]) == ([], None)
 
 
 async def test_product_pagination_works_when_forwarded(tmp_path: Path) -> None:
@@ -156,8 +160,13 @@ async def test_light_node_proves_listing_presence_and_absence(tmp_path: Path) ->
     async with run_shops(tmp_path) as (_, anna, bert, _):
         path = f"/api/v1/listings/{anna.context.member_id.hex()}/"
         status, result = await get(bert, path, sku=NAILS)
-        assert (status, result["title"], result["price"]["minor"], result["proved"]) == (200, "Nails, 50 mm", 250, True)
-        assert result["passed_on"]["name"] == "anna", "the author is queried first"
+        assert (status, result["title"], result["price"]["minor"], result["is_verified"]) == (
+            200,
+            "Nails, 50 mm",
+            250,
+            True,
+        )
+        assert result["upstream"]["name"] == "anna", "the author is queried first"
         status, problem = await get(bert, path, sku="unheard-of")
         assert status == 404
         assert "confirmed through" in problem["detail"]
@@ -167,9 +176,9 @@ async def test_light_node_proves_listing_presence_and_absence(tmp_path: Path) ->
             row.verify()
         status, body = await get(bert, "/api/v1/proved/listings", q="nails")
         assert len(proved_records.decode_proved_records(body).rows) == 4
-        assert (await get(bert, "/api/v1/proved/listing", member=anna.context.member_id.hex(), sku=NAILS, here=1))[
-            0
-        ] == 404
+        assert (
+            await get(bert, "/api/v1/proved/listing", member=anna.context.member_id.hex(), sku=NAILS, local_only=1)
+        )[0] == 404
 
 
 async def test_shop_pages_name_the_source_of_forwarded_results(tmp_path: Path) -> None:
@@ -201,11 +210,11 @@ async def test_scoped_node_forwards_only_out_of_scope_queries(tmp_path: Path) ->
         path = f"/api/v1/listings/{anna.context.member_id.hex()}/H-1"
         await wait_until(lambda: bert.context.database.read(_has_listing, anna), "for anna's listings")
         status, result = await get(bert, path)
-        assert (status, "proved" in result) == (200, False), "served from the local database"
+        assert (status, "is_verified" in result) == (200, False), "served from the local database"
         status, result = await get(bert, f"/api/v1/listings/{cleo.context.member_id.hex()}/S-1")
-        assert (status, result["proved"], result["passed_on"]["name"]) == (200, True, "cleo")
+        assert (status, result["is_verified"], result["upstream"]["name"]) == (200, True, "cleo")
         _, result = await get(bert, "/api/v1/listings", q="nails")
-        assert (result["total"], result["passed_on"] is not None) == (2, True)
+        assert (result["total"], result["upstream"] is not None) == (2, True)
 
 
 def _has_listing(tables: Transaction, author: LiveNode) -> bool:
@@ -222,11 +231,11 @@ async def test_search_is_forwarded_only_to_full_replicas(tmp_path: Path) -> None
         )
         await cluster.stop("anna")
         _, result = await get(bert, "/api/v1/listings", q="nails")
-        assert (result["total"], result["passed_on"]) == (0, None), "cleo is also light and is not queried"
+        assert (result["total"], result["upstream"]) == (0, None), "cleo is also light and is not queried"
         assert cleo.node.forwarder.counts == {}
         path = f"/api/v1/listings/{cleo.context.member_id.hex()}/S-1"
         _, result = await get(bert, path)
-        assert result["passed_on"]["name"] == "cleo", "every node stores its own catalog"
+        assert result["upstream"]["name"] == "cleo", "every node stores its own catalog"
 
 
 # Byzantine upstream nodes
@@ -336,7 +345,7 @@ async def test_forged_response_is_dropped_and_next_node_queried(
             status, result = await get(bert, f"/api/v1/listings/{anna.context.member_id.hex()}/H-1")
             assert status == 200
             if checks:
-                assert (result["price"]["minor"], result["passed_on"]["name"]) == (4_248, "cleo")
+                assert (result["price"]["minor"], result["upstream"]["name"]) == (4_248, "cleo")
                 assert bert.get_rejections()[reason] >= 1
                 assert bert.node.forwarder.counts["no_use"] == 1
             else:
@@ -360,10 +369,10 @@ async def test_stale_response_is_not_treated_as_current(
             _, result = await get(bert, path)
             assert result["price"]["minor"] == (5_000 if checks else 4_248)
             if checks:
-                assert (result["passed_on"]["name"], result["behind"]) == ("cleo", False)
+                assert (result["upstream"]["name"], result["is_stale"]) == ("cleo", False)
                 await cluster.stop("cleo")
                 _, result = await get(bert, path)
-                assert (result["price"]["minor"], result["behind"]) == (4_248, True), (
+                assert (result["price"]["minor"], result["is_stale"]) == (4_248, True), (
                     "a stale result is served as a fallback and flagged"
                 )
                 assert "may be out of date" in result["note"]
@@ -382,7 +391,7 @@ async def test_search_omits_unverifiable_results(tmp_path: Path, monkeypatch: py
             _, result = await get(bert, "/api/v1/listings")
             prices = [entry["price"]["minor"] for entry in result["listings"]]
             if checks:
-                assert (prices, result["passed_on"]["dropped"]) == ([250], 1)
+                assert (prices, result["upstream"]["rejected"]) == ([250], 1)
                 assert "1 could not be verified and had to be left out" in result["note"]
                 assert bert.get_rejections()["proof_mismatch"] == 1
             else:
@@ -398,7 +407,7 @@ async def test_stock_and_listing_must_come_from_the_same_head(tmp_path: Path) ->
         await cluster.stop("cleo")
         async with impersonate(cluster, "anna", respond_with(ForgedResponse([*nails, new[0], old[1]]).encode())):
             _, result = await get(bert, "/api/v1/listings")
-            assert ([entry["sku"] for entry in result["listings"]], result["passed_on"]["dropped"]) == ([NAILS], 1)
+            assert ([entry["sku"] for entry in result["listings"]], result["upstream"]["rejected"]) == ([NAILS], 1)
             status, _ = await get(bert, f"/api/v1/listings/{anna.context.member_id.hex()}/H-1")
             assert status == 503, "a response about nails does not answer a query for the hammer"
 
@@ -436,7 +445,7 @@ async def test_unusable_response_falls_back_to_next_node(
     monkeypatch.setattr(query_forwarding, "REQUEST_TIMEOUT_S", 0.5)
     async with run_shops(tmp_path) as (cluster, anna, bert, _), impersonate(cluster, "anna", handler):
         status, result = await get(bert, f"/api/v1/listings/{anna.context.member_id.hex()}/H-1")
-        assert (status, result["passed_on"]["name"]) == (200, "cleo")
+        assert (status, result["upstream"]["name"]) == (200, "cleo")
         assert bert.node.forwarder.counts["no_use"] == 1
 
 
@@ -469,7 +478,7 @@ async def test_pending_forwarded_queries_are_bounded(tmp_path: Path, monkeypatch
         async with impersonate(cluster, "anna", _hang):
             tasks = [asyncio.create_task(bert.node.forwarder.fetch_listing(anna_id, "H-1")) for _ in range(5)]
             assert await asyncio.gather(*tasks) == [None] * 5
-            assert bert.node.forwarder.counts == {"passed_on": 2, "too_many": 3, "timed_out": 2, "unanswered": 2}
+            assert bert.node.forwarder.counts == {"upstream": 2, "too_many": 3, "timed_out": 2, "unanswered": 2}
 
 
 async def test_full_node_forwards_nothing(tmp_path: Path) -> None:

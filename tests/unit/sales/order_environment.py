@@ -55,7 +55,7 @@ def create_environment(folder: Path, *, auto_accept: bool = True) -> OrderEnviro
     post.publish_contacts()
     if not auto_accept:
         core = net["anna"].context
-        core.config = replace(core.config, accept_orders=False)
+        core.config = replace(core.config, auto_accept_orders=False)
     for sku, listing in (("flour", FLOUR), ("salt", SALT)):
         net.run_operation("anna", rpc(AddListing), sku=sku, listing=listing, quantity_milli=50_000)
     net.run_operation(

@@ -58,7 +58,7 @@ class PopulatedCoop:
     closed_poll: str
     """ID of a poll that has been decided."""
     product: str
-    """Product number of the hammer."""
+    """Product ID of the hammer."""
     room: str
     """Access token of a guest's goal room."""
 
@@ -76,7 +76,7 @@ class PopulatedCoop:
             "block": "0",
             "name": name,
             "kind": "charter",
-            "number": self.product,
+            "product_id": self.product,
             "link": self.room if operation.name == "room" else ORDER_TOKEN,
             "front": "corner",
         }
@@ -122,7 +122,7 @@ async def populated_coop(net: InMemoryCoop) -> AsyncIterator[PopulatedCoop]:
             checkout.check_out, access_token=ORDER_TOKEN, drafts=[share], customer={"name": "Gil"}, destination={}
         )
         (hammer,) = (await node.json("/api/v1/products?q=hammer"))["products"]
-        yield PopulatedCoop(node, poll, decided, hammer["number"], await _open_room(node))
+        yield PopulatedCoop(node, poll, decided, hammer["id"], await _open_room(node))
 
 
 async def _open_room(node: RunningNode) -> str:

@@ -496,7 +496,7 @@ def test_explanation_sums_to_score(shops: SearchHarness, typed: str) -> None:
     products = shops.search(typed, near=SearchLocation(0, 0), explain=True).products
     assert products
     for item in products:
-        assert sum(reason.points for reason in item.score_components) == item.offer.score, item
+        assert sum(component.score for component in item.score_components) == item.offer.score, item
         assert all(reason.text.endswith(".") for reason in item.score_components)
 
 

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import pytest
 
+from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import offer_proof
 from tests.unit.protocol.builders import raises_rejection
-from tests.unit.protocol.offer_cases import SKU, OfferCase, SellerHarness, offer_cases
+from tests.unit.protocol.offer_cases import SKU, OfferCase, SellerHarness, inactive_seller_cases, offer_cases
 
 
 @pytest.mark.parametrize("case", offer_cases(), ids=lambda case: case.name)
@@ -16,6 +17,16 @@ def test_each_case_gets_expected_verdict(case: OfferCase) -> None:
     else:
         with raises_rejection(case.expect):
             offer_proof.verify_offer_proof(case.data, case.coop_id)
+
+
+def test_rejection_names_the_sellers_status() -> None:
+    details = set()
+    for case in inactive_seller_cases():
+        with pytest.raises(ProtocolError) as caught:
+            offer_proof.verify_offer_proof(case.data, case.coop_id)
+        details.add(caught.value.detail)
+    assert {"suspended", "expelled"} <= details
+    assert "active" not in details
 
 
 def test_offer_proof_yields_seller_listing_and_stock() -> None:

@@ -210,7 +210,7 @@ def test_standby_is_reported_as_read_only(tmp_path: Path, store: Database) -> No
     store.close()
     standby = open_database(tmp_path / "hub", url)
     with pytest.raises(
-        StorageUnavailableError, match=r"is read-only; it may be a standby\. Point `store` to the primary"
+        StorageUnavailableError, match=r"is read-only; it may be a standby\. Point `database_url` to the primary"
     ):
         standby.write(_increment)
     standby.close()
@@ -219,7 +219,7 @@ def test_standby_is_reported_as_read_only(tmp_path: Path, store: Database) -> No
 def test_missing_database_or_server_is_reported(tmp_path: Path) -> None:
     url = f"postgresql://coopnode@/nobody?host={postgres.get_server().folder}"
     with pytest.raises(
-        StorageError, match=r"does not exist\. Create it with `createdb`, or correct the `store` setting"
+        StorageError, match=r"does not exist\. Create it with `createdb`, or correct the `database_url` setting"
     ):
         open_database(tmp_path / "hub", url)
     with pytest.raises(StorageUnavailableError, match="is not responding"):

@@ -51,7 +51,7 @@ def test_pre_upgrade_backup_has_previous_schema(tmp_path: Path, monkeypatch: pyt
     restored_dir.create()
     keystore.save_keys(data_dir.keys, keystore.generate_keys(os.urandom)[0], None, os.urandom)
     url = postgres.get_server().url(data_dir.database)
-    config.save_config(data_dir.config, config.NodeConfig(name="Mill", store=url))
+    config.save_config(data_dir.config, config.NodeConfig(name="Mill", database_url=url))
     all_migrations = migrations.pending(Database(memory=True))
     names = [migration.name for migration in all_migrations]
     old_migrations = all_migrations[: names.index(FIRST_PENDING_MIGRATION)]

@@ -134,7 +134,7 @@ async def test_login_links_and_sessions_expire(node: RunningNode, coop: LocalCoo
     member = await log_in_admin(node)
     assert (await member.get("/admin")).status == 200
     coop.clock.ahead_ms += sessions.SESSION_IDLE_TIMEOUT_MS + 1
-    assert (await member.get("/admin")).headers["Location"] == "/login?to=%2Fadmin"
+    assert (await member.get("/admin")).headers["Location"] == "/login?next=%2Fadmin"
     member = await log_in_admin(node)
     for _ in range(sessions.SESSION_MAX_AGE_MS // sessions.SESSION_IDLE_TIMEOUT_MS * 2 + 1):
         coop.clock.ahead_ms += sessions.SESSION_IDLE_TIMEOUT_MS // 2
@@ -174,7 +174,13 @@ async def test_admin_pages_require_login(node: RunningNode) -> None:
     for path in ("/admin", "/admin/stock", "/admin/health", "/admin/sessions", "/admin/profile", "/admin/propose"):
         response = await node.get(path)
         assert (response.status, response.headers["Cache-Control"]) == (303, "no-store")
-    for path in ("/admin/stock/quantity", "/admin/stock/import", "/admin/passphrase", "/admin/propose", "/admin/leave"):
+    for path in (
+        "/admin/stock/quantity",
+        "/admin/stock/import",
+        "/admin/passphrase",
+        "/admin/propose",
+        "/admin/logout",
+    ):
         assert (await node.request("POST", path, data={"sku": "h"})).status == 401
     assert "My shop" not in parse_page(await node.get("/")).text
 
@@ -250,7 +256,7 @@ async def test_session_and_passphrase_management(node: RunningNode, member: Admi
     assert session_token(await submit_login(node, passphrase=PASSPHRASE), node)
     assert (await member.post_form("/admin/passphrase", passphrase="")).status == 303
     assert (await submit_login(node, passphrase=PASSPHRASE)).status == 403
-    assert (await member.post_form("/admin/leave")).headers["Location"] == "/"
+    assert (await member.post_form("/admin/logout")).headers["Location"] == "/"
     assert (await member.get("/admin")).status == 303
 
 

@@ -322,10 +322,10 @@ async def test_guest_goals_respect_the_hourly_setting(node: RunningNode) -> None
     guest, solar = GuestBrowser(node), (await member_ids(node))["solar"]
     fields = {"goal": "Warm", "name": "Gil", "invite": solar}
     context = node.node.context
-    context.config = replace(context.config, guests_an_hour=1)
+    context.config = replace(context.config, guest_checkouts_per_hour=1)
     assert (await guest.post("/goal", fields)).status == 303
     assert "Try again later" in parse_page(await guest.post("/goal", fields), 429).text
-    context.config = replace(context.config, guests_an_hour=0)
+    context.config = replace(context.config, guest_checkouts_per_hour=0)
     assert "does not accept guest requests" in (await guest.page("/goal")).text
     assert (await guest.post("/goal", fields)).status == 404
 

@@ -125,7 +125,7 @@ async def test_listing_has_price_stock_and_age(coop: LocalCoop) -> None:
     assert item["state_root"] == member["state_root"]
     assert len(item["state_root"]) == 64
     assert [(hit["sku"], hit["state_root"]) for hit in body["listings"]] == [("H-1", item["state_root"])]
-    assert body["coverage"] == {"members": 1, "complete": 1, "older_than_a_day": 0, "replica": "full", "not_kept": 0}
+    assert body["coverage"] == {"members": 1, "complete": 1, "stale": 0, "replica": "full", "not_replicated": 0}
     assert (body["total"], body["limit"], body["offset"]) == (1, 20, 0)
 
 
@@ -141,7 +141,7 @@ async def test_other_members_listings_report_their_age(coop: LocalCoop) -> None:
     (hit,) = body["listings"]
     assert (hit["member_name"], hit["sku"], hit["stock"], hit["price"]) == ("Bert", "n", [], None)
     assert 2 * 86_400 <= hit["age_s"] < 2 * 86_400 + 60
-    assert body["coverage"] == {"members": 3, "complete": 3, "older_than_a_day": 3, "replica": "full", "not_kept": 0}
+    assert body["coverage"] == {"members": 3, "complete": 3, "stale": 3, "replica": "full", "not_replicated": 0}
     assert [(member["name"], member["listings"], member["complete"]) for member in members["members"]] == [
         ("Anna", 0, True),  # every member publishes its name on admission
         ("Bert", 1, True),
@@ -156,7 +156,7 @@ async def test_unreplicated_member_counts_as_incomplete(coop: LocalCoop) -> None
     async with running_node(anna) as node:
         body = await node.json("/api/v1/listings")
         members = await node.json("/api/v1/members")
-    assert body["coverage"] == {"members": 2, "complete": 1, "older_than_a_day": 0, "replica": "full", "not_kept": 0}
+    assert body["coverage"] == {"members": 2, "complete": 1, "stale": 0, "replica": "full", "not_replicated": 0}
     assert [(member["name"], member["complete"], member["as_of_ms"], member["age_s"]) for member in members["members"]][
         1
     ] == (
@@ -296,9 +296,9 @@ async def test_status_describes_node_without_host_details(solo_node: RunningNode
         "is_member": True,
         "coop": "North",
         "coop_id": core.require_membership().coop_id.hex(),
-        "page": 0,
+        "block": 0,
         "frontier": (await solo_node.node.read(lambda tables: tables.gossip_items.get_frontier())).hex(),
-        "coverage": {"members": 1, "complete": 1, "older_than_a_day": 0, "replica": "full", "not_kept": 0},
+        "coverage": {"members": 1, "complete": 1, "stale": 0, "replica": "full", "not_replicated": 0},
         "replica": "full",
         "searchable": True,
         "throttled": [],
@@ -327,9 +327,9 @@ async def test_routes_respond_without_a_coop(coop: LocalCoop) -> None:
         assert body["coverage"] == {
             "members": 0,
             "complete": 0,
-            "older_than_a_day": 0,
+            "stale": 0,
             "replica": "full",
-            "not_kept": 0,
+            "not_replicated": 0,
         }
         status = await node.json("/api/v1/status")
         assert (status["coop"], status["coop_id"], status["block"], status["is_member"]) == (None, None, None, False)
@@ -360,7 +360,7 @@ async def test_routes_respond_without_a_coop(coop: LocalCoop) -> None:
         ("/api/v1/listings?offset=-1", 400, "bad_input"),
         ("/api/v1/listings?offset=" + "9" * 5000, 400, "bad_input"),
         ("/api/v1/listings?q=" + "a" * 501, 400, "bad_input"),
-        ("/api/v1/listings?q=" + "a" * 100_000, 414, "address_too_long"),
+        ("/api/v1/listings?q=" + "a" * 100_000, 414, "uri_too_long"),
         ("/api/v1/members?limit=1001", 400, "bad_input"),
         ("/api/v1/proposals?offset=x", 400, "bad_input"),
         ("/api/v1/listings?q=%", 400, "bad_encoding"),
@@ -582,7 +582,7 @@ async def test_every_field_and_problem_type_is_documented(solo_node: RunningNode
     text = api_docs()
     assert [name for name in sorted(names) if f"`{name}`" not in text] == []
     kinds = raised_problem_types() | {kind for kind, _ in responses.HTTP_PROBLEMS.values()}
-    kinds |= {"internal", "store", "search_index", "bad_input", "conflict", "bad_request"}
+    kinds |= {"internal", "storage", "search_index", "bad_input", "conflict", "bad_request"}
     kinds |= {"too_many_requests"}
     assert [kind for kind in sorted(kinds) if f"`{kind}`" not in text] == []
 
@@ -606,7 +606,7 @@ def json_keys(value: Any) -> set[str]:
 async def test_documented_limits_match_the_code() -> None:
     text = api_docs()
     for number in (
-        NodeConfig().requests_a_minute,
+        NodeConfig().requests_per_minute,
         responses.MAX_URL_BYTES,
         catalog.MAX_LIMIT,
         catalog.MAX_OFFSET,

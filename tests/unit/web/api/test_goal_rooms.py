@@ -78,10 +78,10 @@ async def test_invalid_request_is_rejected(node: RunningNode, path: str, body: A
 
 async def test_guest_rooms_respect_the_hourly_setting(node: RunningNode) -> None:
     context = node.node.context
-    context.config = replace(context.config, guests_an_hour=1)
+    context.config = replace(context.config, guest_checkouts_per_hour=1)
     await post_json(node, "", ROOM_REQUEST)
     assert (await post_json(node, "", ROOM_REQUEST, 429))["type"].endswith("too_many_orders")
-    context.config = replace(context.config, guests_an_hour=0)
+    context.config = replace(context.config, guest_checkouts_per_hour=0)
     await post_json(node, "", ROOM_REQUEST, 404)
 
 

@@ -49,10 +49,10 @@ async def node(tmp_path: Path) -> AsyncIterator[RunningNode]:
 async def test_offers_with_same_gtin_form_one_product(node: RunningNode) -> None:
     body = await node.json("/api/v1/products?q=hammer&explain=1")
     (product,) = body["products"]
-    assert (body["total"], product["offers"], product["same_by"]) == (2, 2, "gtin")
-    assert product["lowest"] == {"minor": 900, "currency": "EUR", "text": "9.00 EUR"}
-    assert product["reasons"]
-    offers = (await node.json(f"/api/v1/products/{product['number']}?sort=price"))["offers"]
+    assert (body["total"], product["offer_count"], product["matched_by"]) == (2, 2, "gtin")
+    assert product["lowest_price"] == {"minor": 900, "currency": "EUR", "text": "9.00 EUR"}
+    assert product["score_components"]
+    offers = (await node.json(f"/api/v1/products/{product['id']}?sort=price"))["offers"]
     assert [offer["listing"]["sku"] for offer in offers] == ["b", "a"]
     for number in ("1", "9" * 20):
         assert (await node.get(f"/api/v1/products/{number}")).status == 404
@@ -66,27 +66,27 @@ async def test_offer_without_gtin_joins_an_unambiguous_product(node: RunningNode
         listing_record("other", **oil | {"title": "Olive oil, extra virgin, 5 l"}, price_minor=4_000),
     )
     product, other = sorted(
-        (await node.json("/api/v1/products?q=olive+oil"))["products"], key=lambda product: -product["offers"]
+        (await node.json("/api/v1/products?q=olive+oil"))["products"], key=lambda product: -product["offer_count"]
     )
-    assert (product["offers"], product["lowest"]["minor"], product["same_by"]) == (2, 700, "title")
+    assert (product["offer_count"], product["lowest_price"]["minor"], product["matched_by"]) == (2, 700, "title")
     assert other["listing"]["sku"] == "other"
-    for same in ("codes", "nothing"):
-        assert len((await node.json(f"/api/v1/products?q=olive+oil&same={same}"))["products"]) == 3
-    offers = (await node.json(f"/api/v1/products/{product['number']}"))["offers"]
+    for grouping in ("codes", "none"):
+        assert len((await node.json(f"/api/v1/products?q=olive+oil&grouping={grouping}"))["products"]) == 3
+    offers = (await node.json(f"/api/v1/products/{product['id']}"))["offers"]
     assert sorted(offer["listing"]["sku"] for offer in offers) == ["coded", "plain"]
     # A second GTIN with the same title makes the match ambiguous.
     await node.publish(listing_record("twin", price_minor=950, gtin="4012345678901", **oil))
     products = (await node.json("/api/v1/products?q=olive+oil"))["products"]
-    assert sorted(product["offers"] for product in products) == [1, 1, 1, 1]
+    assert sorted(product["offer_count"] for product in products) == [1, 1, 1, 1]
 
 
 async def test_filters_and_facets(node: RunningNode) -> None:
     for query, skus in {
-        "in_stock=1&same=nothing": ["a"],
+        "in_stock=1&grouping=none": ["a"],
         "q=hammer&price_to=950": ["b"],
         "near=52.52,13.4&within_m=5000": ["b"],
         "near=-52.5,-0.1&within_m=5000": [],
-        "category=Tools&same=nothing&sort=price": ["b", "a"],
+        "category=Tools&grouping=none&sort=price": ["b", "a"],
         "criteria=local,": [],
     }.items():
         body = await node.json(f"/api/v1/products?{query}")
@@ -105,13 +105,13 @@ async def test_pagination_follows_link_headers(node: RunningNode) -> None:
         link = response.headers.get("Link", "")
         path = "/api/v1/products" + link[1 : link.index(">")] if link else ""
     assert len(seen) == len(set(seen)) == 30
-    assert (await node.get("/api/v1/products?cursor=f.f")).json()["type"] == "urn:coopnode:problem:cursor"
+    assert (await node.get("/api/v1/products?cursor=f.f")).json()["type"] == "urn:coopnode:problem:invalid_cursor"
 
 
 def test_api_enums_match_catalog_enums() -> None:
     hints = get_type_hints(ProductSearchRequest) | get_type_hints(OfferFilterRequest)
     assert get_args(hints["sort"]) == tuple(SearchSort)
-    assert get_args(hints["same"]) == tuple(ProductGrouping)
+    assert get_args(hints["grouping"]) == tuple(ProductGrouping)
     assert get_args(hints["measure"]) == ("", *BaseUnit)
 
 

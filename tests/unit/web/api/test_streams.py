@@ -119,13 +119,13 @@ async def test_changes_are_streamed_and_replayed_on_reconnect(node: RunningNode)
     async with asyncio.timeout(20), subscribe(node) as changes:
         await node.publish(listing_record("a", "Axe"))
         first, axe = await anext(changes)
-        assert axe == ChangeEventSchema(what="listing", member=me, sku="a")
+        assert axe == ChangeEventSchema(kind="listing", member=me, sku="a")
         await node.perform(rpc(SetStock), sku="a", quantity_milli=1_000)
         assert (await anext(changes))[1].sku == "a"
     await node.perform(rpc(RemoveListing), sku="a")
     poll = await node.perform(rpc(CreateProposal), title="Van", window_ms=60_000)
     async with asyncio.timeout(20), subscribe(node, first) as changes:
-        assert [(await anext(changes))[1].what for _ in range(2)] == ["listing", "listing"]
+        assert [(await anext(changes))[1].kind for _ in range(2)] == ["listing", "listing"]
         for _ in range(5):
             await node.node.run_action(lambda tables: (None, node.node.context.process_pending(tables)))
     assert poll
@@ -135,7 +135,7 @@ async def test_stale_event_id_gets_a_missed_event(node: RunningNode) -> None:
     for last in ("another.1", f"{node.node.recent_changes.run_id}.99999", "nonsense"):
         async with asyncio.timeout(20), subscribe(node, last) as changes:
             number, change = await anext(changes)
-            assert (change.what, number) == (
+            assert (change.kind, number) == (
                 "missed",
                 f"{node.node.recent_changes.run_id}.{node.node.recent_changes.last_number}",
             )
@@ -149,8 +149,8 @@ async def test_new_block_announces_the_polls_it_opens(tmp_path: Path) -> None:
         for _ in range(5):
             await node.node.run_action(lambda tables: (None, node.node.context.process_pending(tables)))
         (_, vote), (_, block) = await anext(changes), await anext(changes)
-    assert vote == ChangeEventSchema(what="vote", proposal=poll["id"], title="Van")
-    assert (block.what, block.page) == ("page", 1)
+    assert vote == ChangeEventSchema(kind="poll", proposal=poll["id"], title="Van")
+    assert (block.kind, block.block) == ("block", 1)
     coop.close()
 
 

@@ -235,7 +235,7 @@ async def test_tenant_subdomain_is_a_separate_site(
     nodes: tuple[RunningNode, RunningNode, FakeSupervisor],
 ) -> None:
     host, tenant, supervisor = nodes
-    host.node.context.config = replace(host.node.context.config, sellers_url="http://*.shops.example")
+    host.node.context.config = replace(host.node.context.config, tenant_url_pattern="http://*.shops.example")
     supervisor.tenants.save(supervisor.seller)
     tenant.node.context.config = replace(
         tenant.node.context.config, public_url="http://mill.shops.example", hosted_by=host.url

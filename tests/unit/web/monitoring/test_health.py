@@ -67,7 +67,7 @@ async def test_write_failure_names_disk_or_database(node: RunningNode, monkeypat
     core = node.node.context
     monkeypatch.setattr(core.database, "write_error", "The PostgreSQL database of this node does not answer.")
     for store, named, other in (("", "disk", "database"), ("postgresql://coopnode@/hub", "database", "disk")):
-        core.config = replace(core.config, store=store)
+        core.config = replace(core.config, database_url=store)
         (alarm,) = await node.node.read(get_alerts, core)
         (reason,) = await ReadinessChecker(node.node).get_unready_reasons()
         for text in (alarm["text"], reason):
@@ -118,7 +118,7 @@ async def test_metrics_reflect_node_state(node: RunningNode) -> None:
     assert metrics["coopnode_search_index_lag_seconds"] == 0
     assert metrics["coopnode_outbox_messages"] == metrics["coopnode_orders_awaiting_action"] == 0
     assert metrics['coopnode_http_requests_total{kind="search",status="200"}'] == 1
-    assert metrics['coopnode_http_requests_total{kind="nothing",status="404"}'] == 1
+    assert metrics['coopnode_http_requests_total{kind="unmatched",status="404"}'] == 1
     assert metrics['coopnode_http_request_duration_seconds_count{kind="search"}'] == 1
     for name in ("coopnode_database_size_bytes", "coopnode_disk_free_bytes", "process_resident_memory_bytes"):
         assert metrics[name] > 0
@@ -176,9 +176,9 @@ async def test_untrusted_proxy_is_reported_to_the_operator(node: RunningNode) ->
 async def test_metrics_are_forbidden_to_other_clients(node: RunningNode) -> None:
     response = await node.get("/metrics", headers={"X-Forwarded-For": "127.0.0.1"})
     assert response.status == 403
-    assert "metrics_to" in response.text
+    assert "metrics_allowed_networks" in response.text
     assert "coopnode_" not in response.text
-    node.node.context.config = replace(node.node.context.config, metrics_to=("10.0.0.0/8",))
+    node.node.context.config = replace(node.node.context.config, metrics_allowed_networks=("10.0.0.0/8",))
     assert (await node.get("/metrics")).status == 200, "localhost is always allowed"
 
 

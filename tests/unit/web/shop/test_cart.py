@@ -184,11 +184,11 @@ async def test_orders_are_rate_limited_per_client(shop: RunningNode, monkeypatch
 async def test_guest_orders_respect_the_hourly_setting(shop: RunningNode) -> None:
     guest, members = GuestBrowser(shop), await member_ids(shop)
     core = shop.node.context
-    core.config = replace(core.config, guests_an_hour=1)
+    core.config = replace(core.config, guest_checkouts_per_hour=1)
     await guest.buy((members[HARDWARE], "soap", 1))
     await guest.add_to_cart((members[HARDWARE], "soap", 1))
     assert "Try again later" in parse_page(await guest.check_out(), 429).text
-    core.config = replace(core.config, guests_an_hour=0)
+    core.config = replace(core.config, guest_checkouts_per_hour=0)
     page = await guest.page("/cart")
     assert "Guest checkout is not available" in page.text
     assert "Check out" not in page.text

@@ -243,7 +243,7 @@ async def test_deletion_request_is_forwarded_to_sellers(shop: RunningNode) -> No
 async def test_guest_data_expires_after_retention_period(coop: LocalCoop, shop: RunningNode) -> None:
     guest, members = GuestBrowser(shop), await member_ids(shop)
     order_path = await guest.buy((members[CORNER], "tin", 6), (members[MILL], "w1", 1))
-    days = shop.node.context.config.guest_days
+    days = shop.node.context.config.guest_retention_days
 
     async def page_after_days(number: int) -> str:
         coop.clock.ahead_ms = number * DAY_MS

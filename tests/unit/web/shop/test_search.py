@@ -55,8 +55,8 @@ async def test_filters_are_removable_links(shop: RunningNode) -> None:
     assert "1 result" in filtered.text or "2 results" in filtered.text
     assert "/?q=lamp" in filtered.attribute_values("a", "href")  # removes the filter
     assert "No results for “lamp”" in parse_page(await shop.get("/?q=lamp&price=1-2")).text
-    assert "points:" in parse_page(await shop.get("/?q=lamp&why=1")).text
-    for invalid in ("price=cheap", "sort=luck", "seller=zz", "after=x", "within=x", "within=3"):
+    assert "points:" in parse_page(await shop.get("/?q=lamp&explain=1")).text
+    for invalid in ("price=cheap", "sort=luck", "seller=zz", "cursor=x", "within=x", "within=3"):
         assert (await shop.get(f"/?q=lamp&{invalid}")).status == 400, invalid
 
 

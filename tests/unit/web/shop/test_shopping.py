@@ -133,7 +133,7 @@ async def test_partial_replica_does_not_forward_list_searches(
     shop: RunningNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     original = CatalogReader.get_coverage
-    monkeypatch.setattr(CatalogReader, "get_coverage", lambda catalog: original(catalog) | {"not_kept": 1})
+    monkeypatch.setattr(CatalogReader, "get_coverage", lambda catalog: original(catalog) | {"not_replicated": 1})
     forwarded: list[str] = []
     monkeypatch.setattr(type(shop.node.forwarder), "search", lambda _, text, *_more: forwarded.append(text))
     page = parse_page(await post_list(shop, text=SHOPPING_LIST))

@@ -70,7 +70,7 @@ async def test_api_negotiates_json_ld(node: RunningNode) -> None:
     tags = set()
     for path, kind in (
         (f"/api/v1/listings/{member}/{sku}", "Product"),
-        (f"/api/v1/products/{hit['number']}", "Product"),
+        (f"/api/v1/products/{hit['id']}", "Product"),
         (f"/api/v1/members/{member}", "Organization"),
     ):
         json_ld, plain = await node.get(path, headers=headers), await node.get(path)

@@ -22,7 +22,7 @@ async def test_worker_reads_from_postgresql(tmp_path: Path, monkeypatch: pytest.
     (anna,) = coop.create("Anna")
     anna.publish_records([listing_record("a", "Claw hammer"), stock_record("a", updated_at_ms=1, quantity_milli=1_000)])
     folder = anna.core.data_dir
-    config.update_setting(folder.config, "store", postgres.get_server().url(folder.database))
+    config.update_setting(folder.config, "database_url", postgres.get_server().url(folder.database))
     anna.core.config = replace(anna.core.config, workers=1)
     async with running_node(anna) as node:
         await wait_until(lambda: node.workers.ready_count == 1)

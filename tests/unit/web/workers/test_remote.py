@@ -38,7 +38,7 @@ def anna(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> MemberNode:
     """A member whose database is in PostgreSQL."""
     monkeypatch.setattr(database, "Database", postgres.get_server().open_database)
     (anna,) = LocalCoop(tmp_path).create("Anna")
-    anna.core.config = replace(anna.core.config, store=postgres.get_server().url(anna.core.data_dir.database))
+    anna.core.config = replace(anna.core.config, database_url=postgres.get_server().url(anna.core.data_dir.database))
     return anna
 
 
@@ -57,7 +57,9 @@ async def running_worker(path: Path, store: str) -> AsyncIterator[str]:
     """Run a worker that is given only a database URL, and yield its base URL."""
     await asyncio.to_thread(path.mkdir)
     ready: asyncio.Future[str] = asyncio.get_running_loop().create_future()
-    serving = asyncio.create_task(serve(DataDirectory(path), NodeConfig(store=store, port=0), "", ready.set_result))
+    serving = asyncio.create_task(
+        serve(DataDirectory(path), NodeConfig(database_url=store, port=0), "", ready.set_result)
+    )
     pending: set[asyncio.Future[Any]] = {serving, ready}
     await asyncio.wait(pending, return_when=asyncio.FIRST_COMPLETED)
     try:
@@ -69,7 +71,7 @@ async def running_worker(path: Path, store: str) -> AsyncIterator[str]:
 
 async def test_worker_reads_database_and_proxies_the_rest(tmp_path: Path, anna: MemberNode) -> None:
     anna.publish_records([listing_record("a", "Claw hammer"), stock_record("a", updated_at_ms=1, quantity_milli=1_000)])
-    store = create_reader_role(anna.core.config.store)
+    store = create_reader_role(anna.core.config.database_url)
     async with AsyncExitStack() as stack:
         client = await stack.enter_async_context(aiohttp.ClientSession())
         async with running_node(anna) as node:
@@ -110,12 +112,12 @@ async def test_worker_reads_database_and_proxies_the_rest(tmp_path: Path, anna: 
 
 
 async def test_worker_reports_startup_errors(tmp_path: Path, anna: MemberNode) -> None:
-    store = anna.core.config.store
+    store = anna.core.config.database_url
     folder = DataDirectory(tmp_path)
 
     def startup_error(address: str) -> str:
         with pytest.raises((NodeError, StorageError)) as caught:
-            RemoteWorker(folder, NodeConfig(store=address), "")
+            RemoteWorker(folder, NodeConfig(database_url=address), "")
         return str(caught.value)
 
     assert "This PostgreSQL database contains no node" in startup_error(postgres.get_server().url(tmp_path / "empty"))
@@ -133,7 +135,7 @@ async def test_worker_enforces_connection_limits(
         await wait_until(lambda: bool(anna.core.database.read(lambda tables: tables.meta.get(WORKER_INFO_META_KEY))))
     monkeypatch.setattr(connection_limits, "SWEEP_INTERVAL_S", 0.01)
     monkeypatch.setattr(connection_limits.ConnectionLimiter.__init__, "__defaults__", (1, 1))
-    async with running_worker(tmp_path / "far", anna.core.config.store) as url, asyncio.timeout(20):
+    async with running_worker(tmp_path / "far", anna.core.config.database_url) as url, asyncio.timeout(20):
         streams = [await asyncio.open_connection(*url.removeprefix("http://").split(":")) for _ in range(2)]
         ends = [asyncio.create_task(reader.read()) for reader, _ in streams]
         ended, _ = await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
