@@ -11,8 +11,8 @@ from collections.abc import Iterator
 from coopnode.catalog.member_names import MemberNames
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.i18n import _, format_datetime
-from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
+from coopnode.governance.rpc_schemas import OperatorAlert
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import effects, statements
 from coopnode.protocol.governance.charter import DAY_MS
@@ -25,14 +25,14 @@ TERM_WARNING_MS = 30 * DAY_MS
 """How long before the end of a term the warning appears."""
 
 
-def get_alerts(tx: Transaction, context: NodeContext) -> list[Json]:
+def get_alerts(tx: Transaction, context: NodeContext) -> list[OperatorAlert]:
     """Return current alerts, each with its text and the related proposal, if any."""
     membership = context.membership
     storage_alerts = []
     if context.database.write_error:
-        storage_alerts.append({"text": _format_storage_failure(context), "proposal": None})
+        storage_alerts.append(OperatorAlert(_format_storage_failure(context)))
     elif disk_reserve.is_disk_full(context.data_dir):
-        storage_alerts.append({"text": _format_low_disk_warning(), "proposal": None})
+        storage_alerts.append(OperatorAlert(_format_low_disk_warning()))
     if membership is None or not context.is_member:
         return storage_alerts
     alerts = [
@@ -45,7 +45,7 @@ def get_alerts(tx: Transaction, context: NodeContext) -> list[Json]:
             "Two conflicting key rotations exist, so your signatures are no longer trusted. Someone else has "
             "your keys. Run `coopnode key show` for recovery steps."
         )
-        alerts.append({"text": text, "proposal": None})
+        alerts.append(OperatorAlert(text))
     return alerts
 
 
@@ -107,7 +107,7 @@ def _iter_rekey_proposals(tx: Transaction, context: NodeContext) -> Iterator[Sig
         yield proposal
 
 
-def _build_takeover_alert(tx: Transaction, context: NodeContext, proposal: SignedStatement) -> Json:
+def _build_takeover_alert(tx: Transaction, context: NodeContext, proposal: SignedStatement) -> OperatorAlert:
     state = context.require_membership().roster
     poll = state.polls.get(proposal.statement_id)
     proposer_name = MemberNames(CatalogReader(tx, context), state).get_name(proposal.member_id)
@@ -120,4 +120,4 @@ def _build_takeover_alert(tx: Transaction, context: NodeContext, proposal: Signe
         name=proposer_name,
         until=until,
     )
-    return {"text": text, "proposal": proposal.statement_id.hex()}
+    return OperatorAlert(text, proposal.statement_id.hex())

@@ -251,6 +251,13 @@ class ExportVoteCalendar(RpcRequest[VoteCalendar], tag="vote.calendar"):
     """Return all voting dates, with reminders for polls in which this member has not voted."""
 
 
+class OperatorAlert(Struct):
+    """An urgent problem, with the ID of the related proposal if there is one."""
+
+    text: str
+    proposal: str | None = None
+
+
 # Policy
 
 

@@ -23,7 +23,6 @@ from coopnode.node.rpc_schemas import (
     PublishedVersion,
     SetProfile,
     SnapshotDatabase,
-    StatusAlert,
     TakeOverPublishing,
 )
 from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY
@@ -60,7 +59,7 @@ def get_status(tx: Transaction, context: NodeContext, request: GetStatus) -> Nod
         deferred_items=context.ingest.deferred_count,
         rejected_items=tx.meta.get_rejection_counts(),
         equivocations=len(tx.gossip_items.list_evidence()),
-        alerts=[StatusAlert(alert["text"], alert["proposal"]) for alert in get_alerts(tx, context)],
+        alerts=get_alerts(tx, context),
         warnings=[
             *publication_status.list_quota_warnings(context, head),
             *publication_status.list_feed_warnings(tx),

@@ -15,6 +15,7 @@ from coopnode.catalog.schemas import (
     ThrottledMemberSchema,
 )
 from coopnode.common.rpc import RpcRequest
+from coopnode.governance.rpc_schemas import OperatorAlert
 from coopnode.node.metric_schemas import NodeMetrics
 
 # Sync
@@ -141,13 +142,6 @@ class PublishedVersion(Struct):
     records: int
 
 
-class StatusAlert(Struct):
-    """An urgent problem, with the ID of the related proposal if there is one."""
-
-    text: str
-    proposal: str | None
-
-
 class RuntimeStatus(Struct):
     """The part of the status that only a running node has."""
 
@@ -186,7 +180,7 @@ class NodeStatus(PublishResult):
     """Counts by rejection reason."""
     equivocations: int
     """Number of stored proofs that a member signed two conflicting items."""
-    alerts: list[StatusAlert]
+    alerts: list[OperatorAlert]
     warnings: list[str]
     faults: list[AuthorFault]
     runtime: RuntimeStatus | None = None

@@ -109,9 +109,7 @@ def assert_chain_consistent(net: InMemoryCoop) -> None:
         assert not any(is_equivocation(*pair) for pair in combinations(votes, 2)), votes
     finalized: dict[int, bytes] = {}
     for name in net.members:
-        runs = map(
-            decode_certificate, net[name].context.database.read(lambda tables: tables.blocks.list_after(0, 10_000))
-        )
+        runs = map(decode_certificate, net[name].context.database.read(lambda tx: tx.blocks.list_after(0, 10_000)))
         blocks = {block.block_id: block for run in runs for block in run.blocks}
         # Walk back from the latest block: certificates also contain empty blocks of expired teller terms, so slots can
         # repeat.
@@ -136,7 +134,7 @@ def count_statements(net: InMemoryCoop) -> dict[str, Counter[str]]:
     """Count each node's statements by kind, for failure messages."""
 
     def count_kinds(name: str) -> Counter[str]:
-        items = net[name].context.database.read(lambda tables: tables.gossip_items.list_by_kind(ItemKind.STATEMENT))
+        items = net[name].context.database.read(lambda tx: tx.gossip_items.list_by_kind(ItemKind.STATEMENT))
         return Counter(statements.decode_statement(item.data).kind for item in items)
 
     return {name: count_kinds(name) for name in net.get_online_names()}

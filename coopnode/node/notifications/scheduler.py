@@ -101,16 +101,16 @@ def _build_alerts(tx: Transaction, context: NodeContext, url: str) -> Iterator[O
             {"id": notification_id, "kind": "term_ending", "text": f"{common['coop']}: {text}", **common},
         )
     for alert in get_alerts(tx, context):
-        if alert["proposal"] is not None:
-            notification_id = f"{alert['proposal']}.alert"
+        if alert.proposal is not None:
+            notification_id = f"{alert.proposal}.alert"
             body = {
                 "id": notification_id,
                 "kind": "alert",
-                "text": f"{membership.roster.name}: {alert['text']} {url}/votes/{alert['proposal']}",
+                "text": f"{membership.roster.name}: {alert.text} {url}/votes/{alert.proposal}",
                 "coop": membership.roster.name,
                 "coop_id": membership.coop_id.hex(),
                 "member": context.member_id.hex(),
-                "proposal": alert["proposal"],
+                "proposal": alert.proposal,
             }
             yield OutgoingNotification(notification_id, body)
 

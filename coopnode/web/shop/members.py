@@ -68,10 +68,10 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
             assert membership is not None, "pages are not built without a co-op"
             published = testimonials.serialize_published_testimonials(tx, node.context, catalog, member_id)
             return {
-                "one": catalog.get_member(member_id),
+                "member": catalog.get_member(member_id),
                 "testimonials": published,
                 "help_minutes": testimonials.sum_help_minutes(published),
-                "entry": membership.roster.members[member_id],
+                "membership": membership.roster.members[member_id],
                 "ways": shipping_terms.list_shipping_terms(tx, member_id),
                 "fronts": [
                     {"name": storefront["name"], "path": get_storefront_path(member_id, storefront["key"])}

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from coopnode.cli.commands import status_watch
 from coopnode.cli.rpc_client import RpcClient
+from coopnode.governance.rpc_schemas import OperatorAlert
 from coopnode.node.metric_schemas import DatabaseMetrics, NodeMetrics, ProcessMetrics
 from coopnode.node.operations import get_status
 from coopnode.node.rpc_schemas import (
@@ -16,7 +17,6 @@ from coopnode.node.rpc_schemas import (
     NodeStatus,
     PeerRestrictions,
     RuntimeStatus,
-    StatusAlert,
     TransferReport,
     TransferTotals,
 )
@@ -87,7 +87,7 @@ def test_warnings_are_listed_first(status: NodeStatus) -> None:
     process = replace(PROCESS, is_ready=False, index_lag_s=90.5, missing_records=5)
     metrics = replace(METRICS, database=database, process=process)
     status.runtime = replace(RUNTIME, warnings=["The disk is full."], metrics=metrics)
-    status.alerts = [StatusAlert("Beware.", None)]
+    status.alerts = [OperatorAlert("Beware.", None)]
     rows = status_watch.build_status_rows(status, None, 0.0)
     assert rows[1:4] == [("Status", "NOT READY"), ("Warning", "The disk is full."), ("Warning", "Beware.")]
     assert dict(rows)["Outbox"] == "2 pending, the oldest for 2 h"

@@ -41,9 +41,9 @@ def run_verify(*args: str) -> Result:
 
 def save_state_proof(net: InMemoryCoop, key: bytes) -> str:
     """Save a state proof to a file, as a client of the node would."""
-    core = net["anna"].context
+    context = net["anna"].context
     path = net.path / "proof.bin"
-    path.write_bytes(core.database.read(state_proofs.build_state_proof, core.require_membership(), [key]))
+    path.write_bytes(context.database.read(state_proofs.build_state_proof, context.require_membership(), [key]))
     return str(path)
 
 
@@ -86,9 +86,9 @@ def test_finished_and_unknown_poll_proofs(coop_net: InMemoryCoop) -> None:
 
 def save_testimonial_proof(net: InMemoryCoop, testimonial: SignedTestimonial) -> str:
     """Save the proof of a testimonial written by bert."""
-    core = net["anna"].context
-    state_proof = core.database.read(
-        state_proofs.build_state_proof, core.require_membership(), [b"member/" + net["bert"].member_id]
+    context = net["anna"].context
+    state_proof = context.database.read(
+        state_proofs.build_state_proof, context.require_membership(), [b"member/" + net["bert"].member_id]
     )
     (net.path / "reference.coopnode").write_bytes(
         room_testimonial.encode_testimonial_proof(testimonial.signed.to_bytes(), state_proof)

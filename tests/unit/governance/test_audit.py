@@ -29,8 +29,8 @@ def three_members(net: InMemoryCoop) -> InMemoryCoop:
 
 
 def run_audit(net: InMemoryCoop, name: str = "anna") -> AuditReport:
-    core = net[name].context
-    return core.database.read(audit.audit_chain, core)
+    context = net[name].context
+    return context.database.read(audit.audit_chain, context)
 
 
 def corrupt_row(net: InMemoryCoop, name: str, table: str, where: str) -> None:
@@ -126,7 +126,7 @@ def test_wrong_tally_signed_by_all_tellers_is_detected(
 
 def test_in_memory_state_mismatch_is_reported(three_members: InMemoryCoop) -> None:
     run_poll(three_members, YES)
-    core = three_members["anna"].context
-    membership = core.require_membership()
-    core.ingest.membership = replace(membership, roster=replace(membership.roster, elected=(core.member_id,)))
+    context = three_members["anna"].context
+    membership = context.require_membership()
+    context.ingest.membership = replace(membership, roster=replace(membership.roster, elected=(context.member_id,)))
     assert [fault.reason for fault in run_audit(three_members).faults] == ["state_mismatch"]

@@ -33,13 +33,15 @@ def get_logo_visibility(net: InMemoryCoop) -> list[bool]:
     """Return whether each node shows the brand logo on bert's loaf."""
 
     def is_logo_shown(name: str) -> bool:
-        core = net[name].context
+        context = net[name].context
 
-        def read(tables: Any) -> Any:
-            shelf = CatalogReader(tables, core)
-            return brands.get_listing_brand(tables, core, shelf, shelf.get_listing(net["bert"].member_id, "loaf") or {})
+        def read(tx: Any) -> Any:
+            catalog = CatalogReader(tx, context)
+            return brands.get_listing_brand(
+                tx, context, catalog, catalog.get_listing(net["bert"].member_id, "loaf") or {}
+            )
 
-        return bool(core.database.read(read).is_licensed)
+        return bool(context.database.read(read).is_licensed)
 
     return [is_logo_shown(name) for name in net.get_online_names()]
 

@@ -24,7 +24,7 @@ NINE = ("anna", "bert", "cora", "dora", "emil", "fred", "gina", "hugo", "ines")
 def publish_names(net: InMemoryCoop) -> None:
     """Let every member publish their name."""
     for name in net.members:
-        net.run_operation(name, lambda tables, core: (None, core.publish_contact(tables, [])))
+        net.run_operation(name, lambda tx, context: (None, context.publish_contact(tx, [])))
 
 
 def test_candidates_are_shown_by_own_name_not_proposers_label(net: InMemoryCoop) -> None:
@@ -76,11 +76,11 @@ def test_members_are_warned_before_teller_term_ends(net: InMemoryCoop, monkeypat
     net.clock.tick(15 * 24 * 60)
     (note,) = net.run_operation("anna", rpc(GetStatus))["warnings"]
     assert "The elected tellers' term ends on" in note
-    core = net["anna"].context
-    (reminder,) = core.database.read(get_due_reminders, core, "http://anna.test")
+    context = net["anna"].context
+    (reminder,) = context.database.read(get_due_reminders, context, "http://anna.test")
     assert (reminder.body["kind"], note in reminder.body["text"]) == ("tellers", True)
-    core.write(mark_reminder_sent, core, reminder.notification_id)
-    assert core.database.read(get_due_reminders, core, "http://anna.test") == []
+    context.write(mark_reminder_sent, context, reminder.notification_id)
+    assert context.database.read(get_due_reminders, context, "http://anna.test") == []
     open_poll(net, effect=effect, window_ms=DAY_MS)
     assert net.run_operation("anna", rpc(GetTellers))["warning"] is None, "an election is in progress"
 

@@ -87,9 +87,9 @@ def test_guide_has_translations(coop: InMemoryCoop) -> None:
 def test_members_only_version_is_hidden_from_guests(coop: InMemoryCoop) -> None:
     write_guide(coop, "anna", "For all.")
     write_guide(coop, "anna", "Our prices.", members_only=True)
-    core = coop["cara"].context
-    public = core.database.read(lambda tables: guides.load_guides(tables, core, include_private=False))
-    internal = core.database.read(lambda tables: guides.load_guides(tables, core, include_private=True))
+    context = coop["cara"].context
+    public = context.database.read(lambda tx: guides.load_guides(tx, context, include_private=False))
+    internal = context.database.read(lambda tx: guides.load_guides(tx, context, include_private=True))
     assert public["opening-a-shop"]["en"][0].fields["text"] == "For all."
     assert internal["opening-a-shop"]["en"][0].fields["text"] == "Our prices."
 
@@ -138,7 +138,7 @@ def test_recalled_editor_cannot_write_but_guides_remain(net: InMemoryCoop) -> No
     """Uses real polls for the election and the recall."""
     net.create_coop("anna", "bert", "cara")
     for name in net.members:
-        net.run_operation(name, lambda tables, core: (None, core.publish_contact(tables, [])))
+        net.run_operation(name, lambda tx, context: (None, context.publish_contact(tx, [])))
     voters = ("anna", "bert", "cara")
     run_poll(net, dict.fromkeys(voters, "anna"), effect=ELECT_EDITOR)
     write_guide(net, "anna", "As elected.")
@@ -153,10 +153,10 @@ def test_recalled_editor_cannot_write_but_guides_remain(net: InMemoryCoop) -> No
 def test_officer_without_a_known_term_is_skipped(coop: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
     original_terms, cara = offices.get_terms, coop["cara"].member_id
     monkeypatch.setattr(offices, "get_terms", lambda *args: {**original_terms(*args), cara: []})
-    assert coop.run_operation("anna", lambda tables, core: (None, countersign_ended_terms(tables, core))) is None
+    assert coop.run_operation("anna", lambda tx, context: (None, countersign_ended_terms(tx, context))) is None
     assert (
         coop["anna"].context.database.read(
-            lambda tables: own_records.get_own_records(tables, coop["anna"].context, COUNTERSIGNED)
+            lambda tx: own_records.get_own_records(tx, coop["anna"].context, COUNTERSIGNED)
         )
         == {}
     )
@@ -165,7 +165,7 @@ def test_officer_without_a_known_term_is_skipped(coop: InMemoryCoop, monkeypatch
 def test_former_editor_cannot_backdate_a_guide(net: InMemoryCoop) -> None:
     net.create_coop("anna", "bert", "cara")
     for name in net.members:
-        net.run_operation(name, lambda tables, core: (None, core.publish_contact(tables, [])))
+        net.run_operation(name, lambda tx, context: (None, context.publish_contact(tx, [])))
     voters = ("anna", "bert", "cara")
     run_poll(net, dict.fromkeys(voters, "anna"), effect=ELECT_EDITOR)
     write_guide(net, "anna", "As elected.")
@@ -176,7 +176,8 @@ def test_former_editor_cannot_backdate_a_guide(net: InMemoryCoop) -> None:
 
     def count_countersigned(name: str) -> int:
         count: int = net.run_operation(
-            name, lambda tables, core: (len((news := countersign_ended_terms(tables, core)).published), news)
+            name,
+            lambda tx, context: (len((post_commit := countersign_ended_terms(tx, context)).published), post_commit),
         )
         return count
 
@@ -184,12 +185,12 @@ def test_former_editor_cannot_backdate_a_guide(net: InMemoryCoop) -> None:
     net.clock.tick(11)
     assert [count_countersigned(name) for name in ("anna", "cara", "bert", "bert")] == [0, 1, 1, 0]
 
-    def write_backdated(tables: Transaction, core: NodeContext) -> tuple[None, PostCommit]:
+    def write_backdated(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
         guide = {"title": "Mine", "text": "Written later."}
         keys = [
             office_records.make_office_record_key(about, in_term_ms + 1) for about in ("opening-a-shop/en", "new/en")
         ]
-        return None, own_records.publish_records(tables, core, [(GUIDE, key, guide) for key in keys])
+        return None, own_records.publish_records(tx, context, [(GUIDE, key, guide) for key in keys])
 
     net.run_operation("anna", write_backdated)
     assert read_guide_texts(net) == ["As elected."] * 3

@@ -44,13 +44,13 @@ def test_identical_names_are_shown_with_id_prefix(net: InMemoryCoop) -> None:
     net.create_coop("anna", "bert")
     for name in ("anna", "bert"):
         net.submit_items("anna", None, ItemKind.STATEMENT, sign_contact(net[name], "Valley Shop", revision=2**50))
-    core = net["anna"].context
+    context = net["anna"].context
     ids = [net[name].member_id for name in ("anna", "bert")]
 
     def get_display_names() -> list[str]:
-        return core.database.read(
-            lambda tables: [
-                MemberNames(CatalogReader(tables, core), core.require_membership().roster).get_name(member_id)
+        return context.database.read(
+            lambda tx: [
+                MemberNames(CatalogReader(tx, context), context.require_membership().roster).get_name(member_id)
                 for member_id in ids
             ]
         )

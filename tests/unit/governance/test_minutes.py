@@ -39,17 +39,17 @@ def to_plain_data(value: object) -> Any:
 
 def read_minutes(net: InMemoryCoop, name: str = "anna", cache: MinutesCache | None = None) -> list[dict[str, Any]]:
     """Return the minutes of all blocks as seen by `name`."""
-    core, reader = net[name].context, cache or MinutesCache()
+    context, reader = net[name].context, cache or MinutesCache()
 
-    def read_all(tables: Transaction) -> list[dict[str, Any]]:
-        shelf = CatalogReader(tables, core)
+    def read_all(tx: Transaction) -> list[dict[str, Any]]:
+        catalog = CatalogReader(tx, context)
         formatter = PhraseRenderer(
-            lambda member_id: reader.get_member_name(shelf, member_id),
+            lambda member_id: reader.get_member_name(catalog, member_id),
             lambda message: message.translate(TimelessFormatter()),
         )
-        return [to_plain_data(minutes.serialize_block(block, formatter)) for block in reader.get_blocks(tables, core)]
+        return [to_plain_data(minutes.serialize_block(block, formatter)) for block in reader.get_blocks(tx, context)]
 
-    return core.database.read(read_all)
+    return context.database.read(read_all)
 
 
 def get_entry_texts(blocks: list[dict[str, Any]]) -> list[str]:
@@ -135,14 +135,12 @@ def test_long_voter_list_appears_only_in_full_view(four_members: InMemoryCoop, m
     monkeypatch.setattr(minutes, "MAX_LISTED_VOTERS", 3)
     run_poll(four_members, YES)
 
-    def get_tally_entry(tables: Transaction, *, full: bool) -> dict[str, Any]:
-        summary = MinutesCache().get_blocks(tables, four_members["anna"].context)[-1]
+    def get_tally_entry(tx: Transaction, *, full: bool) -> dict[str, Any]:
+        summary = MinutesCache().get_blocks(tx, four_members["anna"].context)[-1]
         return to_plain_data(minutes.serialize_block(summary, PhraseRenderer(bytes.hex), all_voters=full))["entries"][0]  # type: ignore[no-any-return]
 
-    assert "voted" not in four_members["anna"].context.database.read(lambda tables: get_tally_entry(tables, full=False))
-    assert (
-        len(four_members["anna"].context.database.read(lambda tables: get_tally_entry(tables, full=True))["voted"]) == 4
-    )
+    assert "voted" not in four_members["anna"].context.database.read(lambda tx: get_tally_entry(tx, full=False))
+    assert len(four_members["anna"].context.database.read(lambda tx: get_tally_entry(tx, full=True))["voted"]) == 4
 
 
 def test_minutes_record_election_result(four_members: InMemoryCoop) -> None:

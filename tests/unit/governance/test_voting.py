@@ -161,10 +161,10 @@ def test_invalid_proposal_or_ballot_gives_clear_error(five_members: InMemoryCoop
 def test_unadmitted_applicant_cannot_propose(net: InMemoryCoop) -> None:
     net.create_coop("anna")
     net.create_member("bert")
-    bundle = net["anna"].context.database.read(lambda tables: tables.blocks.get_genesis())
+    bundle = net["anna"].context.database.read(lambda tx: tx.blocks.get_genesis())
     assert bundle is not None
-    core = net["bert"].context
-    core.write(core.import_genesis, bundle, net["anna"].context.require_membership().coop_id)
+    context = net["bert"].context
+    context.write(context.import_genesis, bundle, net["anna"].context.require_membership().coop_id)
     with pytest.raises(NodeError, match="the tellers have not finalized a block that admits it"):
         net.run_operation("bert", rpc(CreateProposal), title="Open on Mondays?")
 
@@ -173,11 +173,11 @@ def test_poll_is_listed_once_when_snapshot_lags_a_block(five_members: InMemoryCo
     """The in-memory state has the poll while the database snapshot still has its pending proposal."""
     poll = open_poll(five_members)
 
-    def show_with_stale_proposal(tables: Transaction, core: NodeContext) -> Any:
-        proposal = core.require_membership().roster.polls[bytes.fromhex(poll)].proposal
+    def show_with_stale_proposal(tx: Transaction, context: NodeContext) -> Any:
+        proposal = context.require_membership().roster.polls[bytes.fromhex(poll)].proposal
         topic = proposal.kind.encode()
         columns = proposal.slot, proposal.statement_id, proposal.member_id, proposal.signed.to_bytes()
-        tables.gossip_items.save(ItemKind.STATEMENT, *columns, core.env.now_ms(), topic)
-        return rpc(GetProposal)(tables, core, proposal=poll)
+        tx.gossip_items.save(ItemKind.STATEMENT, *columns, context.env.now_ms(), topic)
+        return rpc(GetProposal)(tx, context, proposal=poll)
 
     assert five_members.run_operation("anna", show_with_stale_proposal)["id"] == poll

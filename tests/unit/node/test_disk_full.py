@@ -46,7 +46,7 @@ def test_full_disk_raises_alert_and_reads_continue(net: InMemoryCoop) -> None:
     with pytest.raises(StorageUnavailableError, match=r"^The disk is full\. Free up space in .* and try again"):
         core.database.write(write_large_value)
     (alert,) = core.database.read(get_alerts, core)
-    assert "The disk is full or failing" in alert["text"]
+    assert "The disk is full or failing" in alert.text
     free_disk(core.database)
     core.database.write(write_large_value)
     assert core.database.read(get_alerts, core) == []

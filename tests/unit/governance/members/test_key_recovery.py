@@ -40,13 +40,13 @@ def start_recovery(
     net: InMemoryCoop, name: str, lost: bytes, via: str = "bert", recovery_key: str | None = None
 ) -> dict[str, Any]:
     """Run key recovery in a fresh data directory and return its result. The new node waits for a vote."""
-    core = net.create_member(name).context
-    bundle = net[via].context.database.read(lambda tables: tables.blocks.get_genesis())
+    context = net.create_member(name).context
+    bundle = net[via].context.database.read(lambda tx: tx.blocks.get_genesis())
     assert bundle is not None
-    core.write(core.import_genesis, bundle, net[via].context.require_membership().coop_id)
+    context.write(context.import_genesis, bundle, net[via].context.require_membership().coop_id)
     net.fetch_blocks(name, via)
     request = RecoverKeys(invitation="", member="Anna", recovery_key=recovery_key)
-    result: dict[str, Any] = msgspec.to_builtins(core.write(keys.recover_keys, core, request, {lost: "anna"}))
+    result: dict[str, Any] = msgspec.to_builtins(context.write(keys.recover_keys, context, request, {lost: "anna"}))
     net.stop(name)
     net.start(name)
     net.offline.add(name)  # members refuse to connect to it; it can only read the public blocks
@@ -73,7 +73,7 @@ def get_alert_text(net: InMemoryCoop, name: str) -> str:
 
 def test_member_without_keys_is_recovered_by_vote(five_members: InMemoryCoop) -> None:
     five_members.publish_listings("anna", {"1": "Bread", "2": "Rolls"})
-    five_members.run_operation("anna", lambda tables, core: (None, core.publish_contact(tables, [])))
+    five_members.run_operation("anna", lambda tx, context: (None, context.publish_contact(tx, [])))
     lost = five_members["anna"].member_id
     five_members.stop("anna")
     result = start_recovery(five_members, "new", lost)

@@ -24,7 +24,7 @@ FEE_EFFECT = {"kind": "set_by_median", "name": "fee_bp"}
 def four_members(net: InMemoryCoop) -> InMemoryCoop:
     net.create_coop(*MEMBER_NAMES)
     for name in MEMBER_NAMES:
-        net.run_operation(name, lambda tables, core: (None, core.publish_contact(tables, [])))
+        net.run_operation(name, lambda tx, context: (None, context.publish_contact(tx, [])))
     return net
 
 

@@ -70,7 +70,7 @@ async def test_write_failure_names_disk_or_database(node: RunningNode, monkeypat
         core.config = replace(core.config, database_url=store)
         (alarm,) = await node.node.read(get_alerts, core)
         (reason,) = await ReadinessChecker(node.node).get_unready_reasons()
-        for text in (alarm["text"], reason):
+        for text in (alarm.text, reason):
             assert named in text
             assert other not in text
 

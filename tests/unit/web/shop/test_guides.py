@@ -50,8 +50,8 @@ def cache_remote_image(node: RunningNode, url: str, side: int) -> None:
 @pytest.fixture
 def editor(node: RunningNode) -> None:
     """Make Anna an editor without an election."""
-    core = node.node.context
-    core.require_membership().roster.offices["editor"] = ((core.member_id, 2**50),)  # type: ignore[index]
+    context = node.node.context
+    context.require_membership().roster.offices["editor"] = ((context.member_id, 2**50),)  # type: ignore[index]
 
 
 async def test_non_editor_cannot_write_guides(node: RunningNode, member: AdminSession) -> None:
@@ -112,16 +112,16 @@ async def test_members_only_guide_is_hidden_from_guests(node: RunningNode, membe
 
 
 async def test_brand_logo_appears_only_on_licensed_products(node: RunningNode, member: AdminSession) -> None:
-    core = node.node.context
-    core.require_membership().roster.offices["steward"] = ((core.member_id, 2**50),)  # type: ignore[index]
+    context = node.node.context
+    context.require_membership().roster.offices["steward"] = ((context.member_id, 2**50),)  # type: ignore[index]
     await node.perform(rpc(AddListing), sku="loaf", listing={"title": "Loaf", "brand": "Valley Bread"})
-    location = f"/listing/{core.member_id.hex()}/loaf"
+    location = f"/listing/{context.member_id.hex()}/loaf"
     await node.perform(
         rpc(SetBrand), name="Valley Bread", description="Baked here.", guide="bread", logo_url="https://v.example/m"
     )
     assert "Co-op brand" not in parse_page(await node.get(location)).text
     assert "you have no license for this product" in parse_page(await member.get(location)).text
-    await node.perform(rpc(GrantBrandLicense), brand="Valley Bread", member=core.member_id.hex())
+    await node.perform(rpc(GrantBrandLicense), brand="Valley Bread", member=context.member_id.hex())
     page = parse_page(await node.get(location))
     assert "Valley Bread Co-op brand" in page.text
     (logo,) = [src for src in page.attribute_values("img", "src") if src.startswith("/brands/valley-bread/logo?v=")]
