@@ -207,7 +207,7 @@ DEPENDENT_OPTIONS = {
     "recall": ("office",),
     "spend": ("to",),
     "suspend": ("for_",),
-    "set_rule": ("notice", "window", "quorum", "threshold", "timelock"),
+    "rule": ("notice", "window", "quorum", "threshold", "timelock"),
 }
 """Options that are only valid together with another."""
 
