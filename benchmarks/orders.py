@@ -49,12 +49,12 @@ def benchmark_orders(count: int = ORDERS, message_count: int = MESSAGES) -> Iter
             yield BenchmarkResult(
                 f"  single order, placed to accepted, {name}", quantile(latencies_ms, fraction), "ms", None, "", params
             )
-    params = {"letters": message_count, "load": round(os.getloadavg()[0], 1)}
+    params = {"messages": message_count, "load": round(os.getloadavg()[0], 1)}
     with tempfile.TemporaryDirectory(prefix="coopnode-bench-") as base, ExitStack() as stack:
         members = _start_nodes(stack, create_coop(Path(base), 3))
         relayed_s, delivered_s, memory_mb = asyncio.run(_message_offline_member(stack, members, message_count))
         yield BenchmarkResult(
-            "messages relayed for an offline member", message_count / relayed_s, "letters/s", None, "", params
+            "messages relayed for an offline member", message_count / relayed_s, "messages/s", None, "", params
         )
         yield BenchmarkResult("  time to deliver after it returns", delivered_s, "s", None, "", params)
         yield BenchmarkResult("  relay peak memory", memory_mb, "MB", None, "", params)

@@ -48,7 +48,7 @@ from coopnode.storage import Database, Transaction, disk_reserve, open_database
 
 P = ParamSpec("P")
 T = TypeVar("T")
-LAST_VERSION_KEY = "run_by"
+LAST_VERSION_KEY = "last_software_version"
 """Key in `meta`: the software version that last opened this data directory."""
 DAY_MS = 24 * 3600 * 1000
 NO_MESSAGING_FIELDS: Mapping[str, Any] = {"relays": []}
@@ -276,8 +276,12 @@ class NodeContext:
                 continue
             post_commit.items.append(result.item)
             statement = result.statement
-            if statement is not None and statement.kind == statements.CONTACT and "recall_ms" in statement.fields:
-                post_commit.recovery_requests.append((statement.member_id, statement.fields["recall_ms"]))
+            if (
+                statement is not None
+                and statement.kind == statements.CONTACT
+                and "recover_since_ms" in statement.fields
+            ):
+                post_commit.recovery_requests.append((statement.member_id, statement.fields["recover_since_ms"]))
             if result.head is not None:
                 if result.head.stream.member_id == self.member_id:
                     self.publisher.handle_own_head(tx, result.head)

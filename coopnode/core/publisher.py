@@ -38,14 +38,14 @@ from coopnode.storage.trie.collections import CollectionChanges
 
 REQUIRED_SYNCED_PEERS = 3
 OWN_STREAMS = (STREAM_PUBLIC, STREAM_MEMBERS)
-RECOVER_SINCE_KEY = "recall_ms"
+RECOVER_SINCE_KEY = "recover_since_ms"
 """Key in `meta`: the time from which peers should resend direct messages after a restore."""
 RECOVERY_MARGIN_MS = 3 * 24 * 3600 * 1000
 """Safety margin before the restored database's last known time; clocks can differ by more than a day."""
 RECOVERY_REQUEST_TTL_MS = 60 * 24 * 3600 * 1000
 RESTORED_AT_KEY = "restored_ms"
 """Key in `meta`: when the restore was detected, by the local clock."""
-RESTORE_EPOCH_KEY = "life"
+RESTORE_EPOCH_KEY = "restore_epoch"
 """Key in `meta`: the epoch that began after a restore, unique to this store generation."""
 
 

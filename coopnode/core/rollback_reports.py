@@ -13,9 +13,9 @@ from coopnode.storage.meta import MetaTable
 
 REPORT_INTERVAL_MS = 60 * 24 * 3600 * 1000
 """How long a member's further reports are ignored after one was accepted, unless a loss is confirmed."""
-PENDING_REPORTS_KEY = "told of a loss"
+PENDING_REPORTS_KEY = "pending_rollback_reports"
 """Key in `meta`: trusted reports not yet acted on, each a member ID and the store generation it knows."""
-LOSS_CONFIRMED_KEY = "loss_proved_ms"
+LOSS_CONFIRMED_KEY = "rollback_confirmed_ms"
 """Key in `meta`: when a reported loss was last confirmed."""
 _ROW_BYTES = MEMBER_ID_BYTES + run_history.ID_BYTES
 
@@ -60,4 +60,4 @@ def _load_rows(meta: MetaTable) -> list[bytes]:
 
 
 def _get_accepted_key(member_id: bytes) -> str:
-    return f"believed {member_id.hex()}"
+    return f"rollback_report_accepted/{member_id.hex()}"

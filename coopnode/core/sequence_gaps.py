@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from coopnode.storage import Transaction
 
-GAPS_KEY = "leaps"
+GAPS_KEY = "sequence_gaps"
 """Key in `meta`: the store nonce, then for each start the last used and the last skipped number."""
 MAX_GAPS = 512
 """Number of starts remembered. A peer that was offline for more of them reveals nothing."""

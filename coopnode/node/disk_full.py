@@ -15,7 +15,7 @@ from coopnode.storage import Database, StorageUnavailableError, Transaction
 log = logging.getLogger(__name__)
 RETRY_INTERVAL_S = 2.0
 """Delay between write attempts while the disk is failing."""
-PROBE_KEY = "tried"
+PROBE_KEY = "disk_probe"
 """Key in `meta` that is written to probe the disk."""
 ConnectionT = TypeVar("ConnectionT")
 

@@ -126,7 +126,7 @@ class NodeRuntime:
             ("anti-entropy", anti_entropy.run),
             ("join", partial(poll_for_admission, self, self._client)),
             ("feeds", self.feeds.run_forever),
-            ("messages", self.delivery_loop.run),
+            ("message delivery", self.delivery_loop.run),
             ("images", partial(image_gc.run_image_gc, self)),
             ("periodic-tasks", partial(periodic_tasks.run_periodic_tasks, self)),
             ("disk", partial(disk_full.monitor_disk, self.context.database, self.write, self.gossiper)),

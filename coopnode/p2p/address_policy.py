@@ -63,7 +63,7 @@ class AddressKind(StrEnum):
 class AddressSource(StrEnum):
     """Who supplied an address."""
 
-    OPERATOR = "owner"
+    OPERATOR = "operator"
     MDNS = "zeroconf"
     MEMBER = "contact"
 

@@ -218,7 +218,7 @@ async def fetch_blocks(
     """Fetch and import the missing finalized blocks. Raises ProtocolError for invalid ones."""
     while True:
         slot = context.require_membership().roster.slot
-        data = await _get(client, f"{url}/coop/v1/pages?after={slot}")
+        data = await _get(client, f"{url}/coop/v1/blocks?after={slot}")
         has_more, blocks, identity_statements = validation.check_row(unpack(data), _BLOCKS_RESPONSE_SHAPE)
         await import_blocks(blocks, identity_statements)
         if not has_more or context.require_membership().roster.slot == slot:

@@ -190,7 +190,7 @@ class QueryForwarder:
         if self._pending >= MAX_PENDING_QUERIES:
             self.counts["too_many"] += 1
             return None
-        self.counts["upstream"] += 1
+        self.counts["forwarded"] += 1
         self._pending += 1
         best: ForwardedResult | None = None
         try:
@@ -201,7 +201,7 @@ class QueryForwarder:
                         result = await self._query_target(target, path, verify, invitation_urls)
                     except UnusableResponseError as error:
                         log.debug("No usable response from %s: %s", target.member_id.hex()[:8], error)
-                        self.counts["no_use"] += 1
+                        self.counts["unusable"] += 1
                         self._failed_ms[target.member_id] = self._host.context.env.monotonic_ms()
                         continue
                     if best is None or _rank_result(result) < _rank_result(best):

@@ -175,7 +175,7 @@ CREATE TABLE teller_terms (
 CREATE TABLE state_snapshot (
     id INTEGER PRIMARY KEY CHECK (id = 1),
     slot INTEGER NOT NULL,
-    lines BLOB NOT NULL
+    entries BLOB NOT NULL
 );
 
 -- Admin sessions.
@@ -383,20 +383,20 @@ CREATE TABLE notifications (
     id INTEGER PRIMARY KEY AUTOINCREMENT,
     thread BLOB NOT NULL,
     side TEXT NOT NULL,
-    step TEXT NOT NULL,
+    event_kind TEXT NOT NULL,
     at_ms INTEGER NOT NULL,
     seen INTEGER NOT NULL,
-    posted INTEGER NOT NULL,
-    mailed INTEGER NOT NULL
+    webhook_sent INTEGER NOT NULL,
+    email_sent INTEGER NOT NULL
 ) STRICT;
 CREATE INDEX notifications_by_thread ON notifications (thread, side);
-CREATE INDEX notifications_by_unposted ON notifications (at_ms) WHERE NOT posted;
-CREATE INDEX notifications_by_unmailed ON notifications (at_ms) WHERE NOT mailed;
+CREATE INDEX notifications_pending_webhook ON notifications (at_ms) WHERE NOT webhook_sent;
+CREATE INDEX notifications_pending_email ON notifications (at_ms) WHERE NOT email_sent;
 
 -- Encrypted order links of guests.
 CREATE TABLE guest_links (
     cart_id BLOB PRIMARY KEY,
-    sealed BLOB NOT NULL,
+    ciphertext BLOB NOT NULL,
     email_status INTEGER NOT NULL DEFAULT 2
 ) STRICT, WITHOUT ROWID;
 
@@ -428,7 +428,7 @@ CREATE INDEX treasury_sales_by_unpublished ON treasury_sales (month) WHERE publi
 
 -- Storefront commissions per order.
 CREATE TABLE commissions (
-    owner BLOB NOT NULL,
+    seller BLOB NOT NULL,
     thread BLOB NOT NULL,
     curator BLOB NOT NULL,
     storefront TEXT NOT NULL,
@@ -439,20 +439,20 @@ CREATE TABLE commissions (
     at_ms INTEGER NOT NULL,
     paid_minor INTEGER NOT NULL,
     on_statement INTEGER NOT NULL DEFAULT 0,
-    PRIMARY KEY (owner, thread)
+    PRIMARY KEY (seller, thread)
 ) STRICT, WITHOUT ROWID;
 
 -- Requests to show a seller's listings in a storefront.
 CREATE TABLE license_requests (
-    owner BLOB NOT NULL,
+    seller BLOB NOT NULL,
     curator BLOB NOT NULL,
     thread BLOB NOT NULL,
     storefront TEXT NOT NULL,
     text TEXT NOT NULL,
     at_ms INTEGER NOT NULL,
-    state TEXT NOT NULL,
-    answer TEXT NOT NULL,
-    PRIMARY KEY (owner, curator)
+    status TEXT NOT NULL,
+    response TEXT NOT NULL,
+    PRIMARY KEY (seller, curator)
 ) STRICT, WITHOUT ROWID;
 
 -- Signed goal room entries.

@@ -10,7 +10,7 @@ from coopnode.storage.meta import MetaTable
 
 STORE_NONCES_KEY = "store_nonces"
 RUN_IDS_KEY = "instances"
-DUPLICATE_RUN_IDS_KEY = "twin_instances"
+DUPLICATE_RUN_IDS_KEY = "duplicate_instances"
 """Runs of duplicate nodes for which this node has already halted."""
 ID_BYTES = 8
 MAX_HISTORY = 512

@@ -19,7 +19,7 @@ from coopnode.storage.integrity import iter_corrupt_streams
 from coopnode.storage.migrations import migrations
 from coopnode.storage.postgres.dialect import GAPLESS_SEQ_TABLE, ROWID, TableLayout, get_table_layouts
 
-PROGRESS_KEY = "moving"
+PROGRESS_KEY = "transfer_progress"
 """Key in the target's `meta` table that identifies the source state and the position reached."""
 BATCH_ROWS = 2_000
 LARGE_TABLE_BATCH_ROWS = {"chunk_entries": 50, "chunk_bodies": 50, "deltas": 100}

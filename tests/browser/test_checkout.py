@@ -105,7 +105,7 @@ def _knows_all_endpoints(node: RunningNode, shops: list[RunningNode]) -> bool:
 
     def endpoints(member_id: bytes) -> list[str]:
         contact = node.node.context.database.read(get_contact, member_id)
-        return [] if contact is None or "mail_key" not in contact.fields else contact.fields["endpoints"]
+        return [] if contact is None or "encryption_key" not in contact.fields else contact.fields["endpoints"]
 
     return all(other.url in endpoints(other.node.context.member_id) for other in shops)
 

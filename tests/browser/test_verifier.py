@@ -208,7 +208,7 @@ async def test_browser_verifier_passes_test_vectors(browser: Browser, host: str)
     page = await browser.new_page()
     await page.route("**/*", serve)
     await page.goto(f"http://{host}/")
-    for name in ("keys", "identity", "extracts", "proofs"):
+    for name in ("keys", "identity", "state_proofs", "proofs"):
         script = "async text => (await import('/tests/conformance/verifier/vector_runner.mjs')).runVectorFile(text)"
         result = await page.evaluate(script, (ROOT / f"protocol/vectors/{name}.json").read_text("utf-8"))
         assert (result["failed"], result["native"]) == ([], host == "localhost")

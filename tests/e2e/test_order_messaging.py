@@ -129,7 +129,7 @@ def test_buyer_restored_from_old_copy_recovers_orders(start_shop: Callable[[str]
     order = place_order(buyer, seller.rpc("status")["member"], quantity=4)
     wait_for_order_sync(buyer, seller, order)
     wait_until(
-        lambda: buyer.query_count("SELECT count(*) FROM meta WHERE name = 'letters counted'"),
+        lambda: buyer.query_count("SELECT count(*) FROM meta WHERE name = 'last_counted_message'"),
         "the message count to be recorded",
     )
     for shop in (seller, third):

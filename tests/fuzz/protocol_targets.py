@@ -200,7 +200,7 @@ def _parse_charter(data: bytes) -> None:
 
 
 def _state_proof_seeds() -> list[FuzzCase]:
-    return [{"data": vector["data"]} for vector in _load_vectors()["extract"]]
+    return [{"data": vector["data"]} for vector in _load_vectors()["state_proof"]]
 
 
 def _testimonial_seeds() -> list[FuzzCase]:
@@ -302,19 +302,27 @@ PROTOCOL_TARGETS = (
         _wrap_bytes_parser(lambda data: encoding.inflate(data, MAX_CHUNK_BYTES)),
         MIB,
     ),
-    FuzzTarget("head", _seeds_from("head_read"), _wrap_bytes_parser(head.decode_head)),
-    FuzzTarget("identity", _seeds_from("identity_read"), _wrap_bytes_parser(identity.decode_identity_statement)),
-    FuzzTarget("statement", _seeds_from("statement_read"), _wrap_bytes_parser(statements.decode_statement)),
+    FuzzTarget("head", _seeds_from("head_decode"), _wrap_bytes_parser(head.decode_head)),
+    FuzzTarget("identity", _seeds_from("identity_decode"), _wrap_bytes_parser(identity.decode_identity_statement)),
+    FuzzTarget("statement", _seeds_from("statement_decode"), _wrap_bytes_parser(statements.decode_statement)),
     FuzzTarget("message", _seeds_from("message"), _wrap_bytes_parser(messages.decode_wire_message), MAX_MESSAGE_BYTES),
-    FuzzTarget("letter", _seeds_from("letter_read"), _wrap_bytes_parser(messages_module.decode_direct_message), MIB),
-    FuzzTarget("letter content", _seeds_from("letter_content"), _parse_message_content, MIB),
-    FuzzTarget("mail", _seeds_from("mail_read"), _wrap_bytes_parser(envelopes.decode_packet), MIB),
     FuzzTarget(
-        "posted mail", _seeds_from("mail_posted"), _wrap_bytes_parser(envelopes.decode_packet_batch), MAX_MESSAGE_BYTES
+        "direct message",
+        _seeds_from("direct_message_decode"),
+        _wrap_bytes_parser(messages_module.decode_direct_message),
+        MIB,
+    ),
+    FuzzTarget("message plaintext", _seeds_from("direct_message_plaintext"), _parse_message_content, MIB),
+    FuzzTarget("packet", _seeds_from("packet_decode"), _wrap_bytes_parser(envelopes.decode_packet), MIB),
+    FuzzTarget(
+        "packet batch",
+        _seeds_from("packet_batch"),
+        _wrap_bytes_parser(envelopes.decode_packet_batch),
+        MAX_MESSAGE_BYTES,
     ),
     FuzzTarget(
-        "mail answers",
-        _seeds_from("mail_answers"),
+        "delivery results",
+        _seeds_from("delivery_results"),
         _wrap_bytes_parser(envelopes.decode_delivery_results),
         MAX_MESSAGE_BYTES,
     ),
@@ -322,13 +330,13 @@ PROTOCOL_TARGETS = (
     FuzzTarget("chunk", lambda: _load_vectors()["chunk"], _parse_chunk, MIB),
     FuzzTarget(
         "proved records",
-        _seeds_from("proved"),
+        _seeds_from("record_bundle"),
         _wrap_bytes_parser(proved_records.decode_proved_records),
         MAX_MESSAGE_BYTES,
     ),
     FuzzTarget("charter", _seeds_from("genesis", "bundle"), _wrap_bytes_parser(_parse_charter)),
     FuzzTarget(
-        "extract",
+        "state_proof",
         _state_proof_seeds,
         _wrap_bytes_parser(lambda data: state_proofs.verify_state_proof(data, None)),
         MAX_MESSAGE_BYTES,
@@ -352,20 +360,20 @@ PROTOCOL_TARGETS = (
         "signature", lambda: _load_vectors()["verify"], _verify_signature, fields=("public", "signature", "message")
     ),
     FuzzTarget("session", _session_seeds, _run_session, fields=("receive",)),
-    _vector_target("identity_fold", "log"),
+    _vector_target("identity_resolve", "log"),
     _vector_target("actions", "actions", "identities"),
-    _vector_target("runs", "runs"),
+    _vector_target("certificates", "certificates"),
     _vector_target("ballot", "ballot"),
     _vector_target("tally", "ballots"),
-    _vector_target("seen_lists", "ballot_list"),
-    _vector_target("seen_count", "ballots"),
+    _vector_target("ballot_lists", "ballot_list"),
+    _vector_target("ballot_selection", "ballots"),
     _vector_target("order", "letters"),
     _vector_target("room", "entries"),
-    _vector_target("operations", "bodies"),
-    _vector_target("walk_state", "state"),
-    _vector_target("walk_nodes", "nodes"),
-    _vector_target("reconcile_ask", "answers"),
-    _vector_target("reconcile_answer", "question"),
-    _vector_target("envelope_open", "data"),
+    _vector_target("delta", "bodies"),
+    _vector_target("trie_sync_state", "state"),
+    _vector_target("trie_sync_nodes", "nodes"),
+    _vector_target("reconcile_initiate", "answers"),
+    _vector_target("reconcile_respond", "question"),
+    _vector_target("envelope_decrypt", "data"),
     _vector_target("proof", "proof", "key", "value"),
 )

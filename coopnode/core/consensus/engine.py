@@ -37,9 +37,9 @@ from coopnode.protocol.p2p.items import GossipItem, ItemKind
 from coopnode.storage import Transaction
 
 log = logging.getLogger(__name__)
-RECOVERY_NONCE_KEY = "silent_teller"
+RECOVERY_NONCE_KEY = "teller_recovery_nonce"
 """Key in `meta`: the nonce that must appear in a block before this teller votes again after a restore."""
-RECOVERY_REVISION_KEY = "silent_since"
+RECOVERY_REVISION_KEY = "teller_recovery_revision"
 """Key in `meta`: the revision after which this database holds every statement that the node signed."""
 CONSENSUS_KINDS = frozenset({statements.BLOCK, statements.ACCEPT, statements.SKIP, statements.FINAL})
 """Statement kinds that a teller signs at most once per slot."""

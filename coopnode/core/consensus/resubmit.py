@@ -17,9 +17,9 @@ from coopnode.protocol.p2p.items import GossipItem
 from coopnode.storage import Transaction
 
 RESUBMITTED_KINDS = (PROPOSAL, INVITATION, SECOND, ATTESTATION, BALLOT)
-OWN_PENDING_KEY = "own_waiting"
+OWN_PENDING_KEY = "own_pending_statements"
 """Key in `meta`: concatenated IDs of this node's pending statements."""
-RESUBMIT_QUEUE_KEY = "say_again"
+RESUBMIT_QUEUE_KEY = "resubmit_queue"
 """Key in `meta`: voided statements waiting to be signed again."""
 ID_BYTES = 32
 

@@ -33,7 +33,7 @@ from coopnode.storage.tables.gossip_items import StoredItem
 MAX_DEFERRED_ITEMS = 2_000
 DEFERRED_RETRY_INTERVAL_MS = 3_000
 """How often deferred items are retried when nothing else has changed."""
-DEFERRED_KEY = "parked"
+DEFERRED_KEY = "has_deferred_items"
 """Key in `meta`: set if an item has been deferred since the peer cursors were last reset."""
 DEFERRABLE_REASONS = frozenset(
     {
@@ -53,8 +53,8 @@ class IngestStatus(Enum):
 
     ACCEPTED = "accepted"
     KNOWN = "known"
-    DEFERRED = "parked"
-    REJECTED = "refused"
+    DEFERRED = "deferred"
+    REJECTED = "rejected"
 
 
 @dataclass(frozen=True, slots=True)

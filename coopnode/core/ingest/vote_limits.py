@@ -17,7 +17,7 @@ from coopnode.protocol.governance.statements import ACCEPT, BLOCK, SignedStateme
 from coopnode.protocol.limits import MAX_SLOTS_AHEAD
 from coopnode.storage import Transaction
 
-CONSENSUS_TOPIC = b"book"
+CONSENSUS_TOPIC = b"consensus"
 """Topic of block proposals and tellers' votes."""
 
 

@@ -54,10 +54,10 @@ def _is_authentic(row: SignedRow, membership_state: CoopMembership | None) -> bo
                 row.private is None or hashlib.sha256(row.private).digest() == entry.decode_entry(row.data).payload_hash
             )
         if row.kind == "messages":
-            letter = messages.decode_direct_message(row.data)
+            message = messages.decode_direct_message(row.data)
             if row.private is not None:
-                messages.decode_private_part(letter, row.private)
-            return _is_signed_by_member(letter.signed, messages.MESSAGE_DOMAIN, row.member_id, membership_state)
+                messages.decode_private_part(message, row.private)
+            return _is_signed_by_member(message.signed, messages.MESSAGE_DOMAIN, row.member_id, membership_state)
     except CORRUPTION_ERRORS:
         return False
     return True

@@ -37,9 +37,12 @@ def get_member_addresses(tx: Transaction, member_id: bytes) -> list[PeerAddressR
 
 def build_messaging_fields(tx: Transaction, context: NodeContext) -> dict[str, Any]:
     """Return the messaging fields for our own contact statement."""
-    fields: dict[str, Any] = {"mail_key": keys.ensure_current_key(tx, context), "relays": select_relays(tx, context)}
-    recall_ms = tx.meta.get_int(RECOVER_SINCE_KEY)
-    return fields | ({"recall_ms": recall_ms} if recall_ms else {})
+    fields: dict[str, Any] = {
+        "encryption_key": keys.ensure_current_key(tx, context),
+        "relays": select_relays(tx, context),
+    }
+    recover_since_ms = tx.meta.get_int(RECOVER_SINCE_KEY)
+    return fields | ({"recover_since_ms": recover_since_ms} if recover_since_ms else {})
 
 
 def select_relays(tx: Transaction, context: NodeContext) -> list[bytes]:
@@ -65,4 +68,4 @@ def _can_relay(tx: Transaction, context: NodeContext, member_id: bytes) -> bool:
     if member_id == context.member_id or not context.require_membership().roster.is_member(member_id):
         return False
     contact = get_contact(tx, member_id)
-    return contact is not None and bool(contact.fields["endpoints"]) and "mail_key" in contact.fields
+    return contact is not None and bool(contact.fields["endpoints"]) and "encryption_key" in contact.fields

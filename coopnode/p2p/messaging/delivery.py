@@ -168,7 +168,9 @@ class MessageDeliveryService:
             await self._host.write_without_sync(lambda tx: tx.messages.reschedule(postponed))
         for batch in batches:
             if batch.envelopes:
-                self._deliveries[batch.member_id] = asyncio.create_task(self._deliver_batch(batch), name="letters")
+                self._deliveries[batch.member_id] = asyncio.create_task(
+                    self._deliver_batch(batch), name="message delivery"
+                )
         self._next_due_ms = await self._host.read(lambda tx: tx.messages.get_next_due_ms())
 
     async def _deliver_batch(self, batch: DeliveryBatch) -> None:
@@ -342,5 +344,5 @@ def _sign_fetch_request(tx: Transaction, context: NodeContext, relay: bytes, ack
         recipient_id=relay,
         coop_id=context.require_membership().coop_id,
         seed=context.keys.signing_seed,
-        done=acknowledged_ids,
+        acknowledged=acknowledged_ids,
     ).to_bytes()

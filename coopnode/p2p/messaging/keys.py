@@ -59,4 +59,4 @@ def _decrypt_private_key(context: NodeContext, stored_key: MessagingKeyRow) -> b
 
 
 def _get_key_label(key_id: bytes) -> str:
-    return f"mail key {key_id.hex()}"
+    return f"encryption key {key_id.hex()}"

@@ -204,10 +204,12 @@ class MessageBox:
             raise ProtocolError(RejectionReason.UNKNOWN_KIND, "relay fetch requests use a different endpoint")
         self._receive_message(envelope, membership)
         receipt = receipts.sign_receipt(
-            self.tx, self.context, envelope.fields["letter"], envelope.member_id, self.context.env.now_ms()
+            self.tx, self.context, envelope.fields["message_id"], envelope.member_id, self.context.env.now_ms()
         )
         if from_relay:
-            self.tx.messages.enqueue(envelope.fields["letter"], envelope.member_id, self.context.env.now_ms(), receipt)
+            self.tx.messages.enqueue(
+                envelope.fields["message_id"], envelope.member_id, self.context.env.now_ms(), receipt
+            )
             self.post_commit.has_outgoing_messages = True
         return RECEIVED, receipt
 
@@ -279,7 +281,7 @@ class MessageBox:
         if not recovery.has_requested_recovery(self.tx, message.member_id):
             return False
         contact = get_contact(self.tx, message.member_id)
-        return contact is not None and "recall_ms" in contact.fields and message.epoch < contact.epoch
+        return contact is not None and "recover_since_ms" in contact.fields and message.epoch < contact.epoch
 
     def _get_first_received_ms(
         self, envelope: MessagePacket, message: DirectMessage, membership: CoopMembership
@@ -332,7 +334,7 @@ class MessageBox:
 
     def record_receipt(self, receipt: MessagePacket) -> None:
         """Mark one of our messages as delivered. The receipt's signature must already be verified."""
-        self.tx.messages.mark_delivered(receipt.fields["letter"], receipt.member_id, receipt.to_bytes())
+        self.tx.messages.mark_delivered(receipt.fields["message_id"], receipt.member_id, receipt.to_bytes())
 
     # Recovery
 

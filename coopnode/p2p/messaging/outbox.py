@@ -105,14 +105,14 @@ def _encrypt_message(
         receipt: bytes | None = receipts.sign_receipt(tx, context, entry.message_id, entry.member_id, stored.at_ms)
     else:
         receipt = tx.messages.get_receipt(entry.message_id, entry.member_id)
-    if contact is None or "mail_key" not in contact.fields:
+    if contact is None or "encryption_key" not in contact.fields:
         raise ProtocolError(RejectionReason.WRONG_RELAY, "the recipient's node has not published an encryption key yet")
     return envelopes.encrypt_envelope(
         message,
         stored.private,
         member_id=context.member_id,
         recipient_id=entry.member_id,
-        public_key=contact.fields["mail_key"],
+        public_key=contact.fields["encryption_key"],
         epoch=context.publisher.get_epoch(tx),
         coop_id=context.require_membership().coop_id,
         seed=context.keys.signing_seed,

@@ -19,7 +19,7 @@ def sign_receipt(tx: Transaction, context: NodeContext, message_id: bytes, to: b
         recipient_id=to,
         coop_id=context.require_membership().coop_id,
         seed=context.keys.signing_seed,
-        letter=message_id,
+        message_id=message_id,
         at_ms=at_ms,
     ).to_bytes()
 
@@ -30,7 +30,7 @@ def verify_receipt(
     """Verify and return *sender*'s receipt for a message. Raises ProtocolError (proof_mismatch)."""
     receipt, identity = envelopes.decode_packet(data), membership.get_identity(sender)
     matches = (receipt.kind, receipt.member_id, receipt.recipient_id) == (RECEIPT, sender, to)
-    if identity is None or not matches or receipt.fields["letter"] != message_id:
+    if identity is None or not matches or receipt.fields["message_id"] != message_id:
         raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the receipt does not match the message")
     envelopes.verify_packet(receipt, membership.coop_id, identity)
     return receipt

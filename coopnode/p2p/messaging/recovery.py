@@ -13,7 +13,7 @@ from coopnode.core.post_commit import PostCommit
 from coopnode.protocol.governance import statements
 from coopnode.storage import Transaction
 
-LAST_COUNTED_KEY = "letters counted"
+LAST_COUNTED_KEY = "last_counted_message"
 
 
 def serve_recovery_requests(tx: Transaction, context: NodeContext, requests: Iterable[tuple[bytes, int]]) -> PostCommit:
@@ -36,7 +36,7 @@ def has_requested_recovery(tx: Transaction, member_id: bytes) -> bool:
 
 
 def _get_request_key(member_id: bytes) -> str:
-    return f"recalled {member_id.hex()}"
+    return f"recovery_request/{member_id.hex()}"
 
 
 def load_recovery_requests(tx: Transaction) -> list[tuple[bytes, int]]:
@@ -44,7 +44,11 @@ def load_recovery_requests(tx: Transaction) -> list[tuple[bytes, int]]:
     contacts = (
         statements.decode_statement(item.data) for item in tx.gossip_items.list_by_topic(statements.CONTACT.encode())
     )
-    return [(contact.member_id, contact.fields["recall_ms"]) for contact in contacts if "recall_ms" in contact.fields]
+    return [
+        (contact.member_id, contact.fields["recover_since_ms"])
+        for contact in contacts
+        if "recover_since_ms" in contact.fields
+    ]
 
 
 def advance_cursor_for_messages(tx: Transaction) -> None:

@@ -68,7 +68,7 @@ class MessageRelay:
 
 def handle_fetch_request(tx: Transaction, context: NodeContext, request: MessagePacket) -> list[bytes]:
     """Delete acknowledged and expired envelopes and return the next batch. *request* must be verified."""
-    acknowledged_ids = request.fields["done"]
+    acknowledged_ids = request.fields["acknowledged"]
     tx.relay.delete_envelopes(
         request.member_id, (acknowledged_ids[offset : offset + 32] for offset in range(0, len(acknowledged_ids), 32))
     )

@@ -22,7 +22,7 @@ from coopnode.protocol.limits import MAX_PACKET_BATCH_BYTES
 from coopnode.storage.tables.peers import PeerAddressRow
 
 log = logging.getLogger(__name__)
-MESSAGES_PATH, RELAY_FETCH_PATH = "/coop/v1/mail", "/coop/v1/mail/calls"
+MESSAGES_PATH, RELAY_FETCH_PATH = "/coop/v1/messages", "/coop/v1/messages/fetch"
 MSGPACK_CONTENT_TYPE = "application/msgpack"
 CONNECT_TIMEOUT_S = 5.0
 RESPONSE_TIMEOUT_S = 30.0

@@ -33,7 +33,7 @@ def derive_encryption_public_key(private_key: bytes) -> bytes:
 
 def build_hpke_info(coop_id: bytes, sender: bytes, recipient: bytes, message_id: bytes) -> bytes:
     """Return the HPKE info that a wrapped key is bound to. Sender and recipient are member IDs."""
-    return b"coopnode/letter/v1\0" + coop_id + sender + recipient + message_id
+    return b"coopnode/direct-message/v1\0" + coop_id + sender + recipient + message_id
 
 
 def encrypt_content(content: bytes, message_id: bytes, content_key: bytes) -> bytes:

@@ -108,9 +108,9 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
         },
         optional={
             "replica": validation.text(1, MAX_REPLICA_BYTES),
-            "mail_key": _HASH,
+            "encryption_key": _HASH,
             # The node was restored and asks for redelivery of all messages since this time.
-            "recall_ms": _MS,
+            "recover_since_ms": _MS,
         },
         allow_extra=True,
     ),

@@ -27,7 +27,7 @@ from coopnode.protocol.limits import (
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import DirectMessage
 
-ENVELOPE, RECEIPT, FETCH = "envelope", "receipt", "call"
+ENVELOPE, RECEIPT, FETCH = "envelope", "receipt", "fetch"
 KEY_ID_BYTES = 8
 _HASH = validation.binary(32)
 _MS = validation.integer(0, 2**53)
@@ -41,24 +41,24 @@ _HEADER_FIELDS: dict[str, validation.FieldValidator] = {
 }
 _KIND_FIELDS: dict[str, dict[str, validation.FieldValidator]] = {
     ENVELOPE: {
-        "letter": _HASH,
+        "message_id": _HASH,
         "key": validation.binary(KEY_ID_BYTES),
-        "wrapped": validation.binary(encryption.WRAPPED_BYTES),
-        "box": validation.blob(encryption.TAG_BYTES + 1, MAX_DIRECT_MESSAGE_BYTES + encryption.TAG_BYTES),
+        "wrapped_key": validation.binary(encryption.WRAPPED_BYTES),
+        "ciphertext": validation.blob(encryption.TAG_BYTES + 1, MAX_DIRECT_MESSAGE_BYTES + encryption.TAG_BYTES),
         # On redelivery, the original receipt proves that and when the message was received.
         "receipt": validation.nullable(validation.blob(65, 512)),
     },
-    RECEIPT: {"letter": _HASH, "at_ms": _MS},
-    # `to` is the relay and `done` lists the packets it may delete. There is no timestamp: a replay only yields
+    RECEIPT: {"message_id": _HASH, "at_ms": _MS},
+    # `to` is the relay and `acknowledged` lists the packets it may delete. There is no timestamp: a replay only yields
     # encrypted messages, and a wrong clock must not block delivery.
-    FETCH: {"done": validation.packed_array(32, MAX_FETCH_ACKS)},
+    FETCH: {"acknowledged": validation.packed_array(32, MAX_FETCH_ACKS)},
 }
 _BATCH = validation.array(validation.blob(65, MAX_ENVELOPE_BYTES), 0, MAX_BATCH_PACKETS)
 _RESULTS = validation.array(
-    validation.tuple_of(("verdict", validation.text(1, 32)), ("data", validation.blob(0, 1024))), 0, MAX_BATCH_PACKETS
+    validation.tuple_of(("status", validation.text(1, 32)), ("data", validation.blob(0, 1024))), 0, MAX_BATCH_PACKETS
 )
 
-RECEIVED, STORED = "received", "kept"
+RECEIVED, STORED = "received", "stored"
 """Delivery statuses: received by the recipient (with a receipt) or stored by a relay. Others are rejection reasons."""
 
 
@@ -137,10 +137,12 @@ def encrypt_envelope(
         recipient_id=recipient_id,
         coop_id=coop_id,
         seed=seed,
-        letter=message.message_id,
+        message_id=message.message_id,
         key=keys.compute_key_id(public_key),
-        wrapped=encryption.wrap_key(content_key, public_key, hpke_info),
-        box=encryption.encrypt_content(messages.encode_plaintext(message, private), message.message_id, content_key),
+        wrapped_key=encryption.wrap_key(content_key, public_key, hpke_info),
+        ciphertext=encryption.encrypt_content(
+            messages.encode_plaintext(message, private), message.message_id, content_key
+        ),
         receipt=receipt,
     )
 
@@ -150,11 +152,11 @@ def decrypt_envelope(envelope: MessagePacket, coop_id: bytes, private_key: bytes
 
     Raises ProtocolError (decryption_failed; proof_mismatch for a wrong message ID), or if the message is invalid.
     """
-    message_id = envelope.fields["letter"]
+    message_id = envelope.fields["message_id"]
     hpke_info = encryption.build_hpke_info(coop_id, envelope.member_id, envelope.recipient_id, message_id)
-    content_key = encryption.unwrap_key(envelope.fields["wrapped"], private_key, hpke_info)
+    content_key = encryption.unwrap_key(envelope.fields["wrapped_key"], private_key, hpke_info)
     message, private = messages.decode_plaintext(
-        encryption.decrypt_content(envelope.fields["box"], message_id, content_key)
+        encryption.decrypt_content(envelope.fields["ciphertext"], message_id, content_key)
     )
     if message.message_id != message_id:
         raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the message does not match the ID on the envelope")
@@ -172,7 +174,7 @@ def encode_packet_batch(packets: list[bytes]) -> bytes:
 def decode_packet_batch(data: bytes) -> list[bytes]:
     """Decode a batch of packets. Raises ProtocolError if it is malformed."""
     packets: list[bytes] = decode(data, MAX_PACKET_BATCH_BYTES)
-    _BATCH(packets, "mail")
+    _BATCH(packets, "packets")
     return packets
 
 
@@ -184,5 +186,5 @@ def encode_delivery_results(results: list[tuple[str, bytes]]) -> bytes:
 def decode_delivery_results(data: bytes) -> list[tuple[str, bytes]]:
     """Decode delivery results. Raises ProtocolError if they are malformed."""
     results = decode(data, MAX_PACKET_BATCH_BYTES)
-    _RESULTS(results, "answers")
+    _RESULTS(results, "results")
     return [(status, detail) for status, detail in results]

@@ -21,7 +21,7 @@ from coopnode.protocol.encoding import decode, encode
 from coopnode.protocol.errors import InternalError, ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_DIRECT_MESSAGE_BYTES, MAX_MESSAGES_PER_THREAD, MAX_PARTIES, MAX_PRIVATE_BYTES
 
-MESSAGE_DOMAIN = "letter"
+MESSAGE_DOMAIN = "direct_message"
 THREAD_ID_BYTES = 16
 SALT_BYTES = 16
 PARTY_ID_BYTES = MEMBER_ID_BYTES + 1
@@ -44,7 +44,7 @@ _FIELDS: dict[str, validation.FieldValidator] = {
     "body": lambda value, name: validation.check_fields(value, {}, allow_extra=True),
 }
 _CONTENT: tuple[tuple[str, validation.FieldValidator], ...] = (
-    ("letter", validation.blob(65, MAX_DIRECT_MESSAGE_BYTES)),
+    ("message", validation.blob(65, MAX_DIRECT_MESSAGE_BYTES)),
     ("private", validation.nullable(validation.blob(SALT_BYTES + 1, MAX_PRIVATE_BYTES))),
 )
 
@@ -151,7 +151,7 @@ def decode_direct_message(data: bytes) -> DirectMessage:
     """
     signed = signing.parse_signed_object(data, MAX_DIRECT_MESSAGE_BYTES)
     value = decode(signed.body, MAX_DIRECT_MESSAGE_BYTES)
-    validation.check_version(value, "a letter")
+    validation.check_version(value, "a direct message")
     validation.check_fields(value, _FIELDS)
     recipients = value["to"]
     if len(recipients) != len(value["read"]):

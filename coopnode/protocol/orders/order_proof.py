@@ -107,10 +107,10 @@ def _verify_receipts(
         identity = state_proof.get_identity(receipt.member_id)
         if (
             receipt.kind != envelopes.RECEIPT
-            or expected_parties.get(receipt.fields["letter"]) != (receipt.member_id, receipt.recipient_id)
+            or expected_parties.get(receipt.fields["message_id"]) != (receipt.member_id, receipt.recipient_id)
             or identity is None
         ):
             raise ProtocolError(RejectionReason.PROOF_MISMATCH, "a receipt does not match any message")
         envelopes.verify_packet(receipt, state_proof.coop_id, identity)
-        received_ms[receipt.fields["letter"]] = receipt.fields["at_ms"]
+        received_ms[receipt.fields["message_id"]] = receipt.fields["at_ms"]
     return received_ms

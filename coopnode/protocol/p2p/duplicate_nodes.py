@@ -16,7 +16,7 @@ from coopnode.protocol.p2p.session import HANDSHAKE_DOMAIN, SessionRole
 
 _SIDE = (("member id", MEMBER), ("instance", SHORT_ID), ("nonce", HASH))
 _TRANSCRIPT = (
-    ("speaker", validation.one_of(*(role.value for role in SessionRole))),
+    ("role", validation.one_of(*(role.value for role in SessionRole))),
     (SessionRole.DIALER.value, validation.tuple_of(*_SIDE)),
     (SessionRole.LISTENER.value, validation.tuple_of(*_SIDE)),
 )

@@ -53,7 +53,7 @@ from coopnode.protocol.p2p.messages import (
     WireMessage,
 )
 
-HANDSHAKE_DOMAIN = "link"
+HANDSHAKE_DOMAIN = "handshake"
 SESSION_VERSION = 1
 MESSAGE_OVERHEAD_BYTES = 64
 """Approximate memory overhead per queued message."""

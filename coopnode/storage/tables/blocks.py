@@ -73,13 +73,13 @@ class BlockTable:
         rows = self._connection.execute("SELECT * FROM teller_terms ORDER BY teller_epoch")
         return {row[0]: TellerTermRow(row[0], row[1], row[2], bytes(row[3]), bytes(row[4])) for row in rows}
 
-    def save_state(self, slot: int, lines: bytes) -> None:
+    def save_state(self, slot: int, entries: bytes) -> None:
         """Replace the state snapshot with the state after the block in *slot*."""
-        self._connection.execute("INSERT OR REPLACE INTO state_snapshot VALUES (1, ?, ?)", (slot, lines))
+        self._connection.execute("INSERT OR REPLACE INTO state_snapshot VALUES (1, ?, ?)", (slot, entries))
 
     def get_state(self) -> tuple[int, bytes] | None:
         """Return the state snapshot as (slot, data), or None."""
-        row = self._connection.execute("SELECT slot, lines FROM state_snapshot").fetchone()
+        row = self._connection.execute("SELECT slot, entries FROM state_snapshot").fetchone()
         return None if row is None else (int(row[0]), bytes(row[1]))
 
     def get_state_slot(self) -> int:

@@ -17,9 +17,9 @@ class DeliveryChannel(StrEnum):
 
     WEB = "seen"
     """Viewed on the order page."""
-    WEBHOOK = "posted"
+    WEBHOOK = "webhook_sent"
     """Posted to the operator's webhook."""
-    EMAIL = "mailed"
+    EMAIL = "email_sent"
     """Sent by email."""
 
 
@@ -60,7 +60,8 @@ class NotificationTable:
         if channels:
             delivered_flags = (channel not in channels for channel in DeliveryChannel)
             self._db.execute(
-                "INSERT INTO notifications (thread, side, step, at_ms, seen, posted, mailed) VALUES (?, ?, ?, "
+                "INSERT INTO notifications (thread, side, event_kind, at_ms, seen, webhook_sent, email_sent) "
+                "VALUES (?, ?, ?, "
                 "?, ?, ?, ?)",
                 (thread_id, side, event_kind, at_ms, *delivered_flags),
             )
@@ -68,7 +69,7 @@ class NotificationTable:
     def has_unseen(self, thread_id: bytes, side: str, event_kind: str) -> bool:
         """Return whether an unseen notification of this kind exists for the order."""
         row = self._db.execute(
-            "SELECT 1 FROM notifications WHERE thread = ? AND side = ? AND step = ? AND seen = 0",
+            "SELECT 1 FROM notifications WHERE thread = ? AND side = ? AND event_kind = ? AND seen = 0",
             (thread_id, side, event_kind),
         ).fetchone()
         return row is not None
@@ -77,7 +78,8 @@ class NotificationTable:
         """Return the notifications since *since_ms* that have not been delivered through a channel, oldest first."""
         condition = f"NOT {channel.value} AND at_ms >= ?"
         rows = self._db.execute(
-            f"SELECT id, thread, side, step, at_ms FROM notifications WHERE {condition} ORDER BY at_ms, id LIMIT ?",
+            f"SELECT id, thread, side, event_kind, at_ms FROM notifications WHERE {condition} ORDER BY at_ms, "
+            "id LIMIT ?",
             (since_ms, limit),
         )
         return [NotificationRow(*row) for row in rows]
@@ -103,7 +105,7 @@ class NotificationTable:
         events: defaultdict[bytes, list[str]] = defaultdict(list)
         condition = f"thread IN ({', '.join('?' * len(thread_ids))}) AND side = ? AND seen = 0"
         for thread_id, event_kind in self._db.execute(
-            f"SELECT thread, step FROM notifications WHERE {condition} ORDER BY id", (*thread_ids, side)
+            f"SELECT thread, event_kind FROM notifications WHERE {condition} ORDER BY id", (*thread_ids, side)
         ):
             events[thread_id].append(event_kind)
         return dict(events)
@@ -111,7 +113,7 @@ class NotificationTable:
     def withdraw(self, thread_id: bytes, side: str, event_kind: str) -> None:
         """Delete the notifications of an event that has been responded to."""
         self._db.execute(
-            "DELETE FROM notifications WHERE thread = ? AND side = ? AND step = ?", (thread_id, side, event_kind)
+            "DELETE FROM notifications WHERE thread = ? AND side = ? AND event_kind = ?", (thread_id, side, event_kind)
         )
 
     def delete_for_order(self, thread_id: bytes, side: str) -> None:
@@ -127,7 +129,7 @@ class NotificationTable:
     def save_guest_token(self, cart_id: bytes, encrypted_token: bytes, consent: GuestEmailConsent) -> None:
         """Store a guest's encrypted access token, for the order link in emails."""
         self._db.execute(
-            "INSERT OR REPLACE INTO guest_links (cart_id, sealed, email_status) VALUES (?, ?, ?)",
+            "INSERT OR REPLACE INTO guest_links (cart_id, ciphertext, email_status) VALUES (?, ?, ?)",
             (cart_id, encrypted_token, consent),
         )
 
@@ -144,7 +146,7 @@ class NotificationTable:
 
     def get_guest_token(self, cart_id: bytes) -> bytes | None:
         """Return a guest's encrypted access token, or None."""
-        row = self._db.execute("SELECT sealed FROM guest_links WHERE cart_id = ?", (cart_id,)).fetchone()
+        row = self._db.execute("SELECT ciphertext FROM guest_links WHERE cart_id = ?", (cart_id,)).fetchone()
         return None if row is None else bytes(row[0])
 
     def delete_orphaned_tokens(self) -> None:

@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 
 _COMMISSION_COLUMNS = (
-    "owner, thread, curator, storefront, number, currency, amount_minor, is_due, at_ms, paid_minor, on_statement"
+    "seller, thread, curator, storefront, number, currency, amount_minor, is_due, at_ms, paid_minor, on_statement"
 )
 
 
@@ -83,7 +83,8 @@ class StorefrontTable:
             *(commission.amount_minor, commission.is_due, commission.at_ms, commission.on_statement),
         )
         self._db.execute(
-            "INSERT INTO commissions VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, 0, ?) ON CONFLICT (owner, thread) DO UPDATE SET"
+            "INSERT INTO commissions VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, 0, ?) ON CONFLICT (seller, thread) DO "
+            "UPDATE SET"
             " number = excluded.number, amount_minor = excluded.amount_minor,"
             " at_ms = CASE WHEN commissions.is_due = excluded.is_due THEN commissions.at_ms ELSE excluded.at_ms END,"
             " is_due = excluded.is_due, on_statement = excluded.on_statement",
@@ -92,7 +93,7 @@ class StorefrontTable:
 
     def list_commissions(self) -> list[CommissionRow]:
         """Return all commissions that this member earns or owes, newest first."""
-        rows = self._db.execute(f"SELECT {_COMMISSION_COLUMNS} FROM commissions ORDER BY at_ms DESC, owner, thread")
+        rows = self._db.execute(f"SELECT {_COMMISSION_COLUMNS} FROM commissions ORDER BY at_ms DESC, seller, thread")
         return [
             replace(CommissionRow(*row), is_due=bool(row[7]), on_statement=bool(row[10])) for row in rows
         ]  # SQLite stores booleans as integers.
@@ -101,7 +102,7 @@ class StorefrontTable:
         """Mark the directly settled commissions due before *until_ms* as paid, and return the number of orders."""
         cursor = self._db.execute(
             "UPDATE commissions SET paid_minor = amount_minor"
-            " WHERE owner = ? AND curator = ? AND is_due = 1 AND on_statement = 0 AND at_ms < ?"
+            " WHERE seller = ? AND curator = ? AND is_due = 1 AND on_statement = 0 AND at_ms < ?"
             " AND paid_minor <> amount_minor",
             (seller, curator, until_ms),
         )
@@ -125,22 +126,22 @@ class StorefrontTable:
             request.rejection_text,
         )
         cursor = self._db.execute(
-            "INSERT INTO license_requests VALUES (?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT (owner, curator) DO UPDATE SET"
+            "INSERT INTO license_requests VALUES (?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT (seller, curator) DO UPDATE SET"
             " thread = excluded.thread, storefront = excluded.storefront, text = excluded.text,"
-            " at_ms = excluded.at_ms, state = excluded.state, answer = excluded.answer"
+            " at_ms = excluded.at_ms, status = excluded.status, response = excluded.response"
             " WHERE excluded.at_ms > license_requests.at_ms"
-            " OR (excluded.state = 'refused' AND license_requests.state = 'open')",
+            " OR (excluded.status = 'refused' AND license_requests.status = 'open')",
             values,
         )
         return cursor.rowcount > 0
 
     def list_license_requests(self) -> list[LicenseRequestRow]:
         """Return all license requests, oldest first."""
-        rows = self._db.execute("SELECT * FROM license_requests ORDER BY at_ms, owner, curator")
+        rows = self._db.execute("SELECT * FROM license_requests ORDER BY at_ms, seller, curator")
         return [replace(LicenseRequestRow(*row), status=LicenseRequestStatus(row[6])) for row in rows]
 
     def set_license_request_status(self, seller: bytes, curator: bytes, status: LicenseRequestStatus) -> None:
         """Update the status of a license request."""
         self._db.execute(
-            "UPDATE license_requests SET state = ? WHERE owner = ? AND curator = ?", (status.value, seller, curator)
+            "UPDATE license_requests SET status = ? WHERE seller = ? AND curator = ?", (status.value, seller, curator)
         )

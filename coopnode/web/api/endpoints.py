@@ -395,8 +395,8 @@ GENESIS: ApiEndpoint[ApiResponse] = ApiEndpoint(
     can_return_404=True,
 )
 BLOCKS: ApiEndpoint[ApiResponse] = ApiEndpoint(
-    "pages",
-    "/coop/v1/pages",
+    "blocks",
+    "/coop/v1/blocks",
     "List finalized blocks with the identity statements needed to verify them.",
     query_type=BlockListRequest,
     media_type=MSGPACK,
@@ -418,15 +418,15 @@ APPLICATIONS: ApiEndpoint[ApiResponse] = ApiEndpoint(
     request_media_types=(MSGPACK, OCTET_STREAM),
 )
 MESSAGE_DELIVERY: ApiEndpoint[ApiResponse] = ApiEndpoint(
-    "mail",
-    "/coop/v1/mail",
+    "deliver_messages",
+    "/coop/v1/messages",
     "Deliver encrypted messages and receipts to this member, or to a member that uses this node as its relay.",
     media_type=MSGPACK,
     request_media_types=(MSGPACK,),
 )
 RELAY_POLL: ApiEndpoint[ApiResponse] = ApiEndpoint(
-    "mail_calls",
-    "/coop/v1/mail/calls",
+    "fetch_messages",
+    "/coop/v1/messages/fetch",
     "Fetch the messages that this relay holds for the member that signed the request.",
     query_type=RelayPollRequest,
     media_type=MSGPACK,

@@ -30,7 +30,7 @@ MIN_PASSPHRASE_CHARS, MAX_PASSPHRASE_CHARS = 12, 200
 """Allowed passphrase length."""
 MAX_FREE_ATTEMPTS = 5
 MAX_LOCKOUT_MS = 15 * MINUTE_MS
-PASSPHRASE_META_KEY = "page_passphrase"  # noqa: S105 - (a key name)
+PASSPHRASE_META_KEY = "admin_passphrase"  # noqa: S105 - (a key name)
 SALT_BYTES = 16
 
 

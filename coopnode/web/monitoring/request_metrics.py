@@ -120,7 +120,7 @@ def get_request_kind(request: web.Request) -> str:
         return "unmatched"
     if resource.canonical in SEARCH_ROUTES:
         return "search"
-    if resource.canonical.startswith("/coop/v1/mail"):
+    if resource.canonical.startswith("/coop/v1/messages"):
         return "message"
     segment = resource.canonical.split("/")[1]
     return KIND_BY_PATH_PREFIX.get(segment, "page") or segment

@@ -78,12 +78,12 @@ def op_signed(inputs: VectorInput) -> VectorOutput:
     return {"id": signed.object_id.hex(), "covered": signing_input.hex()}
 
 
-def op_identity_read(inputs: VectorInput) -> VectorOutput:
+def op_identity_decode(inputs: VectorInput) -> VectorOutput:
     parsed = identity.decode_identity_statement(unhex(inputs["data"]))
     return {"id": parsed.statement_id.hex(), "seq": parsed.seq, "epoch": parsed.epoch}
 
 
-def op_identity_fold(inputs: VectorInput) -> VectorOutput:
+def op_identity_resolve(inputs: VectorInput) -> VectorOutput:
     resolved = identity_from_input(inputs)
     return {
         "member": resolved.member_id.hex(),
@@ -92,7 +92,7 @@ def op_identity_fold(inputs: VectorInput) -> VectorOutput:
     }
 
 
-def op_identity_follows(inputs: VectorInput) -> VectorOutput:
+def op_identity_successor(inputs: VectorInput) -> VectorOutput:
     return {
         "priority": identity.get_signer_priority(
             identity.decode_identity_statement(unhex(inputs["new"])),
@@ -101,7 +101,7 @@ def op_identity_follows(inputs: VectorInput) -> VectorOutput:
     }
 
 
-def op_statement_read(inputs: VectorInput) -> VectorOutput:
+def op_statement_decode(inputs: VectorInput) -> VectorOutput:
     parsed = statements.decode_statement(unhex(inputs["data"]))
     return {
         "kind": parsed.kind,
@@ -118,7 +118,7 @@ def op_statement_verify(inputs: VectorInput) -> VectorOutput:
     return {}
 
 
-def op_statement_replaces(inputs: VectorInput) -> VectorOutput:
+def op_statement_supersedes(inputs: VectorInput) -> VectorOutput:
     statements.check_statement_supersedes(
         statements.decode_statement(unhex(inputs["new"])), statements.decode_statement(unhex(inputs["current"]))
     )
@@ -151,7 +151,7 @@ def op_chunk(inputs: VectorInput) -> VectorOutput:
     return summary_to_json(summary)
 
 
-def op_operations(inputs: VectorInput) -> VectorOutput:
+def op_delta(inputs: VectorInput) -> VectorOutput:
     bodies = {name: unhex(body) for name, body in inputs["bodies"].items()}
     chunks.decode_delta(bodies)
     summary = chunks.summarize_delta(bodies)
@@ -175,13 +175,13 @@ def _start_sync(inputs: VectorInput) -> pull.TrieSync:
     return sync
 
 
-def op_walk_state(inputs: VectorInput) -> VectorOutput:
+def op_trie_sync_state(inputs: VectorInput) -> VectorOutput:
     sync = _start_sync(inputs)
     assert sync.collections is not None
     return {"collections": list(sync.collections), "author_fault": sync.author_fault is not None}
 
 
-def op_walk_nodes(inputs: VectorInput) -> VectorOutput:
+def op_trie_sync_nodes(inputs: VectorInput) -> VectorOutput:
     """Check one response for the root prefix of the `listing` collection."""
     sync = _start_sync(inputs)
     (request,) = sync.next_requests()
@@ -201,7 +201,7 @@ def op_proof(inputs: VectorInput) -> VectorOutput:
     return {"entry": None if finding.entry is None else finding.entry.hex()}
 
 
-def op_proved(inputs: VectorInput) -> VectorOutput:
+def op_record_bundle(inputs: VectorInput) -> VectorOutput:
     bundle = proved_records.decode_proved_records(unhex(inputs["data"]))
     for row in bundle.rows:
         row.verify()
@@ -213,7 +213,7 @@ def op_proved(inputs: VectorInput) -> VectorOutput:
     }
 
 
-def op_head_read(inputs: VectorInput) -> VectorOutput:
+def op_head_decode(inputs: VectorInput) -> VectorOutput:
     parsed = head.decode_head(unhex(inputs["data"]))
     return {
         "id": parsed.head_id.hex(),
@@ -228,7 +228,7 @@ def op_head_verify(inputs: VectorInput) -> VectorOutput:
     return {}
 
 
-def op_head_replaces(inputs: VectorInput) -> VectorOutput:
+def op_head_supersedes(inputs: VectorInput) -> VectorOutput:
     head.check_head_supersedes(head.decode_head(unhex(inputs["new"])), head.decode_head(unhex(inputs["current"])))
     return {}
 
@@ -238,7 +238,7 @@ def op_head_tie(inputs: VectorInput) -> VectorOutput:
     return {"holds": (first if head.wins_tie(first, second) else second).head_id.hex()}
 
 
-def op_head_now(inputs: VectorInput) -> VectorOutput:
+def op_head_time(inputs: VectorInput) -> VectorOutput:
     head.check_not_future(head.decode_head(unhex(inputs["data"])), inputs["now_ms"])
     return {}
 
@@ -260,7 +260,7 @@ def ranges_to_json(ranges: list[list[Any]]) -> list[list[Any]]:
     return [[bound.hex(), mode, to_hex(payload)] for bound, mode, payload in ranges]
 
 
-def op_reconcile_answer(inputs: VectorInput) -> VectorOutput:
+def op_reconcile_respond(inputs: VectorInput) -> VectorOutput:
     request = messages.decode_wire_message(unhex(inputs["question"]))
     assert isinstance(request, messages.ReconcileRequest)
     return {
@@ -270,7 +270,7 @@ def op_reconcile_answer(inputs: VectorInput) -> VectorOutput:
     }
 
 
-def op_reconcile_ask(inputs: VectorInput) -> VectorOutput:
+def op_reconcile_initiate(inputs: VectorInput) -> VectorOutput:
     reconciler = reconciliation.SetReconciler(ids_from_input(inputs), unhex(inputs["salt"]))
     waiting = reconciler.next_requests()
     requests, missing, extra = list(waiting), set[bytes](), set[bytes]()

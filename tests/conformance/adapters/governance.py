@@ -61,7 +61,7 @@ def op_genesis(inputs: VectorInput) -> VectorOutput:
     return {"name": genesis.name, "founders": founders, "rows": rows, "state": coop_state.state_hash.hex()}
 
 
-def op_standing(inputs: VectorInput) -> VectorOutput:
+def op_parameter(inputs: VectorInput) -> VectorOutput:
     policy, name = inputs["policy"], inputs["name"]
     parameter = parameters.PARAMETERS.get(name)
     if parameter is not None and parameter.choices:
@@ -85,10 +85,10 @@ def op_actions(inputs: VectorInput) -> VectorOutput:
     return {"changed": changed, "state": after.state_hash.hex()}
 
 
-def op_runs(inputs: VectorInput) -> VectorOutput:
+def op_certificates(inputs: VectorInput) -> VectorOutput:
     coop_state = state.create_genesis_state(blocks.verify_genesis(unhex(inputs["bundle"]), unhex(inputs["coop"])))
     action_context = action_context_from_input(inputs, coop_state)
-    for data in inputs["runs"]:
+    for data in inputs["certificates"]:
         new_blocks = block_validation.trim_certificate(blocks.decode_certificate(unhex(data)), coop_state)
         if new_blocks is not None:
             coop_state = block_validation.verify_certificate(new_blocks, coop_state, action_context)
@@ -102,7 +102,7 @@ def op_runs(inputs: VectorInput) -> VectorOutput:
     }
 
 
-def op_page_now(inputs: VectorInput) -> VectorOutput:
+def op_block_time(inputs: VectorInput) -> VectorOutput:
     block_validation.check_block_time(
         blocks.parse_block(statements.decode_statement_as(unhex(inputs["block"]), statements.BLOCK)), inputs["now_ms"]
     )
@@ -132,13 +132,13 @@ def op_tally(inputs: VectorInput) -> VectorOutput:
     }
 
 
-def op_seen_lists(inputs: VectorInput) -> VectorOutput:
+def op_ballot_lists(inputs: VectorInput) -> VectorOutput:
     parts = [statements.decode_statement_as(unhex(item), statements.BALLOT_LIST) for item in inputs["ballot_list"]]
     lists = ballot_lists.assemble_ballot_lists(parts, list(map(unhex, inputs["tellers"])))
     return {"lists": {teller.hex(): [ballot_id.hex() for ballot_id in item.ids] for teller, item in lists.items()}}
 
 
-def op_seen_count(inputs: VectorInput) -> VectorOutput:
+def op_ballot_selection(inputs: VectorInput) -> VectorOutput:
     ballots = [
         ballot_lists.make_ballot_ref(statements.decode_statement_as(unhex(item), statements.BALLOT))
         for item in inputs["ballots"]

@@ -13,47 +13,47 @@ from tests.conformance.adapters.core import VectorInput, VectorOutput, format_di
 LINE_COUNTERS = ("ordered", "accepted", "canceled", "packed", "received", "returning", "taken_back", "billed")
 
 
-def op_letter_read(inputs: VectorInput) -> VectorOutput:
+def op_direct_message_decode(inputs: VectorInput) -> VectorOutput:
     message = messages.decode_direct_message(unhex(inputs["data"]))
     return {"id": message.message_id.hex(), "kind": message.kind, "begins": message.starts_thread}
 
 
-def op_letter_verify(inputs: VectorInput) -> VectorOutput:
+def op_direct_message_verify(inputs: VectorInput) -> VectorOutput:
     messages.verify_direct_message(
         messages.decode_direct_message(unhex(inputs["data"])), unhex(inputs["coop"]), identity_from_input(inputs)
     )
     return {}
 
 
-def op_letter_content(inputs: VectorInput) -> VectorOutput:
+def op_direct_message_plaintext(inputs: VectorInput) -> VectorOutput:
     return message_to_json(*messages.decode_plaintext(unhex(inputs["data"])))
 
 
 def message_to_json(message: messages.DirectMessage, private: bytes | None) -> VectorOutput:
     private_fields = None if private is None else format_diagnostic(messages.decode_private_part(message, private))
-    return {"letter": message.message_id.hex(), "private": private_fields}
+    return {"message_id": message.message_id.hex(), "private": private_fields}
 
 
-def op_letter_order(inputs: VectorInput) -> VectorOutput:
+def op_direct_message_order(inputs: VectorInput) -> VectorOutput:
     leading, other = (
         [messages.decode_direct_message(unhex(item)) for item in inputs[side]] for side in ("leading", "other")
     )
-    return {"letters": [item.message_id.hex() for item in messages.merge_messages(leading, other)]}
+    return {"message_ids": [item.message_id.hex() for item in messages.merge_messages(leading, other)]}
 
 
-def op_mail_read(inputs: VectorInput) -> VectorOutput:
+def op_packet_decode(inputs: VectorInput) -> VectorOutput:
     envelope = envelopes.decode_packet(unhex(inputs["data"]))
     return {"id": envelope.packet_id.hex(), "kind": envelope.kind}
 
 
-def op_mail_verify(inputs: VectorInput) -> VectorOutput:
+def op_packet_verify(inputs: VectorInput) -> VectorOutput:
     envelopes.verify_packet(
         envelopes.decode_packet(unhex(inputs["data"])), unhex(inputs["coop"]), identity_from_input(inputs)
     )
     return {}
 
 
-def op_envelope_open(inputs: VectorInput) -> VectorOutput:
+def op_envelope_decrypt(inputs: VectorInput) -> VectorOutput:
     return message_to_json(
         *envelopes.decrypt_envelope(
             envelopes.decode_packet(unhex(inputs["data"])), unhex(inputs["coop"]), unhex(inputs["secret"])
@@ -61,12 +61,12 @@ def op_envelope_open(inputs: VectorInput) -> VectorOutput:
     )
 
 
-def op_mail_posted(inputs: VectorInput) -> VectorOutput:
-    return {"pieces": len(envelopes.decode_packet_batch(unhex(inputs["data"])))}
+def op_packet_batch(inputs: VectorInput) -> VectorOutput:
+    return {"packets": len(envelopes.decode_packet_batch(unhex(inputs["data"])))}
 
 
-def op_mail_answers(inputs: VectorInput) -> VectorOutput:
-    return {"verdicts": [verdict for verdict, _ in envelopes.decode_delivery_results(unhex(inputs["data"]))]}
+def op_delivery_results(inputs: VectorInput) -> VectorOutput:
+    return {"statuses": [verdict for verdict, _ in envelopes.decode_delivery_results(unhex(inputs["data"]))]}
 
 
 def op_order(inputs: VectorInput) -> VectorOutput:

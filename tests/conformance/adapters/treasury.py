@@ -8,7 +8,7 @@ from coopnode.protocol.treasury.accounts import ACCOUNT_COLLECTION
 from tests.conformance.adapters.core import VectorInput, VectorOutput, unhex
 
 
-def op_witnessed(inputs: VectorInput) -> VectorOutput:
+def op_countersignatures(inputs: VectorInput) -> VectorOutput:
     by_witness = {
         unhex(member_hex): [countersignatures.decode_witness_list(unhex(key), unhex(value)) for key, value in rows]
         for member_hex, rows in inputs["data"].items()

@@ -12,7 +12,7 @@ def split_ids(joined: bytes) -> set[bytes]:
     return {joined[i : i + 32] for i in range(0, len(joined), 32)}
 
 
-def op_seen_lists(inputs: VectorInput) -> VectorOutput:
+def op_ballot_lists(inputs: VectorInput) -> VectorOutput:
     all_parts = [parse_statement(unhex(item), "ballot_list") for item in inputs["ballot_list"]]
     lists: dict[str, list[str]] = {}
     for _ in inputs["tellers"]:  # repeat, because a list's base may come later in the order
@@ -39,7 +39,7 @@ def op_seen_lists(inputs: VectorInput) -> VectorOutput:
     return {"lists": lists}
 
 
-def op_seen_count(inputs: VectorInput) -> VectorOutput:
+def op_ballot_selection(inputs: VectorInput) -> VectorOutput:
     ballots = {item["id"]: item for item in (parse_statement(unhex(data), "ballot") for data in inputs["ballots"])}
     listed_ids = {unhex(item) for ids in inputs["lists"] for item in ids}
 

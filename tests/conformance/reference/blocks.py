@@ -288,10 +288,10 @@ def op_actions(inputs: VectorInput) -> VectorOutput:
     return {"changed": rows, "state": after.hash().hex()}
 
 
-def op_runs(inputs: VectorInput) -> VectorOutput:
+def op_certificates(inputs: VectorInput) -> VectorOutput:
     state, _ = parse_genesis(unhex(inputs["bundle"]), unhex(inputs["coop"]))
     state.add_identities([unhex(item) for item in inputs["identities"]])
-    for data in inputs["runs"]:
+    for data in inputs["certificates"]:
         state = apply_certificate(state, unhex(data))
     return {
         "slot": state.slot,
@@ -302,6 +302,6 @@ def op_runs(inputs: VectorInput) -> VectorOutput:
     }
 
 
-def op_page_now(inputs: VectorInput) -> VectorOutput:
+def op_block_time(inputs: VectorInput) -> VectorOutput:
     require(parse_statement(unhex(inputs["block"]), "block")["time_ms"] <= inputs["now_ms"] + 300000, "wrong_time")
     return {}

@@ -438,7 +438,7 @@ def op_chunk(inputs: VectorInput) -> VectorOutput:
     return summary_to_json(summary)
 
 
-def op_operations(inputs: VectorInput) -> VectorOutput:
+def op_delta(inputs: VectorInput) -> VectorOutput:
     root, count, size = summarize_deltas({name: unhex(body) for name, body in inputs["bodies"].items()})
     if "head" in inputs:
         parsed_head = parse_head(unhex(inputs["head"]))
@@ -460,11 +460,11 @@ def op_proof(inputs: VectorInput) -> VectorOutput:
     return {"entry": proved_entry.hex() if proved_entry else None}
 
 
-def op_proved(inputs: VectorInput) -> VectorOutput:
+def op_record_bundle(inputs: VectorInput) -> VectorOutput:
     return {"rows": verify_proved_records(unhex(inputs["data"]))}
 
 
-def op_head_read(inputs: VectorInput) -> VectorOutput:
+def op_head_decode(inputs: VectorInput) -> VectorOutput:
     parsed_head = parse_head(unhex(inputs["data"]))
     return {
         "id": parsed_head["id"].hex(),
@@ -480,7 +480,7 @@ def op_head_verify(inputs: VectorInput) -> VectorOutput:
     return {}
 
 
-def op_head_replaces(inputs: VectorInput) -> VectorOutput:
+def op_head_supersedes(inputs: VectorInput) -> VectorOutput:
     new, current = parse_head(unhex(inputs["new"])), parse_head(unhex(inputs["current"]))
     new_version, current_version = (new["epoch"], new["rev"]), (current["epoch"], current["rev"])
     require(new_version != current_version or new["id"] == current["id"], "equivocation")
@@ -492,6 +492,6 @@ def op_head_tie(inputs: VectorInput) -> VectorOutput:
     return {"holds": min(parse_head(unhex(inputs["one"]))["id"], parse_head(unhex(inputs["other"]))["id"]).hex()}
 
 
-def op_head_now(inputs: VectorInput) -> VectorOutput:
+def op_head_time(inputs: VectorInput) -> VectorOutput:
     require(parse_head(unhex(inputs["data"]))["rev"] // 1000 - inputs["now_ms"] <= 300000, "future")
     return {}

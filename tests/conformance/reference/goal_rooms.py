@@ -31,7 +31,7 @@ from tests.conformance.reference.encoding import (
 )
 from tests.conformance.reference.identity import ResolvedIdentity, parse_identity_statement
 from tests.conformance.reference.state import parse_genesis
-from tests.conformance.reference.state_proofs import op_extract
+from tests.conformance.reference.state_proofs import op_state_proof
 
 Room = dict[str, Any]
 PARTY, HASH, KEY, MS = binary(21), binary(32), binary(8), integer(0, 2**53)
@@ -648,7 +648,7 @@ def op_testimonial(inputs: VectorInput) -> VectorOutput:
     check_version(testimonial)
     check_fields(testimonial, TESTIMONIAL)
     require(testimonial["buyer"][:20] != testimonial["subject"], "not_a_party")
-    proved_rows = dict(op_extract({"data": state_proof.hex(), "coop": inputs["coop"]})["lines"])
+    proved_rows = dict(op_state_proof({"data": state_proof.hex(), "coop": inputs["coop"]})["lines"])
     _, bundle, log, steps = decode_canonical(state_proof, 2**21)
     state, _ = parse_genesis(bundle, unhex(inputs["coop"]))
     state.add_identities(log)

@@ -239,7 +239,7 @@ STATEMENT_SCHEMAS: dict[str, tuple[dict[str, Validator], list[str]]] = {
     "reconvene": ({"parent": KEY, "updated_at_ms": MS}, []),
 }
 OPTIONAL_FIELDS: dict[str, dict[str, Validator]] = {
-    "contact": {"replica": text_field(1, 16), "mail_key": KEY, "recall_ms": MS},
+    "contact": {"replica": text_field(1, 16), "encryption_key": KEY, "recover_since_ms": MS},
     "application": {"associate": boolean},
     "ballot": {"reason": text_field(1, 2000), "earlier": packed_array(32, 8)},
     "ballot_list": {"base": KEY, "removed_ids": packed_array(32, 500)},
@@ -269,7 +269,7 @@ def verify_statement(entry: dict[str, Any], coop: bytes, by_member: dict[bytes, 
     by_member[entry["member"]].verify(entry["kind"], coop, entry["epoch"], entry["data"])
 
 
-def op_identity_read(inputs: VectorInput) -> VectorOutput:
+def op_identity_decode(inputs: VectorInput) -> VectorOutput:
     entry = parse_identity_statement(unhex(inputs["data"]))
     return {"id": entry["id"].hex(), "seq": entry["seq"], "epoch": entry["epoch"]}
 
@@ -280,7 +280,7 @@ def identity_from_input(inputs: VectorInput) -> ResolvedIdentity:
     return ResolvedIdentity([parse_identity_statement(unhex(entry)) for entry in inputs["log"]], member, settled)
 
 
-def op_identity_fold(inputs: VectorInput) -> VectorOutput:
+def op_identity_resolve(inputs: VectorInput) -> VectorOutput:
     resolved = identity_from_input(inputs)
     return {
         "member": resolved.member_id.hex(),
@@ -289,12 +289,12 @@ def op_identity_fold(inputs: VectorInput) -> VectorOutput:
     }
 
 
-def op_identity_follows(inputs: VectorInput) -> VectorOutput:
+def op_identity_successor(inputs: VectorInput) -> VectorOutput:
     new, before = parse_identity_statement(unhex(inputs["new"])), parse_identity_statement(unhex(inputs["before"]))
     return {"priority": successor_priority(new, before)}
 
 
-def op_statement_read(inputs: VectorInput) -> VectorOutput:
+def op_statement_decode(inputs: VectorInput) -> VectorOutput:
     entry = parse_statement(unhex(inputs["data"]))
     return {
         "kind": entry["kind"],
@@ -310,7 +310,7 @@ def op_statement_verify(inputs: VectorInput) -> VectorOutput:
     return {}
 
 
-def op_statement_replaces(inputs: VectorInput) -> VectorOutput:
+def op_statement_supersedes(inputs: VectorInput) -> VectorOutput:
     new, current = parse_statement(unhex(inputs["new"])), parse_statement(unhex(inputs["current"]))
     require(new["order"] != current["order"] or new["id"] == current["id"], "equivocation")
     require(new["order"] > current["order"], "superseded")

@@ -80,21 +80,21 @@ def parse_content(data: bytes) -> tuple[dict[str, Any], dict[str, Any] | None]:
 MEMBER = binary(20)
 ENVELOPE_HEADER: dict[str, Validator] = {
     "v": integer(0, 255),
-    "kind": one_of("envelope", "receipt", "call"),
+    "kind": one_of("envelope", "receipt", "fetch"),
     "member": MEMBER,
     "epoch": integer(0, 2**48),
     "to": MEMBER,
 }
 ENVELOPE_SCHEMAS: dict[str, dict[str, Validator]] = {
     "envelope": {
-        "letter": HASH,
+        "message_id": HASH,
         "key": binary(8),
-        "wrapped": binary(80),
-        "box": binary(17, MAX_MESSAGE_BYTES + 16),
+        "wrapped_key": binary(80),
+        "ciphertext": binary(17, MAX_MESSAGE_BYTES + 16),
         "receipt": nil_or(binary(65, 512)),
     },
-    "receipt": {"letter": HASH, "at_ms": integer(0, 2**53)},
-    "call": {"done": packed_array(32, 1000)},
+    "receipt": {"message_id": HASH, "at_ms": integer(0, 2**53)},
+    "fetch": {"acknowledged": packed_array(32, 1000)},
 }
 
 
@@ -110,13 +110,15 @@ def parse_envelope(data: bytes) -> dict[str, Any]:
 def decrypt_envelope(
     envelope: dict[str, Any], coop: bytes, secret: bytes
 ) -> tuple[dict[str, Any], dict[str, Any] | None]:
-    info = b"coopnode/letter/v1\x00" + coop + envelope["member"] + envelope["to"] + envelope["letter"]
-    key = hpke.unseal(envelope["wrapped"], secret, info)
+    info = b"coopnode/direct-message/v1\x00" + coop + envelope["member"] + envelope["to"] + envelope["message_id"]
+    key = hpke.unseal(envelope["wrapped_key"], secret, info)
     try:
-        decrypted = parse_content(ChaCha20Poly1305(key).decrypt(bytes(12), envelope["box"], envelope["letter"]))
+        decrypted = parse_content(
+            ChaCha20Poly1305(key).decrypt(bytes(12), envelope["ciphertext"], envelope["message_id"])
+        )
     except InvalidTag:
         raise RejectionError("decryption_failed") from None
-    require(decrypted[0]["id"] == envelope["letter"], "proof_mismatch")
+    require(decrypted[0]["id"] == envelope["message_id"], "proof_mismatch")
     return decrypted
 
 
@@ -137,7 +139,7 @@ def order_thread(leading: list[dict[str, Any]], other: list[dict[str, Any]]) -> 
     return ordered
 
 
-def op_letter_read(inputs: VectorInput) -> VectorOutput:
+def op_direct_message_decode(inputs: VectorInput) -> VectorOutput:
     message = parse_message(unhex(inputs["data"]))
     return {
         "id": message["id"].hex(),
@@ -146,32 +148,32 @@ def op_letter_read(inputs: VectorInput) -> VectorOutput:
     }
 
 
-def op_letter_verify(inputs: VectorInput) -> VectorOutput:
+def op_direct_message_verify(inputs: VectorInput) -> VectorOutput:
     data = unhex(inputs["data"])
     message = parse_message(data)
     identity = ResolvedIdentity(
         [parse_identity_statement(unhex(encoded)) for encoded in inputs["log"]], message["author"][:20]
     )
-    identity.verify("letter", unhex(inputs["coop"]), message["epoch"], data)
+    identity.verify("direct_message", unhex(inputs["coop"]), message["epoch"], data)
     return {}
 
 
-def op_letter_content(inputs: VectorInput) -> VectorOutput:
+def op_direct_message_plaintext(inputs: VectorInput) -> VectorOutput:
     message, private = parse_content(unhex(inputs["data"]))
-    return {"letter": message["id"].hex(), "private": None if private is None else format_diagnostic(private)}
+    return {"message_id": message["id"].hex(), "private": None if private is None else format_diagnostic(private)}
 
 
-def op_letter_order(inputs: VectorInput) -> VectorOutput:
+def op_direct_message_order(inputs: VectorInput) -> VectorOutput:
     leading, other = ([parse_message(unhex(message)) for message in inputs[side]] for side in ("leading", "other"))
-    return {"letters": [message["id"].hex() for message in order_thread(leading, other)]}
+    return {"message_ids": [message["id"].hex() for message in order_thread(leading, other)]}
 
 
-def op_mail_read(inputs: VectorInput) -> VectorOutput:
+def op_packet_decode(inputs: VectorInput) -> VectorOutput:
     envelope = parse_envelope(unhex(inputs["data"]))
     return {"id": envelope["id"].hex(), "kind": envelope["kind"]}
 
 
-def op_mail_verify(inputs: VectorInput) -> VectorOutput:
+def op_packet_verify(inputs: VectorInput) -> VectorOutput:
     data = unhex(inputs["data"])
     envelope = parse_envelope(data)
     identity = ResolvedIdentity(
@@ -181,20 +183,20 @@ def op_mail_verify(inputs: VectorInput) -> VectorOutput:
     return {}
 
 
-def op_envelope_open(inputs: VectorInput) -> VectorOutput:
+def op_envelope_decrypt(inputs: VectorInput) -> VectorOutput:
     message, private = decrypt_envelope(
         parse_envelope(unhex(inputs["data"])), unhex(inputs["coop"]), unhex(inputs["secret"])
     )
-    return {"letter": message["id"].hex(), "private": None if private is None else format_diagnostic(private)}
+    return {"message_id": message["id"].hex(), "private": None if private is None else format_diagnostic(private)}
 
 
-def op_mail_posted(inputs: VectorInput) -> VectorOutput:
+def op_packet_batch(inputs: VectorInput) -> VectorOutput:
     value = decode_canonical(unhex(inputs["data"]), 2**21)
     array_of(0, 256, binary(65, MAX_MESSAGE_BYTES + 1024))(value)
-    return {"pieces": len(value)}
+    return {"packets": len(value)}
 
 
-def op_mail_answers(inputs: VectorInput) -> VectorOutput:
+def op_delivery_results(inputs: VectorInput) -> VectorOutput:
     value = decode_canonical(unhex(inputs["data"]), 2**21)
     array_of(0, 256, tuple_of(text_field(1, 32), binary(0, 1024)))(value)
-    return {"verdicts": [verdict for verdict, _ in value]}
+    return {"statuses": [verdict for verdict, _ in value]}

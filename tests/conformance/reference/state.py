@@ -419,7 +419,7 @@ def op_genesis(inputs: VectorInput) -> VectorOutput:
     }
 
 
-def op_standing(inputs: VectorInput) -> VectorOutput:
+def op_parameter(inputs: VectorInput) -> VectorOutput:
     """Return a policy parameter's effective value and the range that one decision can move it in."""
     state = ReferenceState(bytes(32))
     state.policy = {name: [value, 0, 0] for name, value in inputs["policy"].items()}

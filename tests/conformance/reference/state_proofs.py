@@ -108,7 +108,7 @@ class StateProofVerifier:
         self.proved_rows = dict(after.rows())
 
 
-def op_extract(inputs: VectorInput) -> VectorOutput:
+def op_state_proof(inputs: VectorInput) -> VectorOutput:
     value = decode_canonical(unhex(inputs["data"]), MAX_BYTES)
     STATE_PROOF(value)
     _, bundle, log, steps = value

@@ -9,7 +9,7 @@ from tests.conformance.reference.encoding import VectorInput, VectorOutput, deco
 MAX_RECORD_BYTES = 16_384
 
 
-def op_witnessed(inputs: VectorInput) -> VectorOutput:
+def op_countersignatures(inputs: VectorInput) -> VectorOutput:
     marks_by_witness: dict[str, set[bytes]] = {}
     for name, rows in inputs["data"].items():
         for key, value in rows:

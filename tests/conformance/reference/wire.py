@@ -162,10 +162,14 @@ def op_session(inputs: VectorInput) -> VectorOutput:
             hellos = (own_hello, entry) if is_dialer else (entry, own_hello)
             if not is_dialer:
                 sent.append(encode_canonical(own_hello))
-            sent.append(encode_canonical([2, seed.sign(signing_input("link", coop, transcript(roles[0], *hellos)))]))
+            sent.append(
+                encode_canonical([2, seed.sign(signing_input("handshake", coop, transcript(roles[0], *hellos)))])
+            )
             state = "proof"
         elif entry[0] == 2:
-            check_signature(peer.log[-1]["key"], entry[1], signing_input("link", coop, transcript(roles[1], *hellos)))
+            check_signature(
+                peer.log[-1]["key"], entry[1], signing_input("handshake", coop, transcript(roles[1], *hellos))
+            )
             state = "open"
             waiting = {number: request[0] + 1 for number, request in enumerate(requests, 1)}
         elif entry[0] == 20:
@@ -231,7 +235,7 @@ def ranges_to_json(rows: list[list[Any]]) -> list[list[Any]]:
     return [[bound.hex(), mode, to_hex(payload)] for bound, mode, payload in rows]
 
 
-def op_reconcile_answer(inputs: VectorInput) -> VectorOutput:
+def op_reconcile_respond(inputs: VectorInput) -> VectorOutput:
     _, _, salt, request_ranges = parse_message(unhex(inputs["question"]))
     ids = {sha256(salt + element)[:8]: element for element in ids_from_input(inputs)}
     rows: list[list[Any]] = []
@@ -256,7 +260,7 @@ def op_reconcile_answer(inputs: VectorInput) -> VectorOutput:
     return {"ranges": ranges_to_json(rows)}
 
 
-def op_reconcile_ask(inputs: VectorInput) -> VectorOutput:
+def op_reconcile_initiate(inputs: VectorInput) -> VectorOutput:
     salt = unhex(inputs["salt"])
     ids = {sha256(salt + element)[:8]: element for element in ids_from_input(inputs)}
     wanted, waiting, requests = [(b"", UPPER_BOUND)], list[list[list[Any]]](), list[Any]()
@@ -314,7 +318,7 @@ def sorted_hex(ids: set[bytes]) -> list[str]:
     return sorted(element.hex() for element in ids)
 
 
-def op_walk_state(inputs: VectorInput) -> VectorOutput:
+def op_trie_sync_state(inputs: VectorInput) -> VectorOutput:
     rows = decode_canonical(unhex(inputs["state"]), 4096)
     array_of(0, 32, tuple_of(text_field(1, 32), integer(1, 2**53), integer(0, 2**53), KEY))(rows)
     names = [element[0] for element in rows]
@@ -327,9 +331,9 @@ def op_walk_state(inputs: VectorInput) -> VectorOutput:
     return {"collections": names, "author_fault": sums != [signed["records"], signed["bytes"]]}
 
 
-def op_walk_nodes(inputs: VectorInput) -> VectorOutput:
+def op_trie_sync_nodes(inputs: VectorInput) -> VectorOutput:
     """Check one response for the root prefix of the `listing` collection."""
-    op_walk_state(inputs)
+    op_trie_sync_state(inputs)
     rows = decode_canonical(unhex(inputs["state"]), 4096)
     expected = rows[0][3]
     items = parse_message(unhex(inputs["nodes"]))[4]

@@ -41,20 +41,20 @@ def add_block_vector(
     vectors: list[Vector],
     name: str,
     what: str,
-    acts: Iterable[ActionFields],
+    actions: Iterable[ActionFields],
     expect: str = "ok",
     *,
-    book: StateFixture = BASE_STATE,
+    fixture: StateFixture = BASE_STATE,
     at_ms: int = AT_MS,
     people: Iterable[str] = PEOPLE,
 ) -> None:
-    """Append a vector for one block that is applied to the state `book`."""
-    for person in (*book.coop.names, *PEOPLE):
+    """Append a vector for one block that is applied to the state `fixture`."""
+    for person in (*fixture.coop.names, *PEOPLE):
         share_value(person, make_identity(person).hex())
     share_value("town", BASE_STATE.to_inputs()["rows"])
-    share_value("page of the town", BASE_STATE.block.hex())
-    inputs = book.to_inputs(*people)
-    inputs |= {"at": [book.state.slot + 1, at_ms], "actions": encode(list(acts)).hex()}
+    share_value("block of the town", BASE_STATE.block.hex())
+    inputs = fixture.to_inputs(*people)
+    inputs |= {"at": [fixture.state.slot + 1, at_ms], "actions": encode(list(actions)).hex()}
     vectors.append(make_vector(name, what, "actions", expect, **inputs))
 
 
@@ -98,12 +98,17 @@ def build_admission_vectors() -> list[Vector]:
     )
     late = make_application(good, log=[jane, changed], key=1)
     add_case("admission after a key change", "the newcomer's latest key", "ok", make_admit_action(good, late))
-    add_case("invited by a newcomer", "who will wait as well", "ok", make_admit_action(make_invitation("gina")))
+    add_case(
+        "invited by a newcomer",
+        "a member without a vote cannot invite",
+        "ok",
+        make_admit_action(make_invitation("gina")),
+    )
     for name in ("emil", "fred", "hugo", "ivan"):
         status = BASE_STATE.state.members[make_member_id(name)].status
         add_case(
-            f"invited by one who is {status}",
-            "no vote to lend",
+            f"invited by a member who is {status}",
+            "a member without a vote cannot invite",
             "invitation_void",
             make_admit_action(make_invitation(name)),
         )
@@ -111,17 +116,21 @@ def build_admission_vectors() -> list[Vector]:
         replace(BASE_STATE.state.members[make_member_id("bert")], suspended_until_ms=AT_MS + 1)
     )
     add_case(
-        "invited by one who is suspended", "no vote to lend", "invitation_void", make_admit_action(good), book=suspended
+        "invited by a member who is suspended",
+        "a member without a vote cannot invite",
+        "invitation_void",
+        make_admit_action(good),
+        fixture=suspended,
     )
     add_case(
-        "invited by a stranger",
+        "invited by a non-member",
         "no member",
         "invitation_void",
         make_admit_action(make_invitation("jane"), make_application(make_invitation("jane"), "kurt")),
     )
     add_case(
         "a millisecond too late",
-        "until_ms is before the page",
+        "until_ms is before the block",
         "invitation_void",
         make_admit_action(good),
         at_ms=AT_MS + 1,
@@ -133,15 +142,15 @@ def build_admission_vectors() -> list[Vector]:
         make_admit_action(good, make_application(make_invitation(nonce=bytes(16)))),
     )
     add_case(
-        "invitation that was said again",
+        "invitation that was signed again",
         "the slot is the same",
         "ok",
         make_admit_action(good, make_application(make_invitation(uses=2))),
     )
     used = BASE_STATE.with_changes(invitation_uses={get_slot(good): 1})
-    add_case("used up before", "by the state", "invitation_void", make_admit_action(good), book=used)
+    add_case("used up before", "by the state", "invitation_void", make_admit_action(good), fixture=used)
     add_case(
-        "used up on this page",
+        "used up on this block",
         "two newcomers, one use",
         "invitation_void",
         make_admit_action(good),
@@ -164,19 +173,19 @@ def build_admission_vectors() -> list[Vector]:
     fork = [jane, changed, make_key_change("jane", jane, by_jane, key=make_public_key("thief"))]
     add_case(
         "applicant with a fork",
-        "no page could settle it",
+        "no block could resolve the fork",
         "identity_frozen",
         make_admit_action(good, make_application(good, log=fork)),
     )
     add_case(
         "forged invitation",
-        "a bit is another",
+        "one bit is flipped",
         "bad_signature",
         make_admit_action(flip_bit(good, 0), make_application(good)),
     )
     add_case(
         "forged application",
-        "a bit is another",
+        "one bit is flipped",
         "bad_signature",
         make_admit_action(good, flip_bit(make_application(good), 0)),
     )
@@ -185,21 +194,21 @@ def build_admission_vectors() -> list[Vector]:
     )
     add_case(
         "expelled before",
-        "only a vote can take it in again",
+        "readmission requires a vote",
         "bad_action",
         make_admit_action(good, make_application(good, "ivan")),
     )
     swapped = {"kind": "admit", "invitation": make_application(good), "application": good}
-    add_case("kinds exchanged", "invitation and application", "unknown_kind", swapped)
+    add_case("kinds swapped", "invitation and application", "unknown_kind", swapped)
     add_case(
         "by vote only",
         "the policy says so",
         "bad_action",
         make_admit_action(good),
-        book=BASE_STATE.with_policy(admission="vote"),
+        fixture=BASE_STATE.with_policy(admission="vote"),
     )
     add_case("application missing", "required", "wrong_shape", {"kind": "admit", "invitation": good})
-    add_case("with another field", "no others", "wrong_shape", {**make_admit_action(good), "x": 1})
+    add_case("with another field", "unknown fields are rejected", "wrong_shape", {**make_admit_action(good), "x": 1})
 
     with_criteria = BASE_STATE.with_policy(
         attesters=2, criterion_local="Is it near?", criterion_old="", criterion_=" ", local="x"
@@ -213,30 +222,30 @@ def build_admission_vectors() -> list[Vector]:
         )
         return with_criteria.with_changes(attested={attestation_key: tuple(attestations)})
 
-    add_case("nobody vouches", "two are needed", "criteria_unmet", make_admit_action(good), book=with_criteria)
+    add_case("no attesters", "two are needed", "criteria_unmet", make_admit_action(good), fixture=with_criteria)
     add_case(
-        "two vouch",
+        "two attesters",
         "as many as needed",
         "ok",
         make_admit_action(good),
-        book=with_attestations(("anna", 1), ("bert", 9)),
+        fixture=with_attestations(("anna", 1), ("bert", 9)),
     )
     add_case(
-        "one vouches", "one too few", "criteria_unmet", make_admit_action(good), book=with_attestations(("anna", 1))
+        "one attester", "one too few", "criteria_unmet", make_admit_action(good), fixture=with_attestations(("anna", 1))
     )
     add_case(
         "one has expired",
-        "at the page's time",
+        "at the block's time",
         "criteria_unmet",
         make_admit_action(good),
-        book=with_attestations(("anna", 1), ("bert", 0)),
+        fixture=with_attestations(("anna", 1), ("bert", 0)),
     )
     add_case(
         "one has no vote",
         "it is dormant",
         "criteria_unmet",
         make_admit_action(good),
-        book=with_attestations(("anna", 1), ("fred", 9)),
+        fixture=with_attestations(("anna", 1), ("fred", 9)),
     )
     return vectors
 
@@ -259,10 +268,15 @@ def build_attestation_vectors() -> list[Vector]:
         return COOP.sign_statement("attestation", by, fields, revision=revision)
 
     def add_case(
-        name: str, description: str, expect: str, *attestations: bytes, book: StateFixture = with_criteria
+        name: str, description: str, expect: str, *attestations: bytes, fixture: StateFixture = with_criteria
     ) -> None:
         add_block_vector(
-            vectors, name, description, [{"kind": "attest", "attestations": list(attestations)}], expect, book=book
+            vectors,
+            name,
+            description,
+            [{"kind": "attest", "attestations": list(attestations)}],
+            expect,
+            fixture=fixture,
         )
 
     add_case("attested", "of an applicant", "ok", make_attestation())
@@ -274,9 +288,9 @@ def build_attestation_vectors() -> list[Vector]:
         make_attestation("anna"),
         make_attestation("bert"),
     )
-    add_case("attested again", "the latest of one author", "ok", make_attestation(), book=already_attested)
-    add_case("taken back", "the row goes", "ok", make_attestation(until_ms=0), book=already_attested)
-    add_case("taken back before it was said", "nothing changes", "ok", make_attestation(until_ms=0))
+    add_case("attested again", "the latest of one author", "ok", make_attestation(), fixture=already_attested)
+    add_case("withdrawn", "the entry is removed", "ok", make_attestation(until_ms=0), fixture=already_attested)
+    add_case("withdrawn before it was recorded", "nothing changes", "ok", make_attestation(until_ms=0))
     add_case("attested by an associate", "only active members", "not_entitled", make_attestation("emil"))
     add_case(
         "attested of oneself", "by another", "not_entitled", make_attestation("anna", about=make_member_id("anna"))
@@ -287,35 +301,41 @@ def build_attestation_vectors() -> list[Vector]:
     add_case(
         "criterion that a vote has ended", "an empty question", "unknown_criterion", make_attestation(criterion="old")
     )
-    add_case("expired at the page's time", "too late", "bad_action", make_attestation(until_ms=AT_MS))
-    strangers = {(make_bytes(f"stranger {number}", 20), "local"): by_anna for number in range(15)}
+    add_case("expired at the block's time", "too late", "bad_action", make_attestation(until_ms=AT_MS))
+    strangers = {(make_bytes(f"non-member {number}", 20), "local"): by_anna for number in range(15)}
     crowd = with_criteria.with_changes(attested=strangers)
-    add_case("attested of the sixteenth stranger", "the last one", "ok", make_attestation(), book=crowd)
+    add_case("attested of the sixteenth non-member", "the last one", "ok", make_attestation(), fixture=crowd)
     add_case(
-        "attested of the seventeenth stranger",
+        "attested of the seventeenth non-member",
         "one too many",
         "bad_action",
         make_attestation(),
         make_attestation(about=make_bytes("x", 20)),
-        book=crowd,
+        fixture=crowd,
     )
     full = with_criteria.with_changes(attested={**strangers, attestation_key: by_anna})
-    add_case("attested again, as one of sixteen", "it is no more", "ok", make_attestation(), book=full)
     add_case(
-        "attested of a member, beside sixteen strangers",
+        "attested again, as one of sixteen",
+        "the number of applicants stays the same",
+        "ok",
+        make_attestation(),
+        fixture=full,
+    )
+    add_case(
+        "attested of a member, beside sixteen non-members",
         "is on the roster",
         "ok",
         make_attestation(about=make_member_id("cleo")),
-        book=full,
+        fixture=full,
     )
     add_case(
         "attested by another, beside sixteen",
         "each has sixteen",
         "ok",
         make_attestation("bert", about=make_bytes("x", 20)),
-        book=full,
+        fixture=full,
     )
-    add_case("forged attestation", "a bit is another", "bad_signature", flip_bit(make_attestation(), 0))
+    add_case("forged attestation", "one bit is flipped", "bad_signature", flip_bit(make_attestation(), 0))
     add_case("no attestations", "at least one", "out_of_range")
     return vectors
 
@@ -335,32 +355,34 @@ def build_membership_vectors() -> list[Vector]:
             vectors, f"{kind}: {name}", description, [{"kind": kind, "statement": data}], expect, **options
         )
 
-    add_case("leave", "a founder", "the line stays", "ok")
+    add_case("leave", "a founder", "the roster entry remains", "ok")
     suspended = BASE_STATE.with_changes(
         replace(BASE_STATE.state.members[make_member_id("bert")], suspended_until_ms=AT_MS + 1)
     )
-    add_case("leave", "suspended", "the suspension ends with it", "ok", "bert", book=suspended)
+    add_case("leave", "suspended", "the suspension ends with it", "ok", "bert", fixture=suspended)
     add_case("leave", "associate", "any member of the co-op", "ok", "emil")
-    add_case("leave", "gone before", "does not belong to the co-op", "not_member", "hugo")
+    add_case("leave", "already left", "does not belong to the co-op", "not_member", "hugo")
     single_voter = StateFixture(VectorCoop(("anna",))).with_changes(make_member_entry("emil", ASSOCIATE))
     last = {
         "kind": "leave",
         "statement": single_voter.coop.sign_statement("leave", "anna", {"slot": 100, "reason": ""}),
     }
-    add_block_vector(vectors, "leave: the last", "nobody could write pages", [last], "bad_action", book=single_voter)
+    add_block_vector(
+        vectors, "leave: the last", "nobody could write blocks", [last], "bad_action", fixture=single_voter
+    )
     add_case("reactivate", "dormant", "has a vote again", "ok", "fred")
-    add_case("reactivate", "active", "is awake", "bad_action")
+    add_case("reactivate", "active", "is not dormant", "bad_action")
     add_case("reactivate", "newcomer", "is not dormant", "bad_action", "gina")
-    add_case("reactivate", "said before it fell asleep", "slot 49, asleep since 50", "bad_action", "fred", 49)
-    add_case("reactivate", "said when it fell asleep", "slot 50", "ok", "fred", 50)
-    add_case("return", "a teller", "the page is later than the word", "ok")
-    add_case("return", "names the page itself", "a page to come", "bad_action", slot=101)
+    add_case("reactivate", "signed before dormancy", "slot 49, dormant since 50", "bad_action", "fred", 49)
+    add_case("reactivate", "signed in the slot of dormancy", "slot 50", "ok", "fred", 50)
+    add_case("return", "a teller", "the block is later than the statement", "ok")
+    add_case("return", "names the block itself", "a future block", "bad_action", slot=101)
     add_case("return", "stranger", "no member", "not_member", "jane")
-    add_case("return", "forged", "a bit is another", "bad_signature", forged=True)
+    add_case("return", "forged", "one bit is flipped", "bad_signature", forged=True)
     renewed = BASE_STATE.with_changes(replace(BASE_STATE.state.members[make_member_id("anna")], epoch=1))
-    add_case("leave", "by an old key", "a thief may have it", "epoch_not_fenced", book=renewed)
+    add_case("leave", "by an old key", "a thief may have it", "epoch_not_fenced", fixture=renewed)
     other = {"kind": "reactivate", "statement": COOP.sign_statement("leave", "fred", {"slot": 100, "reason": ""})}
-    add_block_vector(vectors, "wake: another kind", "a leave", [other], "unknown_kind")
+    add_block_vector(vectors, "reactivate: wrong kind", "a leave", [other], "unknown_kind")
     return vectors
 
 
@@ -380,19 +402,17 @@ def build_key_change_vectors() -> list[Vector]:
             **options,
         )
 
-    add_case("key change", "on record", "ok", first_change)
-    add_case("two key changes", "the last is on record", "ok", first_change, second_change)
+    add_case("key change", "recorded", "ok", first_change)
+    add_case("two key changes", "the last is recorded", "ok", first_change, second_change)
     add_case("key change without the one before", "a gap", "not_successor", second_change)
-    add_case(
-        "key change by a stranger", "only a vote can make it hold", "needs_vote", make_key_change("anna", anna, "thief")
-    )
+    add_case("key change by a non-member", "requires a vote", "needs_vote", make_key_change("anna", anna, "thief"))
     add_case(
         "key change without a later epoch",
         "it stays",
         "epoch_not_fenced",
         make_key_change("anna", anna, "anna rotation 1", epoch=0),
     )
-    add_case("key change of an applicant", "no line on the roster", "not_member", first_change, who="jane")
+    add_case("key change of an applicant", "not on the roster", "not_member", first_change, who="jane")
     add_case("key change of another", "another log", "not_successor", first_change, who="bert")
     add_case("nine key changes", "eight at most", "out_of_range", *[first_change] * 9)
     statement = COOP.sign_statement("return", "anna", {"slot": 100, "nonce": make_bytes("return", 16)}, epoch=1, key=1)
@@ -400,8 +420,10 @@ def build_key_change_vectors() -> list[Vector]:
         {"kind": "key", "member": make_member_id("anna"), "log": [first_change]},
         {"kind": "return", "statement": statement},
     ]
-    add_block_vector(vectors, "key change, then a word by the new key", "the page brings the key", actions)
-    add_block_vector(vectors, "word by the new key before its change", "not known yet", actions[::-1], "bad_signature")
+    add_block_vector(vectors, "key change, then a statement by the new key", "the block brings the key", actions)
+    add_block_vector(
+        vectors, "statement by the new key before its change", "not known yet", actions[::-1], "bad_signature"
+    )
     return vectors
 
 
@@ -433,14 +455,14 @@ def build_evidence_vectors() -> list[Vector]:
         elected=(make_member_id("bert"), make_member_id("anna")), elected_until_ms=AT_MS + 9
     )
     add_case("two accepts", "of one slot", "ok", *accepts)
-    add_case("two accepts of an elected teller", "it is none any more", "ok", *accepts, book=elected)
-    add_case("two drafts", "of one slot", "ok", make_block_proposal(1), make_block_proposal(2))
+    add_case("two accepts of an elected teller", "the teller loses the seat", "ok", *accepts, fixture=elected)
+    add_case("two block proposals", "of one slot", "ok", make_block_proposal(1), make_block_proposal(2))
     add_case("two finals", "of one slot", "ok", make_vote("final"), make_vote("final", "two"))
     add_case("skip and final", "a teller that signs final does not skip", "ok", make_vote("skip"), make_vote("final"))
     add_case("final and skip", "in either order", "ok", make_vote("final"), make_vote("skip"))
     add_case("accept and skip", "honest tellers do so", "bad_action", make_vote("accept"), make_vote("skip"))
     add_case(
-        "accept and final", "of two pages: another kind", "bad_action", make_vote("accept"), make_vote("final", "two")
+        "accept and final", "of two blocks: another kind", "bad_action", make_vote("accept"), make_vote("final", "two")
     )
     add_case("one accept twice", "no contradiction", "bad_action", accepts[0], accepts[0])
     add_case("two slots", "no contradiction", "bad_action", make_vote("accept"), make_vote("accept", "two", 91))
@@ -451,28 +473,28 @@ def build_evidence_vectors() -> list[Vector]:
         "two tellers", "no contradiction", "bad_action", make_vote("accept"), make_vote("accept", "two", by="cleo")
     )
     add_case(
-        "of the page's slot",
+        "of the block's slot",
         "the latest that there can be",
         "ok",
         make_vote("skip", slot=101),
         make_vote("final", slot=101),
     )
     add_case(
-        "of a slot to come",
-        "it would stand in the way of others",
+        "of a future slot",
+        "it would block other evidence",
         "bad_action",
         make_vote("skip", slot=102),
         make_vote("final", slot=102),
     )
     guilty = BASE_STATE.with_changes(replace(BASE_STATE.state.members[make_member_id("bert")], fault_slot=90))
-    add_case("on record already", "of the same slot", "bad_action", *accepts, book=guilty)
-    add_case("forged", "the second has another bit", "bad_signature", accepts[0], flip_bit(accepts[1], 0))
+    add_case("recorded already", "of the same slot", "bad_action", *accepts, fixture=guilty)
+    add_case("forged", "one bit of the second is flipped", "bad_signature", accepts[0], flip_bit(accepts[1], 0))
     add_case(
-        "of one who has left", "no member", "not_member", make_vote("skip", by="hugo"), make_vote("final", by="hugo")
+        "of a former member", "no member", "not_member", make_vote("skip", by="hugo"), make_vote("final", by="hugo")
     )
     add_case(
         "two proposals",
-        "no words of a teller",
+        "not consensus statements",
         "bad_action",
         *[COOP.sign_statement("second", "bert", {"proposal": make_bytes(label, 32)}) for label in "ab"],
     )
@@ -484,14 +506,14 @@ def build_expiry_vectors() -> list[Vector]:
     gina = BASE_STATE.state.members[make_member_id("gina")]
     waited_ms = gina.since_ms + 30 * DAY_MS
 
-    def add_case(name: str, description: str, at_ms: int, book: StateFixture = BASE_STATE) -> None:
-        add_block_vector(vectors, name, description, [], book=book, at_ms=at_ms)
+    def add_case(name: str, description: str, at_ms: int, fixture: StateFixture = BASE_STATE) -> None:
+        add_block_vector(vectors, name, description, [], fixture=fixture, at_ms=at_ms)
 
-    add_case("nothing is due", "an empty page", AT_MS)
+    add_case("nothing is due", "an empty block", AT_MS)
     add_case("newcomer, a millisecond too early", "still waits", waited_ms - 1)
     add_case("newcomer has waited", "has a vote, and is a teller", waited_ms)
     young = StateFixture(VectorCoop(("anna",), time_ms=NOW_MS - 2 * DAY_MS)).with_changes(gina)
-    add_case("newcomer of a young co-op", "waits no longer than it was there without it", NOW_MS, young)
+    add_case("newcomer of a young co-op", "the wait is capped at the age of the co-op", NOW_MS, young)
     suspended = BASE_STATE.with_changes(
         replace(BASE_STATE.state.members[make_member_id("bert")], suspended_until_ms=AT_MS)
     )
@@ -520,10 +542,10 @@ def build_expiry_vectors() -> list[Vector]:
 
 def build_action_vectors() -> list[Vector]:
     vectors: list[Vector] = []
-    add_block_vector(vectors, "unknown act", "poem", [{"kind": "poem"}], "bad_action")
-    add_block_vector(vectors, "act without a name", "no act", [{}], "bad_action")
-    add_block_vector(vectors, "act with a number for a name", "no act", [{"kind": 1}], "bad_action")
-    add_block_vector(vectors, "65 acts", "one too many", [{}] * 65, "out_of_range")
+    add_block_vector(vectors, "unknown action", "poem", [{"kind": "poem"}], "bad_action")
+    add_block_vector(vectors, "action without a name", "no action", [{}], "bad_action")
+    add_block_vector(vectors, "action with a number for a name", "no action", [{"kind": 1}], "bad_action")
+    add_block_vector(vectors, "65 actions", "one too many", [{}] * 65, "out_of_range")
     generators = (
         build_admission_vectors,
         build_attestation_vectors,

@@ -43,7 +43,7 @@ def build_ballot_list_vectors() -> list[Vector]:
     def add_lists(name: str, description: str, *parts: bytes) -> None:
         tellers = [make_member_id(teller) for teller in NAMES]
         vectors.append(
-            make_vector(name, description, "seen_lists", ballot_list=to_hex_list(parts), tellers=to_hex_list(tellers))
+            make_vector(name, description, "ballot_lists", ballot_list=to_hex_list(parts), tellers=to_hex_list(tellers))
         )
 
     one_two = hashlib.sha256(join_ids(1, 2)).digest()
@@ -74,9 +74,9 @@ def build_ballot_list_vectors() -> list[Vector]:
     add_lists(
         "a later list in fewer parts", "an old part is left", make_part(a, (1, 2), **halves[1]), make_part(a, (3,), 2)
     )
-    add_lists("two lists of one revision", "the greater id holds", make_part(a, (1, 2)), make_part(a, (1, 3)))
+    add_lists("two lists of one revision", "the higher ID wins", make_part(a, (1, 2)), make_part(a, (1, 3)))
     add_lists("part 1 of 1", "is none of them", make_part(a, (1, 2)), make_part(a, (1, 2), part=1))
-    add_lists("a stranger", "is no teller", make_part("dora", (1, 2)))
+    add_lists("a non-member", "is no teller", make_part("dora", (1, 2)))
 
     def make_ballot(name: str, choice: str, revision: int, *earlier: bytes, epoch: int = 0) -> bytes:
         fields = {"proposal": PROPOSAL_ID, "choice": choice}
@@ -87,7 +87,9 @@ def build_ballot_list_vectors() -> list[Vector]:
         ballots = sorted({item for ballots in listed for item in ballots})
         id_lists = [to_hex_list(map(get_object_id, item)) for item in listed]
         vectors.append(
-            make_vector(name, description, "seen_count", ballots=to_hex_list(ballots), lists=id_lists, tellers=tellers)
+            make_vector(
+                name, description, "ballot_selection", ballots=to_hex_list(ballots), lists=id_lists, tellers=tellers
+            )
         )
 
     original, second, other = (
@@ -105,8 +107,8 @@ def build_ballot_list_vectors() -> list[Vector]:
     add_count("a later one in two lists", "counts itself", [second], [second], [original])
     add_count("another with a lower number", "has no support of the later one", [second], [backdated], [])
     add_count("a later epoch", "names no earlier ballot", [late], [original], [])
-    add_count("doubled", "neither counts", [second], [second, other], [by_bert])
-    add_count("doubled in one list each", "what both name counts", [second], [other], [original])
+    add_count("equivocation", "neither counts", [second], [second, other], [by_bert])
+    add_count("equivocation in one list each", "what both name counts", [second], [other], [original])
     add_count("names another's ballot", "to no effect", [make_ballot(b, "no", 2, original)], [original], [])
     add_count("names a later one", "to no effect", [make_ballot(a, "no", 0, original)], [original], [])
     return vectors

@@ -29,7 +29,7 @@ PROBLEMS: list[str] = []
 
 def make_vector(name: str, what: str, op: str, expect: str = "ok", /, **inputs: Any) -> Vector:
     """Return a vector, after running both implementations and recording any disagreement."""
-    entry: Vector = {"name": name, "what": what, "op": op, "in": inputs, "expect": expect}
+    entry: Vector = {"name": name, "description": what, "op": op, "in": inputs, "expect": expect}
     outputs = []
     for implementation in (adapters, reference):
         try:

@@ -65,7 +65,11 @@ def build_trie_vectors() -> list[Vector]:
     )
     add_chunk("chunk under a", "at depth 1", make_chunk(subtree), prefix="a")
     add_chunk("empty chunk", "no records", make_chunk([]))
-    add_chunk("loose chunk", "a list in the long form: chunks need not be canonical", make_chunk(few, encode_long_form))
+    add_chunk(
+        "non-canonical chunk",
+        "a list in the long form: chunks need not be canonical",
+        make_chunk(few, encode_long_form),
+    )
     add_chunk(
         "other records",
         "not those that were signed",
@@ -92,9 +96,7 @@ def build_trie_vectors() -> list[Vector]:
 
     def add_delta(name: str, description: str, bodies: dict[str, bytes], expect: str = "ok", **inputs: Any) -> None:
         vectors.append(
-            make_vector(
-                name, description, "operations", expect, bodies={k: b.hex() for k, b in bodies.items()}, **inputs
-            )
+            make_vector(name, description, "delta", expect, bodies={k: b.hex() for k, b in bodies.items()}, **inputs)
         )
 
     two_collections = {
@@ -103,25 +105,25 @@ def build_trie_vectors() -> list[Vector]:
     }
     root, count, size = catalog.summarize_deltas(two_collections)
     good: dict[str, Any] = {"delta_root": root, "delta_op_count": count, "delta_bytes": size, "since": 1}
-    add_delta("operations", "two collections, one record goes", two_collections, head=make_head(**good).hex())
+    add_delta("delta", "two collections, one deletion", two_collections, head=make_head(**good).hex())
     add_delta("no operations", "a head without any", {}, "ok")
     add_delta(
         "operations of another head",
-        "the root is another",
+        "the root differs",
         two_collections,
         "delta_mismatch",
         head=make_head(**{**good, "delta_root": make_bytes("x", 32)}).hex(),
     )
     add_delta(
         "one too few",
-        "the number is another",
+        "the number differs",
         two_collections,
         "delta_mismatch",
         head=make_head(**{**good, "delta_op_count": 4}).hex(),
     )
     add_delta(
         "other bytes",
-        "their length is another",
+        "their length differs",
         two_collections,
         "delta_mismatch",
         head=make_head(**{**good, "delta_bytes": 1}).hex(),
@@ -151,15 +153,15 @@ def build_trie_vectors() -> list[Vector]:
     def add_nodes(name: str, description: str, item: list[Any], expect: str = "ok", more: int = 0) -> None:
         data = messages.encode_wire_message(messages.TrieResponse(1, None, b"", [item] * (1 + more)))
         inputs = {"head": signed_head, "state": state_body.hex(), "nodes": data.hex()}
-        vectors.append(make_vector(name, description, "walk_nodes", expect, **inputs))
+        vectors.append(make_vector(name, description, "trie_sync_nodes", expect, **inputs))
 
     def add_state(name: str, description: str, data: bytes, expect: str = "ok", root: bytes | None = None) -> None:
         inputs = {"head": make_head(root=root).hex() if root else signed_head, "state": data.hex()}
-        vectors.append(make_vector(name, description, "walk_state", expect, **inputs))
+        vectors.append(make_vector(name, description, "trie_sync_state", expect, **inputs))
 
     def add_inconsistent_head(name: str, description: str, records: int, size: int) -> None:
         head_hex = make_head(root=trie.compute_state_root({"listing": top}), records=records, bytes=size).hex()
-        vectors.append(make_vector(name, description, "walk_state", head=head_hex, state=state_body.hex()))
+        vectors.append(make_vector(name, description, "trie_sync_state", head=head_hex, state=state_body.hex()))
 
     sparse = sort_by_key_hash([item for item in sample_records if hashlib.sha256(item[0]).hexdigest()[0] not in "3c"])
     sparse_top = trie.summarize_entries(trie.make_entries(sparse))
@@ -174,26 +176,29 @@ def build_trie_vectors() -> list[Vector]:
     data = messages.encode_wire_message(messages.TrieResponse(1, None, b"", [["", 0, sparse_rows]]))
     vectors.append(
         make_vector(
-            "walk, empty children",
+            "trie sync, empty children",
             "two of the sixteen are empty",
-            "walk_nodes",
+            "trie_sync_nodes",
             head=sparse_head,
             state=sparse_state.hex(),
             nodes=data.hex(),
         )
     )
-    add_state("walk, state", "the list of collections", state_body)
+    add_state("trie sync, state", "the list of collections", state_body)
     beyond = encode([["listing", 2**53 + 1, 0, top.hash]])
-    add_state("walk, too many records", "2^53 + 1 in one collection", beyond, "out_of_range")
-    add_state("walk, empty state", "a catalog without records", b"\x90", root=trie.compute_state_root({}))
-    add_inconsistent_head("walk, one record more", "the author is at fault, the state is kept", 301, top.size)
-    add_inconsistent_head("walk, one byte less", "the author is at fault, the state is kept", 300, top.size - 1)
+    add_state("trie sync, too many records", "2^53 + 1 in one collection", beyond, "out_of_range")
+    add_state("trie sync, empty state", "a catalog without records", b"\x90", root=trie.compute_state_root({}))
+    add_inconsistent_head("trie sync, one record more", "the author is at fault, the state is kept", 301, top.size)
+    add_inconsistent_head("trie sync, one byte less", "the author is at fault, the state is kept", 300, top.size - 1)
     add_state(
-        "walk, other state", "not what the head signed", trie.encode_state_body({"listing": summary}), "root_mismatch"
+        "trie sync, other state",
+        "not what the head signed",
+        trie.encode_state_body({"listing": summary}),
+        "root_mismatch",
     )
     twice = encode([["listing", *rows[0]], ["listing", *rows[0]]])
     add_state(
-        "walk, collection twice",
+        "trie sync, collection twice",
         "names ascend strictly",
         twice,
         "root_mismatch",
@@ -201,46 +206,50 @@ def build_trie_vectors() -> list[Vector]:
     )
     named = encode([["Listing", *rows[0]]])
     add_state(
-        "walk, collection name", "an upper-case letter", named, "record_key", hashlib.sha256(b"\x04" + named).digest()
+        "trie sync, collection name",
+        "an upper-case letter",
+        named,
+        "record_key",
+        hashlib.sha256(b"\x04" + named).digest(),
     )
     none = encode([["listing", 0, 0, bytes(32)]])
     add_state(
-        "walk, row of nothing",
+        "trie sync, empty collection row",
         "an empty collection has no row",
         none,
         "out_of_range",
         hashlib.sha256(b"\x04" + none).digest(),
     )
-    add_nodes("walk, children", "sixteen summaries", ["", 0, rows])
-    add_nodes("walk, chunk", "all records at once", ["", 1, make_chunk(ordered)])
+    add_nodes("trie sync, children", "sixteen summaries", ["", 0, rows])
+    add_nodes("trie sync, chunk", "all records at once", ["", 1, make_chunk(ordered)])
     add_nodes(
-        "walk, other hash",
-        "one child is another",
+        "trie sync, other hash",
+        "one child differs",
         ["", 0, [[*rows[0][:2], make_bytes("x", 32)], *rows[1:]]],
         "chunk_mismatch",
     )
     more = [[rows[0][0] + 1, *rows[0][1:]], *rows[1:]]
-    add_nodes("walk, other count", "one record more than signed", ["", 0, more], "chunk_mismatch")
+    add_nodes("trie sync, other count", "one record more than signed", ["", 0, more], "chunk_mismatch")
     moved = [[0, 0, rows[0][2]], [rows[0][0] + rows[1][0], rows[0][1] + rows[1][1], rows[1][2]], *rows[2:]]
     add_nodes(
-        "walk, count moved away",
+        "trie sync, count moved away",
         "a child with records is said to be empty; the sums are right",
         ["", 0, moved],
         "chunk_mismatch",
     )
     shifted = [[rows[0][0] + 1, *rows[0][1:]], [rows[1][0] - 1, *rows[1][1:]], *rows[2:]]
-    add_nodes("walk, count moved", "counts are hints: only the sum is bound", ["", 0, shifted])
+    add_nodes("trie sync, count moved", "counts are hints: only the sum is bound", ["", 0, shifted])
     huge = [[rows[0][0], 2**64 - 1, rows[0][2]], [rows[1][0], 2**64 - 1, rows[1][2]], *rows[2:]]
-    add_nodes("walk, sizes beyond 64 bits", "sums are bounded", ["", 0, huge], "chunk_mismatch")
-    add_nodes("walk, not asked for", "another prefix", ["0", 0, rows], "chunk_mismatch")
-    add_nodes("walk, twice", "one prefix, two answers", ["", 0, rows], "chunk_mismatch", 1)
-    add_nodes("walk, other records", "not those that were signed", ["", 1, make_chunk(few)], "chunk_mismatch")
+    add_nodes("trie sync, sizes beyond 64 bits", "sums are bounded", ["", 0, huge], "chunk_mismatch")
+    add_nodes("trie sync, not asked for", "another prefix", ["0", 0, rows], "chunk_mismatch")
+    add_nodes("trie sync, twice", "one prefix, two answers", ["", 0, rows], "chunk_mismatch", 1)
+    add_nodes("trie sync, other records", "not those that were signed", ["", 1, make_chunk(few)], "chunk_mismatch")
     empty_response = messages.encode_wire_message(messages.TrieResponse(1, None, b"", []))
     vectors.append(
         make_vector(
-            "walk, no answer",
+            "trie sync, no answer",
             "nothing comes",
-            "walk_nodes",
+            "trie_sync_nodes",
             "chunk_mismatch",
             head=signed_head,
             state=state_body.hex(),
@@ -260,7 +269,7 @@ def build_proved_result_vectors(
 
     def add_case(name: str, description: str, payload: Any, expect: str = "ok") -> None:
         data = payload if type(payload) is bytes else encode(payload)
-        vectors.append(make_vector(f"answer: {name}", description, "proved", expect, data=data.hex()))
+        vectors.append(make_vector(f"answer: {name}", description, "record_bundle", expect, data=data.hex()))
 
     def add_row_case(name: str, description: str, index: int, item: Any, expect: str) -> None:
         changed = [*row[:index], item, *row[index + 1 :]]
@@ -276,9 +285,9 @@ def build_proved_result_vectors(
     add_row_case("no collection", "a name has 1 to 32 bytes", 1, "", "out_of_range")
     add_row_case("no key", "a key has 1 to 96 bytes", 2, b"", "out_of_range")
     add_row_case("value as text", "bytes or nil", 3, "a", "wrong_shape")
-    add_case("another head", "the state root is another", [1, 9, [make_head()], [row]], "proof_mismatch")
+    add_case("another head", "the state root differs", [1, 9, [make_head()], [row]], "proof_mismatch")
     add_case(
-        "made up",
+        "fabricated",
         "a record where there is none",
         [1, 9, [signed_head], [[*absent_row[:3], b"", absent_row[4]]]],
         "proof_mismatch",
@@ -359,7 +368,7 @@ def build_proof_vectors() -> list[Vector]:
         key=b"nothing".hex(),
         value="80",
     )
-    add_case("another head", "the state root is another", good, "proof_mismatch", head=make_head().hex())
+    add_case("another head", "the state root differs", good, "proof_mismatch", head=make_head().hex())
     add_case("another collection", "the path leads elsewhere", good, "proof_mismatch", collection="stock")
     add_case("another key", "the leaf is not where it belongs", good, "proof_mismatch", key=b"nothing".hex())
     add_case("leaf cut", "an entry is missing", modify_proof([3], leaf[:-68]), "proof_mismatch")
@@ -368,12 +377,12 @@ def build_proof_vectors() -> list[Vector]:
     add_case("leaf out of order", "entries ascend", modify_proof([3], swapped), "proof_mismatch")
     add_case("count too low", "a node has more than 16", modify_proof([2, 0, 0], 16), "proof_mismatch")
     add_case("other count", "one more than signed", modify_proof([2, 0, 0], 301), "proof_mismatch")
-    add_case("other sibling", "one hash is another", modify_proof([2, 0, 2, 1], make_bytes("x", 32)), "proof_mismatch")
+    add_case("other sibling", "one hash differs", modify_proof([2, 0, 2, 1], make_bytes("x", 32)), "proof_mismatch")
     add_case("level missing", "the path is too short", modify_proof([2], value[2][1:]), "proof_mismatch")
-    add_case("collection missing", "the state is another", modify_proof([1], value[1][:1]), "proof_mismatch")
+    add_case("collection missing", "the state differs", modify_proof([1], value[1][:1]), "proof_mismatch")
     add_case("collections out of order", "by name", modify_proof([1], value[1][::-1]), "proof_mismatch")
     empty = [*value[1], ["zzz", 0, 0, bytes(32)]]
-    add_case("row of nothing", "an empty collection has no row", modify_proof([1], empty), "out_of_range")
+    add_case("empty collection row", "an empty collection has no row", modify_proof([1], empty), "out_of_range")
     add_case("version 2", "another version", modify_proof([0], 2), "out_of_range")
     add_case("three siblings", "four a level", modify_proof([2, 0, 2], value[2][0][2][:3]), "out_of_range")
     add_case("17 entries", "too many for a leaf", modify_proof([3], bytes(68 * 17)), "out_of_range")
@@ -404,7 +413,7 @@ def build_head_vectors() -> list[Vector]:
     vectors: list[Vector] = []
 
     def add_read(name: str, description: str, expect: str = "ok", **changes: Any) -> None:
-        vectors.append(make_vector(name, description, "head_read", expect, data=make_head(**changes).hex()))
+        vectors.append(make_vector(name, description, "head_decode", expect, data=make_head(**changes).hex()))
 
     rev = NOW_MS * 1000
     with_delta: dict[str, Any] = {
@@ -470,14 +479,14 @@ def build_head_vectors() -> list[Vector]:
     ]
     for name, description, value, expect in raw:
         data = sign_object("head", "anna key 0", value, COOP)
-        vectors.append(make_vector(name, description, "head_read", expect, data=data.hex()))
-    vectors.append(make_vector("too large", "a body of 513 bytes", "head_read", "too_large", data="00*577"))
-    vectors.append(make_vector("cut", "a signature alone", "head_read", "truncated", data="00*64"))
+        vectors.append(make_vector(name, description, "head_decode", expect, data=data.hex()))
+    vectors.append(make_vector("too large", "a body of 513 bytes", "head_decode", "too_large", data="00*577"))
+    vectors.append(make_vector("cut", "a signature alone", "head_decode", "truncated", data="00*64"))
     vectors.append(
         make_vector(
             "trailing",
-            "a byte behind the body",
-            "head_read",
+            "a byte after the body",
+            "head_decode",
             "trailing",
             data=sign_object("head", "anna key 0", encode(make_head_row()) + b"\0", COOP).hex(),
         )
@@ -487,7 +496,7 @@ def build_head_vectors() -> list[Vector]:
         name: str, description: str, new: dict[str, Any], current: dict[str, Any], expect: str = "ok"
     ) -> None:
         inputs = {"new": make_head(**new).hex(), "current": make_head(**current).hex()}
-        vectors.append(make_vector(name, description, "head_replaces", expect, **inputs))
+        vectors.append(make_vector(name, description, "head_supersedes", expect, **inputs))
 
     add_replacement("A(0,5) -> A(0,6)", "a later rev", {"rev": 6}, {"rev": 5})
     add_replacement("A(0,9) -> A(1,2)", "a later epoch", {"rev": 2, "epoch": 1}, {"rev": 9})
@@ -497,13 +506,15 @@ def build_head_vectors() -> list[Vector]:
     add_replacement("A(0,5) -> B(0,5)", "two of one version", {"rev": 5, "records": 1}, {"rev": 5}, "equivocation")
     add_replacement("B(0,5) -> A(0,5)", "the other way round", {"rev": 5}, {"rev": 5, "records": 1}, "equivocation")
     first_hex, second_hex = make_head(rev=5).hex(), make_head(rev=5, records=1).hex()
-    vectors.append(make_vector("tie", "the lower id holds", "head_tie", one=first_hex, other=second_hex))
-    vectors.append(make_vector("tie, turned", "in either order", "head_tie", one=second_hex, other=first_hex))
+    vectors.append(make_vector("tie", "the lower ID wins", "head_tie", one=first_hex, other=second_hex))
+    vectors.append(make_vector("tie, reversed", "in either order", "head_tie", one=second_hex, other=first_hex))
 
     def add_clock_case(name: str, description: str, rev: int, expect: str = "ok") -> None:
-        vectors.append(make_vector(name, description, "head_now", expect, data=make_head(rev=rev).hex(), now_ms=NOW_MS))
+        vectors.append(
+            make_vector(name, description, "head_time", expect, data=make_head(rev=rev).hex(), now_ms=NOW_MS)
+        )
 
     add_clock_case("five minutes ahead", "to the last microsecond", rev + 300_000_999)
-    add_clock_case("a millisecond more", "parked", rev + 300_001_000, "future")
-    add_clock_case("long ago", "age is no fault", 1)
+    add_clock_case("a millisecond more", "deferred", rev + 300_001_000, "future")
+    add_clock_case("long ago", "old heads are valid", 1)
     return vectors

@@ -110,7 +110,7 @@ class ChainBuilder:
 def build_genesis_vectors() -> list[Vector]:
     vectors: list[Vector] = []
     coop = SMALL_COOP
-    body, shared_bundle = coop.body, share_value("charter of three", coop.bundle.hex())
+    body, shared_bundle = coop.body, share_value("genesis of three", coop.bundle.hex())
     names = sorted(THREE_NAMES, key=make_member_id)
     log = [make_identity(name) for name in names]
     signatures = [blocks.sign_genesis(body, make_seed(f"{name} key 0")) for name in names]
@@ -131,11 +131,11 @@ def build_genesis_vectors() -> list[Vector]:
 
     add_genesis("charter", "three founders")
     after = make_key_change(names[0], log[0], f"{names[0]} rotation 1")
-    add_genesis("charter after a key change", "the first key signed", bundle=[body, signatures, [*log, after]])
-    add_genesis("another co-op", "the id comes from elsewhere", "wrong_coop", coop_id=make_bytes("other", 32))
+    add_genesis("genesis after a key change", "the first key signed", bundle=[body, signatures, [*log, after]])
+    add_genesis("another co-op", "the ID comes from elsewhere", "wrong_coop", coop_id=make_bytes("other", 32))
     swapped = [signatures[1], signatures[0], signatures[2]]
     forged = [flip_bit(signatures[0], 0), *signatures[1:]]
-    add_genesis("forged signature", "a bit is another", "bad_signature", bundle=[body, forged, log])
+    add_genesis("forged signature", "one bit is flipped", "bad_signature", bundle=[body, forged, log])
     add_genesis("signatures exchanged", "in the order of founders", "bad_signature", bundle=[body, swapped, log])
     add_genesis("two signatures", "every founder signs", "bad_signature", bundle=[body, signatures[:2], log])
     add_genesis("identity missing", "of one founder", "unknown_author", bundle=[body, signatures, log[:2]])
@@ -146,9 +146,9 @@ def build_genesis_vectors() -> list[Vector]:
     add_genesis("short signature", "64 bytes", "wrong_shape", bundle=[body, short, log])
     add_genesis("bundle of two", "three items", "wrong_shape", bundle=[body, signatures])
     add_genesis("bundle in the long form", "canonical", "not_canonical", bundle=b"\xdc\x00\x03" + coop.bundle[1:])
-    description = "16448 bytes, though what is in them is no value alone"
+    description = "16448 bytes with trailing data"
     longest = [*log, bytes(16448)]
-    add_genesis("identity statement as long as may be", description, "trailing", bundle=[body, signatures, longest])
+    add_genesis("identity statement as long as allowed", description, "trailing", bundle=[body, signatures, longest])
     longer = [*log, bytes(16449)]
     add_genesis("identity statement too long", "16449 bytes", "out_of_range", bundle=[body, signatures, longer])
     later = encode({"v": 2, "motto": "x"})
@@ -166,13 +166,13 @@ def build_genesis_vectors() -> list[Vector]:
     add_charter("another kind", "genesis", "out_of_range", kind="block")
     add_charter("no name", "at least one byte", "out_of_range", name="")
     add_charter("short nonce", "16 bytes", "wrong_shape", nonce=bytes(15))
-    add_charter("unknown field", "no others", "wrong_shape", motto="x")
+    add_charter("unknown field", "unknown fields are rejected", "wrong_shape", motto="x")
     add_charter("without charter", "required, if only as an empty map", "wrong_shape", charter=...)
 
     rule = [90 * DAY_MS, 90 * DAY_MS, 10000, 10000, 366 * DAY_MS]
-    add_charter("no rules", "the defaults hold", charter={}, policy={})
-    add_charter("greatest rule", "all at their upper bounds", charter={"recall": rule})
-    add_charter("least rule", "all at their lower bounds", charter={"recall": [0, 1000, 0, 5000, 0]})
+    add_charter("no rules", "the defaults apply", charter={}, policy={})
+    add_charter("maximum rule", "all at their upper bounds", charter={"recall": rule})
+    add_charter("minimum rule", "all at their lower bounds", charter={"recall": [0, 1000, 0, 5000, 0]})
     add_charter("unknown class", "there is none of this name", "out_of_range", charter={"war": rule})
     add_charter("rule of four", "five numbers", "wrong_shape", charter={"recall": rule[:4]})
     add_charter("rule of six", "five numbers", "wrong_shape", charter={"recall": [*rule, 0]})
@@ -198,7 +198,7 @@ def build_genesis_vectors() -> list[Vector]:
     add_charter("policy too high", "2^53", "out_of_range", policy={"a": 2**53 + 1})
     add_charter("policy with a long text", "500 bytes", "out_of_range", policy={"a": "x" * 501})
     add_charter("policy with a long name", "64 bytes", "out_of_range", policy={"a" * 65: 1})
-    add_charter("policy of 64", "as many as may be", policy={f"{item:02}": item for item in range(64)})
+    add_charter("policy of 64", "as many as allowed", policy={f"{item:02}": item for item in range(64)})
     add_charter("policy of 65", "one too many", "wrong_shape", policy={f"{item:02}": item for item in range(65)})
     return vectors
 
@@ -206,8 +206,8 @@ def build_genesis_vectors() -> list[Vector]:
 def build_certificate_vectors() -> list[Vector]:
     vectors: list[Vector] = []
     seven = VectorCoop(ALL_NAMES[:7])
-    share_value("charter of three", SMALL_COOP.bundle.hex())
-    share_value("charter of seven", seven.bundle.hex())
+    share_value("genesis of three", SMALL_COOP.bundle.hex())
+    share_value("genesis of seven", seven.bundle.hex())
 
     def add_case(
         name: str,
@@ -225,7 +225,13 @@ def build_certificate_vectors() -> list[Vector]:
         common = {"bundle": coop.bundle.hex(), "coop": coop.coop_id.hex()}
         vectors.append(
             make_vector(
-                name, description, "runs", expect, **common, identities=identities, runs=to_hex_list(certificates)
+                name,
+                description,
+                "certificates",
+                expect,
+                **common,
+                identities=identities,
+                certificates=to_hex_list(certificates),
             )
         )
 
@@ -235,28 +241,32 @@ def build_certificate_vectors() -> list[Vector]:
     def add_invalid_case(name: str, description: str, expect: str, by: str = "", **changes: Any) -> None:
         add_case(name, description, [new_chain().add_invalid_block(by, **changes).encode_certificate()], expect)
 
-    add_case("no runs", "the founders", [])
-    add_case("empty page", "nothing changes but the slot", new_chain().add_block().finalize().certificates)
+    add_case("no certificates", "the founders", [])
+    add_case("empty block", "nothing changes but the slot", new_chain().add_block().finalize().certificates)
     add_case(
         "slot left out", "whose turn it is goes by the slot", new_chain().add_block(slot=3).finalize().certificates
     )
-    add_case("two runs", "one after the other", new_chain().add_block().finalize().add_block().finalize().certificates)
     add_case(
-        "run of two",
-        "finals of the second make both official",
+        "two certificates",
+        "one after the other",
+        new_chain().add_block().finalize().add_block().finalize().certificates,
+    )
+    add_case(
+        "certificate of two",
+        "finals of the second make both final",
         new_chain().add_block().add_block().finalize().certificates,
     )
-    add_invalid_case("another teller epoch", "that of the office", "wrong_slot", teller_epoch=1)
-    add_invalid_case("another parent", "not the latest page", "wrong_parent", parent=make_bytes("x", 32))
-    add_invalid_case("another secretary", "not that member's turn", "wrong_leader", new_chain().get_leader(0))
-    add_invalid_case("before its parent", "time does not fall", "wrong_time", time_ms=FOUNDED_MS - 1)
-    add_invalid_case("another state", "not what the acts lead to", "wrong_state", state=make_bytes("x", 32))
-    add_invalid_case("unknown act", "poem", "bad_action", actions=[{"kind": "poem"}])
+    add_invalid_case("another teller epoch", "not the current teller epoch", "wrong_slot", teller_epoch=1)
+    add_invalid_case("another parent", "not the latest block", "wrong_parent", parent=make_bytes("x", 32))
+    add_invalid_case("another leader", "not that member's turn", "wrong_leader", new_chain().get_leader(0))
+    add_invalid_case("before its parent", "time must not decrease", "wrong_time", time_ms=FOUNDED_MS - 1)
+    add_invalid_case("another state", "not what the actions lead to", "wrong_state", state=make_bytes("x", 32))
+    add_invalid_case("unknown action", "poem", "bad_action", actions=[{"kind": "poem"}])
     again = new_chain().add_block().add_invalid_block(new_chain().get_leader(1), slot=1)
-    add_case("slot twice", "the second page has the slot of the first", [again.encode_certificate()], "wrong_slot")
+    add_case("slot twice", "the second block has the slot of the first", [again.encode_certificate()], "wrong_slot")
     forged = new_chain().add_block()
     forged.blocks = [flip_bit(forged.blocks[0], 0)]
-    add_case("forged page", "the secretary did not sign", [forged.encode_certificate()], "bad_signature")
+    add_case("forged block", "the leader did not sign", [forged.encode_certificate()], "bad_signature")
 
     # Finality.
     single_block = new_chain().add_block()
@@ -271,7 +281,7 @@ def build_certificate_vectors() -> list[Vector]:
     add_signed_case("one final three times", "it counts once", "not_enough_finals", *finals[:1] * 3)
     add_signed_case("no finals", "at least one", "out_of_range")
     add_signed_case(
-        "final for another page",
+        "final for another block",
         "they name it",
         "wrong_slot",
         single_block.make_final_vote("anna", block=make_bytes("x", 32)),
@@ -288,16 +298,19 @@ def build_certificate_vectors() -> list[Vector]:
         *finals,
     )
     add_signed_case("final of an outsider", "no teller", "not_entitled", *finals, single_block.make_final_vote("dora"))
-    add_signed_case("forged final", "a bit is another", "bad_signature", *finals[:2], flip_bit(finals[2], 0))
+    add_signed_case("forged final", "one bit is flipped", "bad_signature", *finals[:2], flip_bit(finals[2], 0))
     accept = SMALL_COOP.sign_statement(
         "accept", "anna", {"teller_epoch": 0, "slot": 1, "block": get_object_id(single_block.blocks[0])}
     )
     add_signed_case("accept for a final", "another kind", "unknown_kind", *finals, accept)
     add_case(
-        "run in the long form", "canonical", [b"\xdc\x00\x03" + single_block.encode_certificate()[1:]], "not_canonical"
+        "certificate in the long form",
+        "canonical",
+        [b"\xdc\x00\x03" + single_block.encode_certificate()[1:]],
+        "not_canonical",
     )
-    add_case("run of two items", "three are needed", [encode([single_block.blocks, finals])], "wrong_shape")
-    add_case("run without pages", "at least one", [encode([[], finals, []])], "out_of_range")
+    add_case("certificate of two items", "three are needed", [encode([single_block.blocks, finals])], "wrong_shape")
+    add_case("certificate without blocks", "at least one", [encode([[], finals, []])], "out_of_range")
     seven_tellers = new_chain(seven).add_block()
     signers = [
         seven_tellers.make_final_vote(get_member_name(member_id)) for member_id in seven_tellers.epoch_state.tellers
@@ -317,8 +330,8 @@ def build_certificate_vectors() -> list[Vector]:
     add_case("one leaves", "two tellers are left, in a new term", after_leave.finalize().certificates)
     after_leave = new_chain().add_block(leave_action).add_block()
     add_case(
-        "empty page behind a change of tellers",
-        "helps to make it official and is forgotten",
+        "empty block after a change of tellers",
+        "helps to finalize it and is discarded",
         after_leave.finalize().certificates,
     )
     add_case("the next term", "goes on from the slot of the change", after_leave.add_block().finalize().certificates)
@@ -328,14 +341,14 @@ def build_certificate_vectors() -> list[Vector]:
         .add_block(leave_action)
         .add_invalid_block(actions=[{"kind": "return", "statement": return_statement}])
     )
-    add_case("act behind a change of tellers", "only empty pages", [with_action.encode_certificate()], "bad_action")
+    add_case("action after a change of tellers", "only empty blocks", [with_action.encode_certificate()], "bad_action")
     two_blocks = new_chain().add_block().add_block()
     parts = [new_chain().add_block().encode_certificate(), two_blocks.encode_certificate()]
-    add_case("one book, cut otherwise", "the run begins with a page that is here", parts)
-    add_case("run that ends here", "is passed over", parts[::-1])
+    add_case("same chain, other certificate boundaries", "the certificate begins with a known block", parts)
+    add_case("certificate of known blocks", "is ignored", parts[::-1])
     add_case(
-        "empty pages behind a change that is here",
-        "are passed over",
+        "empty blocks after a known change",
+        "are ignored",
         [new_chain().add_block(leave_action).encode_certificate(), after_leave.certificates[0]],
     )
 
@@ -345,12 +358,12 @@ def build_certificate_vectors() -> list[Vector]:
     key = {"kind": "key", "member": make_member_id(author), "log": [changed]}
     add_case(
         "signed by a new key",
-        "the page before has put it on record",
+        "the block before has put it recorded",
         new_chain().add_block(key).add_block(epoch=1).finalize().certificates,
     )
     add_case(
         "signed by an old key",
-        "once another is on record",
+        "once another is recorded",
         [new_chain().add_block(key).add_invalid_block().encode_certificate()],
         "epoch_not_fenced",
     )
@@ -362,7 +375,7 @@ def build_certificate_vectors() -> list[Vector]:
     stranger = make_key_change(author, make_identity(author), "thief")
     early = new_chain().add_invalid_block(epoch=1, key=1)
     add_case(
-        "signed by a key that no page has",
+        "signed by a key that no block has",
         "its statement is known",
         [early.encode_certificate()],
         extra_identities=[changed],
@@ -371,14 +384,14 @@ def build_certificate_vectors() -> list[Vector]:
         "signed by a key that is not known", "its statement is missing", [early.encode_certificate()], "bad_signature"
     )
     add_case(
-        "signed before a fork came to light",
+        "signed before a fork was known",
         "either branch will do",
         [early.encode_certificate()],
         extra_identities=[changed, rival],
     )
     add_case(
-        "signed by a key of a stranger",
-        "nobody gave it a right",
+        "signed by a key of a non-member",
+        "the key is not authorized",
         [early.encode_certificate()],
         "bad_signature",
         extra_identities=[stranger],
@@ -407,11 +420,11 @@ def build_reconvene_vectors() -> list[Vector]:
             make_vector(
                 name,
                 description,
-                "runs",
+                "certificates",
                 expect,
                 **common,
                 identities=identities,
-                runs=[builder.encode_certificate().hex()],
+                certificates=[builder.encode_certificate().hex()],
             )
         )
 
@@ -420,27 +433,38 @@ def build_reconvene_vectors() -> list[Vector]:
         common = {"bundle": coop.bundle.hex(), "coop": coop.coop_id.hex()}
         vectors.append(
             make_vector(
-                name, description, "runs", expect, **common, identities=identities, runs=to_hex_list(certificates)
+                name,
+                description,
+                "certificates",
+                expect,
+                **common,
+                identities=identities,
+                certificates=to_hex_list(certificates),
             )
         )
 
     chain = ChainBuilder(coop).add_block()
     unfinished = [make_call(name, parent=get_object_id(chain.blocks[0])) for name in ("anna", "bert")]
     behind = chain.reconvene(*unfinished, after_ms=DAY_MS + wait_ms).add_block()
-    add_chain_case("reconvened behind an unfinished page", "it comes first in the run", [behind.encode_certificate()])
+    add_chain_case(
+        "reconvened after an unfinished block", "it comes first in the certificate", [behind.encode_certificate()]
+    )
     certificate = ChainBuilder(coop).add_block().encode_certificate()
     add_chain_case(
-        "reconvened behind a page that is here",
-        "the run begins before the end of the book",
+        "reconvened after a known block",
+        "the certificate begins before the chain tip",
         [certificate, behind.encode_certificate()],
     )
     add_chain_case(
-        "run of the reconvened again", "is passed over", [behind.encode_certificate(), behind.encode_certificate()]
+        "reconvening certificate repeated", "is ignored", [behind.encode_certificate(), behind.encode_certificate()]
     )
     without_successor = ChainBuilder(coop).add_block()
     without_successor.calls = unfinished
     add_chain_case(
-        "calls for the last page", "nobody has gone on", [without_successor.encode_certificate()], "wrong_parent"
+        "calls for the last block",
+        "the chain has not advanced",
+        [without_successor.encode_certificate()],
+        "wrong_parent",
     )
 
     anna, bert = make_call("anna"), make_call("bert")
@@ -449,15 +473,15 @@ def build_reconvene_vectors() -> list[Vector]:
     add_calls_case("one call", "two of three are needed", "not_enough_finals", [anna])
     add_calls_case("one calls twice", "it is one", "not_enough_finals", [anna, make_call("anna", revision=2)])
     add_calls_case(
-        "call for another page",
+        "call for another block",
         "the latest is meant",
         "wrong_parent",
         [anna, bert, make_call("bert", parent=make_bytes("x", 32))],
     )
     add_calls_case("call of an outsider", "only active members", "not_entitled", [anna, bert, make_call("dora")])
-    add_calls_case("forged call", "a bit is another", "bad_signature", [anna, flip_bit(bert, 0)])
+    add_calls_case("forged call", "one bit is flipped", "bad_signature", [anna, flip_bit(bert, 0)])
     add_calls_case(
-        "a millisecond too early", "the old tellers have their time", "wrong_time", [anna, bert], DAY_MS + wait_ms - 1
+        "a millisecond too early", "the old tellers can still return", "wrong_time", [anna, bert], DAY_MS + wait_ms - 1
     )
     add_calls_case(
         "one has called later",
@@ -467,12 +491,12 @@ def build_reconvene_vectors() -> list[Vector]:
     )
     add_calls_case(
         "called again",
-        "the later word counts",
+        "the later statement counts",
         "wrong_time",
         [anna, bert, make_call("bert", called_at_ms + 1, revision=2)],
     )
     add_calls_case(
-        "dated before the page",
+        "dated before the block",
         "counts from its time",
         "wrong_time",
         [make_call("anna", 0), make_call("bert", 0)],
@@ -485,7 +509,7 @@ def build_parameter_vectors() -> list[Vector]:
     vectors: list[Vector] = []
 
     def add_case(name: str, description: str, parameter: str, expect: str = "ok", /, **policy: Any) -> None:
-        vectors.append(make_vector(name, description, "standing", expect, policy=policy, name=parameter))
+        vectors.append(make_vector(name, description, "parameter", expect, policy=policy, name=parameter))
 
     numbers = (
         "fee_bp",
@@ -505,9 +529,9 @@ def build_parameter_vectors() -> list[Vector]:
     add_case("fee in the middle", "one decision moves it by a step", "fee_bp", fee_bp=150)
     add_case("fee near its bound", "a step ends there", "fee_bp", fee_bp=1950)
     add_case("admission, missing", "the default", "admission")
-    add_case("admission by vote", "one of the words", "admission", admission="vote")
-    add_case("admission, another word", "the default", "admission", admission="open")
-    add_case("delivery_split by what each adds", "one of the words", "delivery_split", delivery_split="shapley")
+    add_case("admission by vote", "an allowed value", "admission", admission="vote")
+    add_case("admission, unknown value", "the default", "admission", admission="open")
+    add_case("delivery_split by Shapley value", "an allowed value", "delivery_split", delivery_split="shapley")
     add_case("admission as number", "the default", "admission", admission=1)
     add_case("no number", "no median can set it", "motto", "out_of_range", motto=5)
     return vectors
@@ -523,9 +547,9 @@ def build_chain_vectors() -> list[Vector]:
         *build_genesis_vectors(),
         *build_certificate_vectors(),
         *build_reconvene_vectors(),
-        make_vector("five minutes ahead", "may be signed", "page_now", block=block.hex(), now_ms=NOW_MS - 300_000),
+        make_vector("five minutes ahead", "may be signed", "block_time", block=block.hex(), now_ms=NOW_MS - 300_000),
         make_vector(
-            "a millisecond more", "may not", "page_now", "wrong_time", block=block.hex(), now_ms=NOW_MS - 300_001
+            "a millisecond more", "may not", "block_time", "wrong_time", block=block.hex(), now_ms=NOW_MS - 300_001
         ),
         *build_parameter_vectors(),
     ]

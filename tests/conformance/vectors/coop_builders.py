@@ -131,8 +131,8 @@ class StateFixture:
         return StateFixture(self.coop, state, slot=self.state.slot, time_ms=self.state.time_ms)
 
     def with_policy(self, **values: int | str) -> StateFixture:
-        standing = {name: PolicyEntry(value, 7, FOUNDED_MS) for name, value in values.items()}
-        return self.with_changes(policy_entries={**self.state.policy_entries, **standing})
+        entries = {name: PolicyEntry(value, 7, FOUNDED_MS) for name, value in values.items()}
+        return self.with_changes(policy_entries={**self.state.policy_entries, **entries})
 
     def with_polls(self, *polls: PollState) -> StateFixture:
         return self.with_changes(polls={**self.state.polls, **{poll.poll_id: poll for poll in polls}})

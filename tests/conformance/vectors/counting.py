@@ -79,7 +79,7 @@ COUNT_CASES: list[tuple[str, str, dict[str, Any], BallotGroups]] = [
     ("score, none", "only zeros: nothing is chosen", make_question("score", 2, 1), [(2, [0, 0])]),
     (
         "star, runoff",
-        "the runoff turns the sums round",
+        "the runoff reverses the totals",
         make_question("star", 3),
         [(2, [5, 0, 0]), (3, [2, 3, 1])],
     ),
@@ -147,17 +147,17 @@ INVALID_QUESTIONS: list[tuple[str, str, dict[str, Any]]] = [
     ("no seat", "at least one", make_question("ranked", 2, 0)),
     ("lot missing", "each option has one", make_question("ranked", 3, 1, [0, 1])),
     ("lot twice", "each option has one", make_question("ranked", 3, 1, [0, 1, 1])),
-    ("less than half", "a minority would carry it", make_question("yes_no", threshold_bp=4999)),
-    ("more than all", "nobody could carry it", make_question("yes_no", threshold_bp=10001)),
+    ("less than half", "a minority could pass it", make_question("yes_no", threshold_bp=4999)),
+    ("more than all", "it could never pass", make_question("yes_no", threshold_bp=10001)),
     ("low above high", "no number is left", make_question("number", low=2, high=1)),
 ]
 CHOICE_CASES: list[tuple[str, str, dict[str, Any], Any, bool]] = [
     ("abstention", "always possible", make_question("ranked", 3), "abstain", True),
     ("maybe", "yes or no", make_question("yes_no"), "maybe", False),
-    ("number for yes", "a word", make_question("yes_no"), 1, False),
+    ("number for yes", "a string", make_question("yes_no"), 1, False),
     ("number at its bound", "both ends are included", make_question("number", high=500), 500, True),
     ("number above", "out of its bounds", make_question("number", high=500), 501, False),
-    ("word for a number", "a number", make_question("number", high=500), "yes", False),
+    ("string for a number", "a number", make_question("number", high=500), "yes", False),
     ("list for a number", "one number", make_question("number", high=500), [5], False),
     ("approval out of order", "ascending", make_question("approval", 3), [1, 0], False),
     ("approval twice", "each once", make_question("approval", 3), [1, 1], False),
@@ -165,7 +165,7 @@ CHOICE_CASES: list[tuple[str, str, dict[str, Any], Any, bool]] = [
     ("approval of option 3", "0 to 2", make_question("approval", 3), [3], False),
     ("score missing", "one for each option", make_question("score", 3), [5, 5], False),
     ("score of 6", "0 to 5", make_question("score", 3), [0, 0, 6], False),
-    ("scores of zero", "say something too", make_question("star", 3), [0, 0, 0], True),
+    ("scores of zero", "are a valid ballot", make_question("star", 3), [0, 0, 0], True),
     ("ranked out of order", "the order is the choice", make_question("ranked", 3), [2, 0], True),
     ("ranked twice", "each once", make_question("ranked", 3), [0, 0], False),
     ("ranked nothing", "at least one", make_question("ranked", 3), [], False),
@@ -181,7 +181,7 @@ def build_counting_vectors() -> list[Vector]:
         vectors.append(make_vector(name, description, "count", question=question, choices=choices))
         if len(groups) > 2:
             vectors.append(
-                make_vector(f"{name}, turned", "in any order", "count", question=question, choices=choices[::-1])
+                make_vector(f"{name}, reversed", "in any order", "count", question=question, choices=choices[::-1])
             )
     for name, description, question in INVALID_QUESTIONS:
         vectors.append(make_vector(name, description, "count", "out_of_range", question=question, choices=[]))

@@ -36,18 +36,18 @@ def make_passed_poll(
     effect: EffectFields, by: str = "anna", chosen: tuple[int, ...] = (), enact_ms: int = AT_MS, **options: Any
 ) -> PollState:
     """Return a passed poll, opened in the base state, that takes effect in the next block."""
-    book = options.pop("book", BASE_STATE)
-    return mark_passed(make_poll(make_proposal(effect, by, **options), book), enact_ms, chosen)
+    fixture = options.pop("fixture", BASE_STATE)
+    return mark_passed(make_poll(make_proposal(effect, by, **options), fixture), enact_ms, chosen)
 
 
 def build_enactment_vectors() -> list[Vector]:
     vectors: list[Vector] = []
 
     def add_case(
-        name: str, description: str, *polls: PollState, book: StateFixture = BASE_STATE, **options: Any
+        name: str, description: str, *polls: PollState, fixture: StateFixture = BASE_STATE, **options: Any
     ) -> None:
         add_block_vector(
-            vectors, name, description, options.pop("actions", []), book=book.with_polls(*polls), **options
+            vectors, name, description, options.pop("actions", []), fixture=fixture.with_polls(*polls), **options
         )
 
     def make_set_poll(name: str, value: int | str, **options: Any) -> PollState:
@@ -55,7 +55,7 @@ def build_enactment_vectors() -> list[Vector]:
 
     add_case("resolved", "only the outcome is written", make_passed_poll({"kind": "resolve"}))
     add_case("a millisecond too early", "nothing happens", make_passed_poll({"kind": "resolve"}, enact_ms=AT_MS + 1))
-    add_case("fee set", "since this page", make_set_poll("fee_bp", 250))
+    add_case("fee set", "since this block", make_set_poll("fee_bp", 250))
     add_case(
         "two fees",
         "in the order of their time: the second is a step from the first",
@@ -63,11 +63,14 @@ def build_enactment_vectors() -> list[Vector]:
         make_set_poll("fee_bp", 240, enact_ms=AT_MS - 1),
     )
     moved = BASE_STATE.with_policy(fee_bp=400)
-    add_case("fee too far by now", "void", make_set_poll("fee_bp", 250), book=moved)
+    add_case("fee too far by now", "void", make_set_poll("fee_bp", 250), fixture=moved)
     median = {"kind": "set_by_median", "name": "fee_bp"}
     add_case("fee by median", "what was chosen", make_passed_poll(median, chosen=(170,)))
     add_case(
-        "fee by median, too far by now", "as far as one step goes", make_passed_poll(median, chosen=(170,)), book=moved
+        "fee by median, too far by now",
+        "as far as one step goes",
+        make_passed_poll(median, chosen=(170,)),
+        fixture=moved,
     )
     rule = [0, 1000, 0, 5000, 0]
     add_case("rule", "another for recalls", make_passed_poll({"kind": "set_rule", "decision": "recall", "rule": rule}))
@@ -80,7 +83,7 @@ def build_enactment_vectors() -> list[Vector]:
     ballot: dict[str, Any] = {"method": "approval", "options": ["Anna", "Bert", "Hugo"], "seats": 2}
     board = make_election_effect("anna", "bert", "hugo")
     add_case("board elected", "for a term", make_passed_poll(board, chosen=(1, 0), **ballot))
-    add_case("one who has left elected", "does not take office", make_passed_poll(board, chosen=(2, 1), **ballot))
+    add_case("a former member elected", "does not take office", make_passed_poll(board, chosen=(2, 1), **ballot))
     with_board = BASE_STATE.with_changes(
         offices={"board": tuple(sorted(((make_member_id("anna"), AT_MS + 9), (make_member_id("cleo"), AT_MS + 9))))}
     )
@@ -88,7 +91,7 @@ def build_enactment_vectors() -> list[Vector]:
         "board elected beside others",
         "one again, one goes on",
         make_passed_poll(board, chosen=(0, 1), **ballot),
-        book=with_board,
+        fixture=with_board,
     )
     add_case(
         "tellers elected",
@@ -98,22 +101,22 @@ def build_enactment_vectors() -> list[Vector]:
     add_case(
         "recalled",
         "the other stays",
-        make_passed_poll(make_member_effect("recall", "anna", office="board"), book=with_board),
-        book=with_board,
+        make_passed_poll(make_member_effect("recall", "anna", office="board"), fixture=with_board),
+        fixture=with_board,
     )
     alone = BASE_STATE.with_changes(offices={"chair": ((make_member_id("anna"), AT_MS + 9),)})
     add_case(
         "recalled, the only one",
         "the office is empty",
-        make_passed_poll(make_member_effect("recall", "anna", office="chair"), book=alone),
-        book=alone,
+        make_passed_poll(make_member_effect("recall", "anna", office="chair"), fixture=alone),
+        fixture=alone,
     )
     ended = BASE_STATE.with_changes(offices={"chair": ((make_member_id("anna"), AT_MS),)})
     add_case(
         "recalled when the term is over",
         "void",
-        make_passed_poll(make_member_effect("recall", "anna", office="chair"), book=ended),
-        book=ended,
+        make_passed_poll(make_member_effect("recall", "anna", office="chair"), fixture=ended),
+        fixture=ended,
     )
     tellers = BASE_STATE.with_changes(
         elected=(make_member_id("bert"), make_member_id("cleo")), elected_until_ms=AT_MS + 9
@@ -121,64 +124,64 @@ def build_enactment_vectors() -> list[Vector]:
     add_case(
         "teller recalled",
         "elected no more",
-        make_passed_poll(make_member_effect("recall", "bert", office="tellers"), book=tellers),
-        book=tellers,
+        make_passed_poll(make_member_effect("recall", "bert", office="tellers"), fixture=tellers),
+        fixture=tellers,
     )
 
     application = make_application(make_invitation())
     admission = make_passed_poll({"kind": "admit", "application": application})
     add_case("admitted by vote", "the proposer is the sponsor", admission)
     with_criteria = BASE_STATE.with_policy(attesters=1, criterion_local="Is it near?")
-    add_case("admitted by vote, nobody vouches", "void", admission, book=with_criteria)
+    add_case("admitted by vote without attestations", "void", admission, fixture=with_criteria)
 
     bert = BASE_STATE.state.members[make_member_id("bert")]
     add_case("suspended", "from now on", make_passed_poll(make_member_effect("suspend", "bert", for_ms=DAY_MS)))
     longer = BASE_STATE.with_changes(replace(bert, suspended_until_ms=AT_MS + 2 * DAY_MS))
     add_case(
         "suspended for longer before",
-        "that holds",
+        "the longer suspension remains",
         make_passed_poll(make_member_effect("suspend", "bert", for_ms=DAY_MS)),
-        book=longer,
+        fixture=longer,
     )
     expulsion = make_passed_poll(make_member_effect("expel", "bert"))
     suspended = BASE_STATE.with_changes(replace(bert, suspended_until_ms=AT_MS))
-    add_case("expelled", "the line stays", expulsion, book=suspended)
+    add_case("expelled", "the roster entry remains", expulsion, fixture=suspended)
     gone = BASE_STATE.with_changes(replace(bert, status="left"))
-    add_case("expelled after leaving", "void", expulsion, book=gone)
+    add_case("expelled after leaving", "void", expulsion, fixture=gone)
 
     appeal = {"kind": "appeal", "poll": expulsion.poll_id}
     waiting = suspended.with_polls(make_passed_poll(make_member_effect("expel", "bert"), enact_ms=AT_MS + 9))
     open_appeal = make_poll(make_proposal(appeal, "bert"), waiting)
     add_case(
-        "expelled while an appeal is under way", "waits, and stays suspended", expulsion, open_appeal, book=suspended
+        "expelled while an appeal is open", "waits, and stays suspended", expulsion, open_appeal, fixture=suspended
     )
-    add_case("appeal carried", "the expulsion is void", expulsion, mark_passed(open_appeal, AT_MS), book=suspended)
+    add_case("appeal passed", "the expulsion is void", expulsion, mark_passed(open_appeal, AT_MS), fixture=suspended)
     twice = make_passed_poll(make_member_effect("expel", "bert"), "cleo", enact_ms=AT_MS + DAY_MS)
     add_case(
-        "appeal carried, another expulsion waits",
+        "appeal passed, another expulsion waits",
         "stays suspended",
         expulsion,
         mark_passed(open_appeal, AT_MS),
         twice,
-        book=suspended,
+        fixture=suspended,
     )
     left = suspended.with_changes(replace(bert, status="left"))
     add_case(
-        "appeal carried after leaving",
+        "appeal passed after leaving",
         "void, and so is the expulsion",
         expulsion,
         mark_passed(open_appeal, AT_MS),
-        book=left,
+        fixture=left,
     )
 
-    reinstatement = make_passed_poll(make_member_effect("reinstate", "bert"), book=suspended)
+    reinstatement = make_passed_poll(make_member_effect("reinstate", "bert"), fixture=suspended)
     add_case(
         "reinstated",
         "the suspension ends",
         reinstatement,
-        book=BASE_STATE.with_changes(replace(bert, suspended_until_ms=AT_MS + DAY_MS)),
+        fixture=BASE_STATE.with_changes(replace(bert, suspended_until_ms=AT_MS + DAY_MS)),
     )
-    add_case("taken in again", "as a newcomer", make_passed_poll(make_member_effect("reinstate", "ivan")))
+    add_case("readmitted", "as a newcomer", make_passed_poll(make_member_effect("reinstate", "ivan")))
     add_case("associate gets a vote", "as a newcomer", make_passed_poll(make_member_effect("reinstate", "emil")))
 
     anna = make_identity("anna")
@@ -187,14 +190,14 @@ def build_enactment_vectors() -> list[Vector]:
     statement = COOP.sign_statement("return", "anna", {"slot": 100, "nonce": make_bytes("return", 16)}, epoch=1, key=1)
     add_case("new key by vote", "any signer", rekey)
     add_case(
-        "new key by vote, then its word",
-        "it holds from here on",
+        "new key by vote, then its statement",
+        "the key is valid from here on",
         rekey,
         actions=[{"kind": "return", "statement": statement}],
     )
     add_case(
         "three at once",
-        "by time, then by id",
+        "by time, then by ID",
         *(make_passed_poll({"kind": "resolve"}, revision=revision) for revision in (1, 2, 3)),
     )
     assert get_object_id(application)

@@ -130,7 +130,7 @@ def _signature_examples() -> dict[str, list[Row]]:
             ("co-op ID", COOP),
             ("dialer's key", make_public_key(key_name)),
             ("transcript", transcript),
-            ("signature", signing.sign_object("link", COOP, transcript, make_seed(key_name)).signature),
+            ("signature", signing.sign_object("handshake", COOP, transcript, make_seed(key_name)).signature),
         ],
     }
 
@@ -144,12 +144,12 @@ def _messaging_examples() -> dict[str, list[Row]]:
             ("message ID", get_object_id(message)),
             ("plaintext", encode([message, None])),
             ("content key", make_seed("content key")),
-            ("box", envelope["box"]),
-            ("recipient secret", make_seed("bert mail key")),
-            ("recipient public", hpke.derive_public_key(make_seed("bert mail key"))),
+            ("ciphertext", envelope["ciphertext"]),
+            ("recipient secret", make_seed("bert encryption key")),
+            ("recipient public", hpke.derive_public_key(make_seed("bert encryption key"))),
             ("info", messaging.make_hpke_info(get_object_id(message))),
             ("ephemeral secret", make_seed("short-lived")),
-            ("wrapped", envelope["wrapped"]),
+            ("wrapped_key", envelope["wrapped_key"]),
         ]
     }
 

@@ -53,24 +53,28 @@ FILES: dict[str, tuple[str, str, Callable[[], list[Vector]]]] = {
     ),
     "proofs": ("catalog.md 2.6, 2.7", "Merkle proofs and record bundles", catalog.build_proof_vectors),
     "heads": ("catalog.md 3", "heads and their precedence", catalog.build_head_vectors),
-    "messages": ("gossip.md 3.1", "wire messages", wire.build_wire_message_vectors),
+    "wire_messages": ("gossip.md 3.1", "wire messages", wire.build_wire_message_vectors),
     "reconciliation": ("gossip.md 6.2", "set reconciliation", wire.build_reconciliation_vectors),
     "sessions": ("gossip.md 2, 3", "handshakes and requests", wire.build_session_vectors),
-    "minutes": (
+    "chain": (
         "consensus.md 1 to 3, 7, 8, 10",
         "genesis, finality certificates and reconvening",
         chain.build_chain_vectors,
     ),
     "actions": ("consensus.md 4 to 6", "actions and scheduled transitions", actions.build_action_vectors),
     "invitations": ("identity.md 3.1", "invitation codes", wire.build_invitation_vectors),
-    "extracts": ("consensus.md 13", "state proofs", state_proofs.build_state_proof_vectors),
-    "openings": ("voting.md 1, 13", "opening polls", proposals.build_proposal_vectors),
+    "state_proofs": ("consensus.md 13", "state proofs", state_proofs.build_state_proof_vectors),
+    "proposals": ("voting.md 1, 13", "opening polls", proposals.build_proposal_vectors),
     "polls": ("voting.md 2, 3, 11, 12", "ballots, counts and the poll lifecycle", voting.build_voting_vectors),
     "ballot_lists": ("voting.md 11", "ballot lists", ballot_lists.build_ballot_list_vectors),
     "effects": ("voting.md 13", "effects of passed proposals", enactment.build_enactment_vectors),
-    "counts": ("voting.md 4 to 10", "tally methods", counting.build_counting_vectors),
-    "letters": ("messaging.md 1, 2, 5", "direct messages and their order", messaging.build_direct_message_vectors),
-    "mail": ("messaging.md 3, 4, 6", "encryption and packets", messaging.build_envelope_vectors),
+    "tally_methods": ("voting.md 4 to 10", "tally methods", counting.build_counting_vectors),
+    "direct_messages": (
+        "messaging.md 1, 2, 5",
+        "direct messages and their order",
+        messaging.build_direct_message_vectors,
+    ),
+    "packets": ("messaging.md 3, 4, 6", "encryption and packets", messaging.build_envelope_vectors),
     "orders": ("orders.md", "order events and totals", orders.build_order_vectors),
     "treasury": (
         "catalog.md 1.10.1; treasury.md 2",
@@ -81,7 +85,7 @@ FILES: dict[str, tuple[str, str, Callable[[], list[Vector]]]] = {
 }
 
 
-FILES_WITH_SHARED_VALUES = ("minutes", "actions", "openings", "polls", "effects", "orders", "goal_rooms")
+FILES_WITH_SHARED_VALUES = ("chain", "actions", "proposals", "polls", "effects", "orders", "goal_rooms")
 """Files that store repeated values only once."""
 
 

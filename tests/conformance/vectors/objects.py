@@ -131,7 +131,7 @@ def build_encoding_vectors() -> list[Vector]:
         ),
         make_inflate_case("bomb", "a small body that unpacks to a megabyte", make_zlib_bomb(2**20), "too_large"),
         make_inflate_case("stream cut", "the checksum is missing", make_stored_zlib(text)[:-4], "truncated"),
-        make_inflate_case("stream and more", "a byte behind the stream", make_stored_zlib(text) + b"\0", "trailing"),
+        make_inflate_case("stream and more", "a byte after the stream", make_stored_zlib(text) + b"\0", "trailing"),
         make_inflate_case("wrong checksum", "Adler-32 does not fit", flip_bit(make_stored_zlib(text)), "malformed"),
         make_inflate_case("no stream", "not zlib at all", b"hello, world", "malformed"),
         make_inflate_case("damaged block", "a header that does not check", flip_bit(compressed, 1), "malformed"),
@@ -153,8 +153,8 @@ def build_key_vectors() -> list[Vector]:
     )  # half of all values are not the y coordinate of a curve point
     return [
         make_case("good", "a signature by a good key"),
-        make_case("other message byte", "one bit of S is another", "bad_signature", sig=flip_bit(signature, 32)),
-        make_case("other R", "one bit of R is another", "bad_signature", sig=flip_bit(signature, 0)),
+        make_case("other message byte", "one bit of S is flipped", "bad_signature", sig=flip_bit(signature, 32)),
+        make_case("other R", "one bit of R is flipped", "bad_signature", sig=flip_bit(signature, 0)),
         make_case("other key", "signed by someone else", "bad_signature", a=make_public_key("bert key 0")),
         make_case(
             "S + L",
@@ -204,7 +204,7 @@ def build_signing_vectors() -> list[Vector]:
     def make_case(name: str, description: str, expect: str = "ok", **inputs: Any) -> Vector:
         return make_vector(name, description, "signed", expect, **inputs)
 
-    for kind in ("identity", *sorted(statements.STATEMENT_SCHEMAS), "head", "link", "genesis"):
+    for kind in ("identity", *sorted(statements.STATEMENT_SCHEMAS), "head", "handshake", "genesis"):
         coop = NO_COOP if kind == "identity" else COOP
         data = sign_object(kind, "anna key 0", {"kind": kind}, coop)
         common: dict[str, Any] = {"kind": kind, "coop": coop.hex(), "public": key.hex(), "max_body": 100}
@@ -219,10 +219,10 @@ def build_signing_vectors() -> list[Vector]:
     common["coop"] = COOP.hex()
     return [
         *vectors,
-        make_case("another co-op", "the co-op id is signed too", "bad_signature", data=data.hex(), **other),
+        make_case("another co-op", "the co-op ID is signed too", "bad_signature", data=data.hex(), **other),
         make_case(
             "other body",
-            "a bit of the body is another",
+            "one bit of the body is flipped",
             "bad_signature",
             data=flip_bit(data).hex(),
             max_body=4,
@@ -245,17 +245,17 @@ def build_identity_vectors() -> list[Vector]:
         return make_vector(
             title,
             description,
-            "identity_read",
+            "identity_decode",
             expect,
             data=sign_object("identity", by, make_identity_fields(name, **changes)).hex(),
         )
 
     def make_log_case(title: str, description: str, log: list[bytes], expect: str = "ok", **inputs: bytes) -> Vector:
         hex_inputs = {name: value.hex() for name, value in inputs.items()}
-        return make_vector(title, description, "identity_fold", expect, log=to_hex_list(log), **hex_inputs)
+        return make_vector(title, description, "identity_resolve", expect, log=to_hex_list(log), **hex_inputs)
 
     def make_successor_case(title: str, description: str, new: bytes, expect: str = "ok") -> Vector:
-        return make_vector(title, description, "identity_follows", expect, new=new.hex(), before=start.hex())
+        return make_vector(title, description, "identity_successor", expect, new=new.hex(), before=start.hex())
 
     by_one, by_two = make_key_change(name, start, "anna rotation 1"), make_key_change(name, start, "anna rotation 2")
     by_paper = make_key_change(name, start, "anna paper")
@@ -285,7 +285,7 @@ def build_identity_vectors() -> list[Vector]:
             "as many as allowed",
             rotation=[make_public_key(f"anna rotation {i}") for i in range(1, 9)],
         ),
-        make_read_case("no paper key", "next is nil", next=None),
+        make_read_case("no recovery key", "next is nil", next=None),
         make_read_case("no rotation keys", "at least one", "out_of_range", rotation=[]),
         make_read_case(
             "nine rotation keys",
@@ -299,7 +299,7 @@ def build_identity_vectors() -> list[Vector]:
         make_vector(
             "missing field",
             "without next",
-            "identity_read",
+            "identity_decode",
             "wrong_shape",
             data=sign_object("identity", "anna rotation 1", missing).hex(),
         ),
@@ -311,7 +311,7 @@ def build_identity_vectors() -> list[Vector]:
         make_vector(
             "version 2 of another shape",
             "the version is looked at first",
-            "identity_read",
+            "identity_decode",
             "wrong_version",
             data=sign_object("identity", "anna rotation 1", {"v": 2, "who": "anna"}).hex(),
         ),
@@ -323,13 +323,13 @@ def build_identity_vectors() -> list[Vector]:
         make_read_case("seq 0 with a predecessor", "a first statement has none", "not_successor", prev=bytes(32)),
         make_read_case("seq 1 without a predecessor", "a later one has one", "not_successor", seq=1),
         make_read_case("signed by another key", "not the one in by", "bad_signature", by="thief"),
-        make_vector("cut", "no body", "identity_read", "truncated", data=start[:64].hex()),
-        make_vector("too large", "a body of 16385 bytes", "identity_read", "too_large", data="00*16449"),
-        make_successor_case("by the paper key", "priority 0", by_paper),
+        make_vector("cut", "no body", "identity_decode", "truncated", data=start[:64].hex()),
+        make_vector("too large", "a body of 16385 bytes", "identity_decode", "too_large", data="00*16449"),
+        make_successor_case("by the recovery key", "priority 0", by_paper),
         make_successor_case("by the first rotation key", "priority 1", by_one),
         make_successor_case("by the second rotation key", "priority 2", by_two),
-        make_successor_case("by a stranger", "only a page can give that key a right", stranger, "needs_vote"),
-        make_successor_case("seq jumps", "only a page can make it hold", jump, "needs_vote"),
+        make_successor_case("by a non-member", "only a vote can authorize that key", stranger, "needs_vote"),
+        make_successor_case("seq jumps", "requires a vote", jump, "needs_vote"),
         make_successor_case("another predecessor", "prev names another statement", later, "not_successor"),
         make_successor_case("epoch stays", "a key change must begin a later epoch", unfenced, "epoch_not_fenced"),
         make_log_case("one statement", "a new identity", [start]),
@@ -337,21 +337,21 @@ def build_identity_vectors() -> list[Vector]:
         make_log_case("any order", "the same from the end", [later, by_one, start]),
         make_log_case("one given twice", "a set", [start, by_one, start, by_one]),
         make_log_case("higher priority wins", "rotation key 1 against 2", [start, by_two, by_one]),
-        make_log_case("paper wins", "against both rotation keys", [start, by_one, by_two, by_paper]),
+        make_log_case("recovery key wins", "against both rotation keys", [start, by_one, by_two, by_paper]),
         make_log_case("equal priority freezes", "two changes by rotation key 1", [start, by_one, rival]),
         make_log_case("frozen for good", "what follows one branch does not heal it", [start, by_one, rival, later]),
         make_log_case(
-            "settled", "a page has recorded one branch", [start, by_one, rival, later], settled=get_object_id(by_one)
+            "settled", "a block has recorded one branch", [start, by_one, rival, later], settled=get_object_id(by_one)
         ),
         make_log_case(
             "settled further on",
-            "the path to what the page recorded holds",
+            "the branch that the block recorded wins",
             [start, by_one, rival, after_rival],
             settled=get_object_id(after_rival),
         ),
         make_log_case(
             "settled against priority",
-            "a page outweighs the paper key",
+            "a block outweighs the recovery key",
             [start, by_one, by_paper],
             settled=get_object_id(by_one),
         ),
@@ -365,27 +365,27 @@ def build_identity_vectors() -> list[Vector]:
             "settled with another number", "seq is not looked at", [start, by_one, jump], settled=get_object_id(jump)
         ),
         make_log_case(
-            "settled without a later epoch", "is passed over", [start, unfenced], settled=get_object_id(unfenced)
+            "settled without a later epoch", "is ignored", [start, unfenced], settled=get_object_id(unfenced)
         ),
         make_log_case(
             "settled by something unknown", "changes nothing", [start, by_one], settled=make_bytes("unknown", 32)
         ),
-        make_log_case("without right", "is passed over", [start, stranger, unfenced, jump]),
+        make_log_case("unauthorized signer", "is ignored", [start, stranger, unfenced, jump]),
         make_log_case("gap", "a statement whose predecessor is missing waits", [start, later]),
         make_log_case("no first", "the log does not begin", [by_one], "not_successor"),
         make_log_case(
-            "founder not among its keys", "the first is signed by a stranger", [foreign_signer], "not_successor"
+            "first signer not among its keys", "the first is signed by a non-member", [foreign_signer], "not_successor"
         ),
         make_log_case("two firsts", "nobody says whose log it is", [start, make_identity("bert")], "not_successor"),
-        make_log_case("two firsts, turned", "in either order", [make_identity("bert"), start], "not_successor"),
+        make_log_case("two firsts, reversed", "in either order", [make_identity("bert"), start], "not_successor"),
         make_log_case(
             "one of two firsts",
-            "the member id chooses",
+            "the member ID chooses",
             [make_identity("bert"), start, by_one],
             member=make_member_id("anna"),
         ),
         make_log_case(
-            "one of two firsts, turned",
+            "one of two firsts, reversed",
             "any order",
             [by_one, start, make_identity("bert")],
             member=make_member_id("anna"),
@@ -397,7 +397,7 @@ def build_identity_vectors() -> list[Vector]:
             member=make_member_id("bert"),
         ),
         make_log_case(
-            "no first of this id",
+            "no first of this ID",
             "the log is another's",
             [start, by_one],
             "not_successor",
@@ -422,7 +422,7 @@ def build_identity_vectors() -> list[Vector]:
         make_head_case(
             "before the identity", "it begins at epoch 3", make_head(member=late_member), [late], "epoch_not_fenced"
         ),
-        make_head_case("head, another bit", "the head is another", flip_bit(head_0, 0), [start], "bad_signature"),
+        make_head_case("head with a flipped bit", "the head differs", flip_bit(head_0, 0), [start], "bad_signature"),
     ]
 
 
@@ -603,7 +603,7 @@ def build_statement_vectors() -> list[Vector]:
     vectors: list[Vector] = []
 
     def add_read(name: str, description: str, data: bytes, expect: str = "ok") -> None:
-        vectors.append(make_vector(name, description, "statement_read", expect, data=data.hex()))
+        vectors.append(make_vector(name, description, "statement_decode", expect, data=data.hex()))
 
     for kind, fields in STATEMENT_FIELDS.items():
         add_read(f"{kind}", f"a good {kind}", make_statement(kind, "anna", fields))
@@ -613,11 +613,11 @@ def build_statement_vectors() -> list[Vector]:
             add_read(f"{kind} without {field}", "a field is missing", make_statement(kind, "anna", without), expect)
             for i, (value, reason) in enumerate(FIELD_CASES[kind][field]):
                 data = make_statement(kind, "anna", {**fields, field: value})
-                summary = f"{field} is bad" if reason != "ok" else f"{field} is as much as may be"
+                summary = f"{field} is bad" if reason != "ok" else f"{field} is as much as allowed"
                 add_read(f"{kind}, {field}, {i}", summary, data, reason)
         add_read(
             f"{kind} with another field",
-            "others are allowed" if kind == "contact" else "no others",
+            "others are allowed" if kind == "contact" else "unknown fields are rejected",
             make_statement(kind, "anna", {**fields, "zzz": 1}),
             "ok" if kind == "contact" else "wrong_shape",
         )
@@ -625,25 +625,25 @@ def build_statement_vectors() -> list[Vector]:
     for word, expect in (
         ("full", "ok"),
         ("light", "ok"),
-        ("a later word", "ok"),
+        ("future value", "ok"),
         ("", "out_of_range"),
         (1, "wrong_shape"),
     ):
         data = make_statement("contact", "anna", {**STATEMENT_FIELDS["contact"], "replica": word})
-        add_read(f"contact, keeps {word!r}", "how much its node keeps", data, expect)
+        add_read(f"contact, keeps {word!r}", "the replica mode", data, expect)
     for field, value, expect in (
-        ("mail_key", make_public_key("anna mail key"), "ok"),
-        ("mail_key", bytes(31), "wrong_shape"),
-        ("recall_ms", NOW_MS, "ok"),
-        ("recall_ms", 2**53 + 1, "out_of_range"),
+        ("encryption_key", make_public_key("anna encryption key"), "ok"),
+        ("encryption_key", bytes(31), "wrong_shape"),
+        ("recover_since_ms", NOW_MS, "ok"),
+        ("recover_since_ms", 2**53 + 1, "out_of_range"),
     ):
         data = make_statement("contact", "anna", {**STATEMENT_FIELDS["contact"], field: value})
-        add_read(f"contact, {field} {expect}", "how letters reach it", data, expect)
+        add_read(f"contact, {field} {expect}", "messaging fields", data, expect)
     for number, expect in ((0, "ok"), (8, "ok"), (9, "out_of_range")):
         data = make_statement("ballot", "anna", {**ballot, "earlier": bytes(32 * number)})
         add_read(f"ballot, names {number}", "the voter's earlier ones", data, expect)
     add_read(
-        "ballot, half an id",
+        "ballot, half an ID",
         "31 bytes",
         make_statement("ballot", "anna", {**ballot, "earlier": bytes(31)}),
         "wrong_shape",
@@ -671,7 +671,7 @@ def build_statement_vectors() -> list[Vector]:
         sign_object("ballot", "anna key 0", bytes.fromhex("82a162c0a161c0"), COOP),
         "not_canonical",
     )
-    vectors.append(make_vector("too large", "a body of 16385 bytes", "statement_read", "too_large", data="00*16449"))
+    vectors.append(make_vector("too large", "a body of 16385 bytes", "statement_decode", "too_large", data="00*16449"))
 
     start = make_identity("anna")
     good = make_statement("ballot", "anna", ballot)
@@ -688,7 +688,7 @@ def build_statement_vectors() -> list[Vector]:
     add_verify("signed", "by the author", good, [start])
     add_verify("signed before a key change", "epoch 0 needs the old key", good, [start, changed])
     add_verify(
-        "signed in another co-op", "the co-op id is signed", good, [start], "bad_signature", make_bytes("other", 32)
+        "signed in another co-op", "the co-op ID is signed", good, [start], "bad_signature", make_bytes("other", 32)
     )
     add_verify(
         "signed by the old key",
@@ -708,7 +708,7 @@ def build_statement_vectors() -> list[Vector]:
 
     def add_replacement(name: str, description: str, new: bytes, current: bytes, expect: str = "ok") -> None:
         inputs = {"new": new.hex(), "current": current.hex()}
-        vectors.append(make_vector(name, description, "statement_replaces", expect, **inputs))
+        vectors.append(make_vector(name, description, "statement_supersedes", expect, **inputs))
 
     def make_ballot(choice: str, epoch: int, revision: int) -> bytes:
         return make_statement("ballot", "anna", {**ballot, "choice": choice}, epoch=epoch, revision=revision)
@@ -717,8 +717,12 @@ def build_statement_vectors() -> list[Vector]:
     add_replacement(
         "higher epoch", "a lower revision does not matter", make_ballot("no", 1, 0), make_ballot("yes", 0, 9)
     )
-    add_replacement("lower revision", "an older word", make_ballot("no", 0, 1), make_ballot("yes", 0, 2), "superseded")
-    add_replacement("lower epoch", "an older word", make_ballot("no", 0, 9), make_ballot("yes", 1, 0), "superseded")
+    add_replacement(
+        "lower revision", "an older statement", make_ballot("no", 0, 1), make_ballot("yes", 0, 2), "superseded"
+    )
+    add_replacement(
+        "lower epoch", "an older statement", make_ballot("no", 0, 9), make_ballot("yes", 1, 0), "superseded"
+    )
     add_replacement("the same", "once more", make_ballot("no", 0, 1), make_ballot("no", 0, 1), "superseded")
     add_replacement(
         "two of one revision", "evidence", make_ballot("no", 0, 1), make_ballot("yes", 0, 1), "equivocation"
@@ -813,14 +817,14 @@ def build_record_vectors() -> list[Vector]:
         add_case(f"sku, {name}", "the key of a listing", "listing", key, {"title": "x"}, expect)
     stock = {"updated_at_ms": NOW_MS, "quantity_milli": 12_000}
     stock_keys: list[tuple[str, bytes, str]] = [
-        ("main place", b"RYE\0", "ok"),
-        ("named place", "RYE\0Zürich".encode(), "ok"),
+        ("main location", b"RYE\0", "ok"),
+        ("named location", "RYE\0Zürich".encode(), "ok"),
         ("longest", b"a" * 64 + b"\0" + b"b" * 31, "ok"),
         ("no zero byte", b"RYE", "record_key"),
         ("no sku", b"\0a", "record_key"),
         ("two zero bytes", b"RYE\0a\0b", "record_key"),
-        ("place of 32 bytes", b"RYE\0" + b"b" * 32, "record_key"),
-        ("control in place", b"RYE\0a\x1b", "record_key"),
+        ("location of 32 bytes", b"RYE\0" + b"b" * 32, "record_key"),
+        ("control in location", b"RYE\0a\x1b", "record_key"),
     ]
     for name, key, expect in stock_keys:
         add_case(f"stock key, {name}", "sku, zero byte, location", "stock", key, stock, expect)
@@ -870,7 +874,7 @@ def build_record_vectors() -> list[Vector]:
         {**profile, "place": {"lat_e7": 0, "lon_e7": 0, "height_m": 1}},
         "record_value",
     )
-    delivery: dict[str, Any] = {
+    shipping: dict[str, Any] = {
         "kind": "shipping",
         "name": "Cargo bike",
         "countries": ["CH"],
@@ -881,7 +885,7 @@ def build_record_vectors() -> list[Vector]:
         "minimum_minor": 2_000,
         "within_m": 8_000,
     }
-    add_case("delivery", "every field", "policy", b"shipping/bike", delivery)
+    add_case("shipping", "every field", "policy", b"shipping/bike", shipping)
     for field, value in {
         "name": "",
         "countries": ["CHE"],
@@ -892,10 +896,10 @@ def build_record_vectors() -> list[Vector]:
         "minimum_minor": 10**15 + 1,
         "within_m": 0,
     }.items():
-        add_case(f"delivery, {field}", f"{field} is bad", "policy", b"d", {**delivery, field: value}, "record_value")
-    no_currency = {name: item for name, item in delivery.items() if name != "currency"}
-    add_case("delivery without currency", "money needs one", "policy", b"d", no_currency, "record_value")
-    carriage: dict[str, Any] = {
+        add_case(f"shipping, {field}", f"{field} is bad", "policy", b"d", {**shipping, field: value}, "record_value")
+    no_currency = {name: item for name, item in shipping.items() if name != "currency"}
+    add_case("shipping without currency", "money needs one", "policy", b"d", no_currency, "record_value")
+    pickup_route: dict[str, Any] = {
         "kind": "pickup_route",
         "name": "Van",
         "currency": "EUR",
@@ -905,9 +909,11 @@ def build_record_vectors() -> list[Vector]:
         "max_weight_g": 400_000,
         "tax_bp": 1_900,
     }
-    add_case("carriage", "every field of its own", "policy", b"pickup-route/van", carriage)
+    add_case("pickup route", "every field of its own", "policy", b"pickup-route/van", pickup_route)
     for field, value in {"per_stop_minor": -1, "per_km_minor": "far", "max_weight_g": 0, "tax_bp": 10_001}.items():
-        add_case(f"carriage, {field}", f"{field} is bad", "policy", b"c", {**carriage, field: value}, "record_value")
+        add_case(
+            f"pickup route, {field}", f"{field} is bad", "policy", b"c", {**pickup_route, field: value}, "record_value"
+        )
     license_policy: dict[str, Any] = {
         "kind": "license",
         "category": ["Food", "Bread"],
@@ -933,7 +939,7 @@ def build_record_vectors() -> list[Vector]:
         )
     add_case("storefront", "name and text", "storefront", b"shelf", {"name": "Shelf", "text": "For others."})
     theme = {"name": "Shelf", "color": 0xFFFFFF, "logo": bytes(32)}
-    add_case("storefront with a look", "a color, and the hash of an image", "storefront", b"shelf", theme)
+    add_case("storefront with a theme", "a color, and the hash of an image", "storefront", b"shelf", theme)
     for field, value in {"color": 2**24, "logo": bytes(31)}.items():
         add_case(f"storefront, {field}", f"{field} is bad", "storefront", b"s", {**theme, field: value}, "record_value")
     section: dict[str, Any] = {
@@ -958,7 +964,7 @@ def build_record_vectors() -> list[Vector]:
         add_case(f"section, {field}", f"{field} is bad", "section", b"s/b", {**section, field: value}, "record_value")
     incomplete = {name: item for name, item in section.items() if name != "related_listing"}
     add_case(
-        "section that goes with nothing",
+        "relation without a listing",
         "'relation' needs 'related_listing'",
         "section",
         b"s/b",
@@ -966,7 +972,7 @@ def build_record_vectors() -> list[Vector]:
         "record_value",
     )
     add_case("storefront without name", "required", "storefront", b"shelf", {"text": "x"}, "record_value")
-    add_case("policy", "the kind names the rest", "policy", b"discount", {"kind": "discount", "bp": 500})
+    add_case("policy", "the kind determines the other fields", "policy", b"discount", {"kind": "discount", "bp": 500})
     add_case("policy without kind", "required", "policy", b"discount", {"bp": 500}, "record_value")
     rfq: dict[str, Any] = {"title": "Rye", "updated_at_ms": 9, "quantity_milli": 1, "text": "\n", "unit": "TNE"}
     rfq["until_ms"] = 2**53
@@ -988,7 +994,7 @@ def build_record_vectors() -> list[Vector]:
     add_case("unknown collection, no map", "a value is a map", "menu", b"x", 1, "record_value")
     add_case("key of 97 bytes", "too long", "menu", bytes(97), {}, "record_key")
     for name in ("", "Menu", "1menu", "me_nu", "a" * 33):
-        add_case(f"collection '{name}'", "a name that is none", name, b"x", {}, "record_key")
+        add_case(f"collection '{name}'", "invalid name", name, b"x", {}, "record_key")
     add_case("collection of 32", "as long as allowed", "a-" + "1" * 30, b"x", {})
     add_case(
         "value not canonical",

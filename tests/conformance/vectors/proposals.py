@@ -56,9 +56,9 @@ def make_proposal(
     return coop.sign_statement("proposal", by, fields, revision=revision)
 
 
-def make_poll(data: bytes, book: StateFixture = BASE_STATE) -> PollState:
-    """Return the poll that the proposal would open in the state `book`."""
-    return voting.create_poll(parse_statement(data), book.state)
+def make_poll(data: bytes, fixture: StateFixture = BASE_STATE) -> PollState:
+    """Return the poll that the proposal would open in the state `fixture`."""
+    return voting.create_poll(parse_statement(data), fixture.state)
 
 
 def make_second(proposal: bytes, by: str) -> bytes:
@@ -82,7 +82,7 @@ def build_opening_vectors() -> list[Vector]:
     vectors: list[Vector] = []
 
     def add_case(
-        name: str, description: str, expect: str, proposal: bytes, *seconds: bytes, book: StateFixture = BASE_STATE
+        name: str, description: str, expect: str, proposal: bytes, *seconds: bytes, fixture: StateFixture = BASE_STATE
     ) -> None:
         add_block_vector(
             vectors,
@@ -90,7 +90,7 @@ def build_opening_vectors() -> list[Vector]:
             description,
             [{"kind": "open", "proposal": proposal, "seconds": list(seconds)}],
             expect,
-            book=book,
+            fixture=fixture,
         )
 
     good = make_proposal()
@@ -100,10 +100,10 @@ def build_opening_vectors() -> list[Vector]:
     add_case("longest window", "90 days", "ok", make_proposal(window_ms=YEAR_MS))
     add_case("options", "with their lots", "ok", make_proposal(method="ranked", options=options, seats=2))
     add_case("number without effect", "any that a ballot can name", "ok", make_proposal(method="number"))
-    add_case("forged proposal", "a bit is another", "bad_signature", flip_bit(good, 0))
+    add_case("forged proposal", "one bit is flipped", "bad_signature", flip_bit(good, 0))
     add_case("another kind", "a second", "unknown_kind", make_second(good, "bert"))
     long_options = [f"{number:02}" * 50 for number in range(32)]
-    names = [*COOP.names, *(f"stranger {number}" for number in range(28))]
+    names = [*COOP.names, *(f"non-member {number}" for number in range(28))]
     description = "a body of more than 12288 bytes"
     add_case(
         "too large",
@@ -115,22 +115,26 @@ def build_opening_vectors() -> list[Vector]:
     )
     for name in ("emil", "fred", "gina"):
         add_case(
-            f"proposed by one who is {BASE_STATE.state.members[make_member_id(name)].status}",
+            f"proposed by a member who is {BASE_STATE.state.members[make_member_id(name)].status}",
             "no vote",
             "not_entitled",
             make_proposal(by=name),
         )
     with_open_poll = BASE_STATE.with_polls(make_poll(good))
-    add_case("under way", "opened before", "bad_action", good, book=with_open_poll)
+    add_case("already open", "opened before", "bad_action", good, fixture=with_open_poll)
     ended = with_open_poll.with_changes(**make_rejected_state_fields(with_open_poll, good))
-    add_case("ended", "opened before", "bad_action", good, book=ended)
+    add_case("ended", "opened before", "bad_action", good, fixture=ended)
     many = BASE_STATE.with_polls(*(make_poll(make_proposal(revision=number)) for number in range(2, 18)))
-    add_case("sixteen under way", "of this member", "bad_action", good, book=many)
-    add_case("sixteen under way of another", "there is room", "ok", make_proposal(by="bert"), book=many)
+    add_case("sixteen open", "of this member", "bad_action", good, fixture=many)
+    add_case("sixteen open of another", "there is room", "ok", make_proposal(by="bert"), fixture=many)
 
     needs_seconds = BASE_STATE.with_policy(seconders=2)
-    add_case("seconded", "by two", "ok", good, make_second(good, "bert"), make_second(good, "cleo"), book=needs_seconds)
-    add_case("one second too few", "two are needed", "bad_action", good, make_second(good, "bert"), book=needs_seconds)
+    add_case(
+        "seconded", "by two", "ok", good, make_second(good, "bert"), make_second(good, "cleo"), fixture=needs_seconds
+    )
+    add_case(
+        "one second too few", "two are needed", "bad_action", good, make_second(good, "bert"), fixture=needs_seconds
+    )
     add_case(
         "seconded twice",
         "counts once",
@@ -138,7 +142,7 @@ def build_opening_vectors() -> list[Vector]:
         good,
         make_second(good, "bert"),
         make_second(good, "bert"),
-        book=needs_seconds,
+        fixture=needs_seconds,
     )
     everybody = BASE_STATE.with_policy(seconders=20)
     add_case(
@@ -147,14 +151,14 @@ def build_opening_vectors() -> list[Vector]:
         "ok",
         good,
         *[make_second(good, number) for number in COOP.names[1:]],
-        book=everybody,
+        fixture=everybody,
     )
     add_case(
         "second of another proposal", "names it", "bad_action", good, make_second(make_proposal(revision=2), "bert")
     )
     add_case("seconded by its author", "another is needed", "not_entitled", good, make_second(good, "anna"))
     add_case("seconded by an associate", "has no vote", "not_entitled", good, make_second(good, "emil"))
-    add_case("forged second", "a bit is another", "bad_signature", good, flip_bit(make_second(good, "bert"), 0))
+    add_case("forged second", "one bit is flipped", "bad_signature", good, flip_bit(make_second(good, "bert"), 0))
 
     add_case("unknown method", "dice", "out_of_range", make_proposal(method="dice"))
     add_case("motion with options", "there are none", "out_of_range", make_proposal(options=options))
@@ -165,10 +169,10 @@ def build_opening_vectors() -> list[Vector]:
     return vectors
 
 
-def make_rejected_state_fields(book: StateFixture, proposal: bytes) -> dict[str, Any]:
+def make_rejected_state_fields(fixture: StateFixture, proposal: bytes) -> dict[str, Any]:
     """Return the state fields after the open poll for this proposal has been rejected."""
-    poll = book.state.polls[get_object_id(proposal)]
-    after = book.state.with_outcome(replace(mark_passed(poll, 0), enact_at_ms=None), PollResult.REJECTED)
+    poll = fixture.state.polls[get_object_id(proposal)]
+    after = fixture.state.with_outcome(replace(mark_passed(poll, 0), enact_at_ms=None), PollResult.REJECTED)
     return {"polls": after.polls, "outcomes": after.outcomes}
 
 
@@ -183,18 +187,18 @@ def build_effect_vectors() -> list[Vector]:
         effect: EffectFields,
         by: str = "anna",
         *,
-        book: StateFixture = BASE_STATE,
+        fixture: StateFixture = BASE_STATE,
         **options: Any,
     ) -> None:
-        proposal = make_proposal(effect, by, coop=book.coop, **options)
+        proposal = make_proposal(effect, by, coop=fixture.coop, **options)
         action = {"kind": "open", "proposal": proposal, "seconds": []}
-        add_block_vector(vectors, f"{effect['kind']}: {name}", description, [action], expect, book=book)
+        add_block_vector(vectors, f"{effect['kind']}: {name}", description, [action], expect, fixture=fixture)
 
     def make_approval_fields(*names: str) -> dict[str, Any]:
         return {"method": "approval", "options": list(names)}
 
     add_case("unknown", "no such effect", "unknown_effect", {"kind": "bless"})
-    add_case("with another field", "no others", "wrong_shape", {**RESOLVE, "x": 1})
+    add_case("with another field", "unknown fields are rejected", "wrong_shape", {**RESOLVE, "x": 1})
     add_case("without its field", "required", "wrong_shape", {"kind": "expel"})
 
     def make_set_effect(name: Any, value: Any) -> EffectFields:
@@ -205,15 +209,15 @@ def build_effect_vectors() -> list[Vector]:
     add_case("fee as text", "a number", "out_of_range", make_set_effect("fee_bp", "200"))
     add_case("seconders", "anywhere within the bounds", "ok", make_set_effect("seconders", 20))
     add_case("seconders beyond the bounds", "20 at most", "out_of_range", make_set_effect("seconders", 21))
-    add_case("admission by vote", "one of its words", "ok", make_set_effect("admission", "vote"))
-    add_case("admission, another word", "there are two", "out_of_range", make_set_effect("admission", "open"))
+    add_case("admission by vote", "an allowed value", "ok", make_set_effect("admission", "vote"))
+    add_case("admission, unknown value", "there are two", "out_of_range", make_set_effect("admission", "open"))
     add_case("quota", "in the class of numbers", "ok", make_set_effect("quota_active_records", 2000))
     add_case("motto", "whatever the members agree on", "ok", make_set_effect("motto", "One member, one vote"))
     add_case("value as list", "a number or a text", "wrong_shape", make_set_effect("motto", []))
     add_case("by median", "a motion", "wrong_method", make_set_effect("fee_bp", 200), method="number")
     full = BASE_STATE.with_policy(**{f"rule {number}": number for number in range(254)})
-    add_case("new name in a full policy", "256 at most", "out_of_range", make_set_effect("motto", "x"), book=full)
-    add_case("old name in a full policy", "there is room", "ok", make_set_effect("currency", "CHF"), book=full)
+    add_case("new name in a full policy", "256 at most", "out_of_range", make_set_effect("motto", "x"), fixture=full)
+    add_case("old name in a full policy", "there is room", "ok", make_set_effect("currency", "CHF"), fixture=full)
 
     add_case("fee", "bounds one step away", "ok", {"kind": "set_by_median", "name": "fee_bp"})
     add_case("currency", "no number", "out_of_range", {"kind": "set_by_median", "name": "currency"})
@@ -222,7 +226,7 @@ def build_effect_vectors() -> list[Vector]:
         "256 at most",
         "out_of_range",
         {"kind": "set_by_median", "name": "seconders"},
-        book=full,
+        fixture=full,
     )
     add_case("by motion", "a median", "wrong_method", {"kind": "set_by_median", "name": "fee_bp"}, method="yes_no")
 
@@ -279,24 +283,28 @@ def build_effect_vectors() -> list[Vector]:
         elected_until_ms=AT_MS + 9,
     )
     add_case(
-        "of the board", "who holds it", "ok", make_member_effect("recall", "anna", office="board"), book=with_offices
+        "of the board", "who holds it", "ok", make_member_effect("recall", "anna", office="board"), fixture=with_offices
     )
     add_case(
-        "of a teller", "who is elected", "ok", make_member_effect("recall", "bert", office="tellers"), book=with_offices
+        "of a teller",
+        "who is elected",
+        "ok",
+        make_member_effect("recall", "bert", office="tellers"),
+        fixture=with_offices,
     )
     add_case(
         "of another",
         "does not hold it",
         "bad_action",
         make_member_effect("recall", "bert", office="board"),
-        book=with_offices,
+        fixture=with_offices,
     )
     add_case(
         "of a teller by seniority",
         "is not elected",
         "bad_action",
         make_member_effect("recall", "anna", office="tellers"),
-        book=with_offices,
+        fixture=with_offices,
     )
 
     spend = {"kind": "spend", "amount_minor": 5000, "currency": "EUR", "to": "The printer"}
@@ -308,47 +316,52 @@ def build_effect_vectors() -> list[Vector]:
     add_case("an applicant", "right by itself", "ok", {"kind": "admit", "application": good})
     add_case(
         "a member",
-        "has a line already",
+        "has an entry already",
         "bad_action",
         {"kind": "admit", "application": make_application(make_invitation(), "hugo")},
     )
     add_case(
-        "forged application", "a bit is another", "bad_signature", {"kind": "admit", "application": flip_bit(good, 0)}
+        "forged application", "one bit is flipped", "bad_signature", {"kind": "admit", "application": flip_bit(good, 0)}
     )
 
     single_voter = StateFixture(VectorCoop(("anna",))).with_changes(make_member_entry("emil", ASSOCIATE))
     for kind, more in (("suspend", {"for_ms": DAY_MS}), ("expel", {})):
         add_case("a member", "in its own class", "ok", make_member_effect(kind, "bert", **more))
         add_case("an associate", "who belongs to the co-op", "ok", make_member_effect(kind, "emil", **more))
-        add_case("one who has left", "no member", "not_member", make_member_effect(kind, "hugo", **more))
+        add_case("a former member", "no member", "not_member", make_member_effect(kind, "hugo", **more))
         add_case(
             "the only one with a vote",
-            "nobody could write pages",
+            "nobody could write blocks",
             "bad_action",
             make_member_effect(kind, "anna", **more),
-            book=single_voter,
+            fixture=single_voter,
         )
     add_case("181 days", "180 at most", "out_of_range", make_member_effect("suspend", "bert", for_ms=181 * DAY_MS))
 
     add_case("who was expelled", "may come back", "ok", make_member_effect("reinstate", "ivan"))
     add_case("an associate", "may get a vote", "ok", make_member_effect("reinstate", "emil"))
     add_case("who is active", "has everything", "bad_action", make_member_effect("reinstate", "bert"))
-    add_case("a stranger", "no line", "bad_action", make_member_effect("reinstate", "jane"))
+    add_case("a non-member", "not on the roster", "bad_action", make_member_effect("reinstate", "jane"))
 
     expulsion = make_proposal(make_member_effect("expel", "bert"))
     waiting = BASE_STATE.with_polls(mark_passed(make_poll(expulsion), AT_MS + 9))
     appeal = {"kind": "appeal", "poll": get_object_id(expulsion)}
     add_case(
-        "in time", "by whom it concerns, without seconds", "ok", appeal, "bert", book=waiting.with_policy(seconders=3)
+        "in time",
+        "by whom it concerns, without seconds",
+        "ok",
+        appeal,
+        "bert",
+        fixture=waiting.with_policy(seconders=3),
     )
-    add_case("by another", "only whom it concerns", "not_entitled", appeal, "cleo", book=waiting)
+    add_case("by another", "only whom it concerns", "not_entitled", appeal, "cleo", fixture=waiting)
     add_case(
-        "against a vote under way",
-        "not carried yet",
+        "against a vote open",
+        "not passed yet",
         "bad_action",
         appeal,
         "bert",
-        book=BASE_STATE.with_polls(make_poll(expulsion)),
+        fixture=BASE_STATE.with_polls(make_poll(expulsion)),
     )
     add_case("against nothing", "no such poll", "bad_action", appeal, "bert")
     fee = make_proposal(make_set_effect("fee_bp", 200))
@@ -358,29 +371,25 @@ def build_effect_vectors() -> list[Vector]:
         "bad_action",
         {**appeal, "poll": get_object_id(fee)},
         "bert",
-        book=BASE_STATE.with_polls(mark_passed(make_poll(fee), AT_MS + 9)),
+        fixture=BASE_STATE.with_polls(mark_passed(make_poll(fee), AT_MS + 9)),
     )
     other = make_poll(make_proposal(appeal, "bert", revision=7), waiting)
-    add_case(
-        "a second one", "while the first is under way", "bad_action", appeal, "bert", book=waiting.with_polls(other)
-    )
+    add_case("a second one", "while the first is open", "bad_action", appeal, "bert", fixture=waiting.with_polls(other))
     add_case(
         "who is to be expelled",
         "only an appeal helps",
         "bad_action",
         make_member_effect("reinstate", "bert"),
-        book=waiting,
+        fixture=waiting,
     )
 
     anna = make_identity("anna")
     stranger = make_key_change("anna", anna, "thief")
-    add_case(
-        "by any key", "a vote can give it the right", "ok", make_member_effect("rekey", "anna", statement=stranger)
-    )
-    add_case("of one who has left", "no member", "not_member", make_member_effect("rekey", "hugo", statement=stranger))
+    add_case("by any key", "a vote can authorize it", "ok", make_member_effect("rekey", "anna", statement=stranger))
+    add_case("of a former member", "no member", "not_member", make_member_effect("rekey", "hugo", statement=stranger))
     add_case(
         "after another statement",
-        "the one on record is meant",
+        "the one recorded is meant",
         "not_successor",
         make_member_effect("rekey", "bert", statement=stranger),
     )

@@ -96,54 +96,56 @@ def build_state_proof_vectors() -> list[Vector]:
     ) -> None:
         data = steps if type(steps) is bytes else source.encode_proof(steps)  # type: ignore[arg-type]
         vectors.append(
-            make_vector(name, description, "extract", expect, data=data.hex(), coop=source.coop.coop_id.hex())
+            make_vector(name, description, "state_proof", expect, data=data.hex(), coop=source.coop.coop_id.hex())
         )
 
     anna, nobody = MEMBER_PREFIX + make_member_id("anna"), MEMBER_PREFIX + make_bytes("nobody", 20)
     fee = five.make_step(0, FEE_KEY)
-    add_case("no steps", "the charter's state is known whole", [])
-    add_case("one page", "the fee, a member, and someone who is none", [five.make_step(0, FEE_KEY, anna, nobody)])
+    add_case("no steps", "the genesis state is fully known", [])
+    add_case("one block", "the fee, a member and a non-member", [five.make_step(0, FEE_KEY, anna, nobody)])
     few = ("anna", "bert", "cleo", "dora")
     add_case("four of five tellers", "a quorum", [five.make_step(0, FEE_KEY, signers=few)])
     add_case("three of five tellers", "one too few", [five.make_step(0, FEE_KEY, signers=few[:3])], "not_enough_finals")
     line = fee.entries[0]
     forged = replace(fee, entries=(replace(line, value=encode([151, 0, FOUNDED_MS])),))
-    add_case("another fee", "the state has another line", [forged], "proof_mismatch")
+    add_case("another fee", "the state has another entry", [forged], "proof_mismatch")
     denied = replace(fee, entries=(replace(line, value=None),))
     add_case("the fee denied", "the leaf has its entry", [denied], "proof_mismatch")
     moved = replace(fee, entries=five.make_step(3, anna).entries)
-    add_case("a line of another page", "it leads to another state", [moved], "proof_mismatch")
+    add_case("an entry of another block", "it leads to another state", [moved], "proof_mismatch")
 
     # Consecutive and skipped teller epochs.
     change, later = five.make_step(1, with_tellers=True), five.make_step(3, FEE_KEY)
-    add_case("the next term", "the page that has changed the tellers names them", [change, later])
-    add_case("the next term, untold", "whose page that is, nothing says", [later], "wrong_slot")
+    add_case("the next term", "the block that has changed the tellers names them", [change, later])
+    add_case("the next term without a proof", "the block's tellers are unknown", [later], "wrong_slot")
     four = five.make_step(3, FEE_KEY, with_tellers=True)
-    add_case("a term left out", "four of the five founders have signed, all four tellers of the day", [four])
-    add_case("back in the book", "only forward", [change, later, five.make_step(2, FEE_KEY)], "wrong_slot")
-    add_case("the same page again", "not back either", [change, later, five.make_step(3, anna)])
+    add_case("a term left out", "four of the five founders have signed, who are all current tellers", [four])
+    add_case("backward in the chain", "only forward", [change, later, five.make_step(2, FEE_KEY)], "wrong_slot")
+    add_case("the same block again", "not back either", [change, later, five.make_step(3, anna)])
     grown = alone.make_step(4, FEE_KEY, with_tellers=True)
     add_case("four admissions left out", "the founder alone is known, and has signed", [grown], source=alone)
     teller_names = [get_member_name(teller) for teller in alone.states[4].tellers]
     others = alone.make_step(
         4, FEE_KEY, with_tellers=True, signers=[teller for teller in teller_names if teller != "anna"]
     )
-    add_case("without the founder", "four others are nobody yet", [others], "not_enough_finals", source=alone)
+    add_case(
+        "without the founder", "the other four are not known as tellers", [others], "not_enough_finals", source=alone
+    )
     three = alone.make_step(
         4, FEE_KEY, with_tellers=True, signers=["anna", *[teller for teller in teller_names if teller != "anna"][:2]]
     )
-    description = "of the tellers of the day too few: the page may yet be dropped"
+    description = "too few of the current tellers: the block may still be dropped"
     add_case("the founder and two more", description, [three], "not_enough_finals", source=alone)
 
     # Certificates with several blocks.
     blocks = [governance_blocks.decode_certificate(run).blocks[0] for run in five.builder.certificates]
     finals = governance_blocks.decode_certificate(five.builder.certificates[3]).finals
     through = StateProofStep(FinalityCertificate((blocks[2], blocks[3]), finals), five.make_step(2, FEE_KEY).entries)
-    add_case("finals of a later page", "make the pages before it official", [change, through])
+    add_case("finals of a later block", "make the blocks before it final", [change, through])
     gap = StateProofStep(FinalityCertificate((blocks[1], blocks[3]), finals), five.make_step(1, FEE_KEY).entries)
-    add_case("a page missing between", "each names the one before it", [change, gap], "wrong_parent")
+    add_case("a block missing between", "each names the one before it", [change, gap], "wrong_parent")
     add_case(
-        "finals of another page",
+        "finals of another block",
         "they name it",
         [replace(fee, certificate=FinalityCertificate((blocks[0],), finals))],
         "wrong_slot",
@@ -168,18 +170,22 @@ def build_state_proof_vectors() -> list[Vector]:
     run = governance_blocks.decode_certificate(three_founders.builder.certificates[1])
     rows = tuple(sorted(before.rows()))
     first_step, reconvened = three_founders.make_step(0), StateProofStep(run, parent_state=rows)
-    add_case("reconvened", "the run is judged whole", [first_step, reconvened], source=three_founders)
+    add_case("reconvened", "the certificate is fully validated", [first_step, reconvened], source=three_founders)
     fewer = StateProofStep(run, parent_state=rows[1:])
     add_case(
-        "reconvened, a line missing", "not the state before", [first_step, fewer], "wrong_state", source=three_founders
+        "reconvened, an entry missing",
+        "not the state before",
+        [first_step, fewer],
+        "wrong_state",
+        source=three_founders,
     )
     one_call = StateProofStep(replace(run, calls=run.calls[:1]), parent_state=rows)
     description = "two of three are needed"
     add_case("reconvened, one call", description, [first_step, one_call], "not_enough_finals", source=three_founders)
 
     data = five.encode_proof([fee])
-    add_case("extract in the long form", "canonical", b"\xdc\x00\x04" + data[1:], "not_canonical")
-    add_case("extract of version 2", "not known", b"\x94\x02" + data[2:], "out_of_range")
-    add_case("extract of three items", "four are needed", encode([1, five.coop.bundle, []]), "wrong_shape")
+    add_case("state proof in the long form", "canonical", b"\xdc\x00\x04" + data[1:], "not_canonical")
+    add_case("state proof of version 2", "not known", b"\x94\x02" + data[2:], "out_of_range")
+    add_case("state proof of three items", "four are needed", encode([1, five.coop.bundle, []]), "wrong_shape")
     share_value("charter of five", five.coop.bundle.hex())
     return vectors

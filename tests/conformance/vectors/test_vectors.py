@@ -89,7 +89,7 @@ def test_every_stateless_rejection_reason_has_a_vector() -> None:
 
 def test_every_kind_has_a_valid_vector() -> None:
     valid = [(file, vector) for file, vector in VECTORS if vector["expect"] == "ok"]
-    kinds = {vector["out"]["kind"] for _, vector in valid if vector["op"] == "statement_read"}
+    kinds = {vector["out"]["kind"] for _, vector in valid if vector["op"] == "statement_decode"}
     assert kinds == set(statements.STATEMENT_SCHEMAS)
     collections = {vector["in"]["collection"] for _, vector in valid if vector["op"] == "record"}
     assert collections >= {records.LISTING, records.STOCK, records.PROFILE, records.STOREFRONT, records.POLICY}

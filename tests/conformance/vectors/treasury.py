@@ -134,7 +134,13 @@ def build_treasury_vectors() -> list[Vector]:
         }
         vectors.append(
             make_vector(
-                name, description, "witnessed", office="treasurer", about=A.hex(), since_ms=500, data=countersignatures
+                name,
+                description,
+                "countersignatures",
+                office="treasurer",
+                about=A.hex(),
+                since_ms=500,
+                data=countersignatures,
             )
         )
 

@@ -26,15 +26,15 @@ def build_ballot_vectors() -> list[Vector]:
     vectors: list[Vector] = []
 
     def add_case(
-        name: str, description: str, ballot: bytes, expect: str = "ok", book: StateFixture = OPEN_POLL_STATE
+        name: str, description: str, ballot: bytes, expect: str = "ok", fixture: StateFixture = OPEN_POLL_STATE
     ) -> None:
-        vectors.append(make_vector(name, description, "ballot", expect, **book.to_inputs(), ballot=ballot.hex()))
+        vectors.append(make_vector(name, description, "ballot", expect, **fixture.to_inputs(), ballot=ballot.hex()))
 
     good = make_ballot("anna", "yes")
-    add_case("ballot", "a good one", good)
-    add_case("proposal not known", "no page here has opened it", good, "unknown_proposal", BASE_STATE)
+    add_case("ballot", "valid", good)
+    add_case("proposal not known", "no block here has opened it", good, "unknown_proposal", BASE_STATE)
     add_case(
-        "poll carried",
+        "poll passed",
         "it waits for its timelock",
         good,
         "poll_closed",
@@ -42,7 +42,7 @@ def build_ballot_vectors() -> list[Vector]:
     )
     add_case(
         "poll ended",
-        "an outcome stands",
+        "an outcome is recorded",
         good,
         "poll_closed",
         OPEN_POLL_STATE.with_changes(**make_rejected_state_fields(OPEN_POLL_STATE, PROPOSAL)),
@@ -61,17 +61,21 @@ def build_tally_vectors() -> list[Vector]:
     vectors: list[Vector] = []
 
     def add_case(
-        name: str, description: str, *ballots: bytes, book: StateFixture = OPEN_POLL_STATE, poll: PollState = POLL
+        name: str, description: str, *ballots: bytes, fixture: StateFixture = OPEN_POLL_STATE, poll: PollState = POLL
     ) -> None:
         inputs = {"poll": poll.poll_id.hex(), "ballots": [ballot.hex() for ballot in ballots]}
-        vectors.append(make_vector(name, description, "tally", **book.to_inputs(), **inputs))
+        vectors.append(make_vector(name, description, "tally", **fixture.to_inputs(), **inputs))
 
     a, b, c, d = COOP.names
     add_case("nobody votes", "two of four are needed")
     add_case("quorum missed", "one votes", make_ballot(a, "yes"))
     add_case("quorum with abstentions", "they count for it alone", make_ballot(a, "yes"), make_ballot(b, "abstain"))
     add_case(
-        "changed mind", "the later holds", make_ballot(a, "no", 2), make_ballot(a, "yes", 1), make_ballot(b, "yes")
+        "changed mind",
+        "the later ballot wins",
+        make_ballot(a, "no", 2),
+        make_ballot(a, "yes", 1),
+        make_ballot(b, "yes"),
     )
     add_case(
         "later epoch",
@@ -81,7 +85,7 @@ def build_tally_vectors() -> list[Vector]:
         make_ballot(b, "yes"),
     )
     add_case(
-        "doubled",
+        "equivocation",
         "neither counts",
         make_ballot(a, "no"),
         make_ballot(a, "yes"),
@@ -89,7 +93,7 @@ def build_tally_vectors() -> list[Vector]:
         make_ballot(c, "yes"),
     )
     add_case(
-        "doubled, healed",
+        "equivocation superseded",
         "by a later one",
         make_ballot(a, "no"),
         make_ballot(a, "yes"),
@@ -97,7 +101,7 @@ def build_tally_vectors() -> list[Vector]:
         make_ballot(b, "yes"),
     )
     add_case(
-        "doubled, older",
+        "earlier equivocation",
         "does no harm to a later one",
         make_ballot(a, "yes", 2),
         make_ballot(a, "no"),
@@ -105,10 +109,10 @@ def build_tally_vectors() -> list[Vector]:
     )
     add_case("the same twice", "is one", make_ballot(a, "yes"), make_ballot(a, "yes"), make_ballot(b, "yes"))
     invalid = make_ballot("emil", "no"), make_ballot(c, "maybe")
-    add_case("strangers and nonsense", "are passed over", make_ballot(a, "yes"), make_ballot(b, "yes"), *invalid)
+    add_case("non-members and invalid choices", "are ignored", make_ballot(a, "yes"), make_ballot(b, "yes"), *invalid)
     add_case(
-        "nonsense after a right one",
-        "the right one counts",
+        "invalid ballot after a valid one",
+        "the valid one counts",
         make_ballot(a, "yes"),
         make_ballot(a, "maybe", 2),
         make_ballot(b, "yes"),
@@ -116,11 +120,11 @@ def build_tally_vectors() -> list[Vector]:
     changed = OPEN_POLL_STATE.with_changes(replace(OPEN_POLL_STATE.state.members[make_member_id(a)], epoch=1))
     add_case(
         "ballot of before a key change",
-        "is passed over",
+        "is ignored",
         make_ballot(a, "no", 9),
         make_ballot(a, "yes", epoch=1),
         make_ballot(b, "yes"),
-        book=changed,
+        fixture=changed,
     )
     ranked_poll = make_poll(make_proposal(method="ranked", options=["red", "green", "blue"]))
     ranked = [
@@ -129,7 +133,11 @@ def build_tally_vectors() -> list[Vector]:
         make_ballot(d, [2], poll=ranked_poll),
     ]
     add_case(
-        "ranked", "ties go by the lots of the poll", *ranked, book=BASE_STATE.with_polls(ranked_poll), poll=ranked_poll
+        "ranked",
+        "ties go by the lots of the poll",
+        *ranked,
+        fixture=BASE_STATE.with_polls(ranked_poll),
+        poll=ranked_poll,
     )
     return vectors
 
@@ -160,24 +168,24 @@ def build_result_vectors() -> list[Vector]:
     def add_case(
         name: str, description: str, votes: str, poll: PollState, at_ms: int, expect: str = "ok", /, **changes: Any
     ) -> None:
-        book = changes.pop("book", BASE_STATE).with_polls(poll)
+        fixture = changes.pop("fixture", BASE_STATE).with_polls(poll)
         add_block_vector(
             vectors,
             f"count: {name}",
             description,
             [make_count_action(poll, votes, **changes)],
             expect,
-            book=book,
+            fixture=fixture,
             at_ms=at_ms,
         )
 
     with_interim_count = replace(POLL, count_index=1, last_count=InterimResult(True, True, (), 3))
-    add_case("before closing", "kept as the lead", "yyn-", POLL, early_ms)
+    add_case("before closing", "recorded as the interim result", "yyn-", POLL, early_ms)
     add_case("a millisecond before that", "too early", "yyn-", POLL, early_ms - 1, "bad_action")
     add_case("before closing, written after it", "the poll is counted again", "yyn-", POLL, close_ms + 9)
     add_case("passed", "and in force at once, without a timelock", "yyn-", with_interim_count, close_ms)
     add_case("a millisecond before closing", "too early", "yyn-", with_interim_count, close_ms - 1, "bad_action")
-    add_case("turned", "open for another day", "ynn-", with_interim_count, close_ms + 5)
+    add_case("result changed", "open for another day", "ynn-", with_interim_count, close_ms + 5)
     extended = replace(
         with_interim_count,
         count_index=2,
@@ -185,7 +193,7 @@ def build_result_vectors() -> list[Vector]:
         closes_at_ms=close_ms + DAY_MS,
         is_extended=True,
     )
-    add_case("turned again", "once only", "yyn-", extended, close_ms + DAY_MS)
+    add_case("result changed again", "once only", "yyn-", extended, close_ms + DAY_MS)
     add_case("rejected", "as it was before", "ynn-", extended, close_ms + DAY_MS)
     add_case("no quorum", "open once more, for as long", "y---", with_interim_count, close_ms + 7)
     reopened = replace(
@@ -196,39 +204,41 @@ def build_result_vectors() -> list[Vector]:
         is_reopened=True,
     )
     add_case("no quorum again", "it ends", "n---", reopened, close_ms + 9)
-    add_case("carried at the second time", "no extension", "yyy-", reopened, close_ms + 9)
+    add_case("passed at the second time", "no extension", "yyy-", reopened, close_ms + 9)
     hidden = make_poll(make_proposal(hidden=True, window_ms=7 * DAY_MS))
-    add_case("hidden", "no look before closing", "yyyy", hidden, early_ms, "bad_action")
+    add_case("hidden", "no interim count", "yyyy", hidden, early_ms, "bad_action")
     add_case("hidden, at closing", "the only count", "yyyy", hidden, close_ms)
-    add_case("no look before closing", "the policy has none", "yyyy", replace(POLL, extension_ms=0), close_ms)
+    add_case("no interim count", "the policy has none", "yyyy", replace(POLL, extension_ms=0), close_ms)
     short = replace(POLL, opens_at_ms=early_ms)
-    add_case("open for no longer than a look", "none before closing", "yyyy", short, close_ms)
+    add_case("open no longer than the extension period", "none before closing", "yyyy", short, close_ms)
 
     fee = replace(make_poll(make_proposal({"kind": "set_parameter", "name": "fee_bp", "value": 250})), extension_ms=0)
-    add_case("carried, with a timelock", "waits a week", "yyyy", fee, fee.closes_at_ms)
+    add_case("passed, with a timelock", "waits a week", "yyyy", fee, fee.closes_at_ms)
     expulsion = replace(make_poll(make_proposal(make_member_effect("expel", "bert"))), extension_ms=0)
-    add_case("expulsion carried", "suspended until then", "yyyn", expulsion, expulsion.closes_at_ms)
+    add_case("expulsion passed", "suspended until then", "yyyn", expulsion, expulsion.closes_at_ms)
     add_case("expulsion, two thirds", "three quarters are needed", "yyn-", expulsion, expulsion.closes_at_ms)
 
     end_ms = close_ms + DAY_MS
     voters = [BASE_STATE.state.members[voter] for voter in BASE_STATE.state.active]
     absent = [replace(voter, absent_since_ms=end_ms - 180 * DAY_MS) for voter in voters]
     gone = BASE_STATE.with_changes(absent[2])
-    add_case("absent for long", "dormant from now on", "yy-y", extended, end_ms, book=gone)
+    add_case("absent for long", "dormant from now on", "yy-y", extended, end_ms, fixture=gone)
     late = BASE_STATE.with_changes(replace(absent[2], absent_since_ms=end_ms - 180 * DAY_MS + 1))
-    add_case("absent for a millisecond less", "still awake", "yy-y", extended, end_ms, book=late)
-    add_case("voted after a long absence", "absent no more", "yyyy", extended, end_ms, book=gone)
+    add_case("absent for a millisecond less", "still active", "yy-y", extended, end_ms, fixture=late)
+    add_case("voted after a long absence", "absent no more", "yyyy", extended, end_ms, fixture=gone)
     everybody = BASE_STATE.with_changes(
         *(replace(voter, absent_since_ms=close_ms + 9 - 180 * DAY_MS) for voter in voters)
     )
-    add_case("all absent for long", "nobody falls asleep", "----", reopened, close_ms + 9, book=everybody)
+    add_case("all absent for long", "nobody becomes dormant", "----", reopened, close_ms + 9, fixture=everybody)
     never = gone.with_policy(dormant_ms=0)
-    add_case("absent where nobody falls asleep", "the policy says never", "yy-y", extended, end_ms, book=never)
+    add_case("absent with dormancy disabled", "the policy says never", "yy-y", extended, end_ms, fixture=never)
 
-    add_case("another moment", "the next one counts", "yyyy", with_interim_count, close_ms, "bad_action", count_index=0)
+    add_case(
+        "another count index", "the next one counts", "yyyy", with_interim_count, close_ms, "bad_action", count_index=0
+    )
     add_case("another poll", "not known", "yyyy", with_interim_count, close_ms, "bad_action", poll=make_bytes("x", 32))
     add_case(
-        "carried already", "no count is due", "yyyy", mark_passed(with_interim_count, end_ms), close_ms, "bad_action"
+        "passed already", "no count is due", "yyyy", mark_passed(with_interim_count, end_ms), close_ms, "bad_action"
     )
     add_case(
         "two bytes of bits", "one bit a voter", "yyyy", with_interim_count, close_ms, "wrong_shape", voted=b"\xf0\0"
@@ -241,12 +251,12 @@ def build_result_vectors() -> list[Vector]:
     def add_invalid_result(name: str, description: str, poll: PollState, *result_fields: Any) -> None:
         add_case(name, description, "yyyy", poll, poll.closes_at_ms, "wrong_count", result=[4, *result_fields, []])
 
-    add_invalid_result("carried by abstentions", "they carry nothing", with_interim_count, 4, True, [])
+    add_invalid_result("passed by abstentions", "abstentions cannot pass a poll", with_interim_count, 4, True, [])
     add_invalid_result("more abstentions than voters", "by one", with_interim_count, 5, False, [])
     add_invalid_result("a motion that chooses", "it has no options", with_interim_count, 0, True, [0])
     board = make_poll(make_proposal(method="approval", options=["red", "green"], hidden=True))
-    add_invalid_result("nothing chosen and carried", "one of them", board, 0, True, [])
-    add_invalid_result("chosen and not carried", "one of them", board, 0, False, [1])
+    add_invalid_result("nothing chosen and passed", "one of them", board, 0, True, [])
+    add_invalid_result("chosen and not passed", "one of them", board, 0, False, [1])
     add_invalid_result("two chosen", "for one seat", board, 0, True, [0, 1])
     add_invalid_result("option 2 chosen", "0 or 1", board, 0, True, [2])
     both = make_poll(make_proposal(method="approval", options=["red", "green"], seats=2, hidden=True))

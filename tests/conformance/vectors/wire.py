@@ -40,25 +40,25 @@ def build_wire_message_vectors() -> list[Vector]:
     node = [[1, 2, hash_]] * 16
     rows: dict[str, list[Any]] = {
         "Hello": [1, 1, COOP, make_member_id("anna"), id_, hash_, [make_identity("anna")]],
-        "Proof": [2, a_head[:64]],
+        "Auth": [2, a_head[:64]],
         "Status": [10, 1, COOP, id_, [a_head]],
-        "Put": [11, [a_head], [a_statement], [make_identity("anna")]],
-        "Since": [12, 1, id_, 77, hash_],
-        "News": [13, 1, id_, 80, False, True, [a_head], [a_statement], []],
-        "GetOps": [14, 2, make_member_id("anna"), 0, 0, 1],
-        "Ops": [15, 2, a_head, [[5, [["listing", chunk]]]]],
-        "WalkTrie": [16, 3, make_member_id("anna"), 0, hash_, "listing", ["", "0a"]],
-        "Nodes": [17, 3, None, b"", [["", 0, node], ["0a", 1, chunk]]],
-        "GetPages": [18, 4, 0],
-        "Pages": [19, 4, False, [a_statement], [make_identity("anna")]],
+        "Push": [11, [a_head], [a_statement], [make_identity("anna")]],
+        "ChangesRequest": [12, 1, id_, 77, hash_],
+        "ChangesResponse": [13, 1, id_, 80, False, True, [a_head], [a_statement], []],
+        "DeltaRequest": [14, 2, make_member_id("anna"), 0, 0, 1],
+        "DeltaResponse": [15, 2, a_head, [[5, [["listing", chunk]]]]],
+        "TrieRequest": [16, 3, make_member_id("anna"), 0, hash_, "listing", ["", "0a"]],
+        "TrieResponse": [17, 3, None, b"", [["", 0, node], ["0a", 1, chunk]]],
+        "BlocksRequest": [18, 4, 0],
+        "BlocksResponse": [19, 4, False, [a_statement], [make_identity("anna")]],
         "Ping": [20, 2**64 - 1],
         "Pong": [21, 0],
-        "Twin": [22, id_],
-        "Bye": [23, "leaving", ""],
-        "Reconcile": [24, 5, hash_[:16], [[b"\x01", 0, None], [b"\x01\x02", 1, hash_[:16]], [b"", 2, id_ * 2]]],
-        "Reconciled": [25, 5, id_, 80, [[b"\x01", 1, hash_[:16]], [b"\x02", 2, hash_], [b"", 3, [hash_, id_]]]],
-        "GetItems": [26, 6, [hash_]],
-        "Items": [27, 6, [a_head], [a_statement], [make_identity("anna")]],
+        "DuplicateNode": [22, id_],
+        "Close": [23, "leaving", ""],
+        "ReconcileRequest": [24, 5, hash_[:16], [[b"\x01", 0, None], [b"\x01\x02", 1, hash_[:16]], [b"", 2, id_ * 2]]],
+        "ReconcileResponse": [25, 5, id_, 80, [[b"\x01", 1, hash_[:16]], [b"\x02", 2, hash_], [b"", 3, [hash_, id_]]]],
+        "ItemsRequest": [26, 6, [hash_]],
+        "ItemsResponse": [27, 6, [a_head], [a_statement], [make_identity("anna")]],
         "Have": [28, id_ * 2],
         "Graft": [29, id_],
         "Prune": [30],
@@ -70,7 +70,7 @@ def build_wire_message_vectors() -> list[Vector]:
         vectors.append(make_vector(name, description, "message", expect, data=data.hex()))
 
     for name, row in rows.items():
-        add_case(name, "a good one", row)
+        add_case(name, "valid", row)
         add_case(f"{name}, one item less", "exactly its items", row[:-1], "wrong_shape")
         add_case(f"{name}, one item more", "exactly its items", [*row, None], "wrong_shape")
         for index in range(1, len(row)):
@@ -85,79 +85,86 @@ def build_wire_message_vectors() -> list[Vector]:
     add_field_case("Hello", 6, [], "out_of_range")
     add_field_case("Hello", 6, [bytes(64)], "out_of_range", "item too short")
     add_field_case("Hello", 6, [bytes(65)] * 257, "out_of_range", "too many")
-    add_field_case("Proof", 1, bytes(63), "wrong_shape", "too short")
+    add_field_case("Auth", 1, bytes(63), "wrong_shape", "too short")
     add_field_case("Status", 1, -1, "out_of_range")
     add_field_case("Status", 4, [a_head] * 17, "out_of_range")
     status = rows["Status"]
-    for word in ("full", "scoped", "light", "a later word"):
-        add_case(f"Status, {word}", "says how much its node keeps", [*status, word])
-    add_case("Status, no word", "empty", [*status, ""], "out_of_range")
-    add_case("Status, long word", "17 bytes", [*status, "a" * 17], "out_of_range")
+    for word in ("full", "scoped", "light", "future value"):
+        add_case(f"Status, {word}", "states the replica mode", [*status, word])
+    add_case("Status, empty replica mode", "empty", [*status, ""], "out_of_range")
+    add_case("Status, long replica mode", "17 bytes", [*status, "a" * 17], "out_of_range")
     add_case("Status, two items more", "at most one", [*status, "full", None], "wrong_shape")
-    add_case("Twin, shown", "with what it has signed", [*rows["Twin"], bytes(320)])
-    add_case("Twin, too much shown", "a byte more", [*rows["Twin"], bytes(321)], "out_of_range")
-    add_case("Twin, two items more", "at most one", [*rows["Twin"], b"", None], "wrong_shape")
-    add_field_case("Put", 1, [bytes(65)] * 1001, "out_of_range")
-    add_field_case("Put", 1, [bytes(577)], "out_of_range", "item too long")
-    add_field_case("Put", 2, [bytes(64)], "out_of_range", "item too short")
-    add_field_case("Put", 2, [bytes(16448)], "ok", "item as long as may be")
-    add_field_case("Put", 2, [bytes(16449)], "out_of_range", "item too long")
-    add_field_case("Since", 1, 2**32, "out_of_range")
-    add_field_case("Since", 1, True, "wrong_shape", "true is no number")
-    add_field_case("News", 4, 0, "wrong_shape", "0 is not false")
-    add_field_case("GetOps", 3, 16, "out_of_range")
-    add_field_case("Ops", 2, None, "ok", "no head")
-    add_field_case("Ops", 3, [], "ok", "no segments")
-    add_field_case("Ops", 3, [[5, []]], "out_of_range", "segment without lists")
-    add_field_case("Ops", 3, [[5, [["", chunk]]]], "out_of_range", "no collection")
-    add_field_case("Ops", 3, [[5, [["listing", b""]]]], "out_of_range", "empty body")
-    add_field_case("WalkTrie", 5, "", "ok", "the state")
-    add_field_case("WalkTrie", 5, "a" * 33, "out_of_range")
-    add_field_case("WalkTrie", 6, ["0A"], "wrong_shape", "upper-case prefix")
-    add_field_case("WalkTrie", 6, ["0" * 65], "wrong_shape", "prefix too long")
-    add_field_case("WalkTrie", 6, ["0"] * 257, "out_of_range")
-    add_field_case("Nodes", 2, a_head, "ok", "with a head")
-    add_field_case("Nodes", 3, bytes(4097), "out_of_range")
-    add_field_case("Nodes", 4, [["", 2, chunk]], "out_of_range", "form 2")
-    add_field_case("Nodes", 4, [["", False, node]], "wrong_shape", "form false")
-    add_field_case("Nodes", 4, [["", 0, node[:15]]], "out_of_range", "fifteen children")
-    add_field_case("Nodes", 4, [["", 0]], "wrong_shape", "two items")
-    add_field_case("Nodes", 4, [["", 0, [[1, 2, bytes(31)]] * 16]], "wrong_shape", "short hash")
-    add_field_case("Pages", 3, [b""], "out_of_range", "empty page")
-    add_field_case("Bye", 1, "", "out_of_range", "no reason")
-    add_field_case("Bye", 1, "a" * 41, "out_of_range")
-    add_field_case("Bye", 2, "a\x1b[2J", "out_of_range", "control character")
-    add_field_case("Bye", 2, "a" * 501, "out_of_range")
-    add_field_case("Reconcile", 2, bytes(15), "wrong_shape", "salt too short")
-    add_field_case("Reconcile", 3, [], "out_of_range", "no ranges")
-    add_field_case(
-        "Reconcile", 3, [[bytes([number // 256, number % 256]), 0, None] for number in range(4097)], "out_of_range"
+    add_case("DuplicateNode with a proof", "the duplicate's handshake", [*rows["DuplicateNode"], bytes(320)])
+    add_case(
+        "DuplicateNode with an oversized proof", "a byte more", [*rows["DuplicateNode"], bytes(321)], "out_of_range"
     )
-    add_field_case("Reconcile", 3, [[bytes(9), 0, None]], "out_of_range", "bound too long")
-    add_field_case("Reconcile", 3, [[b"", 0]], "wrong_shape", "two items")
-    add_field_case("Reconcile", 3, [[b"", 3, [b"", b""]]], "out_of_range", "mode of an answer")
-    add_field_case("Reconcile", 3, [[b"", False, None]], "wrong_shape", "mode false")
-    add_field_case("Reconcile", 3, [[b"", 0, b""]], "wrong_shape", "skipped with a payload")
-    add_field_case("Reconcile", 3, [[b"", 1, bytes(15)]], "wrong_shape", "short fingerprint")
-    add_field_case("Reconcile", 3, [[b"", 2, b""]], "ok", "no names")
-    add_field_case("Reconcile", 3, [[b"", 2, bytes(9)]], "wrong_shape", "a name and a byte")
-    add_field_case("Reconcile", 3, [[b"", 2, bytes(8 * 33)]], "out_of_range", "too many names")
-    add_field_case("Reconcile", 3, [[b"\x02", 0, None], [b"\x02", 0, None]], "out_of_range", "equal bounds")
-    add_field_case("Reconcile", 3, [[b"\x02", 0, None], [b"\x01\xff", 0, None]], "out_of_range", "bounds descend")
-    add_field_case("Reconcile", 3, [[b"", 0, None], [b"\x01", 0, None]], "out_of_range", "end before the end")
-    add_field_case("Reconcile", 3, [[b"", 0, None], [b"", 0, None]], "out_of_range", "two ends")
-    add_field_case("Reconcile", 3, [[b"\x01", 0, None], [b"\x01\x00", 0, None]], "ok", "a beginning comes first")
-    add_field_case("Reconciled", 4, [[b"", 2, bytes(31)]], "wrong_shape", "short id")
-    add_field_case("Reconciled", 4, [[b"", 2, bytes(32 * 1001)]], "out_of_range", "too many ids")
-    add_field_case("Reconciled", 4, [[b"", 3, [b"", b""]]], "ok", "no difference")
-    add_field_case("Reconciled", 4, [[b"", 3, [b""]]], "wrong_shape", "no needs")
-    add_field_case("Reconciled", 4, [[b"", 3, [bytes(33), b""]]], "wrong_shape", "an id and a byte")
-    add_field_case("Reconciled", 4, [[b"", 3, [b"", bytes(8 * 33)]]], "out_of_range", "too many needs")
-    add_field_case("Reconciled", 4, [[b"", 4, None]], "out_of_range", "mode 4")
-    add_field_case("GetItems", 2, [], "out_of_range", "no ids")
-    add_field_case("GetItems", 2, [hash_] * 1001, "out_of_range")
-    add_field_case("Items", 1, 2**32, "out_of_range")
-    add_field_case("Items", 2, [bytes(65)] * 1001, "out_of_range")
+    add_case("DuplicateNode, two items more", "at most one", [*rows["DuplicateNode"], b"", None], "wrong_shape")
+    add_field_case("Push", 1, [bytes(65)] * 1001, "out_of_range")
+    add_field_case("Push", 1, [bytes(577)], "out_of_range", "item too long")
+    add_field_case("Push", 2, [bytes(64)], "out_of_range", "item too short")
+    add_field_case("Push", 2, [bytes(16448)], "ok", "item as long as allowed")
+    add_field_case("Push", 2, [bytes(16449)], "out_of_range", "item too long")
+    add_field_case("ChangesRequest", 1, 2**32, "out_of_range")
+    add_field_case("ChangesRequest", 1, True, "wrong_shape", "true is no number")
+    add_field_case("ChangesResponse", 4, 0, "wrong_shape", "0 is not false")
+    add_field_case("DeltaRequest", 3, 16, "out_of_range")
+    add_field_case("DeltaResponse", 2, None, "ok", "no head")
+    add_field_case("DeltaResponse", 3, [], "ok", "no segments")
+    add_field_case("DeltaResponse", 3, [[5, []]], "out_of_range", "segment without lists")
+    add_field_case("DeltaResponse", 3, [[5, [["", chunk]]]], "out_of_range", "no collection")
+    add_field_case("DeltaResponse", 3, [[5, [["listing", b""]]]], "out_of_range", "empty body")
+    add_field_case("TrieRequest", 5, "", "ok", "the state")
+    add_field_case("TrieRequest", 5, "a" * 33, "out_of_range")
+    add_field_case("TrieRequest", 6, ["0A"], "wrong_shape", "upper-case prefix")
+    add_field_case("TrieRequest", 6, ["0" * 65], "wrong_shape", "prefix too long")
+    add_field_case("TrieRequest", 6, ["0"] * 257, "out_of_range")
+    add_field_case("TrieResponse", 2, a_head, "ok", "with a head")
+    add_field_case("TrieResponse", 3, bytes(4097), "out_of_range")
+    add_field_case("TrieResponse", 4, [["", 2, chunk]], "out_of_range", "form 2")
+    add_field_case("TrieResponse", 4, [["", False, node]], "wrong_shape", "form false")
+    add_field_case("TrieResponse", 4, [["", 0, node[:15]]], "out_of_range", "fifteen children")
+    add_field_case("TrieResponse", 4, [["", 0]], "wrong_shape", "two items")
+    add_field_case("TrieResponse", 4, [["", 0, [[1, 2, bytes(31)]] * 16]], "wrong_shape", "short hash")
+    add_field_case("BlocksResponse", 3, [b""], "out_of_range", "empty block")
+    add_field_case("Close", 1, "", "out_of_range", "no reason")
+    add_field_case("Close", 1, "a" * 41, "out_of_range")
+    add_field_case("Close", 2, "a\x1b[2J", "out_of_range", "control character")
+    add_field_case("Close", 2, "a" * 501, "out_of_range")
+    add_field_case("ReconcileRequest", 2, bytes(15), "wrong_shape", "salt too short")
+    add_field_case("ReconcileRequest", 3, [], "out_of_range", "no ranges")
+    add_field_case(
+        "ReconcileRequest",
+        3,
+        [[bytes([number // 256, number % 256]), 0, None] for number in range(4097)],
+        "out_of_range",
+    )
+    add_field_case("ReconcileRequest", 3, [[bytes(9), 0, None]], "out_of_range", "bound too long")
+    add_field_case("ReconcileRequest", 3, [[b"", 0]], "wrong_shape", "two items")
+    add_field_case("ReconcileRequest", 3, [[b"", 3, [b"", b""]]], "out_of_range", "mode of an response")
+    add_field_case("ReconcileRequest", 3, [[b"", False, None]], "wrong_shape", "mode false")
+    add_field_case("ReconcileRequest", 3, [[b"", 0, b""]], "wrong_shape", "skipped with a payload")
+    add_field_case("ReconcileRequest", 3, [[b"", 1, bytes(15)]], "wrong_shape", "short fingerprint")
+    add_field_case("ReconcileRequest", 3, [[b"", 2, b""]], "ok", "no names")
+    add_field_case("ReconcileRequest", 3, [[b"", 2, bytes(9)]], "wrong_shape", "a name and a byte")
+    add_field_case("ReconcileRequest", 3, [[b"", 2, bytes(8 * 33)]], "out_of_range", "too many names")
+    add_field_case("ReconcileRequest", 3, [[b"\x02", 0, None], [b"\x02", 0, None]], "out_of_range", "equal bounds")
+    add_field_case(
+        "ReconcileRequest", 3, [[b"\x02", 0, None], [b"\x01\xff", 0, None]], "out_of_range", "bounds descend"
+    )
+    add_field_case("ReconcileRequest", 3, [[b"", 0, None], [b"\x01", 0, None]], "out_of_range", "end before the end")
+    add_field_case("ReconcileRequest", 3, [[b"", 0, None], [b"", 0, None]], "out_of_range", "two ends")
+    add_field_case("ReconcileRequest", 3, [[b"\x01", 0, None], [b"\x01\x00", 0, None]], "ok", "a beginning comes first")
+    add_field_case("ReconcileResponse", 4, [[b"", 2, bytes(31)]], "wrong_shape", "short ID")
+    add_field_case("ReconcileResponse", 4, [[b"", 2, bytes(32 * 1001)]], "out_of_range", "too many IDs")
+    add_field_case("ReconcileResponse", 4, [[b"", 3, [b"", b""]]], "ok", "no difference")
+    add_field_case("ReconcileResponse", 4, [[b"", 3, [b""]]], "wrong_shape", "no needs")
+    add_field_case("ReconcileResponse", 4, [[b"", 3, [bytes(33), b""]]], "wrong_shape", "an ID and a byte")
+    add_field_case("ReconcileResponse", 4, [[b"", 3, [b"", bytes(8 * 33)]]], "out_of_range", "too many needs")
+    add_field_case("ReconcileResponse", 4, [[b"", 4, None]], "out_of_range", "mode 4")
+    add_field_case("ItemsRequest", 2, [], "out_of_range", "no IDs")
+    add_field_case("ItemsRequest", 2, [hash_] * 1001, "out_of_range")
+    add_field_case("ItemsResponse", 1, 2**32, "out_of_range")
+    add_field_case("ItemsResponse", 2, [bytes(65)] * 1001, "out_of_range")
     add_field_case("Have", 1, b"", "ok", "no names")
     add_field_case("Have", 1, bytes(9), "wrong_shape", "a name and a byte")
     add_field_case("Have", 1, bytes(8 * 1000), "ok", "as many as there may be")
@@ -166,9 +173,9 @@ def build_wire_message_vectors() -> list[Vector]:
     add_field_case("Graft", 1, bytes(8 * 1001), "out_of_range")
     add_field_case("Busy", 1, 2**32, "out_of_range")
     add_field_case("Busy", 2, 0, "out_of_range", "no time")
-    add_field_case("Busy", 2, 60_000, "ok", "as long as may be")
+    add_field_case("Busy", 2, 60_000, "ok", "as long as allowed")
     add_field_case("Busy", 2, 60_001, "out_of_range")
-    add_case("loose", "messages need not be canonical", bytes.fromhex("dc0002cc14cf0000000000000001"))
+    add_case("non-canonical", "messages need not be canonical", bytes.fromhex("dc0002cc14cf0000000000000001"))
     add_case("number 3", "not known", [3, 1], "unknown_kind")
     add_case("number -1", "not known", [-1], "unknown_kind")
     add_case("a map", "a list is needed", {}, "wrong_shape")
@@ -203,45 +210,47 @@ def build_reconciliation_vectors() -> list[Vector]:
     ) -> None:
         encoded = [response.hex() for response in answers]
         vectors.append(
-            make_vector(name, description, "reconcile_ask", expect, ids=id_ranges, salt=salt.hex(), answers=encoded)
+            make_vector(
+                name, description, "reconcile_initiate", expect, ids=id_ranges, salt=salt.hex(), answers=encoded
+            )
         )
 
     def add_responder_case(
         name: str, description: str, id_ranges: list[list[int]], question: messages.ReconcileRequest
     ) -> None:
         data = messages.encode_wire_message(question).hex()
-        vectors.append(make_vector(name, description, "reconcile_answer", ids=id_ranges, question=data))
+        vectors.append(make_vector(name, description, "reconcile_respond", ids=id_ranges, question=data))
 
     def encode_response(*ranges: list[Any]) -> bytes:
         return encode([25, 1, make_bytes("store", 8), 80, list(ranges)])
 
     reconciler = reconciliation.SetReconciler(expand_ids(initiator), salt)
     answers: list[bytes] = []
-    add_initiator_case("first question", "the fingerprints of 16 parts", initiator, [])
+    add_initiator_case("first request", "the fingerprints of 16 parts", initiator, [])
     while not reconciler.is_done:
         (question,) = reconciler.next_requests()
         number = len(answers) + 1
-        add_responder_case(f"answer {number}", "what differs is split or listed", peer, question)
+        add_responder_case(f"response {number}", "what differs is split or listed", peer, question)
         answers.append(make_response(question))
         answer = messages.decode_wire_message(answers[-1])
         assert isinstance(answer, messages.ReconcileResponse)
         reconciler.receive(question, answer)
-        add_initiator_case(f"after answer {number}", "what is known by then", initiator, answers)
+        add_initiator_case(f"after response {number}", "what is known by then", initiator, answers)
     (question,) = reconciliation.SetReconciler(expand_ids(initiator), salt).next_requests()
-    add_responder_case("equal", "one range says it all", initiator, question)
-    add_responder_case("few here", "all ids of a range are listed", [[0, 20]], question)
-    add_responder_case("none here", "empty lists", [], question)
+    add_responder_case("equal", "a single range", initiator, question)
+    add_responder_case("few local items", "all IDs of a range are listed", [[0, 20]], question)
+    add_responder_case("no local items", "empty lists", [], question)
     few = reconciliation.SetReconciler(expand_ids([[0, 5]]), salt).next_requests()[0]
     add_initiator_case("few", "are listed at once", [[0, 5]], [make_response(few)])
     add_responder_case("few asked", "have and need", [[1, 9]], few)
     add_responder_case("few asked of many", "more than 1000 are split", [[0, 1100]], few)
     add_initiator_case(
         "nothing",
-        "all is lacking",
+        "everything is missing",
         [],
         [make_response(reconciliation.SetReconciler([], salt).next_requests()[0], [[0, 3]])],
     )
-    add_initiator_case("all ids of a range", "both directions", initiator, [make_response(question, [[20, 40]])])
+    add_initiator_case("all IDs of a range", "both directions", initiator, [make_response(question, [[20, 40]])])
     first_bound = question.ranges[0][0]
     add_initiator_case("cut short", "the rest is asked again", initiator, [encode_response([first_bound, 0, None])])
     add_initiator_case(
@@ -251,21 +260,21 @@ def build_reconciliation_vectors() -> list[Vector]:
         "not asked", "two ranges in one row", initiator, [encode_response([b"", 1, bytes(16)])], "unsolicited"
     )
     add_initiator_case(
-        "answers nothing",
+        "responses nothing",
         "ends where it should begin",
         initiator,
         [answers[0], encode_response([b"\x00", 0, None])],
         "unsolicited",
     )
     add_initiator_case(
-        "id out of its range",
+        "ID out of its range",
         "another range's",
         [[0, 5]],
         [encode_response([b"\x00", 2, expand_ids([[7, 8]])[0]], [b"", 0, None])],
         "unsolicited",
     )
     add_initiator_case(
-        "needs what is not here", "not listed", [[0, 5]], [encode_response([b"", 3, [b"", bytes(8)]])], "unsolicited"
+        "needs an unknown item", "not listed", [[0, 5]], [encode_response([b"", 3, [b"", bytes(8)]])], "unsolicited"
     )
     return vectors
 
@@ -291,7 +300,7 @@ def make_transcript(speaker: str, dialer: str, listener: str) -> bytes:
     return encode([speaker, *sides])
 
 
-def make_proof(by: str, body: bytes, domain: str = "link", coop: bytes = COOP) -> bytes:
+def make_proof(by: str, body: bytes, domain: str = "handshake", coop: bytes = COOP) -> bytes:
     return encode([2, signing.sign_object(domain, coop, body, make_seed(by)).signature])
 
 
@@ -324,16 +333,16 @@ def build_session_vectors() -> list[Vector]:
     )
     as_dialer, as_listener = make_transcript("listener", "anna", "bert"), make_transcript("dialer", "bert", "anna")
     dialer_proof, listener_proof = make_proof("bert key 0", as_dialer), make_proof("bert key 0", as_listener)
-    ping, bye = encode([20, 7]), encode([23, "leaving", ""])
+    ping, close = encode([20, 7]), encode([23, "leaving", ""])
     add_case("dialer", "the whole handshake", [make_hello("bert"), dialer_proof])
     add_case("listener", "the whole handshake", [make_hello("bert"), listener_proof], role="listener")
     add_case("dialer, nothing yet", "a dialer speaks first", [])
     add_case("listener, nothing yet", "a listener waits", [], role="listener")
     add_case("half way", "the proof is still to come", [make_hello("bert")])
-    add_case("ping", "answered at once", [make_hello("bert"), dialer_proof, ping])
-    add_case("bye", "in any state", [bye])
-    add_case("after bye", "what comes is ignored", [make_hello("bert"), bye, dialer_proof])
-    add_case("news", "a message of an open session", [make_hello("bert"), dialer_proof, encode([11, [], [], []])])
+    add_case("ping", "responseed at once", [make_hello("bert"), dialer_proof, ping])
+    add_case("close", "in any state", [close])
+    add_case("after close", "what comes is ignored", [make_hello("bert"), close, dialer_proof])
+    add_case("changes", "a message of an open session", [make_hello("bert"), dialer_proof, encode([11, [], [], []])])
     bert = make_identity("bert")
     rotated = make_key_change("bert", bert, "bert rotation 1")
     log = [bert, rotated]
@@ -372,26 +381,24 @@ def build_session_vectors() -> list[Vector]:
     add_case("another co-op", "not ours", [make_hello("bert", coop=make_bytes("other", 32))], "wrong_coop")
     add_case(
         "same instance",
-        "we have called ourselves",
+        "connected to itself",
         [make_hello("bert", instance=make_bytes("anna instance", 8))],
         "same_node",
     )
-    add_case(
-        "same nonce", "we are being mirrored", [make_hello("bert", nonce=make_bytes("anna nonce", 32))], "same_node"
-    )
+    add_case("same nonce", "a reflection attack", [make_hello("bert", nonce=make_bytes("anna nonce", 32))], "same_node")
     add_case(
         "another member's log",
-        "the log gives another id",
+        "the log gives another ID",
         [make_hello("bert", log=[make_identity("cleo")])],
         "not_successor",
     )
     add_case(
         "log with another's first",
-        "the id in the hello chooses",
+        "the ID in the hello chooses",
         [make_hello("bert", log=[make_identity("cleo"), bert]), dialer_proof],
     )
     add_case(
-        "log with another's first, turned",
+        "log with another's first, reversed",
         "any order",
         [make_hello("bert", log=[bert, make_identity("cleo")]), dialer_proof],
     )
@@ -413,32 +420,34 @@ def build_session_vectors() -> list[Vector]:
     add_case("ping before proof", "not yet open", [make_hello("bert"), ping], "unexpected_message")
     add_case("proof twice", "once a session", [make_hello("bert"), dialer_proof, dialer_proof], "unexpected_message")
     add_case(
-        "answer without question",
-        "nobody asked",
+        "response without request",
+        "no such request",
         [make_hello("bert"), dialer_proof, encode([19, 1, False, [], []])],
         "unsolicited",
     )
     asks = to_hex_list([encode([18, 1, 7]), encode([14, 2, make_member_id("bert"), 0, 0, 1])])
-    blocks, ops = encode([19, 1, False, [], []]), encode([15, 2, None, []])
+    blocks, deltas = encode([19, 1, False, [], []]), encode([15, 2, None, []])
 
     def add_response_case(name: str, description: str, answers: list[bytes], expect: str = "ok", **more: Any) -> None:
         add_case(name, description, [make_hello("bert"), dialer_proof, *answers], expect, asks=asks, **more)
 
-    add_response_case("answers", "in any order", [ops, blocks])
-    add_response_case("answer twice", "it counts once", [blocks, blocks], "unsolicited")
-    add_response_case("answer of another kind", "pages for operations", [encode([19, 2, False, [], []])], "unsolicited")
-    add_response_case("answer to question 3", "nobody asked it", [encode([19, 3, False, [], []])], "unsolicited")
-    add_response_case("late answers", "to questions given up: ignored", [ops, blocks, ping], late=True)
-    add_response_case("late answer twice", "it is ignored once", [blocks, blocks], "unsolicited", late=True)
+    add_response_case("answers", "in any order", [deltas, blocks])
+    add_response_case("response twice", "it counts once", [blocks, blocks], "unsolicited")
     add_response_case(
-        "late answer of another kind",
-        "pages for operations",
+        "response of another kind", "blocks instead of deltas", [encode([19, 2, False, [], []])], "unsolicited"
+    )
+    add_response_case("response to request 3", "no such request", [encode([19, 3, False, [], []])], "unsolicited")
+    add_response_case("late responses", "responses to expired requests are ignored", [deltas, blocks, ping], late=True)
+    add_response_case("late response twice", "it is ignored once", [blocks, blocks], "unsolicited", late=True)
+    add_response_case(
+        "late response of another kind",
+        "blocks instead of deltas",
         [encode([19, 2, False, [], []])],
         "unsolicited",
         late=True,
     )
     add_response_case(
-        "late answer to question 3", "nobody asked it", [encode([19, 3, False, [], []])], "unsolicited", late=True
+        "late response to request 3", "no such request", [encode([19, 3, False, [], []])], "unsolicited", late=True
     )
     add_case("unknown message", "number 99", [make_hello("bert"), dialer_proof, encode([99])], "unknown_kind")
     return vectors
@@ -465,20 +474,20 @@ def build_invitation_vectors() -> list[Vector]:
         make_case("invitation", "one line", good),
         make_case(
             "broken lines",
-            "mail puts white space in",
+            "email clients insert whitespace",
             "  " + "\r\n".join(good[i : i + 60] for i in range(0, len(good), 60)) + "\n",
         ),
         make_case("no endpoints", "may be empty", encode_invitation([*row[:3], []])),
         make_case("another scheme", "not ours", good.replace("coopnode", "http"), "malformed"),
         make_case("nothing", "empty", "", "malformed"),
-        make_case("cut letter", "a number of letters that base64 has not", longer[:-1], "malformed"),
+        make_case("truncated base64", "an impossible base64 length", longer[:-1], "malformed"),
         make_case("not base64", "an exclamation mark", good[:20] + "!" + good[21:], "malformed"),
         make_case("too long", "more than 65536 characters", "coopnode:" + "A" * 65536, "malformed"),
         make_case("padding", "written without", longer + "==", "not_canonical"),
-        make_case("loose bits", "set behind the last byte", bits_set, "not_canonical"),
+        make_case("trailing bits", "set after the last byte", bits_set, "not_canonical"),
         make_case("cut row", "the end is missing", encode_invitation(encode(row)[:-3]), "truncated"),
         make_case("version 2", "1 is the only one", encode_invitation([2, *row[1:]]), "out_of_range"),
-        make_case("short co-op id", "32 bytes", encode_invitation([1, COOP[:31], *row[2:]]), "wrong_shape"),
+        make_case("short co-op ID", "32 bytes", encode_invitation([1, COOP[:31], *row[2:]]), "wrong_shape"),
         make_case(
             "ballot inside",
             "an invitation is needed",
@@ -486,8 +495,8 @@ def build_invitation_vectors() -> list[Vector]:
             "unknown_kind",
         ),
         make_case(
-            "statement as long as may be",
-            "16448 bytes of no sense",
+            "statement as long as allowed",
+            "16448 arbitrary bytes",
             encode_invitation([1, COOP, bytes(16448), []]),
             "trailing",
         ),

@@ -82,7 +82,7 @@ def test_verifier_and_node_agree_on_all_signatures(backend: str, tmp_path: Path)
     vectors = [
         {
             "name": f"{number}",
-            "what": "a signature",
+            "description": "a signature",
             "op": "verify",
             "in": dict(zip(("public", "signature", "message"), case, strict=True)),
             "expect": get_node_verdict(case),

@@ -51,15 +51,15 @@ def run_vectors(backend: str) -> Any:
 
 MIN_VECTOR_COUNTS = {
     "encoding": {"decode": 78},
-    "extracts": {"extract": 26},
-    "heads": {"head_read": 28, "head_replaces": 7, "head_tie": 2, "head_now": 3},
-    "identity": {"identity_read": 23, "identity_follows": 7, "identity_fold": 25, "head_verify": 10},
+    "state_proofs": {"state_proof": 26},
+    "heads": {"head_decode": 28, "head_supersedes": 7, "head_tie": 2, "head_time": 3},
+    "identity": {"identity_decode": 23, "identity_successor": 7, "identity_resolve": 25, "head_verify": 10},
     "keys": {"verify": 35},
-    "minutes": {"genesis": 49},
-    "proofs": {"proof": 26, "proved": 17},
+    "chain": {"genesis": 49},
+    "proofs": {"proof": 26, "record_bundle": 17},
     "records": {"record": 127},
     "signing": {"signed": 52},
-    "statements": {"statement_read": 31},
+    "statements": {"statement_decode": 31},
     "trie": {"trie": 7, "state": 2},
 }
 """File -> operation -> minimum number of vectors run, so that none is silently skipped."""
@@ -124,7 +124,7 @@ def test_verifier_accepts_state_proofs_after_reconvening(tmp_path: Path, create_
     def add_vector() -> None:
         expected = {"slot": chain.check().slot, "time_ms": chain.state.time_ms}
         inputs = {"data": chain.build_proof().hex(), "coop": chain.coop_id.hex()}
-        vectors.append({"name": str(len(vectors)), "op": "extract", "in": inputs, "expect": "ok", "out": expected})
+        vectors.append({"name": str(len(vectors)), "op": "state_proof", "in": inputs, "expect": "ok", "out": expected})
 
     chain.commit_block()
     add_vector()
@@ -143,6 +143,6 @@ def test_verifier_accepts_state_proofs_after_reconvening(tmp_path: Path, create_
         add_vector()
     chain.admit(make_member(9))
     add_vector()
-    (tmp_path / "extracts.json").write_text(json.dumps({"vectors": vectors}), "utf-8")
-    report = run_script("run_vectors.mjs", "webcrypto", str(tmp_path))["extracts"]
-    assert (report["failed"], report["ops"]) == ([], {"extract": 6})
+    (tmp_path / "state_proofs.json").write_text(json.dumps({"vectors": vectors}), "utf-8")
+    report = run_script("run_vectors.mjs", "webcrypto", str(tmp_path))["state_proofs"]
+    assert (report["failed"], report["ops"]) == ([], {"state_proof": 6})

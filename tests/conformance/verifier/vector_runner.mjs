@@ -49,20 +49,20 @@ const OPERATIONS = {
     await keys.verifySignature(parseBytes(input.public), signature, signingInput);
     return { id: toHex(id), covered: toHex(signingInput) };
   },
-  async identity_read(input) {
+  async identity_decode(input) {
     const { id, seq, epoch } = await identity.decodeIdentityStatement(parseBytes(input.data));
     return { id: toHex(id), seq, epoch };
   },
-  async identity_follows(input) {
+  async identity_successor(input) {
     const [later, earlier] = await decodeIdentityLog([input.new, input.before]);
     return { priority: identity.getSignerPriority(later, earlier) };
   },
-  async identity_fold(input) {
+  async identity_resolve(input) {
     const [member, recordedId] = [input.member, input.settled].map((text) => (text ? parseBytes(text) : null));
     const result = identity.resolveIdentity(await decodeIdentityLog(input.log), member, recordedId);
     return { member: toHex(result.memberId), log: result.log.map((item) => toHex(item.id)), frozen: result.isFrozen };
   },
-  statement_read(input) {
+  statement_decode(input) {
     const result = blocks.decodeStatement(parseBytes(input.data));
     return { kind: result.kind, id: toHex(result.id), member: toHex(result.member) };
   },
@@ -90,11 +90,11 @@ const OPERATIONS = {
     const entry = trie.verifyRecordProof(proof, root, input.collection, key);
     return { entry: entry === null ? null : toHex(entry) };
   },
-  proved(input) {
+  record_bundle(input) {
     const rows = head.decodeProvedRecords(parseBytes(input.data));
     return { rows: rows.map((row) => [toHex(row.head.memberId), row.collection, toHex(row.key), row.value !== null]) };
   },
-  head_read(input) {
+  head_decode(input) {
     const { id, epoch, rev, stateRoot } = head.decodeHead(parseBytes(input.data));
     return { id: toHex(id), epoch, rev, root: toHex(stateRoot) };
   },
@@ -106,13 +106,13 @@ const OPERATIONS = {
       identity.resolveIdentity(await decodeIdentityLog(input.log), result.memberId),
     );
   },
-  head_replaces: (input) =>
+  head_supersedes: (input) =>
     head.checkHeadSupersedes(head.decodeHead(parseBytes(input.new)), head.decodeHead(parseBytes(input.current))),
   head_tie(input) {
     const [first, second] = [input.one, input.other].map((text) => head.decodeHead(parseBytes(text)));
     return { holds: toHex(head.breakTie(first, second).id) };
   },
-  head_now: (input) => head.checkNotFuture(head.decodeHead(parseBytes(input.data)), input.now_ms),
+  head_time: (input) => head.checkNotFuture(head.decodeHead(parseBytes(input.data)), input.now_ms),
   async genesis(input) {
     const result = await blocks.verifyGenesis(parseBytes(input.bundle), parseBytes(input.coop));
     const rows = blocks.buildGenesisEntries(result);
@@ -123,7 +123,7 @@ const OPERATIONS = {
       state: toHex(blocks.computeStateHash(rows)),
     };
   },
-  async extract(input) {
+  async state_proof(input) {
     const result = await stateProofs.verifyStateProof(parseBytes(input.data), parseBytes(input.coop));
     const lines = [...result.entries].map(([key, value]) => [key, value === null ? null : toHex(value)]);
     // The verifier does not execute actions, so it has no entries right after a reconvene.
@@ -135,7 +135,7 @@ const OPERATIONS = {
 /** Return why a vector does not apply to the verifier, or null if it does. */
 function getSkipReason({ op, name, in: input }) {
   if (!Object.hasOwn(OPERATIONS, op)) return op;
-  if (op !== "statement_read") return null;
+  if (op !== "statement_decode") return null;
   return SUPPORTED_KINDS.test(new TextDecoder().decode(parseBytes(input.data)))
     ? null
     : `${op} of another kind: ${name}`;

@@ -253,7 +253,7 @@ class SimulatedMarket:
             index = number % len(data)
             data = data[:index] + bytes([data[index] ^ 1]) + data[index + 1 :]
         (verdict, _), *_ = self.post.receive(to, [data])
-        if spoil and verdict in ("received", "kept"):
+        if spoil and verdict in ("received", "stored"):
             raise MarketInvariantError("a corrupted message was accepted")
 
     def fetch(self, name: str, relay: str) -> None:
@@ -390,7 +390,7 @@ class SimulatedMarket:
         requested_ms = read(lambda tables: tables.meta.get_int(RECOVER_SINCE_KEY))
 
         def has_pending_resend(tables: Transaction) -> bool:
-            handled_ms = tables.meta.get_int(f"recalled {member_id.hex()}")
+            handled_ms = tables.meta.get_int(f"recovery_request/{member_id.hex()}")
             return handled_ms != requested_ms or any(
                 entry.member_id == member_id for entry in tables.messages.list_unacknowledged()
             )

@@ -306,7 +306,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/p2p/messaging/recovery.py",
         (
-            'LAST_COUNTED_KEY = "letters counted"',
+            'LAST_COUNTED_KEY = "last_counted_message"',
             'LAST_COUNTED_KEY = "SELECT count FROM messages"',
             "test_architecture.py::test_sql_is_only_in_storage",
         ),

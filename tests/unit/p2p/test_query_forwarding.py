@@ -347,7 +347,7 @@ async def test_forged_response_is_dropped_and_next_node_queried(
             if checks:
                 assert (result["price"]["minor"], result["upstream"]["name"]) == (4_248, "cleo")
                 assert bert.get_rejections()[reason] >= 1
-                assert bert.node.forwarder.counts["no_use"] == 1
+                assert bert.node.forwarder.counts["unusable"] == 1
             else:
                 assert result["price"]["minor"] == forged_price["minor"], "without verification the forgery is accepted"
 
@@ -446,7 +446,7 @@ async def test_unusable_response_falls_back_to_next_node(
     async with run_shops(tmp_path) as (cluster, anna, bert, _), impersonate(cluster, "anna", handler):
         status, result = await get(bert, f"/api/v1/listings/{anna.context.member_id.hex()}/H-1")
         assert (status, result["upstream"]["name"]) == (200, "cleo")
-        assert bert.node.forwarder.counts["no_use"] == 1
+        assert bert.node.forwarder.counts["unusable"] == 1
 
 
 @pytest.mark.parametrize("own_url", ["https://bert.example", "http://127.0.0.1:8420"])
@@ -478,7 +478,7 @@ async def test_pending_forwarded_queries_are_bounded(tmp_path: Path, monkeypatch
         async with impersonate(cluster, "anna", _hang):
             tasks = [asyncio.create_task(bert.node.forwarder.fetch_listing(anna_id, "H-1")) for _ in range(5)]
             assert await asyncio.gather(*tasks) == [None] * 5
-            assert bert.node.forwarder.counts == {"upstream": 2, "too_many": 3, "timed_out": 2, "unanswered": 2}
+            assert bert.node.forwarder.counts == {"forwarded": 2, "too_many": 3, "timed_out": 2, "unanswered": 2}
 
 
 async def test_full_node_forwards_nothing(tmp_path: Path) -> None:

@@ -50,7 +50,7 @@ def run_all_queries(tx: Any, number: int) -> list[Any]:
         tx.peers.get_cursor(make_member_id(number)),
         tx.peers.count_items_since_cursor(make_member_id(number)),
         tx.meta.get("store_nonce"),
-        tx.meta.get_int("parked"),
+        tx.meta.get_int("counter"),
         tx.meta.get_rejection_counts(),
         tx.blocks.list_after(0, 10),
     ]
@@ -80,7 +80,7 @@ def apply_random_write(tx: Any, random: Random) -> None:
         case 6:
             tx.peers.set_cursor(make_member_id(number), NONCE, number)
         case 7:
-            tx.meta.set_int("parked", number)
+            tx.meta.set_int("counter", number)
             tx.meta.record_rejection("stale", "detail", 5)
 
 

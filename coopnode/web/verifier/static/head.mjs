@@ -24,9 +24,9 @@ const HEAD_FIELDS = {
   records: validateUint64,
   bytes: validateUint64,
   sinceRev: validateUint64,
-  opsRoot: binary(32),
-  opsCount: integer(0, 1000),
-  opsBytes: integer(0, 1048576),
+  deltaRoot: binary(32),
+  deltaOpCount: integer(0, 1000),
+  deltaBytes: integer(0, 1048576),
   flags: integer(0, 0),
 };
 const HEAD_ROW = tupleOf(...Object.values(HEAD_FIELDS));
@@ -38,10 +38,10 @@ export function decodeHead(data) {
   if (Array.isArray(value)) checkVersion(value[0]);
   const items = HEAD_ROW(value);
   const head = Object.fromEntries(Object.keys(HEAD_FIELDS).map((name, index) => [name, items[index]]));
-  const hasOps = head.opsCount !== 0;
-  ensure((head.sinceRev !== 0) === hasOps && head.sinceRev < head.rev, "out_of_range", "since_rev");
+  const hasDelta = head.deltaOpCount !== 0;
+  ensure((head.sinceRev !== 0) === hasDelta && head.sinceRev < head.rev, "out_of_range", "since_rev");
   ensure(
-    hasOps || (head.opsBytes === 0 && bytesEqual(head.opsRoot, toBigEndian(0, 32))),
+    hasDelta || (head.deltaBytes === 0 && bytesEqual(head.deltaRoot, toBigEndian(0, 32))),
     "out_of_range",
     "no operations",
   );

@@ -192,7 +192,7 @@ def test_deferred_item_is_counted_once(net: InMemoryCoop, pair: tuple[MemberNode
     anna, bert = pair
     ingest_one(bert, HEAD, make_head(anna, MAX_CLOCK_SKEW_MS * 1_000 + 1_000 * MINUTE_US))
     before = render_metrics(bert.context.ingest.stats.collect_metrics())
-    assert 'coopnode_ingested_items_total{kind="heads",reason="future",status="parked"} 1.0\n' in before
+    assert 'coopnode_ingested_items_total{kind="heads",reason="future",status="deferred"} 1.0\n' in before
     for _ in range(2):
         net.clock.tick(10)
         bert.context.write(bert.context.process_pending)

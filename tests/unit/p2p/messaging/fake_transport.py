@@ -74,7 +74,7 @@ class FakeTransport:
                 recipient_id=relay_context.member_id,
                 coop_id=context.require_membership().coop_id,
                 seed=context.keys.signing_seed,
-                done=done,
+                acknowledged=done,
             )
             envelopes = relay_context.write(messaging_relay.handle_fetch_request, relay_context, call)
             if not envelopes:
@@ -127,7 +127,7 @@ class FakeTransport:
             for (verdict, _), item in zip(results, map(messaging_envelopes.decode_packet, envelopes), strict=True):
                 if verdict == RECEIVED:
                     receiver = item.member_id if item.kind == RECEIPT else item.recipient_id
-                    self.acknowledged.add((item.fields["letter"], receiver))
+                    self.acknowledged.add((item.fields["message_id"], receiver))
 
 
 def _publish_contact(tx: Transaction, context: NodeContext, urls: list[str]) -> tuple[None, PostCommit]:

@@ -177,7 +177,7 @@ def test_fetch_request_with_wrong_signer_is_rejected(transport: FakeTransport) -
         recipient_id=cora.member_id,
         coop_id=membership.coop_id,
         seed=cora.keys.signing_seed,
-        done=b"",
+        acknowledged=b"",
     )
     identity = membership.get_identity(bert.member_id)
     assert identity is not None

@@ -49,8 +49,8 @@ def make_signed_item(kind: str, **fields: Any) -> MessagePacket:
 
 SAMPLES = {
     ENVELOPE: make_envelope(),
-    RECEIPT: make_signed_item(RECEIPT, letter=MESSAGE.message_id, at_ms=5),
-    FETCH: make_signed_item(FETCH, done=MESSAGE.message_id),
+    RECEIPT: make_signed_item(RECEIPT, message_id=MESSAGE.message_id, at_ms=5),
+    FETCH: make_signed_item(FETCH, acknowledged=MESSAGE.message_id),
 }
 
 
@@ -77,7 +77,7 @@ def test_envelope_with_mismatched_message_id_is_rejected() -> None:
     wrapped = encryption.wrap_key(key, encryption.derive_encryption_public_key(RECIPIENT_KEY), bound_to)
     ciphertext = encryption.encrypt_content(messages.encode_plaintext(actual, None), claimed_id, key)
     envelope = make_signed_item(
-        ENVELOPE, letter=claimed_id, key=bytes(8), wrapped=wrapped, box=ciphertext, receipt=None
+        ENVELOPE, message_id=claimed_id, key=bytes(8), wrapped_key=wrapped, ciphertext=ciphertext, receipt=None
     )
     with raises_rejection(RejectionReason.PROOF_MISMATCH):
         envelopes.decrypt_envelope(envelope, COOP, RECIPIENT_KEY)
@@ -104,7 +104,7 @@ def test_signature_is_bound_to_sender_coop_and_kind(kind: str) -> None:
         envelopes.verify_packet(item, OTHER_COOP, ANNA.identity)
     with raises_rejection(RejectionReason.BAD_SIGNATURE):
         envelopes.verify_packet(item, COOP, BERT.identity)
-    other = signing.sign_object("letter", COOP, item.signed.body, ANNA.seed)
+    other = signing.sign_object("direct_message", COOP, item.signed.body, ANNA.seed)
     with raises_rejection(RejectionReason.BAD_SIGNATURE):
         envelopes.verify_packet(envelopes.decode_packet(other.to_bytes()), COOP, ANNA.identity)
 
@@ -141,4 +141,4 @@ def test_oversized_batch_or_response_is_rejected() -> None:
     with raises_rejection(RejectionReason.TOO_LARGE):
         envelopes.decode_packet_batch(bytes(MAX_PACKET_BATCH_BYTES + 1))
     with raises_rejection(RejectionReason.OUT_OF_RANGE):
-        envelopes.decode_delivery_results(envelopes.encode_delivery_results([("kept", bytes(1025))]))
+        envelopes.decode_delivery_results(envelopes.encode_delivery_results([("stored", bytes(1025))]))

@@ -72,7 +72,7 @@ def make_receipt(chain: RecordingCoop, message: DirectMessage, by: MemberSigner 
     fields = {
         "member_id": by.member_id,
         "recipient_id": message.member_id,
-        "letter": message.message_id,
+        "message_id": message.message_id,
         "at_ms": 5,
         **changes,
     }
@@ -149,10 +149,10 @@ def test_receipt_must_match_an_order_message_and_its_recipient(chain: RecordingC
         seed=BERT.seed,
         member_id=BERT.member_id,
         recipient_id=ANNA.member_id,
-        done=b"",
+        acknowledged=b"",
     )
     for wrong in (
-        make_receipt(chain, messages[0], letter=bytes(32)),
+        make_receipt(chain, messages[0], message_id=bytes(32)),
         make_receipt(chain, messages[0], by=ANNA),
         call.to_bytes(),
     ):

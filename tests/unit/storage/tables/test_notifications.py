@@ -52,7 +52,7 @@ def test_notification_is_delivered_once_per_channel(store: Database) -> None:
     store.write(deliver)
 
 
-@pytest.mark.parametrize("channel", ["posted", "mailed"])
+@pytest.mark.parametrize("channel", ["webhook_sent", "email_sent"])
 def test_due_notifications_query_uses_index(store: Database, channel: str) -> None:
     """Delivered notifications accumulate if the seller never opens the admin page."""
 

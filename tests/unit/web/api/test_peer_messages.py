@@ -27,7 +27,7 @@ def coop(tmp_path: Path) -> LocalCoop:
     anna, bert, _ = local_coop.create("Anna", "Bert", "Cora")
 
     def publish_contact(tables: Transaction) -> None:
-        fields = {"mail_key": keys.ensure_current_key(tables, bert.core), "relays": [anna.core.member_id]}
+        fields = {"encryption_key": keys.ensure_current_key(tables, bert.core), "relays": [anna.core.member_id]}
         bert.core.publish_contact(tables, [], fields)
 
     bert.core.write(publish_contact)
@@ -86,7 +86,7 @@ def encrypted_envelope(author: NodeContext, to: NodeContext) -> bytes:
         None,
         member_id=author.member_id,
         recipient_id=to.member_id,
-        public_key=recipient.fields["mail_key"],
+        public_key=recipient.fields["encryption_key"],
         epoch=0,
         coop_id=coop_id,
         seed=seed,

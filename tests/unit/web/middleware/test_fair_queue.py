@@ -187,7 +187,7 @@ async def test_full_search_queue_returns_503(monkeypatch: pytest.MonkeyPatch) ->
 
 async def test_other_routes_bypass_the_search_queue() -> None:
     backend, middleware = SerialBackend(), fair_queue.create_search_limit_middleware(NODE)
-    await asyncio.gather(*(middleware(make_request("192.0.2.1", "/coop/v1/pages"), backend.handle) for _ in range(20)))
+    await asyncio.gather(*(middleware(make_request("192.0.2.1", "/coop/v1/blocks"), backend.handle) for _ in range(20)))
     assert backend.peak["192.0.2.1"] == 20
 
 
