@@ -193,7 +193,7 @@ async def test_goal_room_from_rfq_to_testimonial(start_shops: StartShops, browse
     wait_for_sync(shops)
     await page.goto(f"{other.rpc('status')['url']}/members/{testimonial['member']}")
     await expect(page.get_by_text("They came when it snowed.")).to_be_visible()
-    proof_url = f"{other.url}/api/v1/proof/reference/{testimonial['member']}/{testimonial['key']}"
+    proof_url = f"{other.url}/api/v1/proof/testimonial/{testimonial['member']}/{testimonial['key']}"
     verification = other.cli_json("verify", proof_url, "--coop", other.rpc("status")["coop_id"])
     assert "was reached" in str(verification)
     assert all(stores_text(shop, CANARY) for shop in (bakery, heat))

@@ -381,7 +381,7 @@ LISTING_PROOF: ApiEndpoint[ApiResponse] = ApiEndpoint(
 )
 TESTIMONIAL_PROOF: ApiEndpoint[ApiResponse] = ApiEndpoint(
     "reference",
-    "/api/v1/proof/reference/{member}/{key}",
+    "/api/v1/proof/testimonial/{member}/{key}",
     "Get a testimonial with its proof.",
     media_type=MSGPACK,
     can_return_404=True,

@@ -195,9 +195,9 @@ async def test_proof_is_fetched_from_a_url(coop_net: InMemoryCoop) -> None:
         testimonial = sign_testimonial(coop_net, "bert", "anna")
         await node.publish(record_of(testimonial))
         assert "'Halve the energy bill'" in await verify_url(
-            f"/api/v1/proof/reference/{anna}/{testimonial.key.decode()}"
+            f"/api/v1/proof/testimonial/{anna}/{testimonial.key.decode()}"
         )
-        assert "status 404" in await verify_url(f"/api/v1/proof/reference/{anna}/{'0' * 16}")
+        assert "status 404" in await verify_url(f"/api/v1/proof/testimonial/{anna}/{'0' * 16}")
 
 
 def test_proof_for_another_key_is_rejected(coop_net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:

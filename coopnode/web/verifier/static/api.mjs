@@ -13,7 +13,7 @@ export class UserFacingError extends Error {}
 export function parseTargetUrl(text) {
   const url = parseUrl(text);
   const path = isTargetFragment(url.hash) ? new URL(url.hash.slice(1), url) : url;
-  const testimonialMatch = /\/reference\/([0-9a-fA-F]{40})\/([0-9a-fA-F]{16})$/.exec(path.pathname);
+  const testimonialMatch = /\/testimonial\/([0-9a-fA-F]{40})\/([0-9a-fA-F]{16})$/.exec(path.pathname);
   if (testimonialMatch)
     return { node: url.origin, member: testimonialMatch[1].toLowerCase(), key: testimonialMatch[2].toLowerCase() };
   const listingMatch = /\/listing\/([0-9a-fA-F]{40})\/(.*)$/.exec(path.pathname);
@@ -28,7 +28,7 @@ export function parseTargetUrl(text) {
 
 /** Return whether a URL fragment names a listing or testimonial. */
 export function isTargetFragment(hash) {
-  return /^#\/(listing|reference)\//.test(hash);
+  return /^#\/(listing|testimonial)\//.test(hash);
 }
 
 function decodePathSegment(text) {
@@ -55,7 +55,7 @@ export async function fetchProof({ node, member, sku, key }) {
   let response;
   try {
     // The SKU goes in the query string, because a path segment such as ".." would be normalized away.
-    const path = key ? `reference/${member}/${key}` : `listing/${member}/?sku=${encodeURIComponent(sku)}`;
+    const path = key ? `testimonial/${member}/${key}` : `listing/${member}/?sku=${encodeURIComponent(sku)}`;
     response = await fetch(`${node}/api/v1/proof/${path}`, {
       signal: AbortSignal.timeout(FETCH_TIMEOUT_MS),
       credentials: "omit",

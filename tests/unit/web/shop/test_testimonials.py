@@ -41,10 +41,10 @@ async def test_published_testimonials_are_public(net: InMemoryCoop) -> None:
         assert ("Guest via bert" in page.text, "Forged" in page.text, "script" in page.text) == (True, False, True)
         member = await node.json(f"/api/v1/members/{anna}")
         assert (len(member["testimonials"]), member["help_minutes"]) == (3, 120)
-        proof = f"/api/v1/proof/reference/{anna}/{member['testimonials'][0]['key']}"
+        proof = f"/api/v1/proof/testimonial/{anna}/{member['testimonials'][0]['key']}"
         assert any(attributes.get("href") == proof for _, attributes in page.tags)
         assert (await node.get(proof)).status == 200
-        assert (await node.get(f"/api/v1/proof/reference/{anna}/{'0' * 16}")).status == 404
+        assert (await node.get(f"/api/v1/proof/testimonial/{anna}/{'0' * 16}")).status == 404
 
 
 async def test_member_publishes_and_hides_testimonials(net: InMemoryCoop) -> None:
