@@ -40,7 +40,7 @@ log = logging.getLogger(__name__)
 MAX_TITLE_BYTES = 500
 MAX_ATTACHABLE_ORDERS = 20
 """Number of recent orders offered for attaching."""
-VOID_STATUSES = frozenset({OrderStatus.REJECTED.value, OrderStatus.CANCELLED.value})
+VOID_STATUSES = frozenset({OrderStatus.REJECTED.value, OrderStatus.CANCELED.value})
 """Tasks whose order has one of these statuses still need their supplies."""
 
 

@@ -83,11 +83,11 @@ class RejectionReason(StrEnum):
     WRONG_RELAY = "wrong_relay"
     NOT_A_PARTY = "not_a_party"
     # Orders
-    UNKNOWN_STEP = "unknown_step"
-    WRONG_TURN = "wrong_turn"
-    WRONG_QUOTE = "wrong_quote"
-    WRONG_SUM = "wrong_sum"
-    TOO_MUCH = "too_much"
+    UNKNOWN_EVENT = "unknown_event"
+    INVALID_TRANSITION = "invalid_transition"
+    QUOTE_MISMATCH = "quote_mismatch"
+    TOTAL_MISMATCH = "total_mismatch"
+    LIMIT_EXCEEDED = "limit_exceeded"
     # Goal rooms
     CIRCULAR = "circular"
 

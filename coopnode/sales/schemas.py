@@ -22,8 +22,8 @@ ShippingMethodName = Annotated[
     str, Meta(max_length=120, description="Shipping method name; empty selects the cheapest.")
 ]
 ShippingKindName = Annotated[
-    Literal["send", "fetch", "hub"],
-    describe_field("send: shipped. fetch: picked up by the buyer. hub: delivered by another member."),
+    Literal["ship", "pickup", "hub"],
+    describe_field("ship: shipped. pickup: picked up by the buyer. hub: delivered by another member."),
 ]
 
 
@@ -31,7 +31,7 @@ class OrderItemInput(ApiRequest, frozen=True, kw_only=True):
     """A SKU and quantity."""
 
     sku: Sku
-    packs: OrderQuantity
+    quantity: OrderQuantity
 
 
 class CartItemInput(OrderItemInput, frozen=True, kw_only=True):
@@ -44,9 +44,9 @@ class CartEstimateRequest(ApiRequest, frozen=True, kw_only=True):
     """Cart contents and destination."""
 
     items: Annotated[tuple[CartItemInput, ...], Meta(min_length=1, max_length=100)]
-    ways: Annotated[dict[MemberId, ShippingMethodName], describe_field("Selected shipping method by seller.")] = field(
-        default_factory=dict
-    )
+    shipping_methods: Annotated[
+        dict[MemberId, ShippingMethodName], describe_field("Selected shipping method by seller.")
+    ] = field(default_factory=dict)
     near: LatLonText = ""
     country: CountryCode = ""
     together: Annotated[bool, describe_field("Whether to use the consolidated delivery that saves the most.")] = False
@@ -59,29 +59,30 @@ class CartLineSchema(ApiResponse, frozen=True, kw_only=True):
     title: str
     unit: Annotated[str, describe_field("Unit of measure for goods not sold by the piece (UN/ECE Recommendation 20).")]
     wanted: int
-    packs: Annotated[int, describe_field("Quantity that can be supplied; 0 if none.")]
-    lacks: Annotated[
+    quantity: Annotated[int, describe_field("Quantity that can be supplied; 0 if none.")]
+    unavailable: Annotated[
         str,
         describe_field(
-            "Why the line differs from the request: unknown, no_price, sold_out, fewer, at_least, "
+            "Why the line differs from the request: unknown_sku, no_price, sold_out, limited_stock, minimum_quantity, "
             "other_currency. Empty if it does not."
         ),
     ]
     each: PriceSchema | None
     amount: PriceSchema | None
     tax_included: Annotated[bool, describe_field("Whether the line prices include tax. Totals always do.")]
-    why: Annotated[tuple[str, ...], describe_field("Reasons why the unit price is below the list price.")]
+    discounts: Annotated[tuple[str, ...], describe_field("Names of the applied discounts.")]
+    tier_quantity: Annotated[int | None, describe_field("Minimum quantity of the applied price tier.")]
 
 
 class CartShippingOptionSchema(ApiResponse, frozen=True, kw_only=True):
     """An available shipping method."""
 
     name: str
-    way: ShippingKindName
+    kind: ShippingKindName
     fee: PriceSchema
     total: Annotated[PriceSchema, describe_field("Goods plus shipping.")]
     days: Annotated[tuple[int, int] | None, describe_field("Minimum and maximum delivery time in days.")] = None
-    where: Annotated[str, describe_field("Pickup location.")] = ""
+    location: Annotated[str, describe_field("Pickup location.")] = ""
 
 
 class SellerCartSchema(ApiResponse, frozen=True, kw_only=True):
@@ -94,10 +95,10 @@ class SellerCartSchema(ApiResponse, frozen=True, kw_only=True):
         bool, describe_field("This node does not replicate the seller's listings, so prices require a quote.")
     ]
     lines: tuple[CartLineSchema, ...]
-    delivery: tuple[CartShippingOptionSchema, ...]
-    way: Annotated[int, describe_field("Index of the selected method in `delivery`.")]
+    shipping_methods: tuple[CartShippingOptionSchema, ...]
+    selected_method: Annotated[int, describe_field("Index of the selected method in `shipping_methods`.")]
     sends: Annotated[bool, describe_field("Whether the seller offers shipping.")]
-    fetched_by: Annotated[MemberId | None, describe_field("With `together`: the member that collects the goods.")]
+    collector: Annotated[MemberId | None, describe_field("With `together`: the member that collects the goods.")]
     total: PriceSchema | None
     tax: Annotated[PriceSchema | None, describe_field("Tax included in the total.")]
 
@@ -176,12 +177,14 @@ class SellerOrderInput(ApiRequest, frozen=True, kw_only=True):
             "shipping is within it. Null: the buyer reviews the quote first."
         ),
     ] = None
-    way: ShippingMethodName = ""
-    fetched_by: Annotated[
+    shipping_method: ShippingMethodName = ""
+    collector: Annotated[
         str,
         Meta(
             pattern="^([0-9a-f]{40})?$",
-            description="The member that collects the goods on a pickup route; `way` must be a pickup method.",
+            description=(
+                "The member that collects the goods on a pickup route; `shipping_method` must be a pickup method."
+            ),
         ),
     ] = ""
     stops: Annotated[
@@ -241,22 +244,22 @@ class OrderLineSchema(ApiResponse, frozen=True, kw_only=True):
     line: Annotated[int, describe_field("Line number, used in order events.")]
     sku: str
     title: str
-    packs: Annotated[int, describe_field("Quantity currently billable.")]
+    quantity: Annotated[int, describe_field("Quantity currently billable.")]
     each: PriceSchema
     amount: PriceSchema
     accepted: int
     canceled: int
-    packed: Annotated[int, describe_field("Quantity in shipments.")]
+    fulfilled: Annotated[int, describe_field("Quantity in shipments.")]
     received: int
     returning: int
-    taken_back: int
+    returned: int
 
 
 class QuotedShippingSchema(ApiResponse, frozen=True, kw_only=True):
     """A shipping method offered in a quote."""
 
     name: str
-    way: ShippingKindName
+    kind: ShippingKindName
     fee: PriceSchema
     total: PriceSchema
 
@@ -266,25 +269,25 @@ class QuoteSchema(ApiResponse, frozen=True, kw_only=True):
 
     id: HexHash
     until_ms: TimestampMs
-    held_ms: Annotated[
+    reserved_until_ms: Annotated[
         TimestampMs | None, describe_field("When the stock reservation expires; null if nothing is reserved.")
     ]
-    lacks: Annotated[
+    unavailable: Annotated[
         tuple[tuple[str, str], ...], describe_field("(SKU, reason) for items that cannot be supplied as requested.")
     ]
-    delivery: tuple[QuotedShippingSchema, ...]
+    shipping_methods: tuple[QuotedShippingSchema, ...]
 
 
 class ShipmentSchema(ApiResponse, frozen=True, kw_only=True):
     """A shipment."""
 
     number: int
-    state: Literal["ready", "sent", "delivered"]
+    status: Literal["ready", "shipped", "delivered"]
     received: bool
     lines: Annotated[tuple[tuple[int, int], ...], describe_field("(line number, quantity)")]
     carrier: str = ""
-    track: str = ""
-    where: str = ""
+    tracking_number: str = ""
+    location: str = ""
     text: str = ""
 
 
@@ -292,7 +295,7 @@ class OrderEventSchema(ApiResponse, frozen=True, kw_only=True):
     """An entry in the order history."""
 
     side: Literal["buyer", "seller"]
-    step: str | None
+    action: str | None
     sent_ms: TimestampMs
     text: str | None
     reason: Annotated[str | None, describe_field("Why the event was ignored.")]
@@ -312,7 +315,9 @@ class BuyerOrderSchema(ApiResponse, frozen=True, kw_only=True):
     thread: OrderId
     member: MemberId
     member_name: str
-    status: Literal["asked", "quoted", "ordered", "accepted", "sent", "received", "completed", "refused", "cancelled"]
+    status: Literal[
+        "requested", "quoted", "ordered", "accepted", "shipped", "received", "completed", "rejected", "canceled"
+    ]
     number: Annotated[str, describe_field("The seller's order number; empty until the order is accepted.")]
     waits_for: Annotated[str, describe_field("The event expected next from the buyer.")]
     may: Annotated[tuple[str, ...], describe_field("The events that the buyer can currently submit.")]
@@ -338,7 +343,9 @@ class OrderEventRequest(ApiRequest, frozen=True, kw_only=True):
     """An order event submitted by the buyer."""
 
     order: OrderId
-    step: Literal["order", "cancel", "receive", "return", "dispute", "settle", "pay", "say"]
+    action: Literal[
+        "place_order", "cancel", "receive", "request_return", "dispute", "close_dispute", "report_payment", "comment"
+    ]
     data: Annotated[dict[str, Any], describe_field("The event's fields, as defined in protocol/spec/orders.md.")] = (
         field(default_factory=dict)
     )

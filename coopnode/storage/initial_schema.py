@@ -335,19 +335,19 @@ CREATE TABLE orders (
     title TEXT NOT NULL,
     total_minor INTEGER NOT NULL,
     currency TEXT NOT NULL,
-    waits_for TEXT NOT NULL,
-    created_ms INTEGER NOT NULL,
-    changed_ms INTEGER NOT NULL,
+    next_action TEXT NOT NULL,
+    created_at_ms INTEGER NOT NULL,
+    updated_at_ms INTEGER NOT NULL,
     cart_id BLOB,
     customer TEXT NOT NULL DEFAULT '',
     for_guest INTEGER NOT NULL DEFAULT 0,
-    heard INTEGER NOT NULL DEFAULT 0,
+    notified_count INTEGER NOT NULL DEFAULT 0,
     PRIMARY KEY (thread, side)
 ) STRICT;
-CREATE INDEX orders_by_changed ON orders (side, changed_ms);
+CREATE INDEX orders_by_updated ON orders (side, updated_at_ms);
 CREATE INDEX orders_by_cart ON orders (cart_id);
 CREATE INDEX orders_by_number ON orders (number);
-CREATE INDEX orders_by_waiting ON orders (side) WHERE waits_for <> '';
+CREATE INDEX orders_needing_action ON orders (side) WHERE next_action <> '';
 
 -- Stock reserved for quotes and orders.
 CREATE TABLE stock_reservations (
@@ -355,16 +355,16 @@ CREATE TABLE stock_reservations (
     sku TEXT NOT NULL,
     location TEXT NOT NULL,
     quantity_milli INTEGER NOT NULL,
-    until_ms INTEGER NOT NULL,
+    expires_at_ms INTEGER NOT NULL,
     PRIMARY KEY (thread, sku, location)
 ) STRICT, WITHOUT ROWID;
-CREATE INDEX stock_reservations_by_sku ON stock_reservations (sku, location, until_ms);
+CREATE INDEX stock_reservations_by_sku ON stock_reservations (sku, location, expires_at_ms);
 
 -- Orders that await processing.
 CREATE TABLE deferred_orders (
     thread BLOB PRIMARY KEY,
     since_ms INTEGER NOT NULL,
-    regained INTEGER
+    recovered_seq INTEGER
 ) STRICT, WITHOUT ROWID;
 
 -- The maximum total and delivery details that a buyer approved at checkout.
@@ -373,9 +373,9 @@ CREATE TABLE price_limits (
     cart_id BLOB NOT NULL,
     max_total_minor INTEGER NOT NULL,
     currency TEXT NOT NULL,
-    way TEXT NOT NULL,
+    shipping_method TEXT NOT NULL,
     private TEXT NOT NULL,
-    fetched_by BLOB
+    collector_id BLOB
 ) STRICT;
 
 -- Order notifications and their delivery status per channel.
@@ -619,7 +619,7 @@ CREATE TABLE room_testimonials (
 CREATE TABLE quote_reservations (
     requester BLOB NOT NULL,
     sku TEXT NOT NULL,
-    until_ms INTEGER NOT NULL,
+    expires_at_ms INTEGER NOT NULL,
     PRIMARY KEY (requester, sku)
 ) STRICT, WITHOUT ROWID;
 """

@@ -146,8 +146,8 @@ async def test_guest_orders_from_three_shops_at_once(browser: Browser, shops: li
     await corner.perform(
         invoice_operations.update_invoice_settings, data={"automatic": True, "iban": "DE89 3704 0044 0532 0130 00"}
     )
-    fields = {"state": "ready", "where": "At the till"}
-    await corner.perform(order_operations.submit_order_event, order=order_row["thread"], step="parcel", data=fields)
+    fields = {"status": "ready", "location": "At the till"}
+    await corner.perform(order_operations.submit_order_event, order=order_row["thread"], action="shipment", data=fields)
     await wait_until(lambda: _has_invoice(mill, bytes.fromhex(order_row["thread"])))
     await page.get_by_role("link", name="Refresh").click()
     tomatoes = page.get_by_role("region", name="Corner Shop")
@@ -222,8 +222,10 @@ async def test_consolidated_order_waits_for_offline_shop(browser: Browser, shipp
     await refresh_until_shown(page, re.compile("^accepted$"), 4)
     hardware = shipping_network.nodes[1]
     (order_row,) = (await hardware.perform(order_operations.list_orders))["orders"]
-    fields = {"state": "ready", "lines": [[0, 1]]}
-    await hardware.perform(order_operations.submit_order_event, order=order_row["thread"], step="parcel", data=fields)
+    fields = {"status": "ready", "lines": [[0, 1]]}
+    await hardware.perform(
+        order_operations.submit_order_event, order=order_row["thread"], action="shipment", data=fields
+    )
     await refresh_until_shown(page, re.compile("Shipment 1: ready for pickup"), 1)
     await expect(page.get_by_text("accepted", exact=True)).to_have_count(4)  # one of the two boxes has not shipped yet
     await context.close()

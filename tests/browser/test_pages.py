@@ -214,7 +214,7 @@ async def all_page_paths(shop: RunningNode) -> dict[str, str]:
     product = re.search("/product/[0-9]+", response.text)
     assert product is not None
     order = await test_invoices.create_order(shop)
-    await test_invoices.apply_order_action(shop, order, "bill")
+    await test_invoices.apply_order_action(shop, order, "invoice")
     invoice = await test_invoices.latest_document_number(shop, order, "invoice")
     return {
         "front": "/",

@@ -93,9 +93,9 @@ async def test_multi_seller_checkout_with_consolidated_delivery(
     assert sorted(pickup["member_name"] for pickup in delivery["pickups"]) == ["corner", "hardware", "mill"]
 
     order_id = list_sales(corner)[0]["thread"]
-    corner.rpc("order.do", order=order_id, step="parcel", data={"state": "ready", "lines": [[0, 4]]})
-    corner.rpc("order.do", order=order_id, step="parcel", data={"state": "ready"})
-    corner.rpc("order.do", order=order_id, step="bill")
+    corner.rpc("order.do", order=order_id, action="shipment", data={"status": "ready", "lines": [[0, 4]]})
+    corner.rpc("order.do", order=order_id, action="shipment", data={"status": "ready"})
+    corner.rpc("order.do", order=order_id, action="invoice")
     tomatoes = page.get_by_role("region", name="corner")
     async with asyncio.timeout(60):
         while not await tomatoes.get_by_role(

@@ -111,8 +111,8 @@ def test_two_unreachable_nodes_trade_through_relay(start_proxied_shops: ShopFact
     wait_for_relays([seller, buyer], 1)
     order = place_order(buyer, seller.rpc("status")["member"], quantity=2)
     wait_for_order_sync(buyer, seller, order)
-    seller.rpc("order.do", order=order, step="parcel")
-    wait_for_order_sync(buyer, seller, order, "sent")
+    seller.rpc("order.do", order=order, action="shipment")
+    wait_for_order_sync(buyer, seller, order, "shipped")
     assert get_stock_quantity(seller) == INITIAL_STOCK - 2
 
 

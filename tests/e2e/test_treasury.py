@@ -120,8 +120,8 @@ async def test_all_nodes_agree_on_fees_and_patronage_refunds(
     assert [(row["coop_fee"] or {"minor": 0})["minor"] for row in list_sales(mill)] == [0, 100]
 
     for seller, order in ((mill, list_sales(mill)[1]), (dairy, list_sales(dairy)[0])):
-        seller.rpc("order.do", order=order["thread"], step="parcel")
-        seller.rpc("order.do", order=order["thread"], step="complete")
+        seller.rpc("order.do", order=order["thread"], action="shipment")
+        seller.rpc("order.do", order=order["thread"], action="complete")
     year = datetime.now(UTC) + timedelta(days=365)
     treasurer.rpc("treasury.record", kind="contribution", amount="250", name=SPONSOR, until=f"{year:%Y-%m-%d}")
     expected_sales = {"mill": 10_000, "dairy": 10_000}

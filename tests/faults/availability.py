@@ -152,8 +152,13 @@ class BuyerLoad:
 
     async def _place_order(self, session: aiohttp.ClientSession) -> str:
         token = base64.urlsafe_b64encode(os.urandom(21)).decode()
-        items = [{"sku": f"S{self._rng.randrange(LISTING_COUNT):06d}", "packs": 1}]
-        order = {"member": self._member, "items": items, "way": "pick-up", "most": {"minor": 500, "currency": "EUR"}}
+        items = [{"sku": f"S{self._rng.randrange(LISTING_COUNT):06d}", "quantity": 1}]
+        order = {
+            "member": self._member,
+            "items": items,
+            "shipping_method": "pick-up",
+            "most": {"minor": 500, "currency": "EUR"},
+        }
         checkout = {"person": GUEST, "orders": [order], "link": token}
         async with session.post("/api/v1/checkout", json=checkout, headers=self._random_client_headers()) as response:
             error = await _describe_error(response)

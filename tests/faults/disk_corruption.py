@@ -101,7 +101,7 @@ class CoopSnapshot:
         market.net.publish_listings(VICTIM, {f"article {number}": f"Article number {number}" for number in range(300)})
         market.net.publish_listings(PEER, {f"cheese {number}": f"Cheese number {number}" for number in range(300)})
         orders = tuple(market.buy(("flour", 1 + number)) for number in range(4))
-        market.send_event(VICTIM, orders[0], "parcel")
+        market.send_event(VICTIM, orders[0], "shipment")
         settle_network(market)
         expected = capture_state(market, orders)
         market.net.close()

@@ -71,8 +71,8 @@ def hold_vote(market: OrderEnvironment) -> None:
 def order_and_return(market: OrderEnvironment) -> None:
     """Place an order, ship it and return part of it, exchanging messages and receipts."""
     order = market.buy(("flour", 2))
-    market.send_event("anna", order, "parcel")
-    market.send_event("bert", order, "return", lines=[[0, 1]], why="open")
+    market.send_event("anna", order, "shipment")
+    market.send_event("bert", order, "request_return", lines=[[0, 1]], reason="open")
 
 
 def use_goal_room(market: OrderEnvironment) -> None:

@@ -152,7 +152,7 @@ def _image_seeds() -> list[FuzzCase]:
 # API requests
 
 _MEMBER = "81c5603e000729831d657f5aebc033fa4db54f45"
-_ITEM = {"member": _MEMBER, "sku": "FLOUR", "packs": 2}
+_ITEM = {"member": _MEMBER, "sku": "FLOUR", "quantity": 2}
 _CUSTOMER = {"name": "Anna", "address": "Mill Lane 1", "postcode": "1234", "city": "Bern", "country": "CH"}
 _REQUEST_BODIES: tuple[dict[str, Any], ...] = (
     {"text": "2 kg flour\nmilk", "preferences": {"milk": {"only": ["7"], "exclude": []}}, "criteria": ["fair"]},
@@ -164,9 +164,9 @@ _REQUEST_BODIES: tuple[dict[str, Any], ...] = (
         "max_stops": 3,
         "budget_minor": 5000,
     },
-    {"items": [_ITEM], "ways": {_MEMBER: "parcel"}, "country": "CH", "together": True},
-    {"orders": [{"member": _MEMBER, "items": [{"sku": "FLOUR", "packs": 2}], "most": 700}], "person": _CUSTOMER},
-    {"order": "7" * 64, "step": "say", "data": {"text": "When do you come?"}},
+    {"items": [_ITEM], "shipping_methods": {_MEMBER: "parcel"}, "country": "CH", "together": True},
+    {"orders": [{"member": _MEMBER, "items": [{"sku": "FLOUR", "quantity": 2}], "most": 700}], "person": _CUSTOMER},
+    {"order": "7" * 64, "action": "comment", "data": {"text": "When do you come?"}},
     {
         "name": "Anna",
         "title": "Half the energy bill",

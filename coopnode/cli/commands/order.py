@@ -96,8 +96,8 @@ def show_pick_list(state: CliContext, *, as_json: bool) -> None:
     elif response["articles"]:
         rows = []
         for entry in response["articles"]:
-            breakdown = ", ".join(f"{demand['packs']} for {demand['number']}" for demand in entry["orders"])
-            rows.append((entry["packs"], entry["sku"], entry["title"], breakdown))
+            breakdown = ", ".join(f"{demand['quantity']} for {demand['number']}" for demand in entry["orders"])
+            rows.append((entry["quantity"], entry["sku"], entry["title"], breakdown))
         output.print_table((">quantity", "sku", "product", "orders"), rows)
     else:
         output.print_line("Nothing to pick.")
@@ -132,11 +132,13 @@ def export_orders(state: CliContext, file: Path, *, bought: bool, shown: str, te
 
 @order.command("document")
 @click.argument("name", metavar="ORDER")
-@click.argument("kind", type=click.Choice(["order", "confirmation", "parcel", "invoice", "credit"]))
+@click.argument("kind", type=click.Choice(["order", "confirmation", "packing-slip", "invoice", "credit-note"]))
 @click.option("--number", default="", help="Number of the shipment, invoice or credit note. Default: the latest.")
 @click.option("--file", type=click.Path(path_type=Path, dir_okay=False, writable=True), help="Output file.")
 @json_option
-@with_examples("coopnode order document 2027-00012 invoice", "coopnode order document 2027-00012 parcel --number 2")
+@with_examples(
+    "coopnode order document 2027-00012 invoice", "coopnode order document 2027-00012 packing-slip --number 2"
+)
 @pass_state
 def save_document(state: CliContext, name: str, kind: str, *, number: str, file: Path | None, as_json: bool) -> None:
     """Save an order document as UBL 2.1 for accounting."""
@@ -248,16 +250,18 @@ def buy_items(
 def confirm_quote(state: CliContext, name: str, *, way: str, reference: str | None, as_json: bool) -> None:
     """Accept a seller's quote and place the order."""
     details = state.call("order.show", order=name, side="buyer")
-    shipping_methods = [entry["name"] for entry in (details["quote"] or {"delivery": []})["delivery"]]
+    shipping_methods = [entry["name"] for entry in (details["quote"] or {"shipping_methods": []})["shipping_methods"]]
     if way and way not in shipping_methods:
         raise InvalidInputError(
             "'{way}' is not an available shipping method: {shipping_methods}.",
             way=way,
             shipping_methods=", ".join(shipping_methods) or "there is no offer yet",
         )
-    fields = {"delivery": shipping_methods.index(way) if way else 0} | ({"reference": reference} if reference else {})
+    fields = {"shipping_method": shipping_methods.index(way) if way else 0} | (
+        {"reference": reference} if reference else {}
+    )
     print_event_result(
-        state.call_and_broadcast("order.do", order=name, side="buyer", step="order", data=fields),
-        "order",
+        state.call_and_broadcast("order.do", order=name, side="buyer", action="place_order", data=fields),
+        "place_order",
         as_json=as_json,
     )

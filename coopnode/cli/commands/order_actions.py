@@ -14,7 +14,9 @@ from coopnode.common.errors import InvalidInputError
 SHORT_ID_LENGTH = 8
 """Length of the ID prefix that identifies an order without a number."""
 SELLER, BUYER = "seller", "buyer"
-_EVENTS_WITH_AMOUNTS = frozenset({"accept", "bill", "credit", "order", "paid", "parcel", "pay", "refund"})
+_EVENTS_WITH_AMOUNTS = frozenset(
+    {"accept", "invoice", "credit_note", "place_order", "confirm_payment", "shipment", "report_payment", "refund"}
+)
 """Events whose amounts the node fills in, and which are therefore printed back."""
 
 
@@ -41,7 +43,7 @@ def _text_option(function: F) -> F:
 
 
 def _payment_options(function: F) -> F:
-    function = click.option("--method", "how", help="Payment method, such as cash or bank transfer.")(function)
+    function = click.option("--method", help="Payment method, such as cash or bank transfer.")(function)
     return click.option(
         "--amount", help="Amount. Default: the outstanding balance. Use a negative amount to correct a mistake."
     )(function)
@@ -66,27 +68,28 @@ def accept_order(state: CliContext, name: str, *, lines: tuple[str, ...], text: 
 
 @order.command("reject")
 @_order_argument
-@click.option("--why", required=True, help="Reason shown to the buyer.")
+@click.option("--reason", required=True, help="Reason shown to the buyer.")
 @json_option
-@with_examples("coopnode order reject 7c1f --why 'We are closed this week.'")
+@with_examples("coopnode order reject 7c1f --reason 'We are closed this week.'")
 @pass_state
-def reject_order(state: CliContext, name: str, *, why: str, as_json: bool) -> None:
+def reject_order(state: CliContext, name: str, *, reason: str, as_json: bool) -> None:
     """Reject an order."""
-    _submit_event(state, name, "refuse", SELLER, as_json=as_json, why=why)
+    _submit_event(state, name, "reject", SELLER, as_json=as_json, reason=reason)
 
 
 @order.command("ship")
 @_order_argument
 @_lines_option
 @click.option("--carrier", help="Name of the carrier.")
-@click.option("--track", help="Tracking number or link.")
+@click.option("--tracking-number", help="Tracking number or link.")
 @click.option(
-    "--shipment", "parcel", type=click.IntRange(1), help="Number of an already packed shipment. Default: a new one."
+    "--shipment", "shipment", type=click.IntRange(1), help="Number of an already packed shipment. Default: a new one."
 )
 @_text_option
 @json_option
 @with_examples(
-    "coopnode order ship 2027-00012 --carrier DHL --track 0034043", "coopnode order ship 2027-00012 --line salt"
+    "coopnode order ship 2027-00012 --carrier DHL --tracking-number 0034043",
+    "coopnode order ship 2027-00012 --line salt",
 )
 @pass_state
 def ship_order(state: CliContext, /, name: str, *, lines: tuple[str, ...], as_json: bool, **options: Any) -> None:
@@ -94,12 +97,12 @@ def ship_order(state: CliContext, /, name: str, *, lines: tuple[str, ...], as_js
     _submit_event(
         state,
         name,
-        "parcel",
+        "shipment",
         SELLER,
         as_json=as_json,
         lines=lines,
         quantity_key="open",
-        shipment_state="sent",
+        shipment_state="shipped",
         **options,
     )
 
@@ -107,17 +110,17 @@ def ship_order(state: CliContext, /, name: str, *, lines: tuple[str, ...], as_js
 @order.command("ready")
 @_order_argument
 @_lines_option
-@click.option("--where", help="Pickup location, if not your shop.")
+@click.option("--location", help="Pickup location, if not your shop.")
 @_text_option
 @json_option
-@with_examples("coopnode order ready 2027-00012 --where 'At the back door'")
+@with_examples("coopnode order ready 2027-00012 --location 'At the back door'")
 @pass_state
 def mark_ready(state: CliContext, /, name: str, *, lines: tuple[str, ...], as_json: bool, **options: Any) -> None:
     """Mark items as ready for pickup."""
     _submit_event(
         state,
         name,
-        "parcel",
+        "shipment",
         SELLER,
         as_json=as_json,
         lines=lines,
@@ -136,7 +139,9 @@ def mark_ready(state: CliContext, /, name: str, *, lines: tuple[str, ...], as_js
 @pass_state
 def receive_return(state: CliContext, name: str, *, lines: tuple[str, ...], text: str | None, as_json: bool) -> None:
     """Receive returned items and restock them."""
-    _submit_event(state, name, "take_back", SELLER, as_json=as_json, lines=lines, quantity_key="returned", text=text)
+    _submit_event(
+        state, name, "receive_return", SELLER, as_json=as_json, lines=lines, quantity_key="unreturned", text=text
+    )
 
 
 @order.command("confirm-payment")
@@ -145,9 +150,9 @@ def receive_return(state: CliContext, name: str, *, lines: tuple[str, ...], text
 @json_option
 @with_examples("coopnode order confirm-payment 2027-00012 --amount 12.50")
 @pass_state
-def confirm_payment(state: CliContext, name: str, *, amount: str | None, how: str | None, as_json: bool) -> None:
+def confirm_payment(state: CliContext, name: str, *, amount: str | None, method: str | None, as_json: bool) -> None:
     """Confirm the buyer's payment."""
-    _submit_event(state, name, "paid", SELLER, as_json=as_json, amount=amount, how=how)
+    _submit_event(state, name, "confirm_payment", SELLER, as_json=as_json, amount=amount, method=method)
 
 
 @order.command("refund")
@@ -156,9 +161,9 @@ def confirm_payment(state: CliContext, name: str, *, amount: str | None, how: st
 @json_option
 @with_examples("coopnode order refund 2027-00012 --amount 2.50 --method cash")
 @pass_state
-def record_refund(state: CliContext, name: str, *, amount: str | None, how: str | None, as_json: bool) -> None:
+def record_refund(state: CliContext, name: str, *, amount: str | None, method: str | None, as_json: bool) -> None:
     """Record a refund. This does not transfer any money."""
-    _submit_event(state, name, "refund", SELLER, as_json=as_json, amount=amount, how=how)
+    _submit_event(state, name, "refund", SELLER, as_json=as_json, amount=amount, method=method)
 
 
 @order.command("complete")
@@ -180,7 +185,7 @@ def complete_order(state: CliContext, name: str, *, as_json: bool) -> None:
 @pass_state
 def issue_invoice(state: CliContext, name: str, *, lines: tuple[str, ...], text: str | None, as_json: bool) -> None:
     """Issue an invoice for all or some uninvoiced items."""
-    _submit_event(state, name, "bill", SELLER, as_json=as_json, lines=lines, quantity_key="unbilled", text=text)
+    _submit_event(state, name, "invoice", SELLER, as_json=as_json, lines=lines, quantity_key="uninvoiced", text=text)
 
 
 @order.command("credit")
@@ -206,12 +211,20 @@ def issue_credit_note(
     if whole:
         print_event_result(
             state.call_and_broadcast("order.retract", order=name, invoice=bill or "", text=text or ""),
-            "credit",
+            "credit_note",
             as_json=as_json,
         )
         return
     _submit_event(
-        state, name, "credit", SELLER, as_json=as_json, lines=lines, quantity_key="taken_back", bill=bill, text=text
+        state,
+        name,
+        "credit_note",
+        SELLER,
+        as_json=as_json,
+        lines=lines,
+        quantity_key="returned",
+        invoice=bill,
+        text=text,
     )
 
 
@@ -221,7 +234,7 @@ def issue_credit_note(
 @order.command("receive")
 @_order_argument
 @_lines_option
-@click.option("--shipment", "parcel", type=click.IntRange(1), help="Limit to this shipment.")
+@click.option("--shipment", "shipment", type=click.IntRange(1), help="Limit to this shipment.")
 @_text_option
 @json_option
 @with_examples("coopnode order receive 2027-00012")
@@ -234,22 +247,22 @@ def mark_received(state: CliContext, /, name: str, *, lines: tuple[str, ...], as
 @order.command("return")
 @_order_argument
 @_lines_option
-@click.option("--why", required=True, help="Reason shown to the seller.")
+@click.option("--reason", required=True, help="Reason shown to the seller.")
 @json_option
-@with_examples("coopnode order return 2027-00012 --line flour-1kg=1 --why 'The bag is open.'")
+@with_examples("coopnode order return 2027-00012 --line flour-1kg=1 --reason 'The bag is open.'")
 @pass_state
-def request_return(state: CliContext, name: str, *, lines: tuple[str, ...], why: str, as_json: bool) -> None:
+def request_return(state: CliContext, name: str, *, lines: tuple[str, ...], reason: str, as_json: bool) -> None:
     """Request a return."""
     _submit_event(
         state,
         name,
-        "return",
+        "request_return",
         BUYER,
         as_json=as_json,
         lines=lines,
         quantity_key="returnable",
         explicit_lines=True,
-        why=why,
+        reason=reason,
     )
 
 
@@ -259,9 +272,9 @@ def request_return(state: CliContext, name: str, *, lines: tuple[str, ...], why:
 @json_option
 @with_examples("coopnode order report-payment 2027-00012 --method 'bank transfer'")
 @pass_state
-def report_payment(state: CliContext, name: str, *, amount: str | None, how: str | None, as_json: bool) -> None:
+def report_payment(state: CliContext, name: str, *, amount: str | None, method: str | None, as_json: bool) -> None:
     """Report a payment. This does not transfer any money."""
-    _submit_event(state, name, "pay", BUYER, as_json=as_json, amount=amount, how=how)
+    _submit_event(state, name, "report_payment", BUYER, as_json=as_json, amount=amount, method=method)
 
 
 @order.command("dispute")
@@ -283,7 +296,7 @@ def open_dispute(state: CliContext, name: str, text: str, *, as_json: bool) -> N
 @pass_state
 def close_dispute(state: CliContext, name: str, *, text: str | None, as_json: bool) -> None:
     """Close a dispute and withdraw pending returns."""
-    _submit_event(state, name, "settle", BUYER, as_json=as_json, text=text)
+    _submit_event(state, name, "close_dispute", BUYER, as_json=as_json, text=text)
 
 
 # Actions of either party
@@ -292,13 +305,13 @@ def close_dispute(state: CliContext, name: str, *, text: str | None, as_json: bo
 @order.command("cancel")
 @_order_argument
 @_lines_option
-@click.option("--why", help="Reason shown to the other party.")
+@click.option("--reason", help="Reason shown to the other party.")
 @json_option
-@with_examples("coopnode order cancel 2027-00012 --line salt --why 'It is sold out.'")
+@with_examples("coopnode order cancel 2027-00012 --line salt --reason 'It is sold out.'")
 @pass_state
-def cancel_order(state: CliContext, name: str, *, lines: tuple[str, ...], why: str | None, as_json: bool) -> None:
+def cancel_order(state: CliContext, name: str, *, lines: tuple[str, ...], reason: str | None, as_json: bool) -> None:
     """Cancel items that have not shipped."""
-    _submit_event(state, name, "cancel", "", as_json=as_json, lines=lines, quantity_key="open", why=why)
+    _submit_event(state, name, "cancel", "", as_json=as_json, lines=lines, quantity_key="open", reason=reason)
 
 
 @order.command("comment")
@@ -309,7 +322,7 @@ def cancel_order(state: CliContext, name: str, *, lines: tuple[str, ...], why: s
 @pass_state
 def add_comment(state: CliContext, name: str, text: str, *, as_json: bool) -> None:
     """Send a message to the other party."""
-    _submit_event(state, name, "say", "", as_json=as_json, text=text)
+    _submit_event(state, name, "comment", "", as_json=as_json, text=text)
 
 
 @order.command("erase")
@@ -348,7 +361,7 @@ def _submit_event(
     `quantity_key` names the line field that gives the default quantity. With `explicit_lines`, the lines are listed
     even if the event covers all of them.
     """
-    fields = {field: value for field, value in {**texts, "state": shipment_state}.items() if value is not None}
+    fields = {field: value for field, value in {**texts, "status": shipment_state}.items() if value is not None}
     if lines or explicit_lines or amount is not None:
         details = state.call("order.show", order=name, side=side)
         if lines or explicit_lines:
@@ -356,7 +369,7 @@ def _submit_event(
         if amount is not None:
             fields["amount_minor"] = parse_amount_option(amount, details["currency"])
     print_event_result(
-        state.call_and_broadcast("order.do", order=name, side=side, step=event_kind, data=fields),
+        state.call_and_broadcast("order.do", order=name, side=side, action=event_kind, data=fields),
         event_kind,
         as_json=as_json,
     )
@@ -404,7 +417,7 @@ def print_event_result(response: dict[str, Any], event_kind: str, *, as_json: bo
     descriptions = [
         entry["said"]
         for entry in response["history"]
-        if entry["step"] == event_kind and entry["side"] == response["side"]
+        if entry["action"] == event_kind and entry["side"] == response["side"]
     ]
     if descriptions and event_kind in _EVENTS_WITH_AMOUNTS:
         output.print_line(f"{descriptions[-1]}.")
@@ -427,26 +440,26 @@ def print_order(details: dict[str, Any]) -> None:
             output.print_line(f"   {details['person'][field]}")
     from coopnode.protocol.orders.models import EXPORT
 
-    if details["untaxed"] == EXPORT:
+    if details["tax_exemption"] == EXPORT:
         output.print_line("Tax exempt: export from the European Union. Keep proof of export.")
-    elif details["untaxed"]:
+    elif details["tax_exemption"]:
         output.print_line(
             f"Reverse charge to the business with VAT ID {details['vat_id']}. Verify that the ID belongs to the buyer."
         )
     if details["lines"]:
         columns = (">quantity", "sku", "product", ">unit price", ">total", ">shipped", ">received", ">returned")
         output.print_table(columns, map(_format_line, details["lines"]))
-    if details["delivery"]:
-        fee = details["delivery"]["fee_minor"]
-        output.print_line(f"Delivery: {details['delivery']['name']}{'' if fee else ', free of charge'}")
+    if details["shipping_method"]:
+        fee = details["shipping_method"]["fee_minor"]
+        output.print_line(f"Delivery: {details['shipping_method']['name']}{'' if fee else ', free of charge'}")
     if details["sum"]["total"]:
         paid_text = f", paid {details['paid']['text']}" if details["paid"]["minor"] else ""
-        output.print_line(f"{'Total' if details['delivery'] else 'Goods'} {details['sum']['total']['text']}{paid_text}")
+        output.print_line(f"{'Total' if details['shipping_method'] else 'Goods'} {details['sum']['total']['text']}{paid_text}")
     if details["reference"]:
         output.print_line(f"Buyer's reference: {details['reference']}")
     if details["status"] == "quoted":
         _print_quote(details)
-    if details["on_bill"]:
+    if details["on_statement"]:
         month = details["bill_month"]
         when = f"{month // 100}-{month % 100:02}" if month else "the month of delivery"
         output.print_line(f"Settled through the co-op's statement for {when}; no separate payment is needed.")
@@ -465,20 +478,20 @@ def print_order(details: dict[str, Any]) -> None:
 
 def _print_quote(details: dict[str, Any]) -> None:
     """Print a quote's total for each shipping method."""
-    for shipping_method in details["quote"]["delivery"]:
+    for shipping_method in details["quote"]["shipping_methods"]:
         output.print_line(f"   {shipping_method['total']['text']} with shipping method '{shipping_method['name']}'")
-    if details["quote"]["held_ms"]:
-        output.print_line(f"Reserved until {output.format_time(details['quote']['held_ms'])[:16]}.")
+    if details["quote"]["reserved_until_ms"]:
+        output.print_line(f"Reserved until {output.format_time(details['quote']['reserved_until_ms'])[:16]}.")
     if details["side"] == BUYER:
-        first = details["quote"]["delivery"][0]["name"]
+        first = details["quote"]["shipping_methods"][0]["name"]
         output.print_line(
             f"To accept: `coopnode order confirm {details['thread'][:SHORT_ID_LENGTH]} --shipping '{first}'`"
         )
 
 
 def _format_line(line: dict[str, Any]) -> tuple[object, ...]:
-    progress = (line[name] or "" for name in ("packed", "received", "taken_back"))
-    return line["packs"], line["sku"], line["title"], line["each"]["text"], line["amount"]["text"], *progress
+    progress = (line[name] or "" for name in ("fulfilled", "received", "returned"))
+    return line["quantity"], line["sku"], line["title"], line["each"]["text"], line["amount"]["text"], *progress
 
 
 def _format_order_label(details: dict[str, Any]) -> str:

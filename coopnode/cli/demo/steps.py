@@ -212,7 +212,7 @@ class DemoScenario:
                 _pick_cheapest(product.offers[0] for product in line.products if product.is_acceptable)
                 for line in lines
             ]
-            items = tuple(CartItemInput(member=item.member, sku=item.sku, packs=item.quantity) for item in best)
+            items = tuple(CartItemInput(member=item.member, sku=item.sku, quantity=item.quantity) for item in best)
             parts = client.estimate_cart(CartEstimateRequest(items=items, near=TRIP_START)).parts
             customer = CustomerInput(name="A guest", address="Mill Lane 9", city="Lower Valley")
             checkout = client.check_out(
@@ -321,13 +321,13 @@ def _build_order(part: SellerCartSchema) -> SellerOrderInput:
     """Build the order that accepts one seller's part of a cart estimate."""
     require_condition(part.total is not None, f"{part.member_name} has none of its listed products available")
     assert part.total is not None
-    items = tuple(OrderItemInput(sku=line.sku, packs=line.packs) for line in part.lines if line.packs)
-    shipping_method = part.delivery[part.way].name
+    items = tuple(OrderItemInput(sku=line.sku, quantity=line.quantity) for line in part.lines if line.quantity)
+    shipping_method = part.shipping_methods[part.selected_method].name
     return SellerOrderInput(
         member=part.member,
         items=items,
         most=MoneyInput(minor=part.total.minor, currency=part.total.currency),
-        way=shipping_method,
+        shipping_method=shipping_method,
     )
 
 

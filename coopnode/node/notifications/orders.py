@@ -143,7 +143,7 @@ def _build_opt_in_request(
         )
     notification_id = f"{notice.notification_id}.{notice.thread_id.hex()}"
     return OutgoingNotification(
-        notification_id, {"id": notification_id, "kind": "reader", "text": "\n\n".join(lines)}, recipient
+        notification_id, {"id": notification_id, "kind": "email_opt_in", "text": "\n\n".join(lines)}, recipient
     )
 
 

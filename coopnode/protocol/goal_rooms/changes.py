@@ -285,13 +285,13 @@ ITEM_SCHEMAS: dict[str, RoomItemSchema] = {
 def validate_change(change: Mapping[str, Any]) -> ChangeKind:
     """Validate a change and return its kind.
 
-    Raises ProtocolError: wrong_shape, out_of_range, or unknown_step for kinds from a later version.
+    Raises ProtocolError: wrong_shape, out_of_range, or unknown_event for kinds from a later version.
     """
     raw_kind = change.get("type")
     if type(raw_kind) is not str:
         raise ProtocolError(RejectionReason.WRONG_SHAPE, "'type' must be a string")
     if raw_kind not in set(ChangeKind):
-        raise ProtocolError(RejectionReason.UNKNOWN_STEP, "unknown change kind")
+        raise ProtocolError(RejectionReason.UNKNOWN_EVENT, "unknown change kind")
     kind = ChangeKind(raw_kind)
     required, optional = _FIELDS[kind]
     validation.check_fields({name: value for name, value in change.items() if name != "type"}, required, optional)
@@ -309,7 +309,7 @@ def _check_upsert(change: Mapping[str, Any]) -> None:
     """Validate an item change against the schema of its kind."""
     schema = ITEM_SCHEMAS.get(change["kind"])
     if schema is None:
-        raise ProtocolError(RejectionReason.UNKNOWN_STEP, "unknown item kind")
+        raise ProtocolError(RejectionReason.UNKNOWN_EVENT, "unknown item kind")
     fields = change.get("set", {})
     if len(fields) > MAX_ROOM_ITEM_FIELDS:
         raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"an item can have at most {MAX_ROOM_ITEM_FIELDS} fields")

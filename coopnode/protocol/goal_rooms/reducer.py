@@ -173,7 +173,7 @@ def _decode_changes(room_entry: RoomEntry, payload: bytes | None) -> list[dict[s
 def _apply_create(step: _ReducerStep, change: RoomChange) -> None:
     room = step.room
     if step.entry.parents or room.participants:
-        raise ProtocolError(RejectionReason.WRONG_TURN, "the room has already been created")
+        raise ProtocolError(RejectionReason.INVALID_TRANSITION, "the room has already been created")
     room.title, room.rfq_key = change["title"], change.get("rfq", "")
     room.participants[step.author] = RoomParticipant(
         step.author, change["name"], RoomRole.BUYER, RoomHistoryAccess.ALL, step.entry.entry_id
@@ -184,14 +184,16 @@ def _apply_invite(step: _ReducerStep, change: RoomChange) -> None:
     step.require_buyer("invite")
     room, party = step.room, change["party"]
     if room.get_active_participant(party) is not None:
-        raise ProtocolError(RejectionReason.WRONG_TURN, "the invitee is already in the room")
+        raise ProtocolError(RejectionReason.INVALID_TRANSITION, "the invitee is already in the room")
     if party not in room.participants and len(room.participants) >= MAX_ROOM_TOTAL_PARTICIPANTS:
         raise ProtocolError(
-            RejectionReason.TOO_MUCH,
+            RejectionReason.LIMIT_EXCEEDED,
             f"this room has reached its lifetime limit of {MAX_ROOM_TOTAL_PARTICIPANTS} participants; open a new one",
         )
     if sum(participant.is_active for participant in room.participants.values()) >= MAX_ROOM_PARTICIPANTS:
-        raise ProtocolError(RejectionReason.TOO_MUCH, f"a room can have at most {MAX_ROOM_PARTICIPANTS} participants")
+        raise ProtocolError(
+            RejectionReason.LIMIT_EXCEEDED, f"a room can have at most {MAX_ROOM_PARTICIPANTS} participants"
+        )
     room.participants[party] = RoomParticipant(
         party,
         change["name"],
@@ -213,7 +215,9 @@ def _apply_leave(step: _ReducerStep, change: RoomChange) -> None:
 def _end_participation(step: _ReducerStep, party: bytes, reason: str) -> None:
     participant = step.room.get_active_participant(party)
     if participant is None or party == step.room.buyer:
-        raise ProtocolError(RejectionReason.WRONG_TURN, "only current participants other than the buyer can leave")
+        raise ProtocolError(
+            RejectionReason.INVALID_TRANSITION, "only current participants other than the buyer can leave"
+        )
     step.room.participants[party] = replace(participant, leave_entry_id=step.entry.entry_id, leave_reason=reason)
 
 
@@ -228,7 +232,7 @@ def _apply_propose(step: _ReducerStep, change: RoomChange) -> None:
     _check_open(step)
     room_entry, room = step.entry, step.room
     if room_entry.entry_id in room.proposals:
-        raise ProtocolError(RejectionReason.TOO_MUCH, "an entry can contain only one proposal")
+        raise ProtocolError(RejectionReason.LIMIT_EXCEEDED, "an entry can contain only one proposal")
     room.proposals[room_entry.entry_id] = GoalProposal(
         room_entry.entry_id, room_entry.author, room_entry.at_ms, change["terms"], change.get("reason", "")
     )
@@ -240,7 +244,7 @@ def _apply_agree(step: _ReducerStep, change: RoomChange) -> None:
     _check_open(step)
     proposal = step.room.proposals.get(change["proposal"])
     if proposal is None or not step.has_seen(change["proposal"]):
-        raise ProtocolError(RejectionReason.WRONG_QUOTE, "there is no such proposal")
+        raise ProtocolError(RejectionReason.QUOTE_MISMATCH, "there is no such proposal")
     if step.author not in step.room.signers:
         raise ProtocolError(RejectionReason.NOT_ENTITLED, "only the buyer and the sellers can sign the goal")
     _sign_proposal(step, proposal)
@@ -259,9 +263,9 @@ def _sign_proposal(step: _ReducerStep, proposal: GoalProposal) -> None:
 def _apply_decline(step: _ReducerStep, change: RoomChange) -> None:
     proposal = step.room.proposals.get(change["proposal"])
     if proposal is None or not step.has_seen(change["proposal"]):
-        raise ProtocolError(RejectionReason.WRONG_QUOTE, "there is no such proposal")
+        raise ProtocolError(RejectionReason.QUOTE_MISMATCH, "there is no such proposal")
     if proposal.is_adopted:
-        raise ProtocolError(RejectionReason.WRONG_TURN, "the proposal has already been adopted; make a new one")
+        raise ProtocolError(RejectionReason.INVALID_TRANSITION, "the proposal has already been adopted; make a new one")
     proposal.agreed.pop(step.author, None)
     proposal.declined[step.author] = change["reason"]
 
@@ -287,7 +291,7 @@ def _apply_next_goal(step: _ReducerStep, change: RoomChange) -> None:
     step.require_buyer("start the next goal")
     room = step.room
     if room.outcome is None:
-        raise ProtocolError(RejectionReason.WRONG_TURN, "the current goal is still open")
+        raise ProtocolError(RejectionReason.INVALID_TRANSITION, "the current goal is still open")
     room.past_outcomes.append(room.outcome)
     room.outcome, room.adopted_proposal, room.title = None, None, change["title"]
     for proposal_id in room.last_signed.values():
@@ -310,7 +314,7 @@ def _check_open(step: _ReducerStep) -> None:
     """Reject changes made after the goal was closed. Changes concurrent with the closing are accepted."""
     outcome = step.room.outcome
     if outcome is not None and step.has_seen(outcome.entry_id):
-        raise ProtocolError(RejectionReason.WRONG_TURN, "the buyer has closed this goal")
+        raise ProtocolError(RejectionReason.INVALID_TRANSITION, "the buyer has closed this goal")
 
 
 # Items
@@ -327,14 +331,14 @@ def _apply_upsert(step: _ReducerStep, change: RoomChange) -> None:
             raise ProtocolError(RejectionReason.WRONG_SHAPE, f"a new item must have a '{schema.required_field}'")
         if room.item_counts.get(step.member_id, 0) >= MAX_ROOM_ITEMS_PER_MEMBER:
             raise ProtocolError(
-                RejectionReason.TOO_MUCH, f"a member can add at most {MAX_ROOM_ITEMS_PER_MEMBER} items to a room"
+                RejectionReason.LIMIT_EXCEEDED, f"a member can add at most {MAX_ROOM_ITEMS_PER_MEMBER} items to a room"
             )
         item = RoomItem(change["kind"], key, step.author, step.entry.at_ms)
     if item.kind != change["kind"]:
         raise ProtocolError(RejectionReason.WRONG_SHAPE, f"this item's kind is '{item.kind}'")
     _check_permissions(step, item, fields)
     if len(item.fields.keys() | fields.keys()) > MAX_ROOM_ITEM_FIELDS:
-        raise ProtocolError(RejectionReason.TOO_MUCH, f"an item can have at most {MAX_ROOM_ITEM_FIELDS} fields")
+        raise ProtocolError(RejectionReason.LIMIT_EXCEEDED, f"an item can have at most {MAX_ROOM_ITEM_FIELDS} fields")
     _check_lists(step, item, change)
     if key not in room.items:
         room.item_counts[step.member_id] = room.item_counts.get(step.member_id, 0) + 1
@@ -397,14 +401,14 @@ def _check_lists(step: _ReducerStep, item: RoomItem, change: RoomChange) -> None
         current = item.lists.get(name, {}).keys()
         updated = current | set(map(_to_hashable, values))
         if len(updated) > MAX_SET_ITEMS:
-            raise ProtocolError(RejectionReason.TOO_MUCH, f"a list can have at most {MAX_SET_ITEMS} values")
+            raise ProtocolError(RejectionReason.LIMIT_EXCEEDED, f"a list can have at most {MAX_SET_ITEMS} values")
         if name == DEPENDENCIES_FIELD:
             if (
                 step.room.dependency_counts.get(step.member_id, 0) + len(updated) - len(current)
                 > MAX_DEPENDENCIES_PER_MEMBER
             ):
                 raise ProtocolError(
-                    RejectionReason.TOO_MUCH,
+                    RejectionReason.LIMIT_EXCEEDED,
                     f"a member can add at most {MAX_DEPENDENCIES_PER_MEMBER} task dependencies",
                 )
             # A task that nothing depends on cannot be part of a longer cycle.

@@ -81,7 +81,7 @@ def check_license_request(body: LicenseRule) -> None:
 
 def check_license_denial(body: LicenseRule) -> None:
     """Validate the body of a denial. Approval needs no message: the seller publishes the license."""
-    validation.check_fields(dict(body), {"why": _TEXT}, allow_extra=True)
+    validation.check_fields(dict(body), {"reason": _TEXT}, allow_extra=True)
 
 
 def derive_commission_thread_id(order_id: bytes) -> bytes:
@@ -94,7 +94,7 @@ def check_commission(body: LicenseRule, thread_id: bytes) -> None:
 
     Each order has exactly one commission thread, which prevents conflicting reports.
     """
-    validation.check_fields(dict(body), _COMMISSION_FIELDS, {"on_bill": validation.boolean}, allow_extra=True)
+    validation.check_fields(dict(body), _COMMISSION_FIELDS, {"on_statement": validation.boolean}, allow_extra=True)
     if thread_id != derive_commission_thread_id(body["order"]):
         raise ProtocolError(
             RejectionReason.OUT_OF_RANGE, "a commission must be reported in its order's commission thread"

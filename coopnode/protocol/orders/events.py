@@ -35,36 +35,36 @@ ORDER_MESSAGE_KIND = "order"
 class OrderEventKind(StrEnum):
     """Order events. The first seven are the buyer's, the next ten the seller's, the last two either's."""
 
-    REQUEST_QUOTE = "ask"
-    PLACE_ORDER = "order"
+    REQUEST_QUOTE = "request_quote"
+    PLACE_ORDER = "place_order"
     RECEIVE = "receive"
-    REQUEST_RETURN = "return"
+    REQUEST_RETURN = "request_return"
     DISPUTE = "dispute"
-    CLOSE_DISPUTE = "settle"
+    CLOSE_DISPUTE = "close_dispute"
     """Also withdraws any open return requests."""
-    REPORT_PAYMENT = "pay"
+    REPORT_PAYMENT = "report_payment"
     """The buyer's claim, which the seller confirms with CONFIRM_PAYMENT."""
 
     QUOTE = "quote"
     ACCEPT = "accept"
-    REJECT = "refuse"
-    SHIPMENT = "parcel"
-    RECEIVE_RETURN = "take_back"
-    INVOICE = "bill"
-    CREDIT_NOTE = "credit"
+    REJECT = "reject"
+    SHIPMENT = "shipment"
+    RECEIVE_RETURN = "receive_return"
+    INVOICE = "invoice"
+    CREDIT_NOTE = "credit_note"
     REFUND = "refund"
-    CONFIRM_PAYMENT = "paid"
+    CONFIRM_PAYMENT = "confirm_payment"
     COMPLETE = "complete"
 
     CANCEL = "cancel"
-    COMMENT = "say"
+    COMMENT = "comment"
 
 
 class ShippingKind(StrEnum):
     """How goods reach the buyer."""
 
-    SHIP = "send"
-    PICKUP = "fetch"
+    SHIP = "ship"
+    PICKUP = "pickup"
     HUB = "hub"
     """Another member collects goods from several sellers and delivers them together."""
 
@@ -74,7 +74,7 @@ class ShipmentStatus(StrEnum):
 
     READY = "ready"
     """Ready for pickup by the buyer or a hub."""
-    SHIPPED = "sent"
+    SHIPPED = "shipped"
     DELIVERED = "delivered"
     """As reported by the carrier. The buyer confirms with a RECEIVE event."""
 
@@ -94,11 +94,11 @@ _VAT_ID = validation.text(4, 20)
 _MEMBER = validation.binary(MEMBER_ID_BYTES)
 _GRAMS = validation.integer(0, 10**9)
 _SHIPMENT_NUMBER = validation.integer(1, MAX_SHIPMENTS)
-_LINES = validation.array(validation.tuple_of(("line", _LINE), ("packs", _QUANTITY)), 1, MAX_ORDER_LINES)
+_LINES = validation.array(validation.tuple_of(("line", _LINE), ("quantity", _QUANTITY)), 1, MAX_ORDER_LINES)
 """Rows of (quote line number, quantity)."""
 _PEPPOL = validation.text(6, 60)
 """A Peppol ID: scheme (EAS), ":", identifier."""
-_DAYS = validation.tuple_of(("least", validation.integer(0, 365)), ("most", validation.integer(0, 365)))
+_DAYS = validation.tuple_of(("min", validation.integer(0, 365)), ("max", validation.integer(0, 365)))
 
 
 def _map_schema(
@@ -117,25 +117,26 @@ STOREFRONT_REF = _map_schema({"member": _MEMBER, "storefront": validation.text(1
 """A storefront's member and record key."""
 _COMMISSION = _map_schema(
     {"member": _MEMBER, "storefront": validation.text(1, MAX_KEY_BYTES)},
-    {"on_bill": validation.boolean},  # settled through the monthly statement
+    {"on_statement": validation.boolean},  # settled through the monthly statement
 )
 QUOTED_LINE = _map_schema(
-    {"sku": _SKU, "title": validation.text(1, MAX_TITLE_BYTES), "packs": _QUANTITY, "each_minor": _MINOR},
+    {"sku": _SKU, "title": validation.text(1, MAX_TITLE_BYTES), "quantity": _QUANTITY, "unit_price_minor": _MINOR},
     {
         "commission_bp": _BP,  # paid by the seller to the storefront in `commission`
+        "discounts": validation.array(validation.text(1, 200), 1, 8),  # names of the applied discounts
         "gtin": validation.text(8, 14),
-        "list_minor": _MINOR,  # unit price before discounts
+        "list_price_minor": _MINOR,  # unit price before discounts
         "pack_milli": validation.integer(1, MAX_QUANTITY_MILLI),
         "tax_bp": _BP,
         "tax_included": validation.boolean,
+        "tier_quantity": _QUANTITY,  # minimum quantity of the applied price tier
         "unit": validation.text(2, 3),
         "weight_g": _GRAMS,
-        "why": validation.array(validation.text(1, 200), 1, 8),  # discount reasons
     },
 )
 SHIPPING_METHOD = _map_schema(
-    {"name": validation.text(1, MAX_NAME_BYTES), "way": validation.one_of(*ShippingKind), "fee_minor": _MINOR},
-    {"days": _DAYS, "tax_bp": _BP, "text": _TEXT, "where": validation.text(1, 500, multiline=True)},
+    {"name": validation.text(1, MAX_NAME_BYTES), "kind": validation.one_of(*ShippingKind), "fee_minor": _MINOR},
+    {"days": _DAYS, "tax_bp": _BP, "text": _TEXT, "location": validation.text(1, 500, multiline=True)},
 )
 _ACCOUNT = _map_schema(
     {"name": validation.text(1, 70), "iban": validation.text(15, 34)},
@@ -164,15 +165,15 @@ EVENT_SCHEMAS: dict[
     OrderEventKind, tuple[dict[str, validation.FieldValidator], dict[str, validation.FieldValidator]]
 ] = {
     OrderEventKind.REQUEST_QUOTE: (
-        {"items": validation.array(validation.tuple_of(("sku", _SKU), ("packs", _QUANTITY)), 1, MAX_ORDER_LINES)},
+        {"items": validation.array(validation.tuple_of(("sku", _SKU), ("quantity", _QUANTITY)), 1, MAX_ORDER_LINES)},
         {
-            "brought": validation.boolean,  # no pickup, so an export may be tax-free
+            "requires_shipping": validation.boolean,  # no pickup, so an export may be tax-free
             "country": _COUNTRY,
-            "for_pool": _SKU,  # the organizer is buying for this group buy
+            "for_group_buy": _SKU,  # the organizer is buying for this group buy
             "guest": validation.boolean,  # requested on behalf of a non-member
             "language": validation.text(2, 35),
             "place": records.validate_coordinates,  # approximate destination, for shipping rates
-            "pool": _SKU,  # a share of this group buy, quoted after the organizer has bought
+            "group_buy": _SKU,  # a share of this group buy, quoted after the organizer has bought
             "postcode": validation.text(1, 16),
             # For a consolidated delivery: the sellers to collect from and the approximate weights.
             "stops": validation.array(
@@ -180,37 +181,39 @@ EVENT_SCHEMAS: dict[
             ),
             "text": _TEXT,
             "vat_id": _VAT_ID,  # legacy; now sent in the erasable private part
-            "via": STOREFRONT_REF,  # the referring storefront
+            "referrer": STOREFRONT_REF,  # the referring storefront
         },
     ),
     OrderEventKind.QUOTE: (
         {
             "currency": records.validate_currency,
             "lines": validation.array(QUOTED_LINE, 1, MAX_ORDER_LINES),
-            "delivery": validation.array(SHIPPING_METHOD, 1, MAX_SHIPPING_METHODS),
+            "shipping_methods": validation.array(SHIPPING_METHOD, 1, MAX_SHIPPING_METHODS),
             "until_ms": _MS,
         },
         {
             "commission": _COMMISSION,
             "export": validation.boolean,  # tax-free because the goods leave the EU
-            "fee_bp": _BP,  # the co-op's fee as voted at block `page`, paid by the seller
-            "fee_by": _MEMBER,  # who owes the fee instead: the supplier, for a group buy share
-            "held_ms": _MS,  # when the stock reservation expires
-            "lacks": validation.array(validation.tuple_of(("sku", _SKU), ("why", _SHORT_TEXT)), 1, MAX_ORDER_LINES),
-            "on_bill": validation.boolean,  # members settle through the monthly statement
-            "page": validation.integer(0, 2**48),
+            "fee_bp": _BP,  # the co-op's fee as voted at `block`, paid by the seller
+            "fee_payer": _MEMBER,  # who owes the fee instead: the supplier, for a group buy share
+            "reserved_until_ms": _MS,  # when the stock reservation expires
+            "unavailable": validation.array(
+                validation.tuple_of(("sku", _SKU), ("reason", _SHORT_TEXT)), 1, MAX_ORDER_LINES
+            ),
+            "on_statement": validation.boolean,  # members settle through the monthly statement
+            "block": validation.integer(0, 2**48),
             "text": _TEXT,
-            "untaxed": validation.one_of("AE", "K"),  # UNCL 5305 exemption category for a business buyer
+            "tax_exemption": validation.one_of("AE", "K"),  # UNCL 5305 exemption category for a business buyer
         },
     ),
     OrderEventKind.PLACE_ORDER: (
         {
             "quote": validation.binary(32),
-            "delivery": validation.integer(0, MAX_SHIPPING_METHODS - 1),
+            "shipping_method": validation.integer(0, MAX_SHIPPING_METHODS - 1),
             "total_minor": _MINOR,
         },
         {
-            "fetched_by": _MEMBER,  # the member that collects the goods for the buyer
+            "collector": _MEMBER,  # the member that collects the goods for the buyer
             "pickups": validation.array(
                 validation.tuple_of(("member", _MEMBER), ("number", _SHORT_TEXT)), 1, MAX_SHAPLEY_PARTIES
             ),
@@ -219,28 +222,28 @@ EVENT_SCHEMAS: dict[
         },
     ),
     OrderEventKind.ACCEPT: ({"number": _SHORT_TEXT}, {"lines": _LINES, "text": _TEXT}),
-    OrderEventKind.REJECT: ({"why": validation.text(1, 500)}, {}),
-    OrderEventKind.CANCEL: ({}, {"lines": _LINES, "why": validation.text(1, 500)}),
+    OrderEventKind.REJECT: ({"reason": validation.text(1, 500)}, {}),
+    OrderEventKind.CANCEL: ({}, {"lines": _LINES, "reason": validation.text(1, 500)}),
     OrderEventKind.SHIPMENT: (
-        {"parcel": _SHIPMENT_NUMBER, "state": validation.one_of(*ShipmentStatus)},
+        {"shipment": _SHIPMENT_NUMBER, "status": validation.one_of(*ShipmentStatus)},
         {
-            "by_ms": _MS,
+            "eta_ms": _MS,
             "carrier": _SHORT_TEXT,
             "lines": _LINES,
             "text": _TEXT,
-            "track": validation.text(1, 500),
-            "where": validation.text(1, 500, multiline=True),
+            "tracking_number": validation.text(1, 500),
+            "location": validation.text(1, 500, multiline=True),
         },
     ),
-    OrderEventKind.RECEIVE: ({}, {"lines": _LINES, "parcel": _SHIPMENT_NUMBER, "text": _TEXT}),
-    OrderEventKind.REQUEST_RETURN: ({"lines": _LINES}, {"why": validation.text(1, 500)}),  # the reason is optional
+    OrderEventKind.RECEIVE: ({}, {"lines": _LINES, "shipment": _SHIPMENT_NUMBER, "text": _TEXT}),
+    OrderEventKind.REQUEST_RETURN: ({"lines": _LINES}, {"reason": validation.text(1, 500)}),  # the reason is optional
     OrderEventKind.RECEIVE_RETURN: ({"lines": _LINES}, {"text": _TEXT}),
     OrderEventKind.INVOICE: (
         {"number": _SHORT_TEXT, "issued_ms": _MS},
-        # With `lines` this is a partial invoice, which includes shipping only if `delivery` is set.
+        # With `lines` this is a partial invoice, which includes shipping only if `includes_shipping` is set.
         {
             "account": _ACCOUNT,
-            "delivery": validation.boolean,
+            "includes_shipping": validation.boolean,
             "due_ms": _MS,
             "lines": _LINES,
             "seller": INVOICE_ISSUER,
@@ -248,12 +251,12 @@ EVENT_SCHEMAS: dict[
         },
     ),
     OrderEventKind.CREDIT_NOTE: (
-        {"bill": _SHORT_TEXT, "number": _SHORT_TEXT, "issued_ms": _MS},
-        {"delivery": validation.boolean, "lines": _LINES, "seller": INVOICE_ISSUER, "text": _TEXT},
+        {"invoice": _SHORT_TEXT, "number": _SHORT_TEXT, "issued_ms": _MS},
+        {"includes_shipping": validation.boolean, "lines": _LINES, "seller": INVOICE_ISSUER, "text": _TEXT},
     ),
-    OrderEventKind.REPORT_PAYMENT: ({"amount_minor": _AMOUNT_DELTA}, {"how": _SHORT_TEXT}),
-    OrderEventKind.CONFIRM_PAYMENT: ({"amount_minor": _AMOUNT_DELTA}, {"how": _SHORT_TEXT}),
-    OrderEventKind.REFUND: ({"amount_minor": _AMOUNT_DELTA}, {"how": _SHORT_TEXT}),
+    OrderEventKind.REPORT_PAYMENT: ({"amount_minor": _AMOUNT_DELTA}, {"method": _SHORT_TEXT}),
+    OrderEventKind.CONFIRM_PAYMENT: ({"amount_minor": _AMOUNT_DELTA}, {"method": _SHORT_TEXT}),
+    OrderEventKind.REFUND: ({"amount_minor": _AMOUNT_DELTA}, {"method": _SHORT_TEXT}),
     OrderEventKind.DISPUTE: ({"text": _TEXT}, {}),
     OrderEventKind.CLOSE_DISPUTE: ({}, {"text": _TEXT}),
     OrderEventKind.COMPLETE: ({}, {}),
@@ -278,11 +281,11 @@ PRIVATE_FIELDS: dict[str, validation.FieldValidator] = {
 def parse_event_kind(body: Mapping[str, Any]) -> OrderEventKind:
     """Validate an event body and return its kind.
 
-    Raises ProtocolError (unknown_step, wrong_shape, out_of_range).
+    Raises ProtocolError (unknown_event, wrong_shape, out_of_range).
     """
-    name = body.get("step")
+    name = body.get("event")
     if not isinstance(name, str) or name not in set(OrderEventKind):  # a list would be unhashable
-        raise ProtocolError(RejectionReason.UNKNOWN_STEP, "unknown order event")
+        raise ProtocolError(RejectionReason.UNKNOWN_EVENT, "unknown order event")
     kind = OrderEventKind(name)
     required, optional = EVENT_SCHEMAS[kind]
     validation.check_fields(dict(body), required, optional, allow_extra=True)

@@ -14,10 +14,10 @@ from typing import Any
 from coopnode.protocol.allocation import allocate_by_weight
 from coopnode.protocol.orders.models import OrderState, compute_quote_total
 
-GROUP_BUY = "pool"
-"""The `ask` field that marks an order as a share of a group buy."""
-FOR_GROUP_BUY = "for_pool"
-"""The `ask` field that marks the organizer's order with the seller."""
+GROUP_BUY = "group_buy"
+"""The `request_quote` field that marks an order as a share of a group buy."""
+FOR_GROUP_BUY = "for_group_buy"
+"""The `request_quote` field that marks the organizer's order with the seller."""
 ROUNDING_MINOR = 1
 """Maximum excess of a share over its exact cost, because goods and shipping are rounded separately."""
 
@@ -138,7 +138,7 @@ def is_quote_within_limit(request: Mapping[str, Any], quote: Mapping[str, Any], 
     higher price per piece.
     """
     requested: int = sum(quantity for _, quantity in request["items"])
-    quoted: int = sum(line["packs"] for line in quote["lines"])
+    quoted: int = sum(line["quantity"] for line in quote["lines"])
     if {line["sku"] for line in quote["lines"]} != {sku for sku, _ in request["items"]} or quoted > requested:
         return False
     total_minor = compute_quote_total(quote, 0).total_minor

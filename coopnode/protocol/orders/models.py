@@ -30,29 +30,29 @@ class OrderLine:
     ordered: int = 0
     accepted: int = 0
     canceled: int = 0
-    packed: int = 0
+    fulfilled: int = 0
     """Shipped or ready for pickup."""
     received: int = 0
     returning: int = 0
     """Requested for return by the buyer."""
-    taken_back: int = 0
-    billed: int = 0
+    returned: int = 0
+    invoiced: int = 0
     """Invoiced, net of credit notes."""
 
     @property
     def unfulfilled(self) -> int:
         """The quantity still to be shipped."""
-        return self.accepted - self.canceled - self.packed
+        return self.accepted - self.canceled - self.fulfilled
 
     @property
     def in_transit(self) -> int:
         """The quantity that the buyer may still receive. Returned goods are no longer in transit."""
-        return self.packed - max(self.received, self.taken_back)
+        return self.fulfilled - max(self.received, self.returned)
 
     @property
-    def unbilled(self) -> int:
-        """The quantity not yet invoiced; negative if invoiced goods were cancelled or returned."""
-        return self.accepted - self.canceled - self.taken_back - self.billed
+    def uninvoiced(self) -> int:
+        """The quantity not yet invoiced; negative if invoiced goods were canceled or returned."""
+        return self.accepted - self.canceled - self.returned - self.invoiced
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,7 +60,7 @@ class OrderShipment:
     """Goods shipped together."""
 
     number: int
-    state: ShipmentStatus
+    status: ShipmentStatus
     lines: tuple[tuple[int, int], ...]
     """(line number, quantity)"""
     details: EventBody
@@ -137,8 +137,8 @@ class OrderState:
     def get_billable_quantity(self, line: OrderLine) -> int:
         """Return the quantity to be paid for. Before acceptance, this is the quoted quantity."""
         if self.number:  # accepted, so the rest of the quote no longer matters
-            return line.accepted - line.canceled - line.taken_back
-        return int(line.quoted["packs"])
+            return line.accepted - line.canceled - line.returned
+        return int(line.quoted["quantity"])
 
     @property
     def has_shipping_fee(self) -> bool:
@@ -164,13 +164,13 @@ class OrderState:
     def is_centrally_billed(self) -> bool:
         """Whether the order is between two members and settled through the monthly statement."""
         is_between_members = not self.buyer[-1] and get_party_member_id(self.buyer) != get_party_member_id(self.seller)
-        return is_between_members and self.quote is not None and bool(self.quote.get("on_bill"))
+        return is_between_members and self.quote is not None and bool(self.quote.get("on_statement"))
 
     @property
     def exemption_category(self) -> str:
         """The UNCL 5305 category if the order is wholly or partly tax-free; otherwise ""."""
         quote = self.quote or {}
-        return EXPORT if quote.get("export") else str(quote.get("untaxed", ""))
+        return EXPORT if quote.get("export") else str(quote.get("tax_exemption", ""))
 
     def get_side(self, author: bytes) -> OrderSide:
         """Return which side a party is on."""
@@ -179,7 +179,7 @@ class OrderState:
 
 def compute_quote_total(quote: EventBody, method_index: int) -> OrderTotal:
     """Return a quote's total with one of its shipping methods. An order must state this total."""
-    return compute_total(((line, line["packs"]) for line in quote["lines"]), quote["delivery"][method_index])
+    return compute_total(((line, line["quantity"]) for line in quote["lines"]), quote["shipping_methods"][method_index])
 
 
 def quote_matches_request(quote: EventBody, request: EventBody) -> bool:
@@ -189,7 +189,7 @@ def quote_matches_request(quote: EventBody, request: EventBody) -> bool:
     """
     quoted, requested = Counter[str](), Counter[str]()
     for line in quote["lines"]:
-        quoted[line["sku"]] += line["packs"]
+        quoted[line["sku"]] += line["quantity"]
     for sku, quantity in request["items"]:
         requested[sku] += quantity
     return quoted == requested

@@ -81,11 +81,14 @@ def _on_request_quote(order: OrderState, body: EventBody, _: bytes) -> OrderStat
 
 
 def _on_quote(order: OrderState, body: EventBody, message_id: bytes) -> OrderState:
-    if any(compute_quote_total(body, number).total_minor > MAX_PRICE_MINOR for number in range(len(body["delivery"]))):
+    if any(
+        compute_quote_total(body, number).total_minor > MAX_PRICE_MINOR
+        for number in range(len(body["shipping_methods"]))
+    ):
         raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"the order total exceeds {MAX_PRICE_MINOR}")
     if order.currency not in ("", body["currency"]) and (order.reported_paid_minor or order.paid_minor):
         raise ProtocolError(
-            RejectionReason.WRONG_QUOTE, f"the currency cannot change after a payment in {order.currency}"
+            RejectionReason.QUOTE_MISMATCH, f"the currency cannot change after a payment in {order.currency}"
         )
     lines = tuple(map(OrderLine, body["lines"]))
     return replace(
@@ -96,16 +99,18 @@ def _on_quote(order: OrderState, body: EventBody, message_id: bytes) -> OrderSta
 def _on_place_order(order: OrderState, body: EventBody, _: bytes) -> OrderState:
     assert order.quote is not None, "an order can be placed only after a quote"
     if body["quote"] != order.quote_id:
-        raise ProtocolError(RejectionReason.WRONG_QUOTE, "the order does not refer to the latest quote")
-    if body["delivery"] >= len(order.quote["delivery"]):
+        raise ProtocolError(RejectionReason.QUOTE_MISMATCH, "the order does not refer to the latest quote")
+    if body["shipping_method"] >= len(order.quote["shipping_methods"]):
         raise ProtocolError(RejectionReason.OUT_OF_RANGE, "the quote has no such shipping method")
-    total_minor = compute_quote_total(order.quote, body["delivery"]).total_minor
+    total_minor = compute_quote_total(order.quote, body["shipping_method"]).total_minor
     if body["total_minor"] != total_minor:
-        raise ProtocolError(RejectionReason.WRONG_SUM, f"the quote total is {total_minor}, not {body['total_minor']}")
+        raise ProtocolError(
+            RejectionReason.TOTAL_MISMATCH, f"the quote total is {total_minor}, not {body['total_minor']}"
+        )
     return replace(
         order,
-        lines=tuple(replace(line, ordered=line.quoted["packs"]) for line in order.lines),
-        shipping_method=order.quote["delivery"][body["delivery"]],
+        lines=tuple(replace(line, ordered=line.quoted["quantity"]) for line in order.lines),
+        shipping_method=order.quote["shipping_methods"][body["shipping_method"]],
         reference=body.get("reference", ""),
         placement=body,
     )
@@ -121,28 +126,28 @@ def _on_cancel(order: OrderState, body: EventBody, _: bytes) -> OrderState:
 
 
 def _on_shipment(order: OrderState, body: EventBody, _: bytes) -> OrderState:
-    number, state = body["parcel"], ShipmentStatus(body["state"])
+    number, status = body["shipment"], ShipmentStatus(body["status"])
     if number <= len(order.shipments):
         if "lines" in body:
             raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"the contents of shipment {number} cannot be changed")
         previous = order.shipments[number - 1]
-        return _replace_shipment(order, replace(previous, state=state, details={**previous.details, **body}))
+        return _replace_shipment(order, replace(previous, status=status, details={**previous.details, **body}))
     if number != len(order.shipments) + 1:
         raise ProtocolError(
             RejectionReason.OUT_OF_RANGE, f"the next shipment number must be {len(order.shipments) + 1}"
         )
     quantities = _select_quantities(body, [line.unfulfilled for line in order.lines])
     if not quantities:
-        raise ProtocolError(RejectionReason.TOO_MUCH, "nothing is left to ship")
-    shipment = OrderShipment(number, state, tuple(quantities.items()), body)
-    return replace(_add_quantities(order, "packed", quantities), shipments=(*order.shipments, shipment))
+        raise ProtocolError(RejectionReason.LIMIT_EXCEEDED, "nothing is left to ship")
+    shipment = OrderShipment(number, status, tuple(quantities.items()), body)
+    return replace(_add_quantities(order, "fulfilled", quantities), shipments=(*order.shipments, shipment))
 
 
 def _on_receive(order: OrderState, body: EventBody, _: bytes) -> OrderState:
     available = [order_line.in_transit for order_line in order.lines]
     shipment = None
-    if "parcel" in body:
-        number = body["parcel"]
+    if "shipment" in body:
+        number = body["shipment"]
         if number > len(order.shipments) or order.shipments[number - 1].received:
             raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"shipment {number} is not in transit")
         shipment = order.shipments[number - 1]
@@ -150,7 +155,7 @@ def _on_receive(order: OrderState, body: EventBody, _: bytes) -> OrderState:
         available = [min(quantity, contents.get(line, 0)) for line, quantity in enumerate(available)]
     quantities = _select_quantities(body, available)
     if not quantities:
-        raise ProtocolError(RejectionReason.TOO_MUCH, "nothing is in transit")
+        raise ProtocolError(RejectionReason.LIMIT_EXCEEDED, "nothing is in transit")
     updated = _add_quantities(order, "received", quantities)
     if shipment is not None:
         return _replace_shipment(updated, replace(shipment, received=True))
@@ -162,57 +167,59 @@ def _on_receive(order: OrderState, body: EventBody, _: bytes) -> OrderState:
 
 
 def _on_request_return(order: OrderState, body: EventBody, _: bytes) -> OrderState:
-    available = [line.packed - line.taken_back - line.returning for line in order.lines]
+    available = [line.fulfilled - line.returned - line.returning for line in order.lines]
     return _add_quantities(order, "returning", _select_quantities(body, available))
 
 
 def _on_receive_return(order: OrderState, body: EventBody, _: bytes) -> OrderState:
-    quantities = _select_quantities(body, [line.packed - line.taken_back for line in order.lines])
-    updated = _add_quantities(order, "taken_back", quantities)
+    quantities = _select_quantities(body, [line.fulfilled - line.returned for line in order.lines])
+    updated = _add_quantities(order, "returned", quantities)
     request_deltas = {line: -min(quantity, order.lines[line].returning) for line, quantity in quantities.items()}
     return _add_quantities(updated, "returning", request_deltas)
 
 
 def _on_invoice(order: OrderState, body: EventBody, message_id: bytes) -> OrderState:
-    quantities = _select_quantities(body, [line.unbilled for line in order.lines])
+    quantities = _select_quantities(body, [line.uninvoiced for line in order.lines])
     is_shipping_invoiced = sum(issued.includes_shipping for issued in order.invoices) > sum(
         note.includes_shipping for note in order.credit_notes
     )
     can_invoice_shipping = order.has_shipping_fee and not is_shipping_invoiced
-    if body.get("delivery") and not can_invoice_shipping:
-        raise ProtocolError(RejectionReason.TOO_MUCH, "shipping is already invoiced, or no billable goods remain")
+    if body.get("includes_shipping") and not can_invoice_shipping:
+        raise ProtocolError(RejectionReason.LIMIT_EXCEEDED, "shipping is already invoiced, or no billable goods remain")
     invoice = _build_invoice(
-        order, body, message_id, quantities, body.get("delivery", "lines" not in body and can_invoice_shipping)
+        order, body, message_id, quantities, body.get("includes_shipping", "lines" not in body and can_invoice_shipping)
     )
     invoiced_minor = sum(issued.total.total_minor for issued in order.invoices) - sum(
         note.total.total_minor for note in order.credit_notes
     )
     unallocated_minor = order.paid_minor - order.refunded_minor - invoiced_minor
     invoice = replace(invoice, prepaid_minor=min(max(unallocated_minor, 0), invoice.total.total_minor))
-    return replace(_add_quantities(order, "billed", quantities), invoices=(*order.invoices, invoice))
+    return replace(_add_quantities(order, "invoiced", quantities), invoices=(*order.invoices, invoice))
 
 
 def _on_credit_note(order: OrderState, body: EventBody, message_id: bytes) -> OrderState:
-    invoice = next((issued for issued in order.invoices if issued.number == body["bill"]), None)
+    invoice = next((issued for issued in order.invoices if issued.number == body["invoice"]), None)
     if invoice is None:
-        raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"invoice {body['bill']} does not exist")
+        raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"invoice {body['invoice']} does not exist")
     earlier_notes = [note for note in order.credit_notes if note.credited_invoice == invoice.number]
     uncredited = Counter[int](dict(invoice.lines))
     for note in earlier_notes:
         uncredited.subtract(dict(note.lines))
     available = [uncredited[number] for number in range(len(order.lines))]
-    if "lines" not in body:  # default to everything on the invoice that was since cancelled or returned
-        available = [min(quantity, -line.unbilled) for quantity, line in zip(available, order.lines, strict=True)]
+    if "lines" not in body:  # default to everything on the invoice that was since canceled or returned
+        available = [min(quantity, -line.uninvoiced) for quantity, line in zip(available, order.lines, strict=True)]
     quantities = _select_quantities(body, available)
     can_credit_shipping = invoice.includes_shipping and not any(note.includes_shipping for note in earlier_notes)
-    if body.get("delivery") and not can_credit_shipping:
-        raise ProtocolError(RejectionReason.TOO_MUCH, f"invoice {invoice.number} has no shipping charge to credit")
-    includes_shipping = can_credit_shipping and body.get("delivery", not order.has_shipping_fee)
+    if body.get("includes_shipping") and not can_credit_shipping:
+        raise ProtocolError(
+            RejectionReason.LIMIT_EXCEEDED, f"invoice {invoice.number} has no shipping charge to credit"
+        )
+    includes_shipping = can_credit_shipping and body.get("includes_shipping", not order.has_shipping_fee)
     credit_note = replace(
         _build_invoice(order, body, message_id, quantities, includes_shipping), credited_invoice=invoice.number
     )
     deltas = {line: -quantity for line, quantity in quantities.items()}
-    return replace(_add_quantities(order, "billed", deltas), credit_notes=(*order.credit_notes, credit_note))
+    return replace(_add_quantities(order, "invoiced", deltas), credit_notes=(*order.credit_notes, credit_note))
 
 
 def _build_invoice(
@@ -221,7 +228,7 @@ def _build_invoice(
     if any(issued.number == body["number"] for issued in (*order.invoices, *order.credit_notes)):
         raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"number {body['number']} is already in use")
     if not quantities and not includes_shipping:
-        raise ProtocolError(RejectionReason.TOO_MUCH, "the document would be empty")
+        raise ProtocolError(RejectionReason.LIMIT_EXCEEDED, "the document would be empty")
     lines = tuple(quantities.items())
     total = compute_total(
         ((order.lines[line].quoted, quantity) for line, quantity in lines),
@@ -262,7 +269,7 @@ def _add_amount(before_minor: int, body: EventBody) -> int:
 
 def _check_refund_limit(order: OrderState) -> OrderState:
     if order.refunded_minor > max(order.paid_minor, order.reported_paid_minor):
-        raise ProtocolError(RejectionReason.TOO_MUCH, "refunds cannot exceed payments")
+        raise ProtocolError(RejectionReason.LIMIT_EXCEEDED, "refunds cannot exceed payments")
     return order
 
 
@@ -299,7 +306,7 @@ _HANDLERS: dict[OrderEventKind, Callable[[OrderState, EventBody, bytes], OrderSt
 def _select_quantities(body: EventBody, available: Sequence[int]) -> dict[int, int]:
     """Return quantities by line: those in the body, or all of *available*.
 
-    Raises ProtocolError (out_of_range, too_much).
+    Raises ProtocolError (out_of_range, limit_exceeded).
     """
     if "lines" not in body:
         return {line: quantity for line, quantity in enumerate(available) if quantity > 0}
@@ -308,7 +315,9 @@ def _select_quantities(body: EventBody, available: Sequence[int]) -> dict[int, i
         if line >= len(available) or line in quantities:
             raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"line {line} is duplicated or does not exist")
         if quantity > available[line]:
-            raise ProtocolError(RejectionReason.TOO_MUCH, f"{quantity} exceeds the remaining quantity of line {line}")
+            raise ProtocolError(
+                RejectionReason.LIMIT_EXCEEDED, f"{quantity} exceeds the remaining quantity of line {line}"
+            )
         quantities[line] = quantity
     return quantities
 
@@ -333,7 +342,7 @@ def _derive_status(order: OrderState) -> OrderStatus:
     if order.status is OrderStatus.COMPLETED:  # later shipments and returns do not reopen a completed order
         return OrderStatus.COMPLETED
     if not any(line.accepted > line.canceled for line in order.lines):
-        return OrderStatus.CANCELLED
+        return OrderStatus.CANCELED
     if any(line.unfulfilled for line in order.lines):
         return OrderStatus.ACCEPTED
     if any(line.in_transit for line in order.lines):

@@ -58,7 +58,7 @@ def compute_total(
     for line, quantity in lines:
         by_rate = gross_by_rate if line.get("tax_included", True) else net_by_rate
         if quantity:
-            by_rate[line.get("tax_bp")] += line["each_minor"] * quantity
+            by_rate[line.get("tax_bp")] += line["unit_price_minor"] * quantity
     if shipping is not None and shipping["fee_minor"]:
         gross_by_rate[shipping.get("tax_bp")] += shipping["fee_minor"]
     rates = []

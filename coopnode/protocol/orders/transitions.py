@@ -25,25 +25,25 @@ class OrderStatus(StrEnum):
 
     NEW = "new"
     """No event has been applied yet."""
-    REQUESTED = "asked"
+    REQUESTED = "requested"
     QUOTED = "quoted"
     ORDERED = "ordered"
     ACCEPTED = "accepted"
     """Some items are still to be shipped."""
-    SHIPPED = "sent"
+    SHIPPED = "shipped"
     """Nothing is left to ship; some items are in transit or ready for pickup."""
     RECEIVED = "received"
     """Nothing is in transit any more."""
     COMPLETED = "completed"
-    REJECTED = "refused"
-    CANCELLED = "cancelled"
+    REJECTED = "rejected"
+    CANCELED = "canceled"
 
 
 class StatusRule(Enum):
     """How to determine the next status when a transition does not name one."""
 
-    UNCHANGED = "same"
-    FROM_QUANTITIES = "by_goods"
+    UNCHANGED = "unchanged"
+    FROM_QUANTITIES = "from_quantities"
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,10 +54,10 @@ class OrderTransition:
     target: OrderStatus | StatusRule
 
 
-NEW, REQUESTED, QUOTED, ORDERED, ACCEPTED, SHIPPED, RECEIVED, COMPLETED, REJECTED, CANCELLED = OrderStatus
+NEW, REQUESTED, QUOTED, ORDERED, ACCEPTED, SHIPPED, RECEIVED, COMPLETED, REJECTED, CANCELED = OrderStatus
 BUYER, SELLER = OrderSide
 _CONFIRMED = (ACCEPTED, SHIPPED, RECEIVED, COMPLETED)
-_ABORTED = (REJECTED, CANCELLED)
+_ABORTED = (REJECTED, CANCELED)
 _STARTED = (REQUESTED, QUOTED, ORDERED, *_CONFIRMED, *_ABORTED)
 
 
@@ -84,7 +84,7 @@ TRANSITIONS: dict[tuple[OrderSide, OrderEventKind], OrderTransition] = {
     # Few buyers confirm receipt, so the seller may complete a shipped order.
     (SELLER, OrderEventKind.COMPLETE): _allow_from(SHIPPED, RECEIVED, target=COMPLETED),
     (SELLER, OrderEventKind.INVOICE): _allow_from(*_CONFIRMED),
-    (SELLER, OrderEventKind.CREDIT_NOTE): _allow_from(*_CONFIRMED, CANCELLED),
+    (SELLER, OrderEventKind.CREDIT_NOTE): _allow_from(*_CONFIRMED, CANCELED),
     # A payment may already have been under way when the order ended.
     (BUYER, OrderEventKind.REPORT_PAYMENT): _allow_from(ORDERED, *_CONFIRMED, *_ABORTED),
     (SELLER, OrderEventKind.CONFIRM_PAYMENT): _allow_from(ORDERED, *_CONFIRMED, *_ABORTED),
@@ -97,12 +97,12 @@ TRANSITIONS: dict[tuple[OrderSide, OrderEventKind], OrderTransition] = {
 
 
 def get_next_status(side: OrderSide, kind: OrderEventKind, status: OrderStatus) -> OrderStatus | StatusRule:
-    """Return the result of *side* sending an event in *status*. Raises ProtocolError (wrong_turn)."""
+    """Return the result of *side* sending an event in *status*. Raises ProtocolError (invalid_transition)."""
     transition = TRANSITIONS.get((side, kind))
     if transition is None:
-        raise ProtocolError(RejectionReason.WRONG_TURN, f"the {side} cannot send '{kind}'")
+        raise ProtocolError(RejectionReason.INVALID_TRANSITION, f"the {side} cannot send '{kind}'")
     if status not in transition.allowed:
-        raise ProtocolError(RejectionReason.WRONG_TURN, f"'{kind}' is not allowed when the order is {status}")
+        raise ProtocolError(RejectionReason.INVALID_TRANSITION, f"'{kind}' is not allowed when the order is {status}")
     return transition.target
 
 

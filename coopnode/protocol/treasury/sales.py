@@ -123,7 +123,7 @@ def derive_commission_sales(thread_id: bytes, messages: Iterable[DirectMessage])
     billed_minor = 0
     for message in messages:
         body = message.body
-        owed_minor = body["amount_minor"] if body["due"] and body.get("on_bill") else 0
+        owed_minor = body["amount_minor"] if body["due"] and body.get("on_statement") else 0
         if owed_minor == billed_minor or (sales and body["currency"] != sales[0].currency):
             continue
         curator, seller = get_party_member_id(message.recipients[0]), message.member_id

@@ -89,7 +89,7 @@ def check_out(
             {**destination, "stops": [list(stop) for stop in draft.stops]} if draft.stops else dict(destination)
         )
         if draft.referral is not None:
-            request_fields["via"] = draft.referral.to_body()
+            request_fields["referrer"] = draft.referral.to_body()
         buyer.request_quote(
             mailbox,
             draft.seller,
@@ -187,7 +187,7 @@ def erase_guest_data(
             raise InvalidInputError("These orders belong to a member and cannot be deleted here.")
         if row.status in (OrderStatus.REQUESTED, OrderStatus.QUOTED, OrderStatus.ORDERED):
             order_operations.send_order_event(mailbox, row.thread_id, OrderSide.BUYER, OrderEventKind.CANCEL, {})
-        elif row.status not in (OrderStatus.REJECTED, OrderStatus.CANCELLED):
+        elif row.status not in (OrderStatus.REJECTED, OrderStatus.CANCELED):
             order_operations.send_order_event(
                 mailbox, row.thread_id, OrderSide.BUYER, OrderEventKind.COMMENT, {"text": erasure_request}
             )

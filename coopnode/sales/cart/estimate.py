@@ -60,7 +60,7 @@ class SellerEstimate:
 
     def compute_total(self, method_index: int) -> OrderTotal:
         """Return the total with the given shipping method."""
-        lines = [(line.quoted, line.quoted["packs"]) for line in self.lines if line.quoted is not None]
+        lines = [(line.quoted, line.quoted["quantity"]) for line in self.lines if line.quoted is not None]
         return compute_total(lines, self.shipping_methods[method_index] if self.shipping_methods else None)
 
     @property
@@ -104,17 +104,17 @@ def serialize_estimate(estimate: SellerEstimate, catalog: CatalogReader) -> Json
         # The seller's listings are not replicated here, so prices require a quote.
         "asks_first": catalog.is_remote(estimate.seller) and any(row.listing is None for row in estimate.lines),
         "lines": [_serialize_line(row, estimate.currency) for row in estimate.lines],
-        "delivery": [
+        "shipping_methods": [
             {
-                **{name: method[name] for name in ("name", "way", "days", "where") if name in method},
+                **{name: method[name] for name in ("name", "kind", "days", "location") if name in method},
                 "fee": serialize_money(method["fee_minor"], estimate.currency),
                 "total": serialize_money(estimate.compute_total(index).total_minor, estimate.currency),
             }
             for index, method in enumerate(estimate.shipping_methods)
         ],
-        "way": estimate.method_index,
+        "selected_method": estimate.method_index,
         "sends": estimate.offers_shipping,
-        "fetched_by": None if estimate.collector_id is None else estimate.collector_id.hex(),
+        "collector": None if estimate.collector_id is None else estimate.collector_id.hex(),
         "total": serialize_money(estimate.total.total_minor, estimate.currency) if estimate.can_be_ordered else None,
         "tax": serialize_money(estimate.total.tax_minor, estimate.currency) if estimate.can_be_ordered else None,
     }
@@ -127,12 +127,13 @@ def _serialize_line(row: EstimateLine, currency: str) -> Json:
         "title": listing.get("title", item.sku),
         "unit": listing.get("unit", "") if "pack_milli" not in listing else "",
         "wanted": item.quantity,
-        "packs": line.get("packs", 0),
-        "lacks": row.unavailable_reason,
-        "each": serialize_money(line["each_minor"], currency) if line else None,
-        "amount": serialize_money(line["each_minor"] * line["packs"], currency) if line else None,
+        "quantity": line.get("quantity", 0),
+        "unavailable": row.unavailable_reason,
+        "each": serialize_money(line["unit_price_minor"], currency) if line else None,
+        "amount": serialize_money(line["unit_price_minor"] * line["quantity"], currency) if line else None,
         "tax_included": line.get("tax_included", True),
-        "why": list(line.get("why", ())),
+        "discounts": list(line.get("discounts", ())),
+        "tier_quantity": line.get("tier_quantity"),
     }
 
 

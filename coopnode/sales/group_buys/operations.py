@@ -229,10 +229,10 @@ def _get_max_unit_price(
             return parse_price(price_each, draft.currency)
         except ParseError as error:
             raise InvalidInputError("{reason:sentence}", reason=error) from error
-    quote_body: dict[str, Any] = {"lines": draft.lines, "delivery": draft.shipping_methods}
+    quote_body: dict[str, Any] = {"lines": draft.lines, "shipping_methods": draft.shipping_methods}
     method_index = min(
         range(len(draft.shipping_methods)),
-        key=lambda index: draft.shipping_methods[index]["way"] == ShippingKind.PICKUP,
+        key=lambda index: draft.shipping_methods[index]["kind"] == ShippingKind.PICKUP,
     )
     return -(-compute_quote_total(quote_body, method_index).total_minor // (quantity * pieces))
 

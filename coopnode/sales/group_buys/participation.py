@@ -24,7 +24,7 @@ from coopnode.storage.tables.orders import OrderRow
 
 COMMITMENT_MS = 14 * 24 * 3600 * 1000
 """How long after closing a participant stays committed without receiving a quote."""
-_ENDED_STATUSES = (OrderStatus.REJECTED, OrderStatus.CANCELLED)
+_ENDED_STATUSES = (OrderStatus.REJECTED, OrderStatus.CANCELED)
 
 
 def request_share(mailbox: MessageBox, entry: GroupBuyEntry, pieces: int, customer: Mapping[str, Any]) -> bytes:

@@ -97,7 +97,7 @@ def handle_share(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bo
     is_enrolled = group_buy is not None and mark in group_buy.shares
     if order.status is OrderStatus.ORDERED:
         number = allocate_number(mailbox.tx, ORDER_SERIES, mailbox.context.env.now_ms())
-        _send_event(mailbox, thread_id, order, {"step": OrderEventKind.ACCEPT.value, "number": number})
+        _send_event(mailbox, thread_id, order, {"event": OrderEventKind.ACCEPT.value, "number": number})
         return True
     if order.status is OrderStatus.REQUESTED:
         if is_enrolled and group_buy is not None and group_buy.status in (GroupBuyStatus.OPEN, GroupBuyStatus.BUYING):
@@ -154,7 +154,7 @@ def advance_group_buy(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> Non
     elif group_buy.status is GroupBuyStatus.BUYING:
         _track_bulk_order(mailbox, key, group_buy, purchase)
     elif (
-        group_buy.status is GroupBuyStatus.BOUGHT and purchase is not None and purchase.status == OrderStatus.CANCELLED
+        group_buy.status is GroupBuyStatus.BOUGHT and purchase is not None and purchase.status == OrderStatus.CANCELED
     ):
         cancel_group_buy(mailbox, key, group_buy, "rejected")
 
@@ -197,7 +197,7 @@ def cancel_group_buy(mailbox: MessageBox, key: str, group_buy: GroupBuy, reason:
     purchase = _find_bulk_order(mailbox, key)
     if purchase is not None and purchase.status in (*_PENDING_STATUSES, OrderStatus.ACCEPTED):
         order = _load_order(mailbox, purchase.thread_id)
-        body = {"step": OrderEventKind.CANCEL.value, "why": "The group buy for this order was cancelled."}
+        body = {"event": OrderEventKind.CANCEL.value, "reason": "The group buy for this order was cancelled."}
         mailbox.send(events.ORDER_MESSAGE_KIND, body, thread_id=purchase.thread_id, to=[order.seller])
     for row in mailbox.tx.orders.list_group_buy_shares(queries.derive_checkout_id(mailbox.context.member_id, key)):
         if row.status in _PENDING_STATUSES:
@@ -207,7 +207,7 @@ def cancel_group_buy(mailbox: MessageBox, key: str, group_buy: GroupBuy, reason:
                 mailbox,
                 row.thread_id,
                 _load_order(mailbox, row.thread_id),
-                {"step": OrderEventKind.CANCEL.value, "why": CANCELLATION_MESSAGES[reason]},
+                {"event": OrderEventKind.CANCEL.value, "reason": CANCELLATION_MESSAGES[reason]},
             )
 
 
@@ -248,7 +248,7 @@ def _track_bulk_order(mailbox: MessageBox, key: str, group_buy: GroupBuy, purcha
     if purchase is None or purchase.status in (OrderStatus.REQUESTED, OrderStatus.ORDERED):
         if elapsed_ms > SUPPLIER_TIMEOUT_MS:
             cancel_group_buy(mailbox, key, group_buy, "timed_out")
-    elif purchase.status in (OrderStatus.REJECTED, OrderStatus.CANCELLED):
+    elif purchase.status in (OrderStatus.REJECTED, OrderStatus.CANCELED):
         cancel_group_buy(mailbox, key, group_buy, "rejected")
     elif purchase.status == OrderStatus.QUOTED:
         _review_quote(mailbox, key, group_buy, purchase.thread_id)
@@ -301,7 +301,7 @@ def _quote_shares(mailbox: MessageBox, key: str, group_buy: GroupBuy, purchase: 
                 mailbox, key, group_buy, purchase, split_amount(pieces, goods_minor), shipping_minor
             )
             if pieces < share.pieces:
-                body["lacks"] = [[key, LIMITED_STOCK]]
+                body["unavailable"] = [[key, LIMITED_STOCK]]
             _send_event(mailbox, share.thread_id, share.order, body)
         else:
             _reject_share(mailbox, share.thread_id, share.order, SHORTAGE_MESSAGE)
@@ -319,22 +319,24 @@ def _build_share_quote(
     assert purchase.quote is not None, "a purchase always has a quote"
     quoted = purchase.lines[0].quoted
     line = {"sku": key, "title": group_buy.title, **({"tax_bp": quoted["tax_bp"]} if "tax_bp" in quoted else {})}
-    method = {"name": PICKUP_METHOD_NAME, "way": ShippingKind.PICKUP.value, "fee_minor": fee_minor}
+    method = {"name": PICKUP_METHOD_NAME, "kind": ShippingKind.PICKUP.value, "fee_minor": fee_minor}
     if group_buy.pickup_location:
-        method["where"] = group_buy.pickup_location
+        method["location"] = group_buy.pickup_location
     if purchase.shipping_method is not None and "tax_bp" in purchase.shipping_method:
         method["tax_bp"] = purchase.shipping_method["tax_bp"]
     roster = mailbox.context.require_membership().roster
     return {
-        "step": OrderEventKind.QUOTE.value,
+        "event": OrderEventKind.QUOTE.value,
         "currency": purchase.currency,
-        "lines": [{**line, "packs": quantity, "each_minor": unit_price_minor} for quantity, unit_price_minor in rows],
-        "delivery": [method],
+        "lines": [
+            {**line, "quantity": quantity, "unit_price_minor": unit_price_minor} for quantity, unit_price_minor in rows
+        ],
+        "shipping_methods": [method],
         "until_ms": mailbox.context.env.now_ms() + SHARE_QUOTE_TTL_MS,
         "fee_bp": purchase.quote.get("fee_bp", 0),
-        "fee_by": group_buy.seller,
-        "page": roster.slot,
-        **({"on_bill": True} if statements.is_central_billing_enabled(roster.policy) else {}),
+        "fee_payer": group_buy.seller,
+        "block": roster.slot,
+        **({"on_statement": True} if statements.is_central_billing_enabled(roster.policy) else {}),
     }
 
 
@@ -415,7 +417,7 @@ def _load_order(mailbox: MessageBox, thread_id: bytes) -> OrderState:
 
 
 def _reject_share(mailbox: MessageBox, thread_id: bytes, order: OrderState, reason: str) -> None:
-    _send_event(mailbox, thread_id, order, {"step": OrderEventKind.REJECT.value, "why": reason})
+    _send_event(mailbox, thread_id, order, {"event": OrderEventKind.REJECT.value, "reason": reason})
 
 
 def _send_event(mailbox: MessageBox, thread_id: bytes, order: OrderState, body: Mapping[str, Any]) -> None:

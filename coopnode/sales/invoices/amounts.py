@@ -32,7 +32,7 @@ class QuotedCost:
     amount_minor: int
     tax: TaxCategory
     includes_tax: bool
-    list_minor: int = 0
+    list_price_minor: int = 0
     """The amount before discounts; 0 if there is no discount."""
     quantity: int = 1
 
@@ -155,9 +155,11 @@ def group_by_tax_category(total: OrderTotal, exemption_category: str = "") -> li
 def compute_line_amounts(cost: QuotedCost, net_minor: int, discount_reasons: Iterable[str] = ()) -> LineAmounts:
     """Return line amounts for which price x quantity - discount equals the net amount exactly."""
     net_factor = Fraction(BP_SCALE, BP_SCALE + cost.tax.rate_bp) if cost.includes_tax else Fraction(1)
-    discount_minor = _round_half_up(max(0, cost.list_minor - cost.amount_minor) * net_factor) if cost.list_minor else 0
+    discount_minor = (
+        _round_half_up(max(0, cost.list_price_minor - cost.amount_minor) * net_factor) if cost.list_price_minor else 0
+    )
     undiscounted_minor = net_minor + discount_minor
-    unit_price = Fraction(max(cost.list_minor, cost.amount_minor), cost.quantity) * net_factor
+    unit_price = Fraction(max(cost.list_price_minor, cost.amount_minor), cost.quantity) * net_factor
     reasons = tuple(discount_reasons) if discount_minor else ()
     return LineAmounts(
         cost, net_minor, _find_unit_price(undiscounted_minor, cost.quantity, unit_price), discount_minor, reasons

@@ -102,7 +102,7 @@ def _build_order_document(order: OrderState, base: OrderDocument) -> OrderDocume
     return replace(
         document,
         issued_ms=entry.message.sent_at_ms,
-        text=entry.message.body.get("text", entry.message.body.get("why", "")),
+        text=entry.message.body.get("text", entry.message.body.get("reason", "")),
         is_rejected=event_kind is OrderEventKind.REJECT,
     )
 
@@ -127,7 +127,7 @@ def _build_packing_slip(order: OrderState, shipment: OrderShipment, base: OrderD
         lines=tuple(lines),
         text=shipment.details.get("text", ""),
         carrier=shipment.details.get("carrier", ""),
-        tracking_number=shipment.details.get("track", ""),
+        tracking_number=shipment.details.get("tracking_number", ""),
     )
 
 
@@ -193,20 +193,25 @@ def _add_priced_lines(
     lines = []
     for index, quantity in quantities.items():
         line = order.lines[index]
-        line_amounts = compute_line_amounts(*next(amounts), line.quoted.get("why", ())) if quantity else None
+        line_amounts = compute_line_amounts(*next(amounts), _list_discount_reasons(line.quoted)) if quantity else None
         lines.append(replace(_build_line(index, line, quantity), amounts=line_amounts))
     totals = DocumentTotals(taxes, goods_minor, 0 if fee is None else fee.net_minor, rounding_minor)
     return replace(base, lines=tuple(lines), totals=totals, shipping_charge=fee)
 
 
+def _list_discount_reasons(quoted: EventBody) -> list[str]:
+    tier = [f"{quoted['tier_quantity']} or more"] if "tier_quantity" in quoted else []
+    return [*tier, *quoted.get("discounts", ())]
+
+
 def _build_cost(quoted: EventBody, quantity: int, exemption_category: str) -> QuotedCost:
-    unit_price_minor = quoted["each_minor"]
-    list_minor = quoted.get("list_minor", 0)
+    unit_price_minor = quoted["unit_price_minor"]
+    list_price_minor = quoted.get("list_price_minor", 0)
     return QuotedCost(
         unit_price_minor * quantity,
         get_tax_category(quoted.get("tax_bp"), exemption_category),
         quoted.get("tax_included", True),
-        list_minor * quantity if list_minor > unit_price_minor else 0,
+        list_price_minor * quantity if list_price_minor > unit_price_minor else 0,
         quantity,
     )
 
@@ -237,7 +242,7 @@ def _find_last_event(order: OrderState, event_kind: OrderEventKind) -> OrderEven
 
 
 def _is_shipment_event(event: OrderEvent, number: int) -> bool:
-    return event.reason is None and event.kind is OrderEventKind.SHIPMENT and event.message.body["parcel"] == number
+    return event.reason is None and event.kind is OrderEventKind.SHIPMENT and event.message.body["shipment"] == number
 
 
 def _get_last_shipped_ms(order: OrderState, invoice: OrderInvoice) -> int:
@@ -246,7 +251,7 @@ def _get_last_shipped_ms(order: OrderState, invoice: OrderInvoice) -> int:
     for event in _iter_applied_events(order):
         if event.message.message_id == invoice.message_id:
             break
-        if event.kind is OrderEventKind.SHIPMENT and event.message.body["parcel"] not in seen:
-            seen.add(event.message.body["parcel"])
+        if event.kind is OrderEventKind.SHIPMENT and event.message.body["shipment"] not in seen:
+            seen.add(event.message.body["shipment"])
             sent_ms = event.message.sent_at_ms
     return sent_ms

@@ -13,10 +13,10 @@ class DocumentKind(StrEnum):
 
     ORDER = "order"
     CONFIRMATION = "confirmation"
-    PACKING_SLIP = "parcel"
+    PACKING_SLIP = "packing-slip"
     """Rendered as a despatch advice in UBL."""
     INVOICE = "invoice"
-    CREDIT_NOTE = "credit"
+    CREDIT_NOTE = "credit-note"
 
 
 @dataclass(frozen=True, slots=True)

@@ -31,7 +31,7 @@ from coopnode.storage import Transaction
 
 DAY_MS = 24 * 3_600 * 1_000
 MAX_PAYMENT_DAYS = 365
-_SETTINGS_KEY = "letterhead"
+_SETTINGS_KEY = "invoice_settings"
 _ISSUER_FIELDS = (
     *("name", "address", "postcode", "city", "country", "email", "phone"),
     *("vat_id", "tax_number", "registration", "exempt", "exempt_code", "peppol"),
@@ -147,7 +147,7 @@ def build_invoice_fields(
     )
     fields: Json = {"number": number, "issued_ms": now_ms, "seller": seller}
     if kind is OrderEventKind.CREDIT_NOTE:
-        return fields | {"bill": _find_invoice_to_credit(order)}
+        return fields | {"invoice": _find_invoice_to_credit(order)}
     if settings.note:
         fields["text"] = settings.note
     if order.is_centrally_billed:  # the buyer pays the co-op and must not pay twice
@@ -176,7 +176,7 @@ def build_full_credit_note(order: OrderState, number: str) -> Json:
     rows = [[line, quantity] for line, quantity in sorted(remaining.items()) if quantity]
     if not rows and not can_credit_shipping:
         raise InvalidInputError("This invoice has already been fully credited.")
-    return {"bill": invoice.number, "delivery": can_credit_shipping} | ({"lines": rows} if rows else {})
+    return {"invoice": invoice.number, "includes_shipping": can_credit_shipping} | ({"lines": rows} if rows else {})
 
 
 def issue_automatic_invoice(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
@@ -187,10 +187,10 @@ def issue_automatic_invoice(mailbox: MessageBox, thread_id: bytes, order: OrderS
     kind, fields = pending
     try:  # validate with a placeholder number first, so that a failure leaves no gap in the numbering
         draft = build_invoice_fields(mailbox, order, kind, {**fields, "number": "-"})
-        order_reducer.validate_event(order, OrderSide.SELLER, {"step": kind.value, **draft, **fields})
+        order_reducer.validate_event(order, OrderSide.SELLER, {"event": kind.value, **draft, **fields})
     except (InvalidInputError, ProtocolError):  # the seller sees the error when issuing it manually
         return
-    event_body = {"step": kind.value, **build_invoice_fields(mailbox, order, kind, fields), **fields}
+    event_body = {"event": kind.value, **build_invoice_fields(mailbox, order, kind, fields), **fields}
     mailbox.send(events.ORDER_MESSAGE_KIND, event_body, thread_id=thread_id, to=[order.buyer], seat=order.seller[-1])
 
 
@@ -203,25 +203,26 @@ def get_due_invoice(tx: Transaction, order: OrderState) -> tuple[OrderEventKind,
     for invoice in order.invoices:
         invoiced.update(dict(invoice.lines))
     remaining = [
-        min(order_line.packed - invoiced[line], order_line.unbilled) for line, order_line in enumerate(order.lines)
+        min(order_line.fulfilled - invoiced[line], order_line.uninvoiced) for line, order_line in enumerate(order.lines)
     ]
     rows = [[line, quantity] for line, quantity in enumerate(remaining) if quantity > 0]
     if rows:
         return OrderEventKind.INVOICE, {
             "lines": rows,
-            "delivery": order.has_shipping_fee and not any(invoice.includes_shipping for invoice in order.invoices),
+            "includes_shipping": order.has_shipping_fee
+            and not any(invoice.includes_shipping for invoice in order.invoices),
         }
-    needs_credit = any(order_line.unbilled < 0 for order_line in order.lines) and _find_invoice_to_credit(order)
+    needs_credit = any(order_line.uninvoiced < 0 for order_line in order.lines) and _find_invoice_to_credit(order)
     return (OrderEventKind.CREDIT_NOTE, {}) if needs_credit else None
 
 
 def _find_invoice_to_credit(order: OrderState) -> str:
-    """Return the number of the latest invoice with cancelled or returned items.
+    """Return the number of the latest invoice with canceled or returned items.
 
     Falls back to the latest invoice, or to "-" if there is none.
     """
     for invoice in reversed(order.invoices):
-        probe = {"step": OrderEventKind.CREDIT_NOTE.value, "bill": invoice.number, "number": "-", "issued_ms": 0}
+        probe = {"event": OrderEventKind.CREDIT_NOTE.value, "invoice": invoice.number, "number": "-", "issued_ms": 0}
         try:
             order_reducer.validate_event(order, OrderSide.SELLER, probe)
         except ProtocolError:
@@ -254,7 +255,7 @@ def _validate_settings(settings: InvoiceSettings) -> InvoiceSettings:
     if not _PREFIX_PATTERN.fullmatch(settings.prefix):
         raise InvalidInputError("The invoice prefix can have up to 12 letters, digits and hyphens.")
     issuer = {name: getattr(settings, name) for name in _ISSUER_FIELDS if getattr(settings, name)}
-    probe = {"step": OrderEventKind.INVOICE.value, "number": "-", "issued_ms": 0, "seller": {"name": "-"} | issuer}
+    probe = {"event": OrderEventKind.INVOICE.value, "number": "-", "issued_ms": 0, "seller": {"name": "-"} | issuer}
     try:
         events.parse_event_kind(probe | ({"text": settings.note} if settings.note else {}))
     except ProtocolError as error:

@@ -30,7 +30,7 @@ def get_ubl_filename(document: OrderDocument) -> str:
     return {
         DocumentKind.ORDER: f"order-{order_number}.xml",
         DocumentKind.CONFIRMATION: f"confirmation-{order_number}.xml",
-        DocumentKind.PACKING_SLIP: f"parcel-{order_number}-{document_number}.xml",
+        DocumentKind.PACKING_SLIP: f"packing-slip-{order_number}-{document_number}.xml",
         DocumentKind.INVOICE: f"invoice-{document_number}.xml",
         DocumentKind.CREDIT_NOTE: f"credit-note-{document_number}.xml",
     }[document.kind]

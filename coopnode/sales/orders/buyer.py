@@ -74,7 +74,7 @@ def request_quote(
             {key: field_value for key, field_value in request_fields.items() if key != "vat_id"},
         )
     private = _add_business_ids(mailbox, private, seat)
-    body = {"step": OrderEventKind.REQUEST_QUOTE.value, "items": [list(item) for item in items], **request_fields}
+    body = {"event": OrderEventKind.REQUEST_QUOTE.value, "items": [list(item) for item in items], **request_fields}
     if seat == GUEST_SEAT:
         body["guest"] = True
     if (
@@ -82,7 +82,7 @@ def request_quote(
         and price_limit.collector_id is None
         and price_limit.shipping_method not in ("", PICKUP_METHOD_NAME)
     ):
-        body["brought"] = True
+        body["requires_shipping"] = True
     try:
         events.parse_event_kind(body)
         events.validate_private_fields(private)
@@ -140,7 +140,7 @@ def advance_buyer_order(mailbox: MessageBox, thread_id: bytes, order: OrderState
     authorization = mailbox.tx.orders.get_price_limit(thread_id)
     if authorization is None:
         return
-    if order.status in (OrderStatus.REJECTED, OrderStatus.CANCELLED, OrderStatus.ACCEPTED):
+    if order.status in (OrderStatus.REJECTED, OrderStatus.CANCELED, OrderStatus.ACCEPTED):
         mailbox.tx.orders.delete_price_limit(thread_id)
     if GROUP_BUY in (order.request or {}):  # a group buy share is binding until the group buy ends
         if find_authorized_method(order, authorization) is not None:
@@ -171,7 +171,7 @@ def find_authorized_method(order: OrderState, authorization: PriceLimitRow) -> i
             order.request, order.quote, authorization.max_total_minor
         )
         return 0 if is_authorized else None
-    if order.quote.get("lacks") or not quote_matches_request(order.quote, order.request):
+    if order.quote.get("unavailable") or not quote_matches_request(order.quote, order.request):
         return None
     method_index = find_shipping_method(
         order, authorization.shipping_method, can_ship=_has_shipping_address(order, authorization)
@@ -200,7 +200,7 @@ def _order_pickup_route(
     ]
     if any(row.status in (OrderStatus.REQUESTED, OrderStatus.QUOTED, OrderStatus.ORDERED) for row in sibling_orders):
         return  # called again when the last one responds
-    ready = {row.member_id: row.number for row in sibling_orders if row.number and row.status != OrderStatus.CANCELLED}
+    ready = {row.member_id: row.number for row in sibling_orders if row.number and row.status != OrderStatus.CANCELED}
     stops = [[member_id, grams] for member_id, grams in order.request["stops"] if member_id in ready]
     if len(stops) == len(order.request["stops"]):
         pickups = [[member_id, ready[member_id]] for member_id, _ in stops]
@@ -209,7 +209,10 @@ def _order_pickup_route(
         _send_event(mailbox, thread_id, order, {**order.request, "stops": stops})
     else:
         _send_event(
-            mailbox, thread_id, order, {"step": OrderEventKind.CANCEL.value, "why": "There is nothing left to pick up."}
+            mailbox,
+            thread_id,
+            order,
+            {"event": OrderEventKind.CANCEL.value, "reason": "There is nothing left to pick up."},
         )
 
 
@@ -228,10 +231,14 @@ def place_order(
 
     Raises InvalidInputError for an unusable method, or ProtocolError if *extra_fields* is malformed.
     """
-    if order.quote is None or type(method_index) is not int or not 0 <= method_index < len(order.quote["delivery"]):
+    if (
+        order.quote is None
+        or type(method_index) is not int
+        or not 0 <= method_index < len(order.quote["shipping_methods"])
+    ):
         raise InvalidInputError("This shipping method is not part of the quote.")
-    authorization, method = mailbox.tx.orders.get_price_limit(thread_id), order.quote["delivery"][method_index]
-    if method["way"] != ShippingKind.PICKUP and not _has_shipping_address(order, authorization):
+    authorization, method = mailbox.tx.orders.get_price_limit(thread_id), order.quote["shipping_methods"][method_index]
+    if method["kind"] != ShippingKind.PICKUP and not _has_shipping_address(order, authorization):
         raise InvalidInputError(
             "The shop has no shipping address for you. Choose pickup, or place a new order with an address."
         )
@@ -239,14 +246,14 @@ def place_order(
         "quote": order.quote_id,
         "total_minor": compute_quote_total(order.quote, method_index).total_minor,
         **(extra_fields or {}),
-        "delivery": method_index,
-        "step": OrderEventKind.PLACE_ORDER.value,
+        "shipping_method": method_index,
+        "event": OrderEventKind.PLACE_ORDER.value,
     }
     events.parse_event_kind(body)
-    if authorization is not None and authorization.pickup_member_id is not None:
-        body["fetched_by"] = authorization.pickup_member_id
+    if authorization is not None and authorization.collector_id is not None:
+        body["collector"] = authorization.collector_id
     private = {} if authorization is None else json.loads(authorization.private)
-    if method["way"] == ShippingKind.PICKUP and "vat_id" not in private:  # business invoices need the full address
+    if method["kind"] == ShippingKind.PICKUP and "vat_id" not in private:  # business invoices need the full address
         private = {name: value for name, value in private.items() if name in PICKUP_CONTACT_FIELDS}
     return mailbox.send(
         events.ORDER_MESSAGE_KIND,
@@ -267,14 +274,14 @@ def find_shipping_method(order: OrderState, name: str, *, can_ship: bool = True)
     assert order.quote is not None, "shipping methods come from the quote"
     methods = [
         (method_index, method)
-        for method_index, method in enumerate(order.quote["delivery"])
-        if can_ship or method["way"] == ShippingKind.PICKUP.value
+        for method_index, method in enumerate(order.quote["shipping_methods"])
+        if can_ship or method["kind"] == ShippingKind.PICKUP.value
     ]
     if name:
         return next((method_index for method_index, method in methods if method["name"] == name), None)
     ranked = sorted(
         methods,
-        key=lambda candidate: (candidate[1]["way"] == ShippingKind.PICKUP, candidate[1]["fee_minor"], candidate[0]),
+        key=lambda candidate: (candidate[1]["kind"] == ShippingKind.PICKUP, candidate[1]["fee_minor"], candidate[0]),
     )
     return ranked[0][0] if ranked else None
 

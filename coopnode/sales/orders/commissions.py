@@ -42,7 +42,7 @@ def report_commission(mailbox: MessageBox, thread_id: bytes, order: OrderState) 
         "currency": commission.currency,
         "amount_minor": commission.amount_minor,
         "due": commission.is_due,
-        **({"on_bill": True} if commission.on_statement else {}),
+        **({"on_statement": True} if commission.on_statement else {}),
     }
     commission_thread_id = commissions.derive_commission_thread_id(thread_id)
     sent = mailbox.load_thread(commission_thread_id).by_author.get(messages.make_party_id(commission.seller), ())
@@ -65,7 +65,7 @@ def _get_commission(order: OrderState, thread_id: bytes) -> CommissionRow | None
         commissions.calculate_commission_minor(order),
         order.status in FULFILLED_STATUSES,
         order.history[-1].message.sent_at_ms,
-        on_statement=bool(recipient.get("on_bill")),
+        on_statement=bool(recipient.get("on_statement")),
     )
 
 
@@ -102,7 +102,7 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
             body["amount_minor"],
             body["due"],
             latest.sent_at_ms,
-            on_statement=body.get("on_bill", False),
+            on_statement=body.get("on_statement", False),
         )
     )
 

@@ -192,8 +192,8 @@ def should_resend(message: DirectMessage) -> bool:
     """Return whether to resend an event after a restore. Automatic events are regenerated instead."""
     body = message.body
     return (
-        body.get("step") != events.OrderEventKind.QUOTE
-        and body.get("why") not in seller.AUTOMATIC_MESSAGES | group_buy_service.AUTOMATIC_MESSAGES
+        body.get("event") != events.OrderEventKind.QUOTE
+        and body.get("reason") not in seller.AUTOMATIC_MESSAGES | group_buy_service.AUTOMATIC_MESSAGES
     )
 
 

@@ -40,7 +40,7 @@ def get_status_label(status: str) -> str:
         OrderStatus.RECEIVED: _("received"),
         OrderStatus.COMPLETED: _("completed"),
         OrderStatus.REJECTED: _("declined"),
-        OrderStatus.CANCELLED: _("canceled"),
+        OrderStatus.CANCELED: _("canceled"),
     }
     return labels.get(OrderStatus(status), status)
 
@@ -90,7 +90,8 @@ def describe_event(order: OrderState, event: OrderEvent) -> str:
             return _("Quote requested")
         case OrderEventKind.QUOTE:
             lowest_minor = min(
-                (compute_quote_total(body, number).total_minor for number in range(len(body["delivery"]))), default=0
+                (compute_quote_total(body, number).total_minor for number in range(len(body["shipping_methods"]))),
+                default=0,
             )
             return _("Quoted from {amount}", amount=format_money(lowest_minor, body["currency"]))
         case OrderEventKind.PLACE_ORDER:
@@ -132,7 +133,7 @@ def describe_event(order: OrderState, event: OrderEvent) -> str:
 
 def get_event_text(event: OrderEvent) -> str:
     """Return an event's free text, translating automatic rejection messages."""
-    texts = (event.message.body.get(name) for name in ("text", "why"))
+    texts = (event.message.body.get(name) for name in ("text", "reason"))
     translations = {
         "None of these items are currently available.": _("None of these items are currently available."),
         "These items are reserved for another customer. Try again in 20 minutes.": _(
@@ -147,10 +148,10 @@ def describe_rejection(reason: RejectionReason | None) -> str:
     if reason is None:
         return ""
     labels = {
-        RejectionReason.WRONG_TURN: _("Ignored: not possible in the order's status at the time."),
-        RejectionReason.WRONG_QUOTE: _("Ignored: the quote had changed."),
-        RejectionReason.WRONG_SUM: _("Ignored: the total did not match."),
-        RejectionReason.TOO_MUCH: _("Ignored: the quantity or amount was too high."),
+        RejectionReason.INVALID_TRANSITION: _("Ignored: not possible in the order's status at the time."),
+        RejectionReason.QUOTE_MISMATCH: _("Ignored: the quote had changed."),
+        RejectionReason.TOTAL_MISMATCH: _("Ignored: the total did not match."),
+        RejectionReason.LIMIT_EXCEEDED: _("Ignored: the quantity or amount was too high."),
     }
     return labels.get(reason, _("Ignored: it conflicts with earlier events."))
 
@@ -158,9 +159,9 @@ def describe_rejection(reason: RejectionReason | None) -> str:
 def describe_action_error(code: str) -> str:
     """Return the user message for a rejection code, or "" if the error's own message applies."""
     labels = {
-        RejectionReason.WRONG_TURN.value: _("This order has changed. Check its current status."),
-        RejectionReason.WRONG_QUOTE.value: _("There is a newer quote. Please review it first."),
-        RejectionReason.TOO_MUCH.value: _("That is more than remains in this order."),
+        RejectionReason.INVALID_TRANSITION.value: _("This order has changed. Check its current status."),
+        RejectionReason.QUOTE_MISMATCH.value: _("There is a newer quote. Please review it first."),
+        RejectionReason.LIMIT_EXCEEDED.value: _("That is more than remains in this order."),
     }
     return labels.get(code, "")
 
@@ -268,19 +269,19 @@ def format_line_quantities(order: OrderState, rows: Iterable[tuple[int, int]]) -
 
 
 def _describe_shipment(order: OrderState, body: Mapping[str, Any]) -> str:
-    number = body["parcel"]
+    number = body["shipment"]
     label = {
         ShipmentStatus.READY: _("Shipment {number} is ready for pickup", number=number),
         ShipmentStatus.SHIPPED: _("Shipment {number} is on its way", number=number),
         ShipmentStatus.DELIVERED: _("Shipment {number} was delivered", number=number),
-    }[ShipmentStatus(body["state"])]
+    }[ShipmentStatus(body["status"])]
     return label + _format_partial_suffix(order, body)
 
 
 def _format_partial_suffix(order: OrderState, body: Mapping[str, Any]) -> str:
     """Return a suffix listing the affected items, or "" if the event covers the whole order."""
     rows = [(number, quantity) for number, quantity in body.get("lines", ()) if number < len(order.lines)]
-    is_all = sorted(rows) == [(number, line.quoted["packs"]) for number, line in enumerate(order.lines)]
+    is_all = sorted(rows) == [(number, line.quoted["quantity"]) for number, line in enumerate(order.lines)]
     return f": {format_line_quantities(order, rows)}" if rows and not is_all else ""
 
 

@@ -51,7 +51,7 @@ NOTIFIABLE_EVENTS = {
 """The counterparty's events that trigger a notification, by recipient side."""
 
 NOTIFICATION_RETENTION_MS = 90 * 24 * 3600 * 1000
-OPT_IN_EVENT = "reader"
+OPT_IN_EVENT = "email_opt_in"
 """Pseudo event for the email that asks a guest to confirm their address."""
 MAX_OPT_IN_REQUESTS, OPT_IN_WINDOW_MS = 3, 24 * 3600 * 1000
 """Rate limit for confirmation emails per address."""
@@ -126,7 +126,7 @@ def request_email_opt_in(
         return
     now_ms, address_key = (
         context.env.now_ms(),
-        keystore.derive_secret(context.keys, f"reader {_normalize_email(email)}"),
+        keystore.derive_secret(context.keys, f"opt-in address {_normalize_email(email)}"),
     )
     can_send = tx.notifications.count_confirmation_emails(address_key, now_ms - OPT_IN_WINDOW_MS) < MAX_OPT_IN_REQUESTS
     encrypted = keystore.encrypt_secret(
@@ -143,7 +143,9 @@ def request_email_opt_in(
 
 def make_opt_in_code(context: NodeContext, checkout_id: bytes) -> str:
     """Return the confirmation code, which only the email's recipient receives."""
-    mac = bytes.fromhex(keystore.derive_secret(context.keys, f"reader of {_token_context(checkout_id)}"))[:_CODE_BYTES]
+    mac = bytes.fromhex(keystore.derive_secret(context.keys, f"opt-in code {_token_context(checkout_id)}"))[
+        :_CODE_BYTES
+    ]
     return urlsafe_b64encode(checkout_id + mac).decode()
 
 
@@ -188,4 +190,4 @@ def get_access_token(tx: Transaction, context: NodeContext, checkout_id: bytes |
 
 
 def _token_context(checkout_id: bytes) -> str:
-    return f"link of cart {checkout_id.hex()}"
+    return f"checkout token {checkout_id.hex()}"

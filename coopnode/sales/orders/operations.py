@@ -30,7 +30,7 @@ from coopnode.sales.orders.numbering import ORDER_SERIES, allocate_number
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderFilter, OrderRow
 
-_NEW, REQUESTED, QUOTED, ORDERED, ACCEPTED, SHIPPED, RECEIVED, COMPLETED, REJECTED, CANCELLED = OrderStatus
+_NEW, REQUESTED, QUOTED, ORDERED, ACCEPTED, SHIPPED, RECEIVED, COMPLETED, REJECTED, CANCELED = OrderStatus
 MAX_ORDER_ROWS = 1_000
 REQUIRES_SYNC = frozenset(
     {
@@ -50,9 +50,9 @@ MANUAL_EVENTS = frozenset(OrderEventKind) - {OrderEventKind.REQUEST_QUOTE, Order
 
 STATUS_FILTERS: dict[str, tuple[OrderStatus, ...]] = {
     "all": (),
-    "orders": (ORDERED, ACCEPTED, SHIPPED, RECEIVED, COMPLETED, REJECTED, CANCELLED),
+    "orders": (ORDERED, ACCEPTED, SHIPPED, RECEIVED, COMPLETED, REJECTED, CANCELED),
     "open": (ORDERED, ACCEPTED, SHIPPED),
-    "closed": (RECEIVED, COMPLETED, REJECTED, CANCELLED),
+    "closed": (RECEIVED, COMPLETED, REJECTED, CANCELED),
     "offers": (REQUESTED, QUOTED),
 }
 """Named status filters. Quotes are separate because few of them become orders."""
@@ -152,7 +152,9 @@ def buy_from_member(
         raise NotFoundError("This member does not exist or is not currently selling.")
     context.require_member()
     mailbox = MessageBox(tx, context)
-    price_limit = None if agreed is None else PriceLimit(agreed["max_minor"], agreed["currency"], agreed.get("way", ""))
+    price_limit = (
+        None if agreed is None else PriceLimit(agreed["max_minor"], agreed["currency"], agreed.get("way", ""))
+    )
     where, person = where or {}, person or {}
     _validate_fields(where, events.EVENT_SCHEMAS[OrderEventKind.REQUEST_QUOTE][1])
     _validate_fields(person, events.PRIVATE_FIELDS)
@@ -174,7 +176,7 @@ def submit_order_event(
     context: NodeContext,
     *,
     order: str,
-    step: str,
+    action: str,
     data: Mapping[str, Any] | None = None,
     side: str = "",
     stands: int | None = None,
@@ -185,22 +187,22 @@ def submit_order_event(
     prevents double submission.
     """
     order_row = find_order(tx, order, side)
-    if step not in MANUAL_EVENTS:
+    if action not in MANUAL_EVENTS:
         raise InvalidInputError(
-            "Unknown order action '{step}'. Choose one of: {manual_events}.",
-            step=step[:40],
+            "Unknown order action '{action}'. Choose one of: {manual_events}.",
+            action=action[:40],
             manual_events=", ".join(sorted(MANUAL_EVENTS)),
         )
     mailbox, own_side = MessageBox(tx, context), get_order_side(order_row.side)
     if (
         stands is not None
-        and step != OrderEventKind.COMMENT
+        and action != OrderEventKind.COMMENT
         and views.get_order_version(load_order(mailbox, order_row.thread_id)) != stands
     ):
         raise InvalidInputError(
             "This order has changed since you viewed it. Nothing was done; review it and try again."
         )
-    send_order_event(mailbox, order_row.thread_id, own_side, OrderEventKind(step), data or {})
+    send_order_event(mailbox, order_row.thread_id, own_side, OrderEventKind(action), data or {})
     return _serialize_current_order(mailbox, order_row.thread_id, own_side), mailbox.post_commit
 
 
@@ -270,9 +272,9 @@ def send_order_event(
         seller.check_can_accept(mailbox, thread_id, order, dict(fields.get("lines", ())))
     try:
         if kind is OrderEventKind.PLACE_ORDER:
-            message = buyer.place_order(mailbox, thread_id, order, fields.get("delivery", 0), fields)
+            message = buyer.place_order(mailbox, thread_id, order, fields.get("shipping_method", 0), fields)
         else:
-            body = {**_get_default_fields(mailbox, order, kind, fields), **fields, "step": kind.value}
+            body = {**_get_default_fields(mailbox, order, kind, fields), **fields, "event": kind.value}
             sender, recipient = (order.buyer, order.seller) if side is OrderSide.BUYER else (order.seller, order.buyer)
             events.parse_event_kind(body)
             message = mailbox.send(
@@ -335,7 +337,7 @@ def _get_default_fields(
         case OrderEventKind.ACCEPT:
             return {"number": allocate_number(mailbox.tx, ORDER_SERIES, now_ms)}
         case OrderEventKind.SHIPMENT:
-            return {"parcel": len(order.shipments) + 1, "state": events.ShipmentStatus.SHIPPED.value}
+            return {"shipment": len(order.shipments) + 1, "status": events.ShipmentStatus.SHIPPED.value}
         case OrderEventKind.REPORT_PAYMENT | OrderEventKind.CONFIRM_PAYMENT | OrderEventKind.REFUND if (
             "amount_minor" not in fields
         ):

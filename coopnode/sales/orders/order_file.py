@@ -59,12 +59,12 @@ def verify_order_record(membership: CoopMembership, catalog: CatalogReader, data
         "lines": [
             {
                 "title": line.quoted["title"],
-                "packs": order.get_billable_quantity(line),
+                "quantity": order.get_billable_quantity(line),
                 "amount": _serialize_line_total(order.currency, line.quoted, order.get_billable_quantity(line)),
             }
             for line in order.lines
         ],
-        "delivery": {"name": method["name"], "fee": views.serialize_money(method["fee_minor"], order.currency)}
+        "shipping_method": {"name": method["name"], "fee": views.serialize_money(method["fee_minor"], order.currency)}
         if (method := order.shipping_method) is not None and order.has_shipping_fee and method["fee_minor"]
         else None,
         "total": views.serialize_money(order.total.total_minor, order.currency),
@@ -83,4 +83,4 @@ def verify_order_record(membership: CoopMembership, catalog: CatalogReader, data
 
 
 def _serialize_line_total(currency: str, quoted: EventBody, quantity: int) -> Json | None:
-    return views.serialize_money(quoted["each_minor"] * quantity, currency)
+    return views.serialize_money(quoted["unit_price_minor"] * quantity, currency)

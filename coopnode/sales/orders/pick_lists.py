@@ -30,10 +30,10 @@ MAX_REPLY_NAME_CHARS = 60
 UTF8_BOM = "\ufeff"
 """Without it, Excel decodes the file with the legacy system encoding."""
 EXPORT_COLUMNS = (
-    *("order", "ordered", "status", "buyer", "member", "sku", "title", "packs", "each", "amount", "currency"),
-    *("tax_percent", "tax_included", "sent", "received", "taken_back"),
+    *("order", "ordered", "status", "buyer", "member", "sku", "title", "quantity", "each", "amount", "currency"),
+    *("tax_percent", "tax_included", "shipped", "received", "returned"),
 )
-_UNSOLD_STATUSES = (OrderStatus.REJECTED, OrderStatus.CANCELLED)
+_UNSOLD_STATUSES = (OrderStatus.REJECTED, OrderStatus.CANCELED)
 """Orders in these statuses are exported with quantity 0."""
 SHIPPING_SKU = "delivery"
 """Placeholder SKU for the shipping row."""
@@ -53,10 +53,10 @@ def get_pick_list(tx: Transaction, context: NodeContext) -> tuple[Json, PostComm
             if line.unfulfilled > 0:
                 titles.setdefault(line.quoted["sku"], line.quoted["title"])
                 orders_by_sku[line.quoted["sku"]].append(
-                    {**_serialize_order_ref(order_row, catalog), "packs": line.unfulfilled}
+                    {**_serialize_order_ref(order_row, catalog), "quantity": line.unfulfilled}
                 )
     items = [
-        {"sku": sku, "title": titles[sku], "packs": sum(entry["packs"] for entry in orders), "orders": orders}
+        {"sku": sku, "title": titles[sku], "quantity": sum(entry["quantity"] for entry in orders), "orders": orders}
         for sku, orders in sorted(orders_by_sku.items(), key=lambda pair: (titles[pair[0]].casefold(), pair[0]))
     ]
     return {"orders": len(order_rows), "articles": items}, PostCommit()
@@ -124,8 +124,12 @@ def _iter_csv_rows(order_row: OrderRow, order: OrderState, catalog: CatalogReade
         quoted, quantity = line.quoted, 0 if order.status in _UNSOLD_STATUSES else order.get_billable_quantity(line)
         tax = format_milli(quoted["tax_bp"] * 10) if "tax_bp" in quoted else ""
         included = "" if not tax else "yes" if quoted.get("tax_included", True) else "no"
-        price = format_amount(quoted["each_minor"]), format_amount(quoted["each_minor"] * quantity), order.currency
-        fulfillment = str(line.packed), str(line.received), str(line.taken_back)
+        price = (
+            format_amount(quoted["unit_price_minor"]),
+            format_amount(quoted["unit_price_minor"] * quantity),
+            order.currency,
+        )
+        fulfillment = str(line.fulfilled), str(line.received), str(line.returned)
         yield (
             *order_cells,
             escape_csv_formula(quoted["sku"]),

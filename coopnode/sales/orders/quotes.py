@@ -1,7 +1,7 @@
 """Compute quotes: line prices and shipping options.
 
 Reads the seller's records only; nothing is reserved or signed. Any item that cannot be supplied as requested is listed
-in `lacks` with the reason.
+in `unavailable` with the reason.
 """
 
 from __future__ import annotations
@@ -28,11 +28,11 @@ AvailabilityLookup = Callable[[str], int | None]
 """Maps a SKU to its available quantity, or None if stock is not tracked."""
 
 UNKNOWN_SKU, NO_PRICE, SOLD_OUT, LIMITED_STOCK, MINIMUM_QUANTITY, OTHER_CURRENCY = (
-    "unknown",
+    "unknown_sku",
     "no_price",
     "sold_out",
-    "fewer",
-    "at_least",
+    "limited_stock",
+    "minimum_quantity",
     "other_currency",
 )
 """Reasons why a line differs from the request."""
@@ -54,22 +54,22 @@ class QuoteDraft:
     def to_body(self, until_ms: int, reserved_until_ms: int | None) -> QuoteFields:
         """Return the body of the QUOTE event."""
         body: QuoteFields = {
-            "step": "quote",
+            "event": "quote",
             "currency": self.currency,
             "lines": list(self.lines),
-            "delivery": list(self.shipping_methods),
+            "shipping_methods": list(self.shipping_methods),
             "until_ms": until_ms,
         }
         if reserved_until_ms is not None:
-            body["held_ms"] = reserved_until_ms
+            body["reserved_until_ms"] = reserved_until_ms
         if self.commission is not None:
             body["commission"] = self.commission
         if self.exemption_category == tax_ids.EXPORT:
             body["export"] = True
         elif self.exemption_category:
-            body["untaxed"] = self.exemption_category
+            body["tax_exemption"] = self.exemption_category
         if self.unavailable:
-            body["lacks"] = [list(item) for item in self.unavailable]
+            body["unavailable"] = [list(item) for item in self.unavailable]
         return body
 
 
@@ -105,8 +105,8 @@ def compute_quote(
                 currency = listing["currency"]
                 line = _build_line(sku, listing, quantity)
                 if buyer is not None:
-                    line |= _get_discount_fields(
-                        discounts.calculate_price(rules, buyer, sku, listing, quantity, terms.now_ms), listing
+                    line = _apply_discount(
+                        line, discounts.calculate_price(rules, buyer, sku, listing, quantity, terms.now_ms), listing
                     )
                 if referral is not None and (rate_bp := terms.get_commission_bp(referral["member"], sku, listing)):
                     line["commission_bp"] = rate_bp
@@ -123,7 +123,7 @@ def compute_quote(
 
 def _get_referral(request: Mapping[str, Any], buyer: DiscountBuyer | None) -> QuoteFields | None:
     """Return the referring storefront. A member earns no commission on its own purchases."""
-    referral = request.get("via")
+    referral = request.get("referrer")
     if referral is None or (buyer is not None and buyer.member_id == referral["member"]):
         return None
     return {name: referral[name] for name in ("member", "storefront")}
@@ -142,18 +142,22 @@ def _build_line(sku: str, listing: Mapping[str, Any], quantity: int) -> QuoteFie
     for tier_quantity, price_minor in listing.get("price_tiers", ()):
         if quantity >= tier_quantity:
             min_quantity, unit_price_minor = tier_quantity, price_minor
-    line = {"sku": sku, "title": listing["title"], "packs": quantity, "each_minor": unit_price_minor}
+    line = {"sku": sku, "title": listing["title"], "quantity": quantity, "unit_price_minor": unit_price_minor}
     if unit_price_minor < listing["price_minor"]:
-        line |= {"list_minor": listing["price_minor"], "why": [f"{min_quantity} or more"]}
+        line |= {"list_price_minor": listing["price_minor"], "tier_quantity": min_quantity}
     copied_fields = ("gtin", "pack_milli", "tax_bp", "tax_included", "unit", "weight_g")
     return line | {name: listing[name] for name in copied_fields if name in listing}
 
 
-def _get_discount_fields(price: discounts.DiscountedPrice, listing: Mapping[str, Any]) -> QuoteFields:
-    """Return the line fields for a member discount; {} if there is none."""
+def _apply_discount(line: QuoteFields, price: discounts.DiscountedPrice, listing: Mapping[str, Any]) -> QuoteFields:
+    """Return the line with a member discount, if any, which replaces its price tier."""
     if not price.rule_name:
-        return {}
-    return {"each_minor": price.unit_price_minor, "list_minor": listing["price_minor"], "why": [price.rule_name]}
+        return line
+    return {name: value for name, value in line.items() if name != "tier_quantity"} | {
+        "unit_price_minor": price.unit_price_minor,
+        "list_price_minor": listing["price_minor"],
+        "discounts": [price.rule_name],
+    }
 
 
 # Shipping
@@ -166,7 +170,7 @@ def _list_shipping_methods(
     if not lines:
         return []
     profile = terms.get_profile()
-    goods_minor = sum(line["each_minor"] * line["packs"] for line in lines)
+    goods_minor = sum(line["unit_price_minor"] * line["quantity"] for line in lines)
     distance = _get_distance_m(request.get("place"), profile.get("place"))
     methods = [
         _build_shipping_method(shipping_terms, goods_minor, lines)
@@ -176,16 +180,16 @@ def _list_shipping_methods(
         and shipping_terms.can_ship_to(distance, request.get("country", ""), profile.get("country", ""))
     ]
     methods.sort(key=lambda method: (method["fee_minor"], method["name"]))
-    pickup: QuoteFields = {"name": PICKUP_METHOD_NAME, "way": ShippingKind.PICKUP.value, "fee_minor": 0}
+    pickup: QuoteFields = {"name": PICKUP_METHOD_NAME, "kind": ShippingKind.PICKUP.value, "fee_minor": 0}
     location = profile.get("address") or profile.get("name", "")
-    return [*methods[: MAX_SHIPPING_METHODS - 1], pickup | ({"where": location} if location else {})]
+    return [*methods[: MAX_SHIPPING_METHODS - 1], pickup | ({"location": location} if location else {})]
 
 
 def _build_shipping_method(shipping_terms: ShippingTerms, goods_minor: int, lines: list[QuoteFields]) -> QuoteFields:
     is_free = shipping_terms.free_from_minor is not None and goods_minor >= shipping_terms.free_from_minor
     method: QuoteFields = {
         "name": shipping_terms.name or "delivery",
-        "way": ShippingKind.SHIP.value,
+        "kind": ShippingKind.SHIP.value,
         "fee_minor": 0 if is_free else shipping_terms.fee_minor,
     }
     if shipping_terms.days is not None:
@@ -199,7 +203,7 @@ def _get_main_tax_rate(lines: list[QuoteFields]) -> int | None:
     by_rate: defaultdict[int, int] = defaultdict(int)
     for line in lines:
         if "tax_bp" in line:
-            by_rate[line["tax_bp"]] += line["each_minor"] * line["packs"]
+            by_rate[line["tax_bp"]] += line["unit_price_minor"] * line["quantity"]
     return max(by_rate, key=lambda rate: (by_rate[rate], rate)) if by_rate else None
 
 

@@ -190,7 +190,7 @@ def _get_quoted_quantities(order: OrderState) -> Mapping[str, int]:
 def _sum_quantities_milli(lines: Iterable[EventBody]) -> Mapping[str, int]:
     quantities: defaultdict[str, int] = defaultdict(int)
     for line in lines:
-        quantities[line["sku"]] += line["packs"] * 1_000
+        quantities[line["sku"]] += line["quantity"] * 1_000
     return quantities
 
 
@@ -198,7 +198,7 @@ def _get_sold_quantities(order: OrderState) -> Mapping[str, int]:
     """Return the sold quantity per SKU in thousandths, whether shipped or not."""
     quantities: defaultdict[str, int] = defaultdict(int)
     for line in order.lines:
-        quantities[line.quoted["sku"]] += (line.accepted - line.canceled - line.taken_back) * 1_000
+        quantities[line.quoted["sku"]] += (line.accepted - line.canceled - line.returned) * 1_000
     return quantities
 
 
@@ -208,4 +208,4 @@ def _get_reservation_expiry(order: OrderState) -> int:
         return MAX_TIME_MS  # until the seller responds
     if order.status is not OrderStatus.QUOTED or order.quote is None:
         return 0
-    return int(order.quote.get("held_ms", 0))
+    return int(order.quote.get("reserved_until_ms", 0))

@@ -53,11 +53,11 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
         if not _can_honor_quote(mailbox, thread_id, order):
             _send_quote(mailbox, thread_id, order)
             return
-        if context.config.auto_accept_orders and "untaxed" not in (
+        if context.config.auto_accept_orders and "tax_exemption" not in (
             order.quote or {}
         ):  # a person must verify the buyer's VAT ID
             number = allocate_number(mailbox.tx, ORDER_SERIES, context.env.now_ms())
-            _send_event(mailbox, thread_id, order, {"step": events.OrderEventKind.ACCEPT.value, "number": number})
+            _send_event(mailbox, thread_id, order, {"event": events.OrderEventKind.ACCEPT.value, "number": number})
             return
     reservations.sync_order_stock(mailbox, thread_id, order)
     invoice_service.issue_automatic_invoice(mailbox, thread_id, order)
@@ -83,24 +83,24 @@ def _send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> Non
             thread_id,
             order,
             {
-                "step": events.OrderEventKind.REJECT.value,
-                "why": RESERVED_MESSAGE if is_reserved else UNAVAILABLE_MESSAGE,
+                "event": events.OrderEventKind.REJECT.value,
+                "reason": RESERVED_MESSAGE if is_reserved else UNAVAILABLE_MESSAGE,
             },
         )
         return
     roster = context.require_membership().roster
     body = draft.to_body(now_ms + QUOTE_TTL_MS, reservations.reserve_for_quote(mailbox, thread_id, order, draft.lines))
-    body |= {"fee_bp": parameters.get_int_parameter(roster.policy, "fee_bp"), "page": roster.slot}
+    body |= {"fee_bp": parameters.get_int_parameter(roster.policy, "fee_bp"), "block": roster.slot}
     if not order.buyer[-1] and statements.is_central_billing_enabled(roster.policy):
-        body["on_bill"] = True
+        body["on_statement"] = True
     if draft.commission is not None and statements.is_central_billing_enabled(
         roster.policy
     ):  # commissions are between members, even if the buyer is a guest
-        body["commission"] = {**draft.commission, "on_bill": True}
+        body["commission"] = {**draft.commission, "on_statement": True}
     try:
         order_reducer.validate_event(order, OrderSide.SELLER, body)
     except ProtocolError as error:  # an invalid quote would be resent forever
-        body = {"step": events.OrderEventKind.REJECT.value, "why": f"Cannot create a quote: {error.detail}."}
+        body = {"event": events.OrderEventKind.REJECT.value, "reason": f"Cannot create a quote: {error.detail}."}
     _send_event(mailbox, thread_id, order, body)
 
 
@@ -118,7 +118,7 @@ def check_can_accept(mailbox: MessageBox, thread_id: bytes, order: OrderState, q
                 "Only {available} of '{title}' left in stock. Accept a lower quantity or update your stock first.",
                 available=available,
                 title=line.quoted["title"],
-                code=RejectionReason.TOO_MUCH.value,
+                code=RejectionReason.LIMIT_EXCEEDED.value,
             )
 
 
@@ -143,7 +143,10 @@ def _can_honor_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState) -
     if context.env.now_ms() <= int(order.quote["until_ms"]):
         return True
     current = _price_order(mailbox, terms, order, lambda _: None)
-    return (list(current.lines), list(current.shipping_methods)) == (order.quote["lines"], order.quote["delivery"])
+    return (list(current.lines), list(current.shipping_methods)) == (
+        order.quote["lines"],
+        order.quote["shipping_methods"],
+    )
 
 
 def _price_order(

@@ -38,12 +38,12 @@ def apply_tax_exemption(
     if not seller_country or not quote.lines or _SHARED_ORDER_FIELDS & request.keys():
         return quote
     country = request.get("country", "")
-    shipped_methods = tuple(method for method in quote.shipping_methods if method["way"] == ShippingKind.SHIP)
+    shipped_methods = tuple(method for method in quote.shipping_methods if method["kind"] == ShippingKind.SHIP)
     if (
         settings.exports
         and country
         and country not in tax_ids.EU_COUNTRIES
-        and request.get("brought")
+        and request.get("requires_shipping")
         and shipped_methods
     ):
         return _remove_tax(replace(quote, shipping_methods=shipped_methods), tax_ids.EXPORT)
@@ -83,7 +83,7 @@ def _remove_tax(quote: QuoteDraft, category: str, skus: Collection[str] | None =
 
 def _remove_line_tax(line: QuoteFields) -> QuoteFields:
     rate_bp = line.get("tax_bp", 0) if line.get("tax_included", True) else 0
-    prices = {name: _to_net(line[name], rate_bp) for name in ("each_minor", "list_minor") if name in line}
+    prices = {name: _to_net(line[name], rate_bp) for name in ("unit_price_minor", "list_price_minor") if name in line}
     return line | prices | {"tax_bp": 0, "tax_included": False}
 
 

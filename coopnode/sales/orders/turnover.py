@@ -24,13 +24,13 @@ from coopnode.storage.tables.treasury_sales import TreasurySaleRow
 PUBLISH_INTERVAL_MS = 3_600_000
 FEE_PARAMETER = "fee_bp"
 """The policy parameter for the sales fee."""
-LAST_PUBLISHED_KEY = "accounted_ms"
+LAST_PUBLISHED_KEY = "accounts_published_at_ms"
 """`meta` key for the time of the last publication."""
 
 
 def record_order_sales(mailbox: MessageBox, thread_id: bytes, order: OrderState, thread: MessageThread) -> None:
     """Record the sales and returns that result from an order's current state."""
-    if order.status not in FULFILLED_STATUSES and not any(line.taken_back for line in order.lines):
+    if order.status not in FULFILLED_STATUSES and not any(line.returned for line in order.lines):
         return
     messages = messages_module.merge_messages(
         thread.by_author.get(order.seller, ()), thread.by_author.get(order.buyer, ())

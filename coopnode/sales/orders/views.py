@@ -38,7 +38,7 @@ def serialize_order_row(row: OrderRow, catalog: CatalogReader, unread: Sequence[
         "total": serialize_money(row.total_minor, row.currency),
         "person": row.customer,
         "for_guest": row.for_guest,
-        "waits_for": row.pending_action,
+        "waits_for": row.next_action,
         "news": list(unread),
         "began_ms": row.created_at_ms,
         "changed_ms": row.updated_at_ms,
@@ -62,16 +62,16 @@ def serialize_order(
         "waits_for": handlers.get_next_action(order, side),
         "may": sorted(event_kind.value for event_kind in transitions.get_allowed_events(side, order.status)),
         "currency": order.currency,
-        "asked": [
+        "requested": [
             _serialize_requested_item(get_party_member_id(order.seller), sku, quantity, catalog)
             for sku, quantity in (order.request or {})["items"]
         ],
         "lines": [_serialize_line(number, order_line, order) for number, order_line in enumerate(order.lines)],
-        "delivery": order.shipping_method,
+        "shipping_method": order.shipping_method,
         **_serialize_pickup(order, catalog),
         **_serialize_commission(order, catalog),
         "quote": _serialize_quote(order, mailbox.context.env.now_ms()),
-        "untaxed": order.exemption_category,
+        "tax_exemption": order.exemption_category,
         "vat_id": loading.get_buyer_vat_id(mailbox, order),
         "sum": serialize_total(order.total, order.currency),
         "coop_fee": _serialize_coop_fee(order, catalog) if side is OrderSide.SELLER else None,
@@ -79,17 +79,17 @@ def serialize_order(
         "paid": serialize_money(order.paid_minor, order.currency),
         "refunded": serialize_money(order.refunded_minor, order.currency),
         "owed": serialize_money(order.balance_due_minor, order.currency),
-        "on_bill": order.is_centrally_billed,
+        "on_statement": order.is_centrally_billed,
         "bill_month": _get_statement_month(thread_id, order),
         "parcels": [
             {
                 "number": shipment.number,
-                "state": shipment.state.value,
+                "status": shipment.status.value,
                 "received": shipment.received,
                 "lines": [list(line) for line in shipment.lines],
                 **{
                     name: shipment.details[name]
-                    for name in ("carrier", "track", "by_ms", "where", "text")
+                    for name in ("carrier", "tracking_number", "eta_ms", "location", "text")
                     if name in shipment.details
                 },
             }
@@ -158,7 +158,7 @@ def serialize_total(total: OrderTotal, currency: str) -> Json:
 
 def _serialize_requested_item(seller: bytes, sku: str, quantity: int, catalog: CatalogReader) -> Json:
     listing = catalog.get_listing(seller, sku)
-    return {"sku": sku, "title": sku if listing is None else listing["title"], "packs": quantity}
+    return {"sku": sku, "title": sku if listing is None else listing["title"], "quantity": quantity}
 
 
 def _serialize_line(number: int, line: OrderLine, order: OrderState) -> Json:
@@ -167,38 +167,39 @@ def _serialize_line(number: int, line: OrderLine, order: OrderState) -> Json:
         "ordered",
         "accepted",
         "canceled",
-        "packed",
+        "fulfilled",
         "received",
         "returning",
-        "taken_back",
-        "billed",
-        "unbilled",
+        "returned",
+        "invoiced",
+        "uninvoiced",
     )
     return {
         "line": number,
         "sku": quoted["sku"],
         "title": quoted["title"],
-        "packs": quantity,
-        "each": serialize_money(quoted["each_minor"], order.currency),
-        "amount": serialize_money(quoted["each_minor"] * quantity, order.currency),
-        "why": list(quoted.get("why", ())),
+        "quantity": quantity,
+        "each": serialize_money(quoted["unit_price_minor"], order.currency),
+        "amount": serialize_money(quoted["unit_price_minor"] * quantity, order.currency),
+        "discounts": list(quoted.get("discounts", ())),
+        "tier_quantity": quoted.get("tier_quantity"),
         "tax_bp": quoted.get("tax_bp"),
         **{name: getattr(line, name) for name in quantity_fields},
         "open": line.unfulfilled,
-        "unbilled": line.unbilled,
+        "uninvoiced": line.uninvoiced,
         "underway": line.in_transit,
-        "returnable": line.packed - line.taken_back - line.returning,
-        "returned": line.packed - line.taken_back,
+        "returnable": line.fulfilled - line.returned - line.returning,
+        "unreturned": line.fulfilled - line.returned,
     }
 
 
 def _serialize_pickup(order: OrderState, catalog: CatalogReader) -> Json:
     """Return who collects the goods for the buyer and, for a route order, its stops."""
     placement = order.placement or {}
-    collector_id = placement.get("fetched_by")
+    collector_id = placement.get("collector")
     return {
-        "fetched_by": None if collector_id is None else collector_id.hex(),
-        "fetched_by_name": None if collector_id is None else catalog.get_member_name(collector_id),
+        "collector": None if collector_id is None else collector_id.hex(),
+        "collector_name": None if collector_id is None else catalog.get_member_name(collector_id),
         "pickups": [
             {"member": member_id.hex(), "member_name": catalog.get_member_name(member_id), "number": number}
             for member_id, number in placement.get("pickups", ())
@@ -234,7 +235,7 @@ def _serialize_coop_fee(order: OrderState, catalog: CatalogReader) -> Json | Non
     if not fee_bp:
         return None
     net_minor = compute_total((line.quoted, order.get_billable_quantity(line)) for line in order.lines).net_minor
-    by_name = catalog.get_member_name(quote["fee_by"]) if is_group_buy_share(order) and "fee_by" in quote else ""
+    by_name = catalog.get_member_name(quote["fee_payer"]) if is_group_buy_share(order) and "fee_payer" in quote else ""
     return {
         "fee_bp": fee_bp,
         "by_name": by_name,
@@ -253,20 +254,20 @@ def _get_statement_month(thread_id: bytes, order: OrderState) -> int:
 def _serialize_quote(order: OrderState, now_ms: int) -> Json | None:
     if order.quote is None:
         return None
-    reserved_until_ms = order.quote.get("held_ms", 0)
+    reserved_until_ms = order.quote.get("reserved_until_ms", 0)
     assert order.quote_id is not None, "a quote always has a message ID"
     return {
         "id": order.quote_id.hex(),
         "until_ms": order.quote["until_ms"],
-        "held_ms": reserved_until_ms if reserved_until_ms > now_ms else None,
-        "lacks": [list(item) for item in order.quote.get("lacks", ())],
-        "delivery": [
+        "reserved_until_ms": reserved_until_ms if reserved_until_ms > now_ms else None,
+        "unavailable": [list(item) for item in order.quote.get("unavailable", ())],
+        "shipping_methods": [
             {
                 **method,
                 "fee": serialize_money(method["fee_minor"], order.currency),
                 "total": _serialize_quote_total(order, number),
             }
-            for number, method in enumerate(order.quote["delivery"])
+            for number, method in enumerate(order.quote["shipping_methods"])
         ],
     }
 
@@ -290,7 +291,7 @@ def _serialize_event(event: OrderEvent, order: OrderState) -> Json:
     return {
         "letter": event.message.message_id.hex(),
         "side": event.side.value,
-        "step": None if event.kind is None else event.kind.value,
+        "action": None if event.kind is None else event.kind.value,
         "sent_ms": event.message.sent_at_ms,
         "said": labels.describe_event(order, event),
         "text": labels.get_event_text(event),

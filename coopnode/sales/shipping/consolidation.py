@@ -144,11 +144,13 @@ def _iter_stops(
 
 
 def _is_shipped(estimate: SellerEstimate) -> bool:
-    return estimate.can_be_ordered and estimate.shipping_methods[estimate.method_index]["way"] == ShippingKind.SHIP
+    return estimate.can_be_ordered and estimate.shipping_methods[estimate.method_index]["kind"] == ShippingKind.SHIP
 
 
 def _find_pickup_method(estimate: SellerEstimate) -> int:
-    return next(index for index, method in enumerate(estimate.shipping_methods) if method["way"] == ShippingKind.PICKUP)
+    return next(
+        index for index, method in enumerate(estimate.shipping_methods) if method["kind"] == ShippingKind.PICKUP
+    )
 
 
 def _estimate_grams(estimate: SellerEstimate) -> int:
@@ -157,5 +159,5 @@ def _estimate_grams(estimate: SellerEstimate) -> int:
     for row in estimate.lines:
         if row.quoted is not None and row.listing is not None:
             default_grams = row.listing.get("pack_milli", 1_000) if row.listing.get("unit") == "KGM" else 0
-            total_grams += row.quoted["packs"] * row.listing.get("weight_g", default_grams)
+            total_grams += row.quoted["quantity"] * row.listing.get("weight_g", default_grams)
     return int(total_grams)

@@ -194,8 +194,13 @@ def quote_pickup_route(tx: Transaction, context: NodeContext, request: Mapping[s
         return QuoteDraft("", (), ((name, UNKNOWN_SKU),), ())
     cost_minor = terms.compute_cost(len(stops), find_shortest_routes(terms.start, locations, buyer)[0][-1])
     title = f"{name}: {', '.join(profile['name'] for profile in profiles.values())}"
-    line: RecordBody = {"sku": name, "title": title[: MAX_TITLE_BYTES // 4], "packs": 1, "each_minor": cost_minor}
-    method: RecordBody = {"name": name, "way": ShippingKind.HUB.value, "fee_minor": 0}
+    line: RecordBody = {
+        "sku": name,
+        "title": title[: MAX_TITLE_BYTES // 4],
+        "quantity": 1,
+        "unit_price_minor": cost_minor,
+    }
+    method: RecordBody = {"name": name, "kind": ShippingKind.HUB.value, "fee_minor": 0}
     if "tax_bp" in terms.record:
         line["tax_bp"] = terms.record["tax_bp"]
     if "days" in terms.record:

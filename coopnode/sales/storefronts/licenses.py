@@ -168,7 +168,7 @@ def decline_license_request(tx: Transaction, context: NodeContext, *, member: st
     if not why.strip():
         raise InvalidInputError("Enter a reason. It will be sent to the member.")
     mailbox = MessageBox(tx, context)
-    mailbox.send(LICENSE, {"why": why.strip()}, thread_id=request.thread_id, to=[messages.make_party_id(curator)])
+    mailbox.send(LICENSE, {"reason": why.strip()}, thread_id=request.thread_id, to=[messages.make_party_id(curator)])
     return {"member": curator.hex()}, mailbox.post_commit
 
 
@@ -255,7 +255,7 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
         latest.body.get("text", ""),
         latest.sent_at_ms,
         LicenseRequestStatus.REJECTED if is_declined else LicenseRequestStatus.OPEN,
-        responses[-1].body["why"] if is_declined else "",
+        responses[-1].body["reason"] if is_declined else "",
     )
     if mailbox.tx.storefronts.save_license_request(request):
         _notify(mailbox, request, responses[-1].sent_at_ms if is_declined else request.at_ms)

@@ -16,8 +16,18 @@ _FAR_FUTURE_MS = 2**60
 GUEST_SIDE = "guest"
 """The side of an order that this node placed on behalf of a guest."""
 _UPDATABLE_COLUMNS = (
-    *("member_id", "status", "number", "title", "total_minor", "currency", "waits_for", "created_ms", "changed_ms"),
-    *("cart_id", "customer", "for_guest", "heard"),
+    *(
+        "member_id",
+        "status",
+        "number",
+        "title",
+        "total_minor",
+        "currency",
+        "next_action",
+        "created_at_ms",
+        "updated_at_ms",
+    ),
+    *("cart_id", "customer", "for_guest", "notified_count"),
 )
 
 
@@ -35,7 +45,7 @@ class OrderRow:
     title: str
     total_minor: int
     currency: str
-    pending_action: str
+    next_action: str
     """What this side has to do next; empty if nothing."""
     created_at_ms: int
     updated_at_ms: int
@@ -88,7 +98,7 @@ class PriceLimitRow:
     """Name of the shipping method; empty for the cheapest."""
     private: str
     """Name and address as JSON. Deleted once they have been sent with the order."""
-    pickup_member_id: bytes | None = None
+    collector_id: bytes | None = None
     """The member that picks up the goods, if not the buyer."""
 
 
@@ -124,7 +134,7 @@ class OrderTable:
                 order.currency,
             ),
             *(
-                order.pending_action,
+                order.next_action,
                 order.created_at_ms,
                 order.updated_at_ms,
                 order.cart_id,
@@ -153,7 +163,7 @@ class OrderTable:
 
         With *oldest_first*, sort by creation time, which is stable for pagination.
         """
-        order_by = "created_ms, thread" if oldest_first else "waits_for = '', changed_ms DESC, thread"
+        order_by = "created_at_ms, thread" if oldest_first else "next_action = '', updated_at_ms DESC, thread"
         condition, values = _build_where(order_filter)
         rows = self._db.execute(
             f"SELECT * FROM orders WHERE {condition} ORDER BY {order_by} LIMIT ? OFFSET ?",
@@ -190,7 +200,7 @@ class OrderTable:
         """Mark an order for later processing."""
         self._db.execute(
             "INSERT INTO deferred_orders VALUES (?, ?, ?) ON CONFLICT (thread) DO UPDATE SET"
-            " regained = coalesce(deferred_orders.regained, excluded.regained)",
+            " recovered_seq = coalesce(deferred_orders.recovered_seq, excluded.recovered_seq)",
             (thread_id, now_ms, recovered_seq),
         )
 
@@ -201,7 +211,7 @@ class OrderTable:
 
     def pop_deferred(self, thread_id: bytes) -> int | None:
         """Remove an order from the deferred list and return its `recovered_seq`, if any."""
-        row = self._db.execute("SELECT regained FROM deferred_orders WHERE thread = ?", (thread_id,)).fetchone()
+        row = self._db.execute("SELECT recovered_seq FROM deferred_orders WHERE thread = ?", (thread_id,)).fetchone()
         if row is not None:
             self._db.execute("DELETE FROM deferred_orders WHERE thread = ?", (thread_id,))
         return None if row is None else row[0]
@@ -210,7 +220,7 @@ class OrderTable:
         """Return this member's orders that match an order number or a hex thread ID prefix."""
         rows = self._db.execute(
             "SELECT * FROM orders WHERE side <> 'guest' AND (number = ? OR lower(hex(thread)) LIKE ? || '%')"
-            " ORDER BY changed_ms DESC LIMIT 10",
+            " ORDER BY updated_at_ms DESC LIMIT 10",
             (text, text.lower() if text.isalnum() and len(text) <= _THREAD_HEX_LENGTH else "-"),
         )
         return [_parse_row(row) for row in rows]
@@ -229,7 +239,7 @@ class OrderTable:
     def list_reservations(self, thread_id: bytes) -> list[ReservationRow]:
         """Return the stock reserved for or sold with an order."""
         rows = self._db.execute(
-            "SELECT sku, location, quantity_milli, until_ms FROM stock_reservations WHERE thread = ? ORDER BY "
+            "SELECT sku, location, quantity_milli, expires_at_ms FROM stock_reservations WHERE thread = ? ORDER BY "
             "sku, location",
             (thread_id,),
         )
@@ -244,7 +254,7 @@ class OrderTable:
         """
         row = self._db.execute(
             "SELECT coalesce(sum(quantity_milli), 0) FROM stock_reservations"
-            " WHERE sku = ? AND location = ? AND until_ms > ? AND until_ms < ? AND thread <> ?",
+            " WHERE sku = ? AND location = ? AND expires_at_ms > ? AND expires_at_ms < ? AND thread <> ?",
             (sku, location, now_ms, before_ms, exclude_thread_id),
         ).fetchone()
         return int(row[0])
@@ -254,7 +264,7 @@ class OrderTable:
         one.
         """
         row = self._db.execute(
-            "SELECT until_ms FROM quote_reservations WHERE requester = ? AND sku = ?", (requester, sku)
+            "SELECT expires_at_ms FROM quote_reservations WHERE requester = ? AND sku = ?", (requester, sku)
         ).fetchone()
         return None if row is None else int(row[0])
 
@@ -269,7 +279,7 @@ class OrderTable:
 
     def prune_quote_reservations(self, before_ms: int) -> None:
         """Delete the records of quote reservations that expired before *before_ms*."""
-        self._db.execute("DELETE FROM quote_reservations WHERE until_ms < ?", (before_ms,))
+        self._db.execute("DELETE FROM quote_reservations WHERE expires_at_ms < ?", (before_ms,))
 
     # Price limits
 
@@ -282,7 +292,7 @@ class OrderTable:
             price_limit.currency,
             price_limit.shipping_method,
             price_limit.private,
-            price_limit.pickup_member_id,
+            price_limit.collector_id,
         )
         self._db.execute("INSERT OR REPLACE INTO price_limits VALUES (?, ?, ?, ?, ?, ?, ?)", values)
 
@@ -300,7 +310,7 @@ class OrderTable:
     def count_guest_checkouts(self, since_ms: int) -> int:
         """Return the number of guest checkouts since *since_ms*."""
         row = self._db.execute(
-            "SELECT count(DISTINCT cart_id) FROM orders WHERE side = 'guest' AND created_ms >= ?", (since_ms,)
+            "SELECT count(DISTINCT cart_id) FROM orders WHERE side = 'guest' AND created_at_ms >= ?", (since_ms,)
         ).fetchone()
         return int(row[0])
 
@@ -315,8 +325,8 @@ class OrderTable:
         unchanged since *ended_before_ms*, or if access was revoked and all its messages were delivered.
         """
         rows = self._db.execute(
-            "SELECT thread FROM orders WHERE side = 'guest' AND (changed_ms < ?"
-            " OR status NOT IN ('ordered', 'accepted', 'sent') AND (changed_ms < ?"
+            "SELECT thread FROM orders WHERE side = 'guest' AND (updated_at_ms < ?"
+            " OR status NOT IN ('ordered', 'accepted', 'shipped') AND (updated_at_ms < ?"
             "  OR cart_id IS NULL AND NOT EXISTS ("
             "   SELECT 1 FROM messages JOIN outbox USING (message_id) WHERE messages.thread = orders.thread)))",
             (inactive_before_ms, ended_before_ms),
@@ -338,7 +348,7 @@ def _build_where(order_filter: OrderFilter) -> tuple[str, list[Any]]:
     conditions = ["side = ?"]
     values: list[Any] = [order_filter.side]
     if order_filter.needs_action:
-        conditions.append("waits_for <> ''")
+        conditions.append("next_action <> ''")
     if order_filter.statuses:
         conditions.append(f"status IN ({', '.join('?' * len(order_filter.statuses))})")
         values += order_filter.statuses

@@ -82,4 +82,4 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield admin.form_route(PATH, save_settings)
     yield admin.form_route("/admin/orders/{order}/invoice/{number}/retract", void_invoice)
     yield admin.page_route("/admin/orders/{order}/{paper:order|confirmation}", show_document)
-    yield admin.page_route("/admin/orders/{order}/{paper:parcel|invoice|credit}/{number}", show_document)
+    yield admin.page_route("/admin/orders/{order}/{paper:packing-slip|invoice|credit-note}/{number}", show_document)

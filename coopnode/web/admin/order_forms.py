@@ -11,10 +11,10 @@ from coopnode.common.errors import InvalidInputError, ParseError
 from coopnode.common.schemas import Json
 from coopnode.web.admin.auth import Form
 
-QUANTITY_PREFIX = "packs"
+QUANTITY_PREFIX = "quantity"
 """Followed by the line number, names the quantity field of an order line."""
-TEXT_FIELDS = ("text", "why", "carrier", "track", "where", "how", "state")
-NUMBER_FIELDS = ("parcel", "delivery")
+TEXT_FIELDS = ("text", "reason", "carrier", "tracking_number", "location", "method", "status")
+NUMBER_FIELDS = ("shipment", "shipping_method")
 
 
 def parse_event_data(form: Form) -> Json:

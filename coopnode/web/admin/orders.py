@@ -40,7 +40,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             limit=ORDERS_PER_PAGE,
             offset=offset,
         )
-        values = {**result, "asked": filters, "limit": ORDERS_PER_PAGE}
+        values = {**result, "filters": filters, "limit": ORDERS_PER_PAGE}
         return await admin.render_page(request, "admin/orders.html", lambda *_: values)
 
     async def show_order(request: web.Request) -> web.StreamResponse:
@@ -62,15 +62,16 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             "replies": replies,
             "written": form.get("text") or pick_lists.render_saved_reply(selected, order),
             "error_message": error_message,
-            "is_fetched": (order["delivery"] or {}).get("way") == ShippingKind.PICKUP or bool(order["fetched_by"]),
+            "is_fetched": (order["shipping_method"] or {}).get("kind") == ShippingKind.PICKUP
+            or bool(order["collector"]),
         }
         return await admin.render_page(request, "admin/order.html", lambda *_: values, status=status)
 
     async def post_order_event(request: web.Request, form: Form) -> web.StreamResponse:
-        """Add the event named by `step` to an order."""
+        """Add the event named by `action` to an order."""
         order = request.match_info["order"]
         try:
-            arguments = {name: form.get(name, "") for name in ("side", "step")}
+            arguments = {name: form.get(name, "") for name in ("side", "action")}
             expected_version = int(form["stands"]) if form.get("stands", "").isdecimal() else None
             await admin.run_operation(
                 "order.do", order=order, **arguments, data=order_forms.parse_event_data(form), stands=expected_version

@@ -34,8 +34,10 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
         """Return the estimated cost of a cart."""
         body = await parse_json_body(request, CartEstimateRequest)
         catalog.require_coop(node)
-        items = [CartItem(bytes.fromhex(item.member), item.sku, item.packs) for item in body.items]
-        shipping_methods = {bytes.fromhex(member): shipping_method for member, shipping_method in body.ways.items()}
+        items = [CartItem(bytes.fromhex(item.member), item.sku, item.quantity) for item in body.items]
+        shipping_methods = {
+            bytes.fromhex(member): shipping_method for member, shipping_method in body.shipping_methods.items()
+        }
         cart, location = (
             ShoppingCart(country=body.country, consolidate=body.together).add_items(items, shipping_methods),
             parse_location(body.near),
@@ -68,7 +70,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
 
         def add_event(tx: Transaction) -> tuple[None, PostCommit]:
             return cart_checkout.submit_buyer_event(
-                tx, node.context, access_token, body.order, OrderEventKind(body.step), body.data, guests_only=True
+                tx, node.context, access_token, body.order, OrderEventKind(body.action), body.data, guests_only=True
             )
 
         await node.run_action(add_event)

@@ -5,7 +5,6 @@ Protocol statuses are translated into what has happened and who needs to act nex
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -19,7 +18,6 @@ from coopnode.shopping.trips import ShoppingTrip
 
 _ = i18n._
 ngettext = i18n.ngettext
-_PRICE_TIER_LABEL = re.compile(r"(\d+) or more")
 STYLE_ACTION, STYLE_SUCCESS, STYLE_NEUTRAL, STYLE_WARNING = "open", "good", "", "wait"
 """CSS classes of the status badge."""
 
@@ -35,7 +33,7 @@ class BuyerOrderStatus:
 
 def format_unavailable_reason(line: Json) -> str:
     """Explain why a cart line cannot be supplied as requested."""
-    quantity = i18n.format_integer(line["packs"])
+    quantity = i18n.format_integer(line["quantity"])
     labels = {
         quotes.UNKNOWN_SKU: _("No longer available"),
         quotes.NO_PRICE: _("Price on request: contact the seller"),
@@ -44,7 +42,7 @@ def format_unavailable_reason(line: Json) -> str:
         quotes.MINIMUM_QUANTITY: _("Minimum order: {number}", number=quantity),
         quotes.OTHER_CURRENCY: _("Sold in a different currency: order it separately"),
     }
-    return labels.get(line["lacks"], str(line["lacks"]))
+    return labels.get(line["unavailable"], str(line["unavailable"]))
 
 
 def format_unit(unit: str) -> str:
@@ -52,16 +50,10 @@ def format_unit(unit: str) -> str:
     return units.get_unit_symbol(unit) if unit else ""
 
 
-def format_discount(text: str) -> str:
-    """Translate a price tier label. A seller's own discount text is returned unchanged."""
-    match = _PRICE_TIER_LABEL.fullmatch(text)
-    return _("discount on {number} or more", number=i18n.format_integer(int(match[1]))) if match else text
-
-
 def get_buyer_status(order: Json) -> BuyerOrderStatus:
     """Return the order's status for display to the buyer."""
     seller_name = order["member_name"]
-    if order["status"] in ("asked", "ordered") and any(message["tries"] for message in order["outgoing"]):
+    if order["status"] in ("requested", "ordered") and any(message["tries"] for message in order["outgoing"]):
         return BuyerOrderStatus(
             _("waiting for the seller"),
             STYLE_WARNING,
@@ -76,9 +68,9 @@ def get_buyer_status(order: Json) -> BuyerOrderStatus:
             STYLE_NEUTRAL,
             _("This order will be placed automatically once all other sellers have confirmed."),
         )
-    is_pickup = bool(order["delivery"]) and order["delivery"]["way"] == "fetch"
+    is_pickup = bool(order["shipping_method"]) and order["shipping_method"]["kind"] == "pickup"
     statuses = {
-        "asked": BuyerOrderStatus(
+        "requested": BuyerOrderStatus(
             _("quote requested"), STYLE_NEUTRAL, _("The seller is calculating the price. This takes a moment.")
         ),
         "quoted": BuyerOrderStatus(
@@ -88,13 +80,13 @@ def get_buyer_status(order: Json) -> BuyerOrderStatus:
             _("ordered"), STYLE_NEUTRAL, _("The seller has received your order and will confirm or decline it.")
         ),
         "accepted": BuyerOrderStatus(_("accepted"), STYLE_SUCCESS, _describe_next_step(order, is_pickup=is_pickup)),
-        "sent": _get_shipped_status(order),
+        "shipped": _get_shipped_status(order),
         "received": BuyerOrderStatus(_("received"), STYLE_SUCCESS, _("You have received all items.")),
         "completed": BuyerOrderStatus(_("completed"), STYLE_SUCCESS, _("This order is complete.")),
-        "refused": BuyerOrderStatus(
+        "rejected": BuyerOrderStatus(
             _("declined"), STYLE_WARNING, _("{name} cannot fulfill this order.", name=seller_name)
         ),
-        "cancelled": BuyerOrderStatus(
+        "canceled": BuyerOrderStatus(
             _("canceled"), STYLE_WARNING, _("Nothing will be shipped and there is nothing to pay.")
         ),
     }
@@ -103,19 +95,19 @@ def get_buyer_status(order: Json) -> BuyerOrderStatus:
 
 def _get_shipped_status(order: Json) -> BuyerOrderStatus:
     """Return the status of an order that has shipped or is ready for pickup."""
-    if not any(shipment["state"] == "ready" and not shipment["received"] for shipment in order["parcels"]):
+    if not any(shipment["status"] == "ready" and not shipment["received"] for shipment in order["parcels"]):
         return BuyerOrderStatus(_("shipped"), STYLE_SUCCESS, _("All items are on their way to you."))
-    if order["fetched_by"]:
+    if order["collector"]:
         return BuyerOrderStatus(_("ready"), STYLE_SUCCESS, _describe_next_step(order, is_pickup=False))
     return BuyerOrderStatus(_("ready"), STYLE_ACTION, _("Your order is ready for pickup."))
 
 
 def _describe_next_step(order: Json, *, is_pickup: bool) -> str:
     """Describe what happens next with an accepted order."""
-    if order["fetched_by"] == order["member"]:
+    if order["collector"] == order["member"]:
         return _("{name} will deliver it to you.", name=order["member_name"])
-    if order["fetched_by"]:
-        return _("{name} will pick it up and deliver it to you.", name=order["fetched_by_name"])
+    if order["collector"]:
+        return _("{name} will pick it up and deliver it to you.", name=order["collector_name"])
     if order["pickups"]:
         return _("Your items will be collected from all sellers and delivered together.")
     if is_pickup:
@@ -135,11 +127,11 @@ def get_list_cart_fields(matches: Sequence[LineMatch]) -> list[tuple[str, str]]:
 def get_plan_cart_fields(plan: ShoppingTrip) -> list[tuple[str, str]]:
     """Return the form fields that add a plan's items to the cart, with the planned shipping or pickup."""
     shipping_fields = [
-        ("way", f"{shipment.seller.member}:{shipment.shipping_terms.name}") for shipment in plan.deliveries
+        ("shipping_method", f"{shipment.seller.member}:{shipment.shipping_terms.name}") for shipment in plan.deliveries
     ]
     shipping_sellers = {shipment.seller.member for shipment in plan.deliveries}
     shipping_fields += [
-        ("way", f"{visit.seller.member}:{PICKUP_METHOD_NAME}")
+        ("shipping_method", f"{visit.seller.member}:{PICKUP_METHOD_NAME}")
         for visit in plan.visits
         if visit.seller.member not in shipping_sellers
     ]
@@ -155,7 +147,6 @@ def _format_cart_item(offer: SellerOffer, quantity: int) -> str:
 
 
 FILTERS: dict[str, Callable[..., Any]] = {
-    "discount": format_discount,
     "fields_of_list": get_list_cart_fields,
     "fields_of_plan": get_plan_cart_fields,
     "lacking": format_unavailable_reason,

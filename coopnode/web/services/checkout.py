@@ -185,9 +185,9 @@ def to_seller_order(order: SellerOrderInput) -> SellerOrderDraft:
     """Convert one order of a checkout request to the internal format."""
     price_limit = None
     if order.most is not None:
-        fetched_by = bytes.fromhex(order.fetched_by) if order.fetched_by else None
-        price_limit = PriceLimit(order.most.minor, order.most.currency, order.way, fetched_by)
-    items = tuple((item.sku, item.packs) for item in order.items)
+        collector = bytes.fromhex(order.collector) if order.collector else None
+        price_limit = PriceLimit(order.most.minor, order.most.currency, order.shipping_method, collector)
+    items = tuple((item.sku, item.quantity) for item in order.items)
     stops = tuple((bytes.fromhex(stop.member), stop.grams) for stop in order.stops)
     via = None if order.via is None else StorefrontReferral(bytes.fromhex(order.via.member), order.via.storefront)
     return SellerOrderDraft(bytes.fromhex(order.member), items, price_limit, stops, via)

@@ -84,7 +84,10 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
     ) -> Mapping[tuple[str, str], list[Json]]:
         """Return other sellers' offers for items that are fully or partly unavailable."""
         unavailable = [
-            (part["member"], line["sku"]) for part in parts for line in part["lines"] if line["packs"] < line["wanted"]
+            (part["member"], line["sku"])
+            for part in parts
+            for line in part["lines"]
+            if line["quantity"] < line["wanted"]
         ]
         return {
             key: filter_in_stock(find_alternative_offers(get_search_service(), tx, catalog, *key))
@@ -96,10 +99,10 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
         csrf.check_origin(request, node.context.config.public_url)
         form = await request.post()
         items = [_parse_item(str(value)) for value in form.getall("add", ())]
-        quantity = str(form.get("packs", ""))
+        quantity = str(form.get("quantity", ""))
         if quantity and len(items) == 1:
             items = [CartItem(items[0].seller, items[0].sku, _parse_quantity(quantity))]
-        shipping_methods = dict(_parse_shipping_method(str(value)) for value in form.getall("way", ()))
+        shipping_methods = dict(_parse_shipping_method(str(value)) for value in form.getall("shipping_method", ()))
         via = cart_models.parse_referral(str(form.get("via", "")))
         return_params = {} if via is None else {"via": str(via)}
         return save_cart(
@@ -114,7 +117,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
         form, before = await request.post(), load_cart(request)
         removed = str(form.get("remove", ""))
         try:
-            rows = zip(form.getall("item", ()), form.getall("packs", ()), strict=False)
+            rows = zip(form.getall("item", ()), form.getall("quantity", ()), strict=False)
             items = [
                 _parse_item(str(item_text), _parse_quantity(str(quantity)))
                 for item_text, quantity in rows
@@ -122,7 +125,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
             ]
             shipping_methods = {
                 **before.shipping_methods,
-                **dict(_parse_shipping_method(str(form[name])) for name in form if name.startswith("way")),
+                **dict(_parse_shipping_method(str(form[name])) for name in form if name.startswith("shipping_method")),
             }
             fields = {name: str(form.get(name, "")).strip()[:100] for name in ("near", "country")}
             after = ShoppingCart(
@@ -286,7 +289,10 @@ def _parse_customer(form: Mapping[str, str], country: str) -> dict[str, Any]:
 
 def _is_delivered(part: Json) -> bool:
     """Return whether this part of the cart is delivered to the buyer rather than picked up."""
-    return bool(part["fetched_by"] or (part["delivery"] and part["delivery"][part["way"]]["way"] != "fetch"))
+    return bool(
+        part["collector"]
+        or (part["shipping_methods"] and part["shipping_methods"][part["selected_method"]]["kind"] != "pickup")
+    )
 
 
 def _build_orders(parts: list[Json], pickup_route: Json | None, via: Mapping[bytes, StorefrontReferral]) -> list[Json]:
@@ -296,8 +302,8 @@ def _build_orders(parts: list[Json], pickup_route: Json | None, via: Mapping[byt
         stops = [{"member": stop["member"], "grams": stop["grams"]} for stop in pickup_route["stops"]]
         route_order = {
             "member": pickup_route["member"],
-            "items": [{"sku": pickup_route["name"], "packs": 1}],
-            "way": pickup_route["name"],
+            "items": [{"sku": pickup_route["name"], "quantity": 1}],
+            "shipping_method": pickup_route["name"],
         }
         orders.append({**route_order, "most": pickup_route["cost"], "stops": stops})
     return orders
@@ -306,15 +312,15 @@ def _build_orders(parts: list[Json], pickup_route: Json | None, via: Mapping[byt
 def _build_order(part: Json) -> Json:
     needs_quote = part["asks_first"]
     items = [
-        {"sku": line["sku"], "packs": line["packs"] or line["wanted"]}
+        {"sku": line["sku"], "quantity": line["quantity"] or line["wanted"]}
         for line in part["lines"]
-        if line["packs"] or needs_quote
+        if line["quantity"] or needs_quote
     ]
     order: Json = {"member": part["member"], "items": items}
-    if part["delivery"]:
-        order["way"] = part["delivery"][part["way"]]["name"]
-    if part["fetched_by"]:
-        order["fetched_by"] = part["fetched_by"]
+    if part["shipping_methods"]:
+        order["shipping_method"] = part["shipping_methods"][part["selected_method"]]["name"]
+    if part["collector"]:
+        order["collector"] = part["collector"]
     return order if needs_quote else order | {"most": part["total"]}
 
 

@@ -6,6 +6,7 @@ require a login.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping
 from functools import cache
 from typing import Any
@@ -101,7 +102,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         unavailable = [
             (order["member"], line["sku"])
             for order in orders
-            for line in (order["asked"] if order["status"] == "refused" else _get_unavailable_lines(order))
+            for line in (order["requested"] if order["status"] == "rejected" else _get_unavailable_lines(order))
         ]
         return {
             key: filter_in_stock(find_alternative_offers(get_search_service(), tx, catalog, *key))
@@ -252,7 +253,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
     yield web.get("/order/news/{code}", show_opt_in)
     yield web.post("/order/news/{code}", confirm_opt_in)
     yield web.get("/order/{link}/{order}/{paper:order|confirmation}", show_document)
-    yield web.get("/order/{link}/{order}/{paper:parcel|invoice|credit}/{number}", show_document)
+    yield web.get("/order/{link}/{order}/{paper:packing-slip|invoice|credit-note}/{number}", show_document)
     yield web.get("/cart/erased", show_erased)
 
 
@@ -260,47 +261,51 @@ def _get_unavailable_lines(order: Json) -> list[Json]:
     """Return the lines that a pending quote cannot supply as requested."""
     if order["status"] != "quoted":
         return []
-    titles = {line["sku"]: line["title"] for line in order["asked"]}
-    quantities = {line["sku"]: line["packs"] for line in order["lines"]}
+    titles = {line["sku"]: line["title"] for line in order["requested"]}
+    quantities = {line["sku"]: line["quantity"] for line in order["lines"]}
     return [
-        {"sku": sku, "title": titles.get(sku, sku), "packs": quantities.get(sku, 0), "lacks": reason}
-        for sku, reason in order["quote"]["lacks"]
+        {"sku": sku, "title": titles.get(sku, sku), "quantity": quantities.get(sku, 0), "unavailable": reason}
+        for sku, reason in order["quote"]["unavailable"]
     ]
 
 
 def _parse_buyer_event(form: Mapping[str, str]) -> tuple[OrderEventKind, dict[str, Any]]:
     """Parse the buyer's form into an event kind and its data. Raises InvalidInputError."""
-    name = form.get("step", "")
+    name = form.get("action", "")
     if name not in BUYER_EVENT_KINDS:
         raise InvalidInputError("The form was invalid and nothing was changed. Reload the page and try again.")
     kind, text = OrderEventKind(name), form.get("text", "").replace("\r\n", "\n").strip()
     if kind is OrderEventKind.PLACE_ORDER:
-        number, _unused, minor = form.get("delivery", "").partition(":")
-        return kind, {"delivery": _parse_int(number), "total_minor": _parse_int(minor), "quote": form.get("quote", "")}
+        number, _unused, minor = form.get("shipping_method", "").partition(":")
+        return kind, {
+            "shipping_method": _parse_int(number),
+            "total_minor": _parse_int(minor),
+            "quote": form.get("quote", ""),
+        }
     if kind in (OrderEventKind.COMMENT, OrderEventKind.DISPUTE) and not text:
         raise InvalidInputError("Enter a message.")
     data: dict[str, Any] = {}
     if text:
-        data["why" if kind in (OrderEventKind.CANCEL, OrderEventKind.REQUEST_RETURN) else "text"] = (
+        data["reason" if kind in (OrderEventKind.CANCEL, OrderEventKind.REQUEST_RETURN) else "text"] = (
             text[:500] if kind is OrderEventKind.CANCEL else text
         )
     if kind is OrderEventKind.REQUEST_RETURN:
         rows = [
-            (int(field[5:]), _parse_int(quantity))
+            (int(field.removeprefix("quantity")), _parse_int(quantity))
             for field, quantity in form.items()
             if _is_line_field(field) and quantity.strip()
         ]
         data["lines"] = [[line, quantity] for line, quantity in rows if quantity]
         if not data["lines"] or not text:
             raise InvalidInputError("Enter the quantity to return and a reason.")
-    if kind is OrderEventKind.RECEIVE and form.get("parcel"):
-        data["parcel"] = _parse_int(form["parcel"])
+    if kind is OrderEventKind.RECEIVE and form.get("shipment"):
+        data["shipment"] = _parse_int(form["shipment"])
     return kind, data
 
 
 def _is_line_field(name: str) -> bool:
     """Return whether a form field holds the quantity for an order line."""
-    return name.startswith("packs") and name[5:].isascii() and name[5:].isdigit() and len(name) < 10
+    return re.fullmatch(r"quantity[0-9]{1,4}", name) is not None
 
 
 def _parse_int(text: str) -> int:

@@ -10,7 +10,7 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import OrderTotal, compute_total
 from tests.conformance.adapters.core import VectorInput, VectorOutput, format_diagnostic, identity_from_input, unhex
 
-LINE_COUNTERS = ("ordered", "accepted", "canceled", "packed", "received", "returning", "taken_back", "billed")
+LINE_COUNTERS = ("ordered", "accepted", "canceled", "fulfilled", "received", "returning", "returned", "invoiced")
 
 
 def op_direct_message_decode(inputs: VectorInput) -> VectorOutput:
@@ -80,16 +80,16 @@ def op_order(inputs: VectorInput) -> VectorOutput:
 def order_to_json(order: OrderState) -> VectorOutput:
     return {
         "status": order.status.value,
-        "counts": [[getattr(item, name) for name in LINE_COUNTERS] for item in order.lines],
-        "parcels": [[item.state.value, item.received] for item in order.shipments],
-        "bills": [
+        "quantities": [[getattr(item, name) for name in LINE_COUNTERS] for item in order.lines],
+        "shipments": [[item.status.value, item.received] for item in order.shipments],
+        "invoices": [
             [item.number, item.total.total_minor]
             for item in sorted(
                 (*order.invoices, *order.credit_notes), key=lambda item: history_index(order, item.message_id)
             )
         ],
-        "sum": totals_to_json(order.total),
-        "owed": order.balance_due_minor,
+        "totals": totals_to_json(order.total),
+        "balance_due": order.balance_due_minor,
     }
 
 
@@ -110,6 +110,6 @@ def op_order_split(inputs: VectorInput) -> VectorOutput:
     return {"parts": parts}
 
 
-def op_order_sum(inputs: VectorInput) -> VectorOutput:
-    order_totals = compute_total(((item, item["packs"]) for item in inputs["lines"]), inputs["delivery"])
+def op_order_total(inputs: VectorInput) -> VectorOutput:
+    order_totals = compute_total(((item, item["quantity"]) for item in inputs["lines"]), inputs["shipping_method"])
     return {"rates": totals_to_json(order_totals), "total": order_totals.total_minor}

@@ -159,7 +159,7 @@ ITEM_LISTS: dict[str, dict[str, Validator]] = {
 
 
 def check_upsert(change: dict[str, Any]) -> None:
-    require(change["kind"] in ITEM_SCHEMAS, "unknown_step")
+    require(change["kind"] in ITEM_SCHEMAS, "unknown_event")
     fields = {**ITEM_SCHEMAS[change["kind"]], "deleted": boolean}
     require(len(change.get("set", {})) <= 64, "out_of_range")
     for name, value in change.get("set", {}).items():
@@ -177,7 +177,7 @@ def check_upsert(change: dict[str, Any]) -> None:
 
 def check_change(change: dict[str, Any]) -> None:
     require(type(change.get("type")) is str, "wrong_shape")
-    require(change["type"] in CHANGE_SCHEMAS, "unknown_step")
+    require(change["type"] in CHANGE_SCHEMAS, "unknown_event")
     required, optional = CHANGE_SCHEMAS[change["type"]]
     check_fields({name: value for name, value in change.items() if name != "type"}, required, optional)
     if change["type"] == "upsert":
@@ -355,7 +355,7 @@ class RoomReducer:
         require(self.current["author"] == self.buyer, "not_entitled")
 
     def require_open(self) -> None:
-        require(self.closed is None or self.closed["id"] not in self.current["seen"], "wrong_turn")
+        require(self.closed is None or self.closed["id"] not in self.current["seen"], "invalid_transition")
 
     def adopt_signed_proposals(self) -> None:
         for proposal_id, proposal in self.proposals.items():
@@ -363,7 +363,7 @@ class RoomReducer:
                 proposal["adopted"], self.terms = True, proposal_id
 
     def apply_create(self, change: dict[str, Any]) -> None:
-        require(not self.current["parents"] and not self.participants, "wrong_turn")
+        require(not self.current["parents"] and not self.participants, "invalid_transition")
         self.title = change["title"]
         self.add_participant(self.current["author"], change["name"], "buyer", "all")
 
@@ -378,13 +378,13 @@ class RoomReducer:
 
     def apply_invite(self, change: dict[str, Any]) -> None:
         self.require_buyer()
-        require(change["party"] not in self.present, "wrong_turn")
-        require(len(self.present) < 64, "too_much")
-        require(change["party"] in self.participants or len(self.participants) < 500, "too_much")
+        require(change["party"] not in self.present, "invalid_transition")
+        require(len(self.present) < 64, "limit_exceeded")
+        require(change["party"] in self.participants or len(self.participants) < 500, "limit_exceeded")
         self.add_participant(*(change[name] for name in ("party", "name", "role", "history_access")))
 
     def remove_participant(self, party: bytes) -> None:
-        require(party != self.buyer and party in self.present, "wrong_turn")
+        require(party != self.buyer and party in self.present, "invalid_transition")
         self.participants[party]["left"] = self.current["id"]
 
     def apply_remove(self, change: dict[str, Any]) -> None:
@@ -399,7 +399,7 @@ class RoomReducer:
 
     def apply_propose(self, change: dict[str, Any]) -> None:
         self.require_open()
-        require(self.current["id"] not in self.proposals, "too_much")
+        require(self.current["id"] not in self.proposals, "limit_exceeded")
         self.proposals[self.current["id"]] = {"signatures": set(), "adopted": False}
         if self.current["author"] in self.signers:
             self.sign(self.current["id"])
@@ -412,7 +412,7 @@ class RoomReducer:
 
     def find_proposal(self, change: dict[str, Any]) -> bytes:
         proposal_id: bytes = change["proposal"]
-        require(proposal_id in self.proposals and proposal_id in self.current["seen"], "wrong_quote")
+        require(proposal_id in self.proposals and proposal_id in self.current["seen"], "quote_mismatch")
         return proposal_id
 
     def apply_agree(self, change: dict[str, Any]) -> None:
@@ -423,7 +423,7 @@ class RoomReducer:
 
     def apply_decline(self, change: dict[str, Any]) -> None:
         proposal = self.proposals[self.find_proposal(change)]
-        require(not proposal["adopted"], "wrong_turn")
+        require(not proposal["adopted"], "invalid_transition")
         proposal["signatures"].discard(self.current["author"])
 
     def apply_close(self, change: dict[str, Any]) -> None:
@@ -433,7 +433,7 @@ class RoomReducer:
 
     def apply_next_goal(self, change: dict[str, Any]) -> None:
         self.require_buyer()
-        require(self.closed is not None, "wrong_turn")
+        require(self.closed is not None, "invalid_transition")
         assert self.closed is not None
         self.goals.append(self.closed["result"])
         self.closed, self.terms, self.title = None, None, change["title"]
@@ -457,7 +457,7 @@ class RoomReducer:
         if item is None:
             require(next(iter(ITEM_SCHEMAS[kind])) in new, "wrong_shape")
             authored = [element for element in self.items.values() if element["of"] == self.current["author"][:20]]
-            require(len(authored) < 2000, "too_much")
+            require(len(authored) < 2000, "limit_exceeded")
             item = {"kind": kind, "fields": {}, "lists": {}, "of": self.current["author"][:20]}
         require(item["kind"] == kind, "wrong_shape")
         if (kind == "scenario" and "chosen" in new) or (
@@ -467,13 +467,15 @@ class RoomReducer:
         if kind == "commitment" and "response" in new:
             assignee = item["fields"].get("assignee")
             require(assignee is not None and assignee["value"] == self.current["author"], "not_entitled")
-        require(len({*item["fields"], *new}) <= 64, "too_much")
+        require(len({*item["fields"], *new}) <= 64, "limit_exceeded")
         for name, values in change.get("add", {}).items():
             existing = [value for value, _ in item["lists"].get(name, [])]
-            require(len({format_diagnostic(value) for value in [*existing, *values]}) <= 64, "too_much")
+            require(len({format_diagnostic(value) for value in [*existing, *values]}) <= 64, "limit_exceeded")
             if name == "depends_on":
                 added = {value for value in values if value not in existing}
-                require(self.dependency_counts.get(self.current["author"][:20], 0) + len(added) <= 2000, "too_much")
+                require(
+                    self.dependency_counts.get(self.current["author"][:20], 0) + len(added) <= 2000, "limit_exceeded"
+                )
             require(name != "depends_on" or not any(self.depends_on(value, key) for value in values), "circular")
         self.items[key] = item
         if "depends_on" in change.get("add", {}):

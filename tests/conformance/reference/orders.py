@@ -57,22 +57,23 @@ def open_map(required: dict[str, Validator], optional: dict[str, Validator]) -> 
 
 
 LINE = open_map(
-    {"sku": SKU, "title": text_field(1, 500), "packs": QUANTITY, "each_minor": MINOR},
+    {"sku": SKU, "title": text_field(1, 500), "quantity": QUANTITY, "unit_price_minor": MINOR},
     {
         "commission_bp": TAX,
         "gtin": text_field(8, 14),
-        "list_minor": MINOR,
+        "list_price_minor": MINOR,
         "pack_milli": integer(1, MAX_MINOR),
         "tax_bp": TAX,
         "tax_included": boolean,
         "unit": text_field(2, 3),
         "weight_g": integer(0, 10**9),
-        "why": array_of(1, 8, text_field(1, 200)),
+        "discounts": array_of(1, 8, text_field(1, 200)),
+        "tier_quantity": QUANTITY,
     },
 )
 SHIPPING_METHOD = open_map(
-    {"name": text_field(1, 120), "way": one_of("send", "fetch", "hub"), "fee_minor": MINOR},
-    {"days": tuple_of(integer(0, 365), integer(0, 365)), "tax_bp": TAX, "text": TEXT, "where": ADDRESS},
+    {"name": text_field(1, 120), "kind": one_of("ship", "pickup", "hub"), "fee_minor": MINOR},
+    {"days": tuple_of(integer(0, 365), integer(0, 365)), "tax_bp": TAX, "text": TEXT, "location": ADDRESS},
 )
 ACCOUNT = open_map(
     {"name": text_field(1, 70), "iban": text_field(15, 34)}, {"bic": text_field(8, 11), "reference": text_field(1, 140)}
@@ -96,111 +97,118 @@ SELLER_DETAILS = open_map(
 )
 STOREFRONT = open_map({"member": binary(20), "storefront": text_field(1, 96)}, {})
 EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
-    "ask": (
+    "request_quote": (
         {"items": array_of(1, 1000, tuple_of(SKU, QUANTITY))},
         {
-            "brought": boolean,
+            "requires_shipping": boolean,
             "country": COUNTRY,
-            "for_pool": SKU,
+            "for_group_buy": SKU,
             "guest": boolean,
             "language": text_field(2, 35),
             "place": check_coordinates,
-            "pool": SKU,
+            "group_buy": SKU,
             "postcode": text_field(1, 16),
             "stops": array_of(1, 10, tuple_of(binary(20), integer(0, 10**9))),
             "text": TEXT,
             "vat_id": text_field(4, 20),
-            "via": STOREFRONT,
+            "referrer": STOREFRONT,
         },
     ),
     "quote": (
         {
             "currency": check_currency,
             "lines": array_of(1, 1000, LINE),
-            "delivery": array_of(1, 32, SHIPPING_METHOD),
+            "shipping_methods": array_of(1, 32, SHIPPING_METHOD),
             "until_ms": MS,
         },
         {
             "commission": STOREFRONT,
             "export": boolean,
             "fee_bp": TAX,
-            "fee_by": binary(20),
-            "held_ms": MS,
-            "lacks": array_of(1, 1000, tuple_of(SKU, SHORT_TEXT)),
-            "on_bill": boolean,
-            "page": integer(0, 2**48),
+            "fee_payer": binary(20),
+            "reserved_until_ms": MS,
+            "unavailable": array_of(1, 1000, tuple_of(SKU, SHORT_TEXT)),
+            "on_statement": boolean,
+            "block": integer(0, 2**48),
             "text": TEXT,
-            "untaxed": one_of("AE", "K"),
+            "tax_exemption": one_of("AE", "K"),
         },
     ),
-    "order": (
-        {"quote": binary(32), "delivery": integer(0, 31), "total_minor": MINOR},
+    "place_order": (
+        {"quote": binary(32), "shipping_method": integer(0, 31), "total_minor": MINOR},
         {
-            "fetched_by": binary(20),
+            "collector": binary(20),
             "pickups": array_of(1, 10, tuple_of(binary(20), SHORT_TEXT)),
             "reference": SHORT_TEXT,
             "text": TEXT,
         },
     ),
     "accept": ({"number": SHORT_TEXT}, {"lines": LINES, "text": TEXT}),
-    "refuse": ({"why": text_field(1, 500)}, {}),
-    "cancel": ({}, {"lines": LINES, "why": text_field(1, 500)}),
-    "parcel": (
-        {"parcel": integer(1, 1000), "state": one_of("ready", "sent", "delivered")},
+    "reject": ({"reason": text_field(1, 500)}, {}),
+    "cancel": ({}, {"lines": LINES, "reason": text_field(1, 500)}),
+    "shipment": (
+        {"shipment": integer(1, 1000), "status": one_of("ready", "shipped", "delivered")},
         {
-            "by_ms": MS,
+            "eta_ms": MS,
             "carrier": SHORT_TEXT,
             "lines": LINES,
             "text": TEXT,
-            "track": text_field(1, 500),
-            "where": ADDRESS,
+            "tracking_number": text_field(1, 500),
+            "location": ADDRESS,
         },
     ),
-    "receive": ({}, {"lines": LINES, "parcel": integer(1, 1000), "text": TEXT}),
-    "return": ({"lines": LINES}, {"why": text_field(1, 500)}),
-    "take_back": ({"lines": LINES}, {"text": TEXT}),
+    "receive": ({}, {"lines": LINES, "shipment": integer(1, 1000), "text": TEXT}),
+    "request_return": ({"lines": LINES}, {"reason": text_field(1, 500)}),
+    "receive_return": ({"lines": LINES}, {"text": TEXT}),
     "complete": ({}, {}),
-    "bill": (
+    "invoice": (
         {"number": SHORT_TEXT, "issued_ms": MS},
-        {"account": ACCOUNT, "delivery": boolean, "due_ms": MS, "lines": LINES, "seller": SELLER_DETAILS, "text": TEXT},
+        {
+            "account": ACCOUNT,
+            "includes_shipping": boolean,
+            "due_ms": MS,
+            "lines": LINES,
+            "seller": SELLER_DETAILS,
+            "text": TEXT,
+        },
     ),
-    "credit": (
-        {"bill": SHORT_TEXT, "number": SHORT_TEXT, "issued_ms": MS},
-        {"delivery": boolean, "lines": LINES, "seller": SELLER_DETAILS, "text": TEXT},
+    "credit_note": (
+        {"invoice": SHORT_TEXT, "number": SHORT_TEXT, "issued_ms": MS},
+        {"includes_shipping": boolean, "lines": LINES, "seller": SELLER_DETAILS, "text": TEXT},
     ),
-    "pay": ({"amount_minor": AMOUNT}, {"how": SHORT_TEXT}),
-    "paid": ({"amount_minor": AMOUNT}, {"how": SHORT_TEXT}),
-    "refund": ({"amount_minor": AMOUNT}, {"how": SHORT_TEXT}),
+    "report_payment": ({"amount_minor": AMOUNT}, {"method": SHORT_TEXT}),
+    "confirm_payment": ({"amount_minor": AMOUNT}, {"method": SHORT_TEXT}),
+    "refund": ({"amount_minor": AMOUNT}, {"method": SHORT_TEXT}),
     "dispute": ({"text": TEXT}, {}),
-    "settle": ({}, {"text": TEXT}),
-    "say": ({"text": TEXT}, {}),
+    "close_dispute": ({}, {"text": TEXT}),
+    "comment": ({"text": TEXT}, {}),
 }
-ACCEPTED_STATES = "accepted sent received completed"
-STARTED_STATES = f"asked quoted ordered {ACCEPTED_STATES} refused cancelled"
+ACCEPTED_STATES = "accepted shipped received completed"
+STARTED_STATES = f"requested quoted ordered {ACCEPTED_STATES} rejected canceled"
 TRANSITIONS = {
-    "buyer ask": ("new asked quoted", "asked"),
-    "seller quote": ("asked quoted ordered", "quoted"),
-    "seller refuse": ("asked quoted ordered", "refused"),
-    "buyer order": ("quoted", "ordered"),
+    "buyer request_quote": ("new requested quoted", "requested"),
+    "seller quote": ("requested quoted ordered", "quoted"),
+    "seller reject": ("requested quoted ordered", "rejected"),
+    "buyer place_order": ("quoted", "ordered"),
     "seller accept": ("ordered", "accepted"),
-    "buyer cancel": ("asked quoted ordered accepted", "goods"),
+    "buyer cancel": ("requested quoted ordered accepted", "goods"),
     "seller cancel": ("accepted", "goods"),
-    "seller parcel": (ACCEPTED_STATES, "goods"),
+    "seller shipment": (ACCEPTED_STATES, "goods"),
     "buyer receive": (ACCEPTED_STATES, "goods"),
-    "buyer return": (ACCEPTED_STATES, ""),
-    "seller take_back": (ACCEPTED_STATES, "goods"),
-    "seller complete": ("sent received", "completed"),
-    "seller bill": (ACCEPTED_STATES, ""),
-    "seller credit": (f"{ACCEPTED_STATES} cancelled", ""),
-    "buyer pay": (f"ordered {ACCEPTED_STATES} refused cancelled", ""),
-    "seller paid": (f"ordered {ACCEPTED_STATES} refused cancelled", ""),
-    "seller refund": (f"ordered {ACCEPTED_STATES} refused cancelled", ""),
-    "buyer dispute": (f"{ACCEPTED_STATES} refused cancelled", ""),
-    "buyer settle": (f"{ACCEPTED_STATES} refused cancelled", ""),
-    "buyer say": (STARTED_STATES, ""),
-    "seller say": (STARTED_STATES, ""),
+    "buyer request_return": (ACCEPTED_STATES, ""),
+    "seller receive_return": (ACCEPTED_STATES, "goods"),
+    "seller complete": ("shipped received", "completed"),
+    "seller invoice": (ACCEPTED_STATES, ""),
+    "seller credit_note": (f"{ACCEPTED_STATES} canceled", ""),
+    "buyer report_payment": (f"ordered {ACCEPTED_STATES} rejected canceled", ""),
+    "seller confirm_payment": (f"ordered {ACCEPTED_STATES} rejected canceled", ""),
+    "seller refund": (f"ordered {ACCEPTED_STATES} rejected canceled", ""),
+    "buyer dispute": (f"{ACCEPTED_STATES} rejected canceled", ""),
+    "buyer close_dispute": (f"{ACCEPTED_STATES} rejected canceled", ""),
+    "buyer comment": (STARTED_STATES, ""),
+    "seller comment": (STARTED_STATES, ""),
 }
-LINE_COUNTERS = ("ordered", "accepted", "canceled", "packed", "received", "returning", "taken_back", "billed")
+LINE_COUNTERS = ("ordered", "accepted", "canceled", "fulfilled", "received", "returning", "returned", "invoiced")
 
 
 # Totals
@@ -209,7 +217,7 @@ LINE_COUNTERS = ("ordered", "accepted", "canceled", "packed", "received", "retur
 def compute_totals(lines: list[tuple[dict[str, Any], int]], shipping_method: dict[str, Any] | None) -> list[list[Any]]:
     """Return one [rate, net, tax] row per tax rate."""
     amounts = [
-        (item.get("tax_bp"), item.get("tax_included", True), item["each_minor"] * quantity)
+        (item.get("tax_bp"), item.get("tax_included", True), item["unit_price_minor"] * quantity)
         for item, quantity in lines
         if quantity
     ]
@@ -237,20 +245,29 @@ def grand_total(rows: list[list[Any]]) -> int:
 
 
 def new_order() -> Order:
-    zero = dict.fromkeys(("said", "paid", "refunded"), 0)
-    return {"status": "new", "quote": None, "lines": [], "way": None, "parcels": [], "bills": [], "dispute": "", **zero}
+    zero = dict.fromkeys(("reported", "paid", "refunded"), 0)
+    return {
+        "status": "new",
+        "quote": None,
+        "lines": [],
+        "shipping_method": None,
+        "shipments": [],
+        "invoices": [],
+        "dispute": "",
+        **zero,
+    }
 
 
 def effective_quantities(order: Order) -> list[int]:
     if "number" not in order:
-        return [item["quoted"]["packs"] for item in order["lines"]]
-    return [item["accepted"] - item["canceled"] - item["taken_back"] for item in order["lines"]]
+        return [item["quoted"]["quantity"] for item in order["lines"]]
+    return [item["accepted"] - item["canceled"] - item["returned"] for item in order["lines"]]
 
 
 def order_totals(order: Order) -> list[list[Any]]:
     quantities = effective_quantities(order)
     lines = [(item["quoted"], number) for item, number in zip(order["lines"], quantities, strict=True)]
-    return compute_totals(lines, order["way"] if any(quantities) else None)
+    return compute_totals(lines, order["shipping_method"] if any(quantities) else None)
 
 
 def amount_owed(order: Order) -> int:
@@ -265,7 +282,7 @@ def select_quantities(body: dict[str, Any], available: list[int]) -> list[int]:
     chosen = [0] * len(available)
     for number, quantity in body["lines"]:
         require(number < len(available) and not chosen[number], "out_of_range")
-        require(quantity <= available[number], "too_much")
+        require(quantity <= available[number], "limit_exceeded")
         chosen[number] = quantity
     return chosen
 
@@ -276,51 +293,51 @@ def add_to_counter(order: Order, name: str, chosen: list[int], sign: int = 1) ->
 
 
 def unshipped(line: dict[str, Any]) -> int:
-    return int(line["accepted"] - line["canceled"] - line["packed"])
+    return int(line["accepted"] - line["canceled"] - line["fulfilled"])
 
 
 def in_transit(line: dict[str, Any]) -> int:
-    return int(line["packed"] - max(line["received"], line["taken_back"]))
+    return int(line["fulfilled"] - max(line["received"], line["returned"]))
 
 
-def unbilled(line: dict[str, Any]) -> int:
-    return int(line["accepted"] - line["canceled"] - line["taken_back"] - line["billed"])
+def uninvoiced(line: dict[str, Any]) -> int:
+    return int(line["accepted"] - line["canceled"] - line["returned"] - line["invoiced"])
 
 
 def map_lines(order: Order, rule: Callable[[dict[str, Any]], int]) -> list[int]:
     return [rule(item) for item in order["lines"]]
 
 
-def do_ask(order: Order, body: dict[str, Any], _: bytes) -> None:
+def do_request_quote(order: Order, body: dict[str, Any], _: bytes) -> None:
     pass
 
 
 def do_quote(order: Order, body: dict[str, Any], message_id: bytes) -> None:
-    quoted_lines = [(item, item["packs"]) for item in body["lines"]]
+    quoted_lines = [(item, item["quantity"]) for item in body["lines"]]
     require(
         all(
             grand_total(compute_totals(quoted_lines, shipping_method)) <= MAX_MINOR
-            for shipping_method in body["delivery"]
+            for shipping_method in body["shipping_methods"]
         ),
         "out_of_range",
     )
-    if order["said"] or order["paid"]:
-        require(body["currency"] == order["quote"]["currency"], "wrong_quote")
-    order["quote"], order["quote_id"], order["way"] = body, message_id, None
+    if order["reported"] or order["paid"]:
+        require(body["currency"] == order["quote"]["currency"], "quote_mismatch")
+    order["quote"], order["quote_id"], order["shipping_method"] = body, message_id, None
     order["lines"] = [{"quoted": item, **dict.fromkeys(LINE_COUNTERS, 0)} for item in body["lines"]]
 
 
-def do_order(order: Order, body: dict[str, Any], _: bytes) -> None:
-    require(body["quote"] == order["quote_id"], "wrong_quote")
-    require(body["delivery"] < len(order["quote"]["delivery"]), "out_of_range")
-    shipping_method = order["quote"]["delivery"][body["delivery"]]
+def do_place_order(order: Order, body: dict[str, Any], _: bytes) -> None:
+    require(body["quote"] == order["quote_id"], "quote_mismatch")
+    require(body["shipping_method"] < len(order["quote"]["shipping_methods"]), "out_of_range")
+    shipping_method = order["quote"]["shipping_methods"][body["shipping_method"]]
     require(
         body["total_minor"]
-        == grand_total(compute_totals([(item, item["packs"]) for item in order["quote"]["lines"]], shipping_method)),
-        "wrong_sum",
+        == grand_total(compute_totals([(item, item["quantity"]) for item in order["quote"]["lines"]], shipping_method)),
+        "total_mismatch",
     )
-    order["way"] = shipping_method
-    add_to_counter(order, "ordered", [item["quoted"]["packs"] for item in order["lines"]])
+    order["shipping_method"] = shipping_method
+    add_to_counter(order, "ordered", [item["quoted"]["quantity"] for item in order["lines"]])
 
 
 def do_accept(order: Order, body: dict[str, Any], _: bytes) -> None:
@@ -328,7 +345,7 @@ def do_accept(order: Order, body: dict[str, Any], _: bytes) -> None:
     order["number"] = body["number"]
 
 
-def do_refuse(order: Order, body: dict[str, Any], _: bytes) -> None:
+def do_reject(order: Order, body: dict[str, Any], _: bytes) -> None:
     pass
 
 
@@ -336,42 +353,42 @@ def do_cancel(order: Order, body: dict[str, Any], _: bytes) -> None:
     add_to_counter(order, "canceled", select_quantities(body, map_lines(order, unshipped)))
 
 
-def do_parcel(order: Order, body: dict[str, Any], _: bytes) -> None:
-    shipments = order["parcels"]
-    if body["parcel"] <= len(shipments):
+def do_shipment(order: Order, body: dict[str, Any], _: bytes) -> None:
+    shipments = order["shipments"]
+    if body["shipment"] <= len(shipments):
         require("lines" not in body, "out_of_range")
-        shipments[body["parcel"] - 1]["state"] = body["state"]
+        shipments[body["shipment"] - 1]["status"] = body["status"]
         return
-    require(body["parcel"] == len(shipments) + 1, "out_of_range")
+    require(body["shipment"] == len(shipments) + 1, "out_of_range")
     chosen = select_quantities(body, map_lines(order, unshipped))
-    require(any(chosen), "too_much")
-    add_to_counter(order, "packed", chosen)
-    shipments.append({"state": body["state"], "in": chosen, "received": False})
+    require(any(chosen), "limit_exceeded")
+    add_to_counter(order, "fulfilled", chosen)
+    shipments.append({"status": body["status"], "in": chosen, "received": False})
 
 
 def do_receive(order: Order, body: dict[str, Any], _: bytes) -> None:
     coming = map_lines(order, in_transit)
-    shipments = order["parcels"]
-    if "parcel" in body:
-        require(body["parcel"] <= len(shipments) and not shipments[body["parcel"] - 1]["received"], "out_of_range")
-        shipments = [shipments[body["parcel"] - 1]]
+    shipments = order["shipments"]
+    if "shipment" in body:
+        require(body["shipment"] <= len(shipments) and not shipments[body["shipment"] - 1]["received"], "out_of_range")
+        shipments = [shipments[body["shipment"] - 1]]
         coming = [min(pair) for pair in zip(coming, shipments[0]["in"], strict=True)]
     chosen = select_quantities(body, coming)
-    require(any(chosen), "too_much")
+    require(any(chosen), "limit_exceeded")
     add_to_counter(order, "received", chosen)
-    if "parcel" in body or "lines" not in body:
+    if "shipment" in body or "lines" not in body:
         for item in shipments:
             item["received"] = True
 
 
-def do_return(order: Order, body: dict[str, Any], _: bytes) -> None:
-    returnable = map_lines(order, lambda item: int(item["packed"] - item["taken_back"] - item["returning"]))
+def do_request_return(order: Order, body: dict[str, Any], _: bytes) -> None:
+    returnable = map_lines(order, lambda item: int(item["fulfilled"] - item["returned"] - item["returning"]))
     add_to_counter(order, "returning", select_quantities(body, returnable))
 
 
-def do_take_back(order: Order, body: dict[str, Any], _: bytes) -> None:
-    chosen = select_quantities(body, map_lines(order, lambda item: int(item["packed"] - item["taken_back"])))
-    add_to_counter(order, "taken_back", chosen)
+def do_receive_return(order: Order, body: dict[str, Any], _: bytes) -> None:
+    chosen = select_quantities(body, map_lines(order, lambda item: int(item["fulfilled"] - item["returned"])))
+    add_to_counter(order, "returned", chosen)
     for line, quantity in zip(order["lines"], chosen, strict=True):
         line["returning"] = max(0, line["returning"] - quantity)
 
@@ -381,50 +398,58 @@ def do_complete(order: Order, body: dict[str, Any], _: bytes) -> None:
 
 
 def add_document(order: Order, body: dict[str, Any], chosen: list[int], fee: bool, invoice_number: str | None) -> None:
-    require(body["number"] not in [item["number"] for item in order["bills"]], "out_of_range")
-    require(any(chosen) or fee, "too_much")
+    require(body["number"] not in [item["number"] for item in order["invoices"]], "out_of_range")
+    require(any(chosen) or fee, "limit_exceeded")
     lines = [(item["quoted"], quantity) for item, quantity in zip(order["lines"], chosen, strict=True) if quantity]
-    amount = grand_total(compute_totals(lines, order["way"] if fee else None))
-    order["bills"].append({"number": body["number"], "of": invoice_number, "in": chosen, "fee": fee, "amount": amount})
-    add_to_counter(order, "billed", chosen, 1 if invoice_number is None else -1)
+    amount = grand_total(compute_totals(lines, order["shipping_method"] if fee else None))
+    order["invoices"].append(
+        {"number": body["number"], "of": invoice_number, "in": chosen, "fee": fee, "amount": amount}
+    )
+    add_to_counter(order, "invoiced", chosen, 1 if invoice_number is None else -1)
 
 
-def do_bill(order: Order, body: dict[str, Any], _: bytes) -> None:
-    chosen = select_quantities(body, map_lines(order, unbilled))
-    billed = sum(item["fee"] if item["of"] is None else -item["fee"] for item in order["bills"])
-    possible = any(effective_quantities(order)) and not billed
-    require(possible or not body.get("delivery"), "too_much")
-    add_document(order, body, chosen, body.get("delivery", possible and "lines" not in body), None)
+def do_invoice(order: Order, body: dict[str, Any], _: bytes) -> None:
+    chosen = select_quantities(body, map_lines(order, uninvoiced))
+    invoiced = sum(item["fee"] if item["of"] is None else -item["fee"] for item in order["invoices"])
+    possible = any(effective_quantities(order)) and not invoiced
+    require(possible or not body.get("includes_shipping"), "limit_exceeded")
+    add_document(order, body, chosen, body.get("includes_shipping", possible and "lines" not in body), None)
 
 
-def do_credit(order: Order, body: dict[str, Any], _: bytes) -> None:
-    invoices = [item for item in order["bills"] if item["number"] == body["bill"] and item["of"] is None]
+def do_credit_note(order: Order, body: dict[str, Any], _: bytes) -> None:
+    invoices = [item for item in order["invoices"] if item["number"] == body["invoice"] and item["of"] is None]
     require(bool(invoices), "out_of_range")
-    credit_notes = [item for item in order["bills"] if item["of"] == body["bill"]]
+    credit_notes = [item for item in order["invoices"] if item["of"] == body["invoice"]]
     creditable = [
         quantity - sum(item["in"][number] for item in credit_notes) for number, quantity in enumerate(invoices[0]["in"])
     ]
     if "lines" not in body:
-        creditable = [min(quantity, -unbilled(line)) for quantity, line in zip(creditable, order["lines"], strict=True)]
+        creditable = [
+            min(quantity, -uninvoiced(line)) for quantity, line in zip(creditable, order["lines"], strict=True)
+        ]
     chosen = select_quantities(body, creditable)
     possible = invoices[0]["fee"] and not any(item["fee"] for item in credit_notes)
-    require(possible or not body.get("delivery"), "too_much")
+    require(possible or not body.get("includes_shipping"), "limit_exceeded")
     add_document(
-        order, body, chosen, possible and body.get("delivery", not any(effective_quantities(order))), body["bill"]
+        order,
+        body,
+        chosen,
+        possible and body.get("includes_shipping", not any(effective_quantities(order))),
+        body["invoice"],
     )
 
 
 def add_payment(order: Order, name: str, body: dict[str, Any]) -> None:
     order[name] += body["amount_minor"]
     require(0 <= order[name] <= MAX_MINOR, "out_of_range")
-    require(order["refunded"] <= max(order["said"], order["paid"]), "too_much")
+    require(order["refunded"] <= max(order["reported"], order["paid"]), "limit_exceeded")
 
 
-def do_pay(order: Order, body: dict[str, Any], _: bytes) -> None:
-    add_payment(order, "said", body)
+def do_report_payment(order: Order, body: dict[str, Any], _: bytes) -> None:
+    add_payment(order, "reported", body)
 
 
-def do_paid(order: Order, body: dict[str, Any], _: bytes) -> None:
+def do_confirm_payment(order: Order, body: dict[str, Any], _: bytes) -> None:
     add_payment(order, "paid", body)
 
 
@@ -436,13 +461,13 @@ def do_dispute(order: Order, body: dict[str, Any], _: bytes) -> None:
     order["dispute"] = body["text"]
 
 
-def do_settle(order: Order, body: dict[str, Any], _: bytes) -> None:
+def do_close_dispute(order: Order, body: dict[str, Any], _: bytes) -> None:
     order["dispute"] = ""
     for line in order["lines"]:
         line["returning"] = 0
 
 
-def do_say(order: Order, body: dict[str, Any], _: bytes) -> None:
+def do_comment(order: Order, body: dict[str, Any], _: bytes) -> None:
     pass
 
 
@@ -450,10 +475,10 @@ def status_from_lines(order: Order) -> str:
     if order["status"] == "completed":
         return "completed"
     if all(item["accepted"] == item["canceled"] for item in order["lines"]):
-        return "cancelled"
+        return "canceled"
     if any(map_lines(order, unshipped)):
         return "accepted"
-    return "sent" if any(map_lines(order, in_transit)) else "received"
+    return "shipped" if any(map_lines(order, in_transit)) else "received"
 
 
 def deep_copy(value: Any) -> Any:
@@ -463,20 +488,20 @@ def deep_copy(value: Any) -> Any:
 
 
 def validate_event(body: dict[str, Any]) -> str:
-    step = body.get("step")
-    if type(step) is not str or step not in EVENT_SCHEMAS:
-        raise RejectionError("unknown_step")
-    check_fields(body, *EVENT_SCHEMAS[step], allow_unknown=True)
-    return step
+    event = body.get("event")
+    if type(event) is not str or event not in EVENT_SCHEMAS:
+        raise RejectionError("unknown_event")
+    check_fields(body, *EVENT_SCHEMAS[event], allow_unknown=True)
+    return event
 
 
 def apply_event(order: Order, side: str, body: dict[str, Any], message_id: bytes) -> Order:
     """Return the order after one event. Raises RejectionError if the event is invalid."""
-    step = validate_event(body)
-    allowed, target = TRANSITIONS.get(f"{side} {step}", ("", ""))
-    require(order["status"] in allowed.split(), "wrong_turn")
+    event = validate_event(body)
+    allowed, target = TRANSITIONS.get(f"{side} {event}", ("", ""))
+    require(order["status"] in allowed.split(), "invalid_transition")
     changed: Order = deep_copy(order)
-    globals()[f"do_{step}"](changed, body, message_id)
+    globals()[f"do_{event}"](changed, body, message_id)
     changed["status"] = status_from_lines(changed) if target == "goods" else target or order["status"]
     return changed
 
@@ -501,11 +526,11 @@ def reduce_order(messages: list[dict[str, Any]]) -> tuple[Order, list[str | None
 def order_to_json(order: Order) -> VectorOutput:
     return {
         "status": order["status"],
-        "counts": [[item[name] for name in LINE_COUNTERS] for item in order["lines"]],
-        "parcels": [[item["state"], item["received"]] for item in order["parcels"]],
-        "bills": [[item["number"], item["amount"]] for item in order["bills"]],
-        "sum": order_totals(order),
-        "owed": amount_owed(order),
+        "quantities": [[item[name] for name in LINE_COUNTERS] for item in order["lines"]],
+        "shipments": [[item["status"], item["received"]] for item in order["shipments"]],
+        "invoices": [[item["number"], item["amount"]] for item in order["invoices"]],
+        "totals": order_totals(order),
+        "balance_due": amount_owed(order),
     }
 
 
@@ -546,6 +571,6 @@ def op_order_split(inputs: VectorInput) -> VectorOutput:
     return {"parts": round_largest_remainder(added)}
 
 
-def op_order_sum(inputs: VectorInput) -> VectorOutput:
-    rows = compute_totals([(item, item["packs"]) for item in inputs["lines"]], inputs["delivery"])
+def op_order_total(inputs: VectorInput) -> VectorOutput:
+    rows = compute_totals([(item, item["quantity"]) for item in inputs["lines"]], inputs["shipping_method"])
     return {"rates": rows, "total": grand_total(rows)}

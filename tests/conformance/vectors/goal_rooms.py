@@ -221,13 +221,13 @@ def build_room_state_vectors() -> list[Vector]:
     add_rejected(
         "unknown proposal",
         "the ID is not that of a proposal",
-        "wrong_quote",
+        "quote_mismatch",
         proposed.append(BERT, {"type": "agree", "proposal": make_bytes("declined", 32)}),
     )
     add_rejected(
         "two proposals",
         "one per entry is allowed",
-        "too_much",
+        "limit_exceeded",
         make_room().append(BERT, *[{"type": "propose", "terms": TERMS}] * 2),
     )
     half = {**OTHER_TERMS, "metrics": [{"name": "Power", "target": ".5"}]}
@@ -293,13 +293,13 @@ def build_room_state_vectors() -> list[Vector]:
     add_rejected(
         "unknown item kind",
         "may come from a later version",
-        "unknown_step",
+        "unknown_event",
         make_room().put_item(ANNA, "song", title="La"),
     )
     add_rejected(
         "unknown change type",
         "may come from a later version",
-        "unknown_step",
+        "unknown_event",
         make_room().append(BERT, {"type": "dance"}),
     )
     rows = {f"= {number}": "1" for number in range(62)}
@@ -309,7 +309,9 @@ def build_room_state_vectors() -> list[Vector]:
         "with a row",
         make_room().put_item(ANNA, "scenario", name="Heat pump", **{"= Price": "9000"}),
     )
-    add_rejected("65 fields", "at most 64 are allowed", "too_much", scenario.put_item(ANNA, "scenario", reason="Warm"))
+    add_rejected(
+        "65 fields", "at most 64 are allowed", "limit_exceeded", scenario.put_item(ANNA, "scenario", reason="Warm")
+    )
     add_rejected(
         "scenario chosen by the seller",
         "only the buyer can choose",
@@ -348,9 +350,9 @@ def build_room_state_vectors() -> list[Vector]:
     add_rejected(
         "entry concurrent with leaving", "has no effect", "not_a_party", left.merge(with_chat.append(CLEO, COMMENT))
     )
-    add_rejected("buyer leaves", "not allowed", "wrong_turn", make_room().append(ANNA, LEAVE))
+    add_rejected("buyer leaves", "not allowed", "invalid_transition", make_room().append(ANNA, LEAVE))
     add_rejected(
-        "invited twice", "already a participant", "wrong_turn", expert.append(ANNA, make_invite(CLEO, "seller"))
+        "invited twice", "already a participant", "invalid_transition", expert.append(ANNA, make_invite(CLEO, "seller"))
     )
     add_rejected(
         "invited by the seller",
@@ -403,7 +405,7 @@ def build_room_state_vectors() -> list[Vector]:
     add_rejected(
         "room created twice",
         "allowed only in the first entry",
-        "wrong_turn",
+        "invalid_transition",
         make_room().append(ANNA, {"type": "create", "title": "Again", "name": "Anna"}),
     )
 
@@ -413,7 +415,7 @@ def build_room_state_vectors() -> list[Vector]:
     add_rejected(
         "edit after closing",
         "the author had seen the closing",
-        "wrong_turn",
+        "invalid_transition",
         closed.put_item(BERT, "task", title="Measured"),
     )
     add_case(

@@ -170,11 +170,11 @@ class SimulatedMarket:
         fields: dict[str, Any] = {} if whole else {"lines": [[0, 1]]}
         match step:
             case OrderEventKind.REQUEST_RETURN:
-                fields = {"lines": [[0, 1]], "why": "too much"}
+                fields = {"lines": [[0, 1]], "reason": "too much"}
             case OrderEventKind.RECEIVE_RETURN:
                 fields = {"lines": [[0, 1]]}
             case OrderEventKind.REJECT:
-                fields = {"why": "not today"}
+                fields = {"reason": "not today"}
             case OrderEventKind.DISPUTE | OrderEventKind.COMMENT:
                 fields = {"text": "Where is it?"}
             case OrderEventKind.REFUND:
@@ -192,7 +192,7 @@ class SimulatedMarket:
             name,
             order_operations.submit_order_event,
             order=placed.thread_id.hex(),
-            step=step.value,
+            action=step.value,
             data=fields,
             side=side.value,
         )
@@ -412,7 +412,7 @@ class SimulatedMarket:
         for placed in self.orders:
             order = order_handlers.reduce_thread(self._merge_messages(placed))
             for line in () if order is None else order.lines:
-                quantities[placed.seller, line.quoted["sku"]] += line.accepted - line.canceled - line.taken_back
+                quantities[placed.seller, line.quoted["sku"]] += line.accepted - line.canceled - line.returned
         return quantities
 
     def _merge_messages(self, placed: PlacedOrder) -> MessageThread:

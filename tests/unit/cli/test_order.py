@@ -56,12 +56,12 @@ def test_seller_fulfills_an_order(market: OrderEnvironment) -> None:
     )
     assert f"2 for {number}" in anna.invoke("order", "pick-list").stdout
     assert anna.invoke("order", "ship", number, "--line", "flour", "--carrier", "Post").exit_code == 0
-    assert anna.invoke("order", "ready", number, "--where", "Back door").exit_code == 0
+    assert anna.invoke("order", "ready", number, "--location", "Back door").exit_code == 0
     assert anna.invoke("order", "confirm-payment", number, "--amount", "7,00").exit_code == 0
     assert anna.invoke("order", "comment", number, "Thank you!").exit_code == 0
     details = anna.run_json("order", "show", number)
-    assert [line["packed"] for line in details["lines"]] == [2, 2]
-    assert (details["status"], details["paid"]["minor"], len(details["parcels"])) == ("sent", 700, 2)
+    assert [line["fulfilled"] for line in details["lines"]] == [2, 2]
+    assert (details["status"], details["paid"]["minor"], len(details["parcels"])) == ("shipped", 700, 2)
     text = anna.invoke("order", "show", number).stdout
     assert "Shipment 1 is on its way: 2 × Flour 1 kg" in text
     assert "Thank you!" in text
@@ -91,12 +91,12 @@ def test_buyer_requests_confirms_and_disputes_an_order(market: OrderEnvironment)
     market.net.start("bert")
     market.post.deliver_all()
     market.send_event("anna", order["thread"], "accept")
-    market.send_event("anna", order["thread"], "parcel")
+    market.send_event("anna", order["thread"], "shipment")
     bert = open_offline_cli(market, "bert")
     for args in (
         ("receive",),
         ("dispute", "It is open."),
-        ("return", "--line", "flour=1", "--why", "Open"),
+        ("return", "--line", "flour=1", "--reason", "Open"),
     ):
         assert bert.invoke("order", args[0], "2027-00001", *args[1:]).exit_code == 0
     details = bert.run_json("order", "show", "2027-00001")
@@ -129,7 +129,7 @@ def test_orders_are_exported_as_csv(market: OrderEnvironment) -> None:
     assert anna.invoke("order", "export", str(file)).stdout.startswith("Exported 2 orders to ")
     with file.open(encoding="utf-8-sig", newline="") as table:
         rows = list(csv.DictReader(table))
-    assert {(row["sku"], row["packs"], row["amount"]) for row in rows} == {
+    assert {(row["sku"], row["quantity"], row["amount"]) for row in rows} == {
         *(("flour", "2", "5.00"), ("salt", "1", "1.00"), ("delivery", "1", "0.00"))
     }
     assert "'=1+1" in {row["buyer"] for row in rows}, "customer input must not run as a spreadsheet formula"

@@ -56,7 +56,7 @@ def attach_order(room_env: RoomEnvironment, name: str, room: str, order: str, **
 
 def ship_order(room_env: RoomEnvironment, order: str) -> None:
     room_env.post.execute(
-        "solar", order_operations.submit_order_event, order=order, step="parcel", data={"lines": [[0, 2]]}
+        "solar", order_operations.submit_order_event, order=order, action="shipment", data={"lines": [[0, 2]]}
     )
 
 
@@ -74,7 +74,7 @@ def test_attached_order_status_updates_automatically(room_env: RoomEnvironment) 
     ship_order(room_env, order)
     room_env.post.run_maintenance()
     room_env.post.deliver_all()
-    assert room_env.view_room("heat", room)["orders"][0]["status"] == "sent"
+    assert room_env.view_room("heat", room)["orders"][0]["status"] == "shipped"
     before = room_env.get_entry_ids("heat", room)
     room_env.post.run_maintenance()
     room_env.post.deliver_all()

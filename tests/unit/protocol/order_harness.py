@@ -30,13 +30,13 @@ class OrderHarness:
         """The current order state."""
         return order_reducer.reduce_order(self.messages)
 
-    def send(self, side: OrderSide, step: str, **fields: Any) -> RejectionReason | None:
+    def send(self, side: OrderSide, event: str, **fields: Any) -> RejectionReason | None:
         """Send an order event. Return the rejection reason, or None if it was applied."""
         author, recipient = (BUYER, SELLER) if side is OrderSide.BUYER else (SELLER, BUYER)
         own_messages = [previous for previous in self.messages if previous.author == author]
         message = messages.sign_direct_message(
             ORDER_MESSAGE_KIND,
-            {"step": step, **fields},
+            {"event": event, **fields},
             author=author,
             epoch=0,
             thread_id=bytes(16),
@@ -53,7 +53,7 @@ class OrderHarness:
     def place_order(
         self,
         lines: Sequence[Mapping[str, Any]],
-        delivery: Mapping[str, Any],
+        shipping_method: Mapping[str, Any],
         *,
         currency: str = "EUR",
         accepts: bool = True,
@@ -66,12 +66,12 @@ class OrderHarness:
 
         *request_fields*, *quote_fields* and *order_fields* are extra fields of the respective events.
         """
-        items = [[line["sku"], line["packs"]] for line in lines]
-        assert self.send(OrderSide.BUYER, "ask", items=items, **(request_fields or {})) is None
+        items = [[line["sku"], line["quantity"]] for line in lines]
+        assert self.send(OrderSide.BUYER, "request_quote", items=items, **(request_fields or {})) is None
         quote_body = {
             "currency": currency,
             "lines": list(lines),
-            "delivery": [delivery],
+            "shipping_methods": [shipping_method],
             "until_ms": 2 * START_MS,
             **(quote_fields or {}),
         }
@@ -79,8 +79,8 @@ class OrderHarness:
         quote = self.order.quote
         assert quote is not None
         total_minor = compute_quote_total(quote, 0).total_minor
-        order_body = {"quote": self.order.quote_id, "delivery": 0, "total_minor": total_minor, **order_fields}
-        assert self.send(OrderSide.BUYER, "order", **order_body) is None
+        order_body = {"quote": self.order.quote_id, "shipping_method": 0, "total_minor": total_minor, **order_fields}
+        assert self.send(OrderSide.BUYER, "place_order", **order_body) is None
         accept_fields = {} if accepted_lines is None else {"lines": accepted_lines}
         if accepts:
             assert self.send(OrderSide.SELLER, "accept", number="2027-00001", **accept_fields) is None

@@ -200,7 +200,12 @@ def make_message_to_two_sellers() -> DirectMessage:
         "salt": bytes(16),
     }
     return messages_module.sign_direct_message(
-        events.ORDER_MESSAGE_KIND, {"step": "ask"}, read_counts=to, coop_id=COOP, seed=derive_bytes("buyer"), **fields
+        events.ORDER_MESSAGE_KIND,
+        {"event": "request_quote"},
+        read_counts=to,
+        coop_id=COOP,
+        seed=derive_bytes("buyer"),
+        **fields,
     )
 
 
@@ -208,13 +213,13 @@ def check_next_event(side: OrderSide, step: str, *, accepted: bool = False, **fi
     """Check an order event against an order that has been quoted, or ordered and accepted."""
     scenario = OrderHarness()
     scenario.place_order(
-        [{"sku": "flour", "title": "Flour", "packs": 1, "each_minor": 250}],
-        {"name": "a", "way": "fetch", "fee_minor": 0},
+        [{"sku": "flour", "title": "Flour", "quantity": 1, "unit_price_minor": 250}],
+        {"name": "a", "kind": "pickup", "fee_minor": 0},
     )
     if not accepted:
         scenario.messages = scenario.messages[:2]
-    quoted = {"quote": scenario.order.quote_id} if step == "order" else {}
-    order_reducer.validate_event(scenario.order, side, {"step": step, **quoted, **fields})
+    quoted = {"quote": scenario.order.quote_id} if step == "place_order" else {}
+    order_reducer.validate_event(scenario.order, side, {"event": step, **quoted, **fields})
 
 
 def trigger_circular_dependency() -> None:
@@ -283,13 +288,15 @@ TRIGGERS: dict[RejectionReason, Callable[[], object]] = {
         bytes(encryption.WRAPPED_BYTES), derive_bytes("mail key"), b""
     ),
     RejectionReason.NOT_A_PARTY: lambda: order_reducer.reduce_order([make_message_to_two_sellers()]),
-    RejectionReason.UNKNOWN_STEP: lambda: events.parse_event_kind({"step": "steal"}),
-    RejectionReason.WRONG_TURN: lambda: check_next_event(OrderSide.BUYER, "accept", number="1"),
-    RejectionReason.WRONG_QUOTE: lambda: check_next_event(
-        OrderSide.BUYER, "order", quote=bytes(32), delivery=0, total_minor=250
+    RejectionReason.UNKNOWN_EVENT: lambda: events.parse_event_kind({"event": "steal"}),
+    RejectionReason.INVALID_TRANSITION: lambda: check_next_event(OrderSide.BUYER, "accept", number="1"),
+    RejectionReason.QUOTE_MISMATCH: lambda: check_next_event(
+        OrderSide.BUYER, "place_order", quote=bytes(32), shipping_method=0, total_minor=250
     ),
-    RejectionReason.WRONG_SUM: lambda: check_next_event(OrderSide.BUYER, "order", delivery=0, total_minor=1),
-    RejectionReason.TOO_MUCH: lambda: check_next_event(OrderSide.SELLER, "refund", accepted=True, amount_minor=1),
+    RejectionReason.TOTAL_MISMATCH: lambda: check_next_event(
+        OrderSide.BUYER, "place_order", shipping_method=0, total_minor=1
+    ),
+    RejectionReason.LIMIT_EXCEEDED: lambda: check_next_event(OrderSide.SELLER, "refund", accepted=True, amount_minor=1),
     RejectionReason.CIRCULAR: trigger_circular_dependency,
 }
 

@@ -33,7 +33,7 @@ class GroupBuyEnvironment:
     net: InMemoryCoop
     post: FakeTransport
 
-    def do(self, name: str, action: Any, **fields: Any) -> Any:
+    def do(self, name: str, action: Any, /, **fields: Any) -> Any:
         return self.post.execute(name, action, **fields)
 
     def open_group_buy(self, **fields: Any) -> str:

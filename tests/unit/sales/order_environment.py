@@ -34,9 +34,9 @@ class OrderEnvironment:
             self.post.execute("bert", order_operations.buy_from_member, member=anna, items=lines, **arguments)["thread"]
         )
 
-    def send_event(self, name: str, order: str, step: str, **fields: Any) -> Any:
+    def send_event(self, name: str, order: str, action: str, **fields: Any) -> Any:
         """Send an order event as the named member."""
-        return self.post.execute(name, order_operations.submit_order_event, order=order, step=step, data=fields)
+        return self.post.execute(name, order_operations.submit_order_event, order=order, action=action, data=fields)
 
     def view_order(self, name: str, order: str) -> Any:
         """Return an order as the named member sees it."""

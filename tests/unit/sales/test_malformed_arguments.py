@@ -34,7 +34,7 @@ LOCATION_FIELDS = {
     "place": {"lat_e7": 1, "lon_e7": 1},
     "postcode": "1",
     "stops": [],
-    "via": {},
+    "referrer": {},
     "pool": "p",
     "items": [],
 }
@@ -66,7 +66,7 @@ VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
         "person": {"name": "x", "vat_id": "", "peppol": "", "place": {}, "email": "a@b.c"},
         "agreed": {"max_minor": 1, "currency": "EUR", "way": ""},
     },
-    "order.do": {"order": "", "step": "say", "data": {"text": "a"}, "side": "seller", "stands": 3},
+    "order.do": {"order": "", "action": "comment", "data": {"text": "a"}, "side": "seller", "stands": 3},
     "order.erase": {"order": ""},
     "order.list": {"side": "seller", "waiting": False, "show": "all", "text": "a", "limit": 5, "offset": 0},
     "order.paper": {"order": "", "paper": "invoice", "number": "", "side": ""},
@@ -124,8 +124,8 @@ def orders(order_env: OrderEnvironment) -> tuple[str, str]:
     """Return one order awaiting acceptance and one that is partly shipped and invoiced."""
     pending, in_progress = order_env.buy(), order_env.buy()
     order_env.send_event("anna", in_progress, "accept")
-    order_env.send_event("anna", in_progress, "parcel", lines=[[0, 2]])
-    order_env.send_event("anna", in_progress, "bill")
+    order_env.send_event("anna", in_progress, "shipment", lines=[[0, 2]])
+    order_env.send_event("anna", in_progress, "invoice")
     return pending, in_progress
 
 
@@ -173,16 +173,24 @@ def test_malformed_arguments_give_a_clear_error(
     assert [item for item in messages if item and (len(item) > 700 or item[-1] not in ".!?")] == []
 
 
-@pytest.mark.parametrize("step", sorted(OrderEventKind))
+@pytest.mark.parametrize("action", sorted(OrderEventKind))
 def test_malformed_event_fields_give_a_clear_error(
-    order_env: OrderEnvironment, orders: tuple[str, str], step: str
+    order_env: OrderEnvironment, orders: tuple[str, str], action: str
 ) -> None:
-    required, optional = events.EVENT_SCHEMAS[OrderEventKind(step)]
-    samples = {"amount_minor": 5, "text": "a", "why": "a", "lines": [[0, 1]], "number": "x", "bill": "x", "parcel": 1}
+    required, optional = events.EVENT_SCHEMAS[OrderEventKind(action)]
+    samples = {
+        "amount_minor": 5,
+        "text": "a",
+        "reason": "a",
+        "lines": [[0, 1]],
+        "number": "x",
+        "invoice": "x",
+        "parcel": 1,
+    }
     valid = {name: samples[name] for name in required if name in samples} | dict.fromkeys({*optional, "lines"})
     for order in orders:
         for side, name in (("seller", "anna"), ("buyer", "bert")):
-            arguments = {"order": order, "side": side, "step": step}
+            arguments = {"order": order, "side": side, "action": action}
             messages = [
                 try_operation(order_env, name, "order.do", arguments | {"data": item})
                 for item in mutate_arguments(valid)

@@ -49,8 +49,8 @@ def buy_flour(transport: FakeTransport, buyer: str, quantity: int) -> str:
     order = transport.execute(
         buyer, order_operations.buy_from_member, member=anna, items=[["flour", quantity]], agreed=PRICE_LIMIT
     )["thread"]
-    transport.execute("anna", order_operations.submit_order_event, order=order, side="seller", step="parcel")
-    transport.execute(buyer, order_operations.submit_order_event, order=order, side="buyer", step="receive")
+    transport.execute("anna", order_operations.submit_order_event, order=order, side="seller", action="shipment")
+    transport.execute(buyer, order_operations.submit_order_event, order=order, side="buyer", action="receive")
     return str(order)
 
 
@@ -105,8 +105,8 @@ def test_quoted_fee_applies_despite_later_fee_change(transport: FakeTransport) -
     set_policy(net, "fee_bp", 500, net.clock.now_us // 1_000)
     assert net.run_operation("anna", order_operations.show_order, order=order)["coop_fee"]["text"] == "0.60 EUR"
     assert net.run_operation("cara", order_operations.show_order, order=order)["coop_fee"] is None, "buyers pay no fee"
-    transport.execute("anna", order_operations.submit_order_event, order=order, side="seller", step="parcel")
-    transport.execute("cara", order_operations.submit_order_event, order=order, side="buyer", step="receive")
+    transport.execute("anna", order_operations.submit_order_event, order=order, side="seller", action="shipment")
+    transport.execute("cara", order_operations.submit_order_event, order=order, side="buyer", action="receive")
     publish_all_accounts(transport)
     report = net.run_operation("bert", rpc(GetTreasuryReport))
     assert (get_member_totals(report, "anna")["fee"], report["discrepancies"]) == ("0.60 EUR", [])

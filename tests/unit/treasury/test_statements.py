@@ -59,8 +59,8 @@ def complete_order(transport: FakeTransport, seller: str, buyer: str, quantity: 
     order = transport.execute(
         buyer, order_operations.buy_from_member, member=member, items=[["flour", quantity]], agreed=PRICE_LIMIT
     )["thread"]
-    transport.execute(seller, order_operations.submit_order_event, order=order, side="seller", step="parcel")
-    transport.execute(buyer, order_operations.submit_order_event, order=order, side="buyer", step="receive")
+    transport.execute(seller, order_operations.submit_order_event, order=order, side="seller", action="shipment")
+    transport.execute(buyer, order_operations.submit_order_event, order=order, side="buyer", action="receive")
     return str(order)
 
 
@@ -101,11 +101,11 @@ def test_centrally_billed_order_cannot_be_paid_separately(transport: FakeTranspo
     net.run_operation("anna", invoice_operations.update_invoice_settings, data={"iban": "DE89370400440532013000"})
     order = complete_order(transport, "anna", "bert", 2)
     details = net.run_operation("bert", order_operations.show_order, order=order)
-    assert (details["on_bill"], details["bill_month"]) == (True, 202701)
+    assert (details["on_statement"], details["bill_month"]) == (True, 202701)
     with pytest.raises(InvalidInputError, match="Do not pay it separately"):
-        transport.execute("bert", order_operations.submit_order_event, order=order, side="buyer", step="pay")
+        transport.execute("bert", order_operations.submit_order_event, order=order, side="buyer", action="report_payment")
     (invoice,) = transport.execute(
-        "anna", order_operations.submit_order_event, order=order, side="seller", step="bill"
+        "anna", order_operations.submit_order_event, order=order, side="seller", action="invoice"
     )["bills"]
     assert (invoice["account"], invoice["due_ms"]) == (None, None)
     assert (
@@ -117,7 +117,7 @@ def test_centrally_billed_order_cannot_be_paid_separately(transport: FakeTranspo
         order_operations.submit_order_event,
         order=order,
         side="seller",
-        step="paid",
+        action="confirm_payment",
         data={"amount_minor": 2_140},
     )
     publish_all_accounts(transport)
@@ -128,8 +128,8 @@ def test_orders_placed_before_central_billing_are_paid_directly(transport: FakeT
     set_policy(transport.net, "central_billing", "no")
     order = complete_order(transport, "anna", "bert", 2)
     set_policy(transport.net, "central_billing", "yes")
-    assert not transport.net.run_operation("bert", order_operations.show_order, order=order)["on_bill"]
-    transport.execute("bert", order_operations.submit_order_event, order=order, side="buyer", step="pay")
+    assert not transport.net.run_operation("bert", order_operations.show_order, order=order)["on_statement"]
+    transport.execute("bert", order_operations.submit_order_event, order=order, side="buyer", action="report_payment")
     publish_all_accounts(transport)
     assert get_balances(transport) == {"anna": -40}
 
@@ -206,7 +206,7 @@ def test_storefront_commission_appears_on_both_statements(transport: FakeTranspo
     """Anna's flour is sold through bert's storefront, to cara or to a guest on bert's node."""
     net, bert = transport.net, transport.net["bert"].member_id
     transport.execute("anna", licenses.grant_license, data={"commission_bp": 1_000})
-    via = {"via": {"member": bert, "storefront": "corner"}}
+    via = {"referrer": {"member": bert, "storefront": "corner"}}
 
     def place_order(tx: Transaction, context: NodeContext) -> tuple[Any, PostCommit]:
         box, agreed = MessageBox(tx, context), buyer.PriceLimit(10_000, "EUR")
@@ -217,8 +217,8 @@ def test_storefront_commission_appears_on_both_statements(transport: FakeTranspo
         return thread_id.hex(), box.post_commit
 
     order = transport.execute("bert" if by_guest else "cara", place_order)
-    transport.execute("anna", order_operations.submit_order_event, order=order, side="seller", step="parcel")
-    transport.execute("anna", order_operations.submit_order_event, order=order, side="seller", step="complete")
+    transport.execute("anna", order_operations.submit_order_event, order=order, side="seller", action="shipment")
+    transport.execute("anna", order_operations.submit_order_event, order=order, side="seller", action="complete")
     publish_all_accounts(transport)
     bought = 0 if by_guest else 2_140
     balances_by_member = get_balances(transport)

@@ -56,7 +56,7 @@ class RepeatingRelayClient(MessageTransport):
 
 async def test_fetch_stops_when_relay_repeats_a_message(market: OrderEnvironment) -> None:
     anna, bert = market.net["anna"], market.net["bert"]
-    body = {"step": "ask", "items": [["flour", 1]]}
+    body = {"event": "request_quote", "items": [["flour", 1]]}
     message = builders.make_message(bert, anna, bytes(16), body)
     client = RepeatingRelayClient([builders.make_envelope(message, bert, anna)])
     delivery = MessageDeliveryService(FakeHost(anna.context), client)

@@ -22,7 +22,7 @@ from coopnode.storage.tables.messages import MessageTable
 from tests.unit.p2p.messaging.builders import make_envelope, make_message
 from tests.unit.sales.order_environment import OrderEnvironment
 
-COMMENT = {"step": "say", "text": "It is all paid."}
+COMMENT = {"event": "comment", "text": "It is all paid."}
 
 
 def count_messages(market: OrderEnvironment, name: str) -> int:
@@ -41,7 +41,7 @@ def deliver(market: OrderEnvironment, to: str, data: bytes) -> str:
 
 
 def event_kinds(market: OrderEnvironment, name: str, order: str) -> list[Any]:
-    return [event["step"] for event in market.view_order(name, order)["history"]]
+    return [event["action"] for event in market.view_order(name, order)["history"]]
 
 
 # Duplicate, reordered and corrupted messages
@@ -66,15 +66,19 @@ def test_duplicate_raises_without_position_check(market: OrderEnvironment, monke
 def test_reordered_messages_yield_same_order_history(market: OrderEnvironment) -> None:
     market.net.offline.add("anna")
     order = market.buy(agreed=None)
-    market.send_event("bert", order, "say", text="First.")
-    market.send_event("bert", order, "say", text="Second.")
+    market.send_event("bert", order, "comment", text="First.")
+    market.send_event("bert", order, "comment", text="Second.")
     market.net.offline.clear()
     envelopes = {data: None for _, to, data in market.post.sent if to == "anna"}
     for data in reversed(envelopes):
         assert deliver(market, "anna", data) == messaging_envelopes.RECEIVED
     market.post.retry_now("bert")
     market.post.deliver_all()
-    assert event_kinds(market, "anna", order) == event_kinds(market, "bert", order) == ["ask", "say", "say", "quote"]
+    assert (
+        event_kinds(market, "anna", order)
+        == event_kinds(market, "bert", order)
+        == ["request_quote", "comment", "comment", "quote"]
+    )
 
 
 def test_node_does_not_reply_while_thread_has_gaps(market: OrderEnvironment, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -89,10 +93,10 @@ def test_node_does_not_reply_while_thread_has_gaps(market: OrderEnvironment, mon
 
     assert deliver(market, "anna", make_envelope(late, bert, anna)) == messaging_envelopes.RECEIVED
     with pytest.raises(Exception, match="still being recovered"):
-        market.send_event("anna", order, "say", text="Which one?")
+        market.send_event("anna", order, "comment", text="Which one?")
     assert next_number() == 1
     monkeypatch.setattr(MessageThread, "has_gaps", False)
-    market.send_event("anna", order, "say", text="Which one?")
+    market.send_event("anna", order, "comment", text="Which one?")
     assert next_number() == 2
 
 
@@ -145,7 +149,7 @@ def test_third_party_cannot_write_to_thread(
 
 def test_sender_recipient_and_kind_are_validated(market: OrderEnvironment, cora: str) -> None:
     third, anna, bert = market.net[cora], market.net["anna"], market.net["bert"]
-    quote_request = {"step": "ask", "items": [["flour", 1]]}
+    quote_request = {"event": "request_quote", "items": [["flour", 1]]}
     forwarded = make_message(bert, anna, bytes(16), quote_request)
     assert deliver(market, "anna", make_envelope(forwarded, third, anna)) == RejectionReason.NOT_A_PARTY
     for_bert = make_message(third, bert, bytes(16), quote_request)
@@ -161,7 +165,7 @@ def test_seller_cannot_restart_thread_as_buyer(market: OrderEnvironment) -> None
     market.net.offline.add("anna")
     order = market.buy()
     anna, bert = market.net["anna"], market.net["bert"]
-    restart = make_message(anna, bert, bytes.fromhex(order), {"step": "ask", "items": [["x", 1]]})
+    restart = make_message(anna, bert, bytes.fromhex(order), {"event": "request_quote", "items": [["x", 1]]})
     assert deliver(market, "bert", make_envelope(restart, anna, bert)) == RejectionReason.NOT_A_PARTY
     assert market.view_order("bert", order)["side"] == "buyer"
 
@@ -171,10 +175,10 @@ def test_reply_to_nonexistent_message_is_rejected(market: OrderEnvironment, read
     """Otherwise a buyer could plant a cancellation that takes effect just before the shipment."""
     order = market.buy()
     anna, bert = market.net["anna"], market.net["bert"]
-    hidden = make_message(bert, anna, bytes.fromhex(order), {"step": "cancel"}, number=2, read=read)
+    hidden = make_message(bert, anna, bytes.fromhex(order), {"event": "cancel"}, number=2, read=read)
     assert deliver(market, "anna", make_envelope(hidden, bert, anna)) == expected
     assert market.view_order("anna", order)["status"] == (
-        "cancelled" if expected == messaging_envelopes.RECEIVED else "accepted"
+        "canceled" if expected == messaging_envelopes.RECEIVED else "accepted"
     )
 
 
@@ -183,19 +187,19 @@ def test_planted_cancellation_blocks_shipment_without_reply_check(
 ) -> None:
     order = market.buy()
     anna, bert = market.net["anna"], market.net["bert"]
-    hidden = make_message(bert, anna, bytes.fromhex(order), {"step": "cancel"}, number=2, read=9)
+    hidden = make_message(bert, anna, bytes.fromhex(order), {"event": "cancel"}, number=2, read=9)
     monkeypatch.setattr(messages.DirectMessage, "get_read_count", lambda *_: 0)
     assert deliver(market, "anna", make_envelope(hidden, bert, anna)) == messaging_envelopes.RECEIVED
     assert market.view_order("anna", order)["status"] == "accepted"
-    with pytest.raises(InvalidInputError, match="cancelled"):
-        market.send_event("anna", order, "parcel")
+    with pytest.raises(InvalidInputError, match="canceled"):
+        market.send_event("anna", order, "shipment")
 
 
 def test_message_does_not_revive_deleted_thread(market: OrderEnvironment) -> None:
     order = market.buy()
     thread_id, context = bytes.fromhex(order), market.net["bert"].context
     context.write(lambda tx: tx.messages.delete_thread(thread_id))
-    market.send_event("anna", order, "say", text="On its way.")
+    market.send_event("anna", order, "comment", text="On its way.")
     assert context.database.read(lambda tx: tx.messages.list_thread(thread_id)) == []
     assert market.net["anna"].context.database.read(lambda tx: tx.messages.list_unacknowledged()) == []
 

@@ -31,8 +31,8 @@ def test_backlog_for_one_recipient_does_not_block_others(market: OrderEnvironmen
     anna, bert, cora = net["anna"], net["bert"], net["cora"]
 
     def fill_outbox(tx: Transaction) -> None:
-        to_bert = make_message(anna, bert, bytes(16), {"step": "say", "text": "x"})
-        to_cora = make_message(anna, cora, bytes(15) + b"1", {"step": "say", "text": "x"})
+        to_bert = make_message(anna, bert, bytes(16), {"event": "comment", "text": "x"})
+        to_cora = make_message(anna, cora, bytes(15) + b"1", {"event": "comment", "text": "x"})
         for message in (to_bert, to_cora):
             position = message.thread_id, message.author, message.number
             tx.messages.add(*position, message.message_id, message.signed.to_bytes(), None, 0)
@@ -75,7 +75,7 @@ def test_message_waits_if_recipient_has_no_encryption_key(market: OrderEnvironme
     net.connect("cora")
     context = net["cora"].context
     net.run_operation("cora", lambda tx, _: (None, context.publish_contact(tx, ["http://cora.test"])))
-    message = make_message(net["anna"], net["cora"], bytes(16), {"step": "say", "text": "x"})
+    message = make_message(net["anna"], net["cora"], bytes(16), {"event": "comment", "text": "x"})
 
     def enqueue(tx: Transaction) -> None:
         tx.messages.add(message.thread_id, message.author, 0, message.message_id, message.signed.to_bytes(), None, 0)

@@ -76,7 +76,7 @@ def order_summary(market: OrderEnvironment, name: str, order: str) -> Any:
 def test_order_lost_in_restore_is_recovered(market: OrderEnvironment, name: str, sku: str) -> None:
     back_up(market, name)
     order = market.buy((sku, 3))
-    market.send_event("anna", order, "parcel")
+    market.send_event("anna", order, "shipment")
     before = order_summary(market, "anna", order)
     restore(market, name)
     assert order_summary(market, "anna", order) == order_summary(market, "bert", order) == before
@@ -120,7 +120,7 @@ def test_cancelled_order_is_restocked_once(market: OrderEnvironment) -> None:
     market.send_event("bert", order, "cancel")
     assert stock_quantity(market) == 50
     restore(market, "anna")
-    assert (market.view_order("anna", order)["status"], stock_quantity(market)) == ("cancelled", 50)
+    assert (market.view_order("anna", order)["status"], stock_quantity(market)) == ("canceled", 50)
 
 
 def test_the_same_backup_can_be_restored_twice(market: OrderEnvironment) -> None:
@@ -138,13 +138,13 @@ def test_the_same_backup_can_be_restored_twice(market: OrderEnvironment) -> None
 def test_message_sent_after_restore_follows_recovered_ones(market: OrderEnvironment) -> None:
     order = market.buy()
     back_up(market, "anna")
-    market.send_event("anna", order, "say", text="Before.")
+    market.send_event("anna", order, "comment", text="Before.")
     market.net.stop("anna")
     market.net.restore("anna", "backup")
     market.net.start("anna")
-    market.send_event("anna", order, "say", text="After.")
+    market.send_event("anna", order, "comment", text="After.")
     catch_up(market, "anna")
-    texts = [item["text"] for item in market.view_order("bert", order)["history"] if item["step"] == "say"]
+    texts = [item["text"] for item in market.view_order("bert", order)["history"] if item["action"] == "comment"]
     assert texts == ["Before.", "After."]
     assert order_summary(market, "anna", order) == order_summary(market, "bert", order)
 
@@ -154,7 +154,7 @@ def test_nothing_is_sold_until_stock_is_confirmed_current(market: OrderEnvironme
     market.net.start("anna")
     assert market.net["anna"].phase is PublisherPhase.WAITING
     order = market.buy(("flour", 1))
-    assert market.view_order("anna", order)["status"] == "asked"
+    assert market.view_order("anna", order)["status"] == "requested"
     catch_up(market, "anna")
     assert market.view_order("bert", order)["status"] == "accepted"
 

@@ -18,7 +18,7 @@ from tests.support.members import InMemoryCoop, MemberNode
 from tests.unit.p2p.messaging.builders import make_envelope, make_message
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
 
-QUOTE_REQUEST = {"step": "ask", "items": [["flour", 1]]}
+QUOTE_REQUEST = {"event": "request_quote", "items": [["flour", 1]]}
 
 
 @pytest.fixture

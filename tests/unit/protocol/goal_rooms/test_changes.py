@@ -119,8 +119,8 @@ def test_item_fields_are_validated_per_kind(kind: str) -> None:
     [
         ({}, RejectionReason.WRONG_SHAPE),
         ({"type": 1}, RejectionReason.WRONG_SHAPE),
-        ({"type": "dance"}, RejectionReason.UNKNOWN_STEP),
-        (make_upsert_change("dance"), RejectionReason.UNKNOWN_STEP),
+        ({"type": "dance"}, RejectionReason.UNKNOWN_EVENT),
+        (make_upsert_change("dance"), RejectionReason.UNKNOWN_EVENT),
         (make_upsert_change("task", set={"= Price": "1"}), RejectionReason.WRONG_SHAPE),
         (make_upsert_change("scenario", set={"= ": "1"}), RejectionReason.OUT_OF_RANGE),
         (

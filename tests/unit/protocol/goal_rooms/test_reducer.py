@@ -201,7 +201,7 @@ def test_changes_in_an_entry_are_applied_independently() -> None:
     )
     assert replica.get_rejections(written) == [
         None,
-        RejectionReason.UNKNOWN_STEP,
+        RejectionReason.UNKNOWN_EVENT,
         RejectionReason.WRONG_SHAPE,
         RejectionReason.OUT_OF_RANGE,
         None,
@@ -218,13 +218,13 @@ def test_room_without_initial_begin_change_has_no_participants() -> None:
 
 def test_room_can_begin_only_once() -> None:
     replica = make_full_room()
-    assert replica.apply_change(BUYER, "create", title="Again", name="Anna") is RejectionReason.WRONG_TURN
+    assert replica.apply_change(BUYER, "create", title="Again", name="Anna") is RejectionReason.INVALID_TRANSITION
     assert replica.room.title == "Halve the energy bill"
     twice = RoomReplica()
     written = twice.write_entry(
         BUYER, *[{"type": "create", "title": title, "name": "Anna"} for title in ("One", "Two")]
     )
-    assert (twice.get_rejections(written), twice.room.title) == ([None, RejectionReason.WRONG_TURN], "One")
+    assert (twice.get_rejections(written), twice.room.title) == ([None, RejectionReason.INVALID_TRANSITION], "One")
 
 
 # Permissions
@@ -295,8 +295,8 @@ def test_invalid_removal_excludes_nobody() -> None:
 def test_buyer_cannot_leave_or_be_removed() -> None:
     replica = make_full_room()
     offline = copy_replica(replica)
-    assert replica.apply_change(BUYER, "leave", reason="") is RejectionReason.WRONG_TURN
-    assert replica.apply_change(BUYER, "remove", party=BUYER, reason="") is RejectionReason.WRONG_TURN
+    assert replica.apply_change(BUYER, "leave", reason="") is RejectionReason.INVALID_TRANSITION
+    assert replica.apply_change(BUYER, "remove", party=BUYER, reason="") is RejectionReason.INVALID_TRANSITION
     late = offline.write_entry(BUYER, {"type": "comment", "text": "From my other machine"})
     replica.merge(offline)
     assert replica.get_rejections(late) == [None]
@@ -306,9 +306,9 @@ def test_buyer_cannot_leave_or_be_removed() -> None:
 def test_cannot_invite_participant_or_remove_non_participant() -> None:
     replica = make_full_room()
     again = {"name": "Again", "role": "expert", "history_access": "all"}
-    assert replica.apply_change(BUYER, "invite", party=SELLER, **again) is RejectionReason.WRONG_TURN
-    assert replica.apply_change(BUYER, "invite", party=BUYER, **again) is RejectionReason.WRONG_TURN
-    assert replica.apply_change(BUYER, "remove", party=OTHER, reason="") is RejectionReason.WRONG_TURN
+    assert replica.apply_change(BUYER, "invite", party=SELLER, **again) is RejectionReason.INVALID_TRANSITION
+    assert replica.apply_change(BUYER, "invite", party=BUYER, **again) is RejectionReason.INVALID_TRANSITION
+    assert replica.apply_change(BUYER, "remove", party=OTHER, reason="") is RejectionReason.INVALID_TRANSITION
 
 
 INVITE_FIELDS = {"party": OTHER, "name": "Other", "role": "expert", "history_access": "all"}
@@ -367,7 +367,10 @@ def test_terms_are_adopted_when_buyer_and_all_sellers_agree() -> None:
     assert get_adopted_terms(replica) == HALF_TERMS
     assert list(replica.room.proposals[proposal].agreed) == [BUYER, SELLER, OTHER]
     assert replica.apply_change(EXPERT, "agree", proposal=proposal) is RejectionReason.NOT_ENTITLED
-    assert replica.apply_change(SELLER, "decline", proposal=proposal, reason="After all") is RejectionReason.WRONG_TURN
+    assert (
+        replica.apply_change(SELLER, "decline", proposal=proposal, reason="After all")
+        is RejectionReason.INVALID_TRANSITION
+    )
 
 
 def test_participant_agrees_to_one_proposal_at_a_time() -> None:
@@ -403,11 +406,11 @@ def test_unseen_proposal_cannot_be_agreed_or_declined() -> None:
         offline.write_entry(SELLER, {"type": "decline", "proposal": proposal, "reason": "No"}),
     ]
     replica.merge(offline)
-    assert [replica.get_rejections(written) for written in concurrent] == [[RejectionReason.WRONG_QUOTE]] * 2
+    assert [replica.get_rejections(written) for written in concurrent] == [[RejectionReason.QUOTE_MISMATCH]] * 2
     for change_type, reason in (("agree", {}), ("decline", {"reason": "No"})):
         assert (
             replica.apply_change(SELLER, change_type, proposal=derive_bytes("nothing"), **reason)
-            is RejectionReason.WRONG_QUOTE
+            is RejectionReason.QUOTE_MISMATCH
         )
 
 
@@ -416,7 +419,7 @@ def test_entry_contains_at_most_one_proposal() -> None:
     written = replica.write_entry(
         BUYER, {"type": "propose", "terms": HALF_TERMS}, {"type": "propose", "terms": THIRD_TERMS}
     )
-    assert replica.get_rejections(written) == [None, RejectionReason.TOO_MUCH]
+    assert replica.get_rejections(written) == [None, RejectionReason.LIMIT_EXCEEDED]
     assert replica.room.proposals[written.entry_id].terms == HALF_TERMS
 
 
@@ -452,10 +455,10 @@ def test_closed_room_rejects_changes_from_those_who_saw_it_close() -> None:
     replica.put_item(SELLER, TASK, title="Measure")
     offline = copy_replica(replica)
     assert replica.apply_change(BUYER, "close", result="partly", reason="A cold winter") is None
-    assert replica.put_item(SELLER, TASK, title="Measure again") is RejectionReason.WRONG_TURN
-    assert replica.apply_change(SELLER, "propose", terms=THIRD_TERMS) is RejectionReason.WRONG_TURN
-    assert replica.apply_change(BUYER, "agree", proposal=proposal) is RejectionReason.WRONG_TURN
-    assert replica.apply_change(BUYER, "close", result="reached", reason="Or so") is RejectionReason.WRONG_TURN
+    assert replica.put_item(SELLER, TASK, title="Measure again") is RejectionReason.INVALID_TRANSITION
+    assert replica.apply_change(SELLER, "propose", terms=THIRD_TERMS) is RejectionReason.INVALID_TRANSITION
+    assert replica.apply_change(BUYER, "agree", proposal=proposal) is RejectionReason.INVALID_TRANSITION
+    assert replica.apply_change(BUYER, "close", result="reached", reason="Or so") is RejectionReason.INVALID_TRANSITION
     assert replica.apply_change(SELLER, "comment", text="Good luck") is None
     assert replica.apply_change(BUYER, "invite", **INVITE_FIELDS) is None
 
@@ -463,12 +466,12 @@ def test_closed_room_rejects_changes_from_those_who_saw_it_close() -> None:
     assert offline.put_item(SELLER, TASK, title="Measured") is None
     sync_replicas(replica, offline)
     assert replica.get_item().get("title") == "Measured"
-    assert replica.put_item(SELLER, TASK, title="Measure again") is RejectionReason.WRONG_TURN
+    assert replica.put_item(SELLER, TASK, title="Measure again") is RejectionReason.INVALID_TRANSITION
 
 
 def test_next_goal_keeps_participants_items_and_previous_result() -> None:
     replica = make_full_room()
-    assert replica.apply_change(BUYER, "next_goal", title="Too early") is RejectionReason.WRONG_TURN
+    assert replica.apply_change(BUYER, "next_goal", title="Too early") is RejectionReason.INVALID_TRANSITION
     replica.apply_change(SELLER, "agree", proposal=propose_terms(replica, BUYER))
     replica.put_item(SELLER, TASK, title="Measure")
     replica.apply_change(BUYER, "close", result="reached", reason="Done")
@@ -657,7 +660,7 @@ def test_renewal_is_editable_after_closing_and_decided_by_buyer() -> None:
     for fields in ({"decision": "expire"}, {"decided_for_ms": 9}):
         assert replica.put_item(SELLER, RENEWAL, **fields) is RejectionReason.NOT_ENTITLED
     assert replica.put_item(BUYER, RENEWAL, decision="expire", decided_for_ms=9) is None
-    assert replica.put_item(BUYER, TASK, 1, title="Measure") is RejectionReason.WRONG_TURN
+    assert replica.put_item(BUYER, TASK, 1, title="Measure") is RejectionReason.INVALID_TRANSITION
     assert replica.get_item().get("decision") == "expire"
 
 
@@ -682,10 +685,10 @@ def test_dependency_links_are_limited_per_member() -> None:
     ]
     for first in range(0, len(changes), 50):
         assert set(replica.get_rejections(replica.write_entry(SELLER, *changes[first : first + 50]))) == {None}
-    assert replica.put_item(SELLER, TASK, 1, add=depends_on(200)) is RejectionReason.TOO_MUCH
+    assert replica.put_item(SELLER, TASK, 1, add=depends_on(200)) is RejectionReason.LIMIT_EXCEEDED
     assert replica.put_item(SELLER, TASK, 1, add=depends_on(0)) is None, "an existing link does not count again"
     assert replica.put_item(SELLER, TASK, 1, remove=depends_on(0)) is None
-    assert replica.put_item(SELLER, TASK, 1, add=depends_on(0)) is RejectionReason.TOO_MUCH, (
+    assert replica.put_item(SELLER, TASK, 1, add=depends_on(0)) is RejectionReason.LIMIT_EXCEEDED, (
         "dropping a link does not restore the allowance"
     )
     assert replica.put_item(BUYER, TASK, 1, add=depends_on(200)) is None, "the limit is per member"
@@ -697,7 +700,7 @@ def test_dependency_links_are_limited_per_member() -> None:
 def test_room_holds_at_most_64_participants() -> None:
     replica = make_room()
     guests = [{**INVITE_FIELDS, "type": "invite", "party": make_guest(number)} for number in range(64)]
-    assert replica.get_rejections(replica.write_entry(BUYER, *guests)) == [None] * 63 + [RejectionReason.TOO_MUCH]
+    assert replica.get_rejections(replica.write_entry(BUYER, *guests)) == [None] * 63 + [RejectionReason.LIMIT_EXCEEDED]
     replica.apply_change(BUYER, "remove", party=make_guest(0), reason="")
     assert replica.apply_change(BUYER, "invite", **INVITE_FIELDS) is None
 
@@ -712,7 +715,8 @@ def test_room_admits_at_most_500_participants_in_total() -> None:
             BUYER, *[{"type": "remove", "party": participant, "reason": ""} for participant in participants]
         )
     assert (
-        replica.apply_change(BUYER, "invite", **{**INVITE_FIELDS, "party": make_guest(500)}) is RejectionReason.TOO_MUCH
+        replica.apply_change(BUYER, "invite", **{**INVITE_FIELDS, "party": make_guest(500)})
+        is RejectionReason.LIMIT_EXCEEDED
     )
     assert replica.apply_change(BUYER, "invite", **{**INVITE_FIELDS, "party": make_guest(7)}) is None, (
         "a former participant can return"
@@ -729,7 +733,7 @@ def test_items_are_limited_to_2000_per_member() -> None:
                 for number in range(first, first + 50)
             ],
         )
-    assert replica.put_item(SELLER, TASK, 2_000, title="One more") is RejectionReason.TOO_MUCH
+    assert replica.put_item(SELLER, TASK, 2_000, title="One more") is RejectionReason.LIMIT_EXCEEDED
     assert replica.put_item(SELLER, TASK, 1_999, status="done") is None
     assert len(replica.room.items) == 2_000
     assert replica.put_item(BUYER, TASK, 2_000, title="Go on") is None
@@ -738,9 +742,9 @@ def test_items_are_limited_to_2000_per_member() -> None:
 def test_item_has_at_most_64_fields_and_list_at_most_64_values() -> None:
     replica = make_room()
     assert replica.put_item(BUYER, SCENARIO, 0, name="Pump", **{f"= {row}": "1" for row in range(63)}) is None
-    assert replica.put_item(BUYER, SCENARIO, 0, **{"= 63": "1"}) is RejectionReason.TOO_MUCH
+    assert replica.put_item(BUYER, SCENARIO, 0, **{"= 63": "1"}) is RejectionReason.LIMIT_EXCEEDED
     assert replica.put_item(BUYER, SCENARIO, 0, **{"= 62": "2"}) is None
     links = [str(number) for number in range(65)]
     assert replica.put_item(BUYER, TASK, 1, title="Measure", add={"evidence": links[:64]}) is None
-    assert replica.put_item(BUYER, TASK, 1, add={"evidence": links[64:]}) is RejectionReason.TOO_MUCH
+    assert replica.put_item(BUYER, TASK, 1, add={"evidence": links[64:]}) is RejectionReason.LIMIT_EXCEEDED
     assert replica.put_item(BUYER, TASK, 1, add={"evidence": links[:1]}) is None

@@ -78,8 +78,8 @@ def test_commission_is_independent_of_license_order(rules: list[dict[str, Any]],
 
 
 def make_order(*lines: dict[str, Any], number: str = "1") -> OrderState:
-    quoted = [{"each_minor": 100, "packs": 3, **line} for line in lines]
-    order_lines = tuple(OrderLine(line, accepted=line["packs"] - line.pop("back", 0)) for line in quoted)
+    quoted = [{"unit_price_minor": 100, "quantity": 3, **line} for line in lines]
+    order_lines = tuple(OrderLine(line, accepted=line["quantity"] - line.pop("back", 0)) for line in quoted)
     return OrderState(b"b" * 21, b"s" * 21, lines=order_lines, number=number)
 
 
@@ -92,8 +92,8 @@ def make_order(*lines: dict[str, Any], number: str = "1") -> OrderState:
         ([{"commission_bp": 1_000, "tax_bp": 1_900, "tax_included": False}], 30),
         ([{"commission_bp": 1_000, "back": 2}], 10),
         ([{"commission_bp": 1_000, "back": 3}], 0),
-        ([{"commission_bp": 50, "packs": 1}], 1),  # Half a cent rounds up.
-        ([{"commission_bp": 50, "packs": 1}] * 2, 1),  # Rounding happens once per rate, not per line.
+        ([{"commission_bp": 50, "quantity": 1}], 1),  # Half a cent rounds up.
+        ([{"commission_bp": 50, "quantity": 1}] * 2, 1),  # Rounding happens once per rate, not per line.
         ([{"commission_bp": 1_000}, {"commission_bp": 2_000}, {}], 90),
         ([{"commission_bp": 10_000}], 300),
     ],
@@ -117,7 +117,7 @@ def test_commission_is_share_of_net_value_of_kept_items(lines: list[dict[str, An
             {"text": "x"},
             RejectionReason.WRONG_SHAPE,
         ),
-        (commissions.check_license_denial, {"why": "No"}, {"why": ""}, RejectionReason.OUT_OF_RANGE),
+        (commissions.check_license_denial, {"reason": "No"}, {"reason": ""}, RejectionReason.OUT_OF_RANGE),
     ],
 )
 def test_license_messages_are_validated(check: Any, good: Any, bad: Any, reason: RejectionReason) -> None:

@@ -117,7 +117,7 @@ def test_pieces_and_amounts_are_allocated_without_remainder(
     for amount_minor, share in zip(allocate_by_weight(goods_minor, allocated), allocated, strict=True):
         rows = group_buys.split_amount(share, amount_minor) if share else []
         assert sum(quantity for quantity, _ in rows) == share
-        paid += sum(quantity * each_minor for quantity, each_minor in rows)
+        paid += sum(quantity * unit_price_minor for quantity, unit_price_minor in rows)
     assert paid == goods_minor
     assert sum(allocate_by_weight(fee_minor, allocated)) == fee_minor
 
@@ -130,8 +130,11 @@ def test_shortfall_is_shared_proportionally() -> None:
 
 def make_quote(*lines: tuple[str, int, int], fee_minor: int = 0) -> dict[str, Any]:
     return {
-        "lines": [{"sku": sku, "packs": quantity, "each_minor": each_minor} for sku, quantity, each_minor in lines],
-        "delivery": [{"way": "fetch", "fee_minor": fee_minor}],
+        "lines": [
+            {"sku": sku, "quantity": quantity, "unit_price_minor": unit_price_minor}
+            for sku, quantity, unit_price_minor in lines
+        ],
+        "shipping_methods": [{"way": "pickup", "fee_minor": fee_minor}],
     }
 
 
@@ -156,7 +159,7 @@ def make_quote(*lines: tuple[str, int, int], fee_minor: int = 0) -> dict[str, An
             "two minor units over",
             "with shipping",
             "shipping too expensive",
-            "fewer",
+            "limited_stock",
         ),
         *("fewer at a higher price", "more", "different item", "additional item"),
     ],

@@ -21,8 +21,8 @@ ANNA, BERT = make_member(4), make_member(1)
 BUYER, SELLER = make_party_id(ANNA.member_id, 1), make_party_id(BERT.member_id)
 QUOTE: dict[str, Any] = {
     "currency": "EUR",
-    "lines": [{"sku": "flour", "title": "Flour", "packs": 2, "each_minor": 250}],
-    "delivery": [{"name": "pick-up", "way": "fetch", "fee_minor": 0}],
+    "lines": [{"sku": "flour", "title": "Flour", "quantity": 2, "unit_price_minor": 250}],
+    "shipping_methods": [{"name": "pick-up", "kind": "pickup", "fee_minor": 0}],
     "until_ms": 2,
 }
 
@@ -62,10 +62,12 @@ def make_message(
 
 def make_accepted_order_messages(chain: RecordingCoop) -> list[DirectMessage]:
     """Return the messages of an accepted order."""
-    quote_request = make_message(chain, ANNA, 0, 0, step="ask", items=[["flour", 2]])
-    quote = make_message(chain, BERT, 0, 1, step="quote", **QUOTE)
-    order = make_message(chain, ANNA, 1, 1, step="order", quote=quote.message_id, delivery=0, total_minor=500)
-    return [quote_request, quote, order, make_message(chain, BERT, 1, 2, step="accept", number="7")]
+    quote_request = make_message(chain, ANNA, 0, 0, event="request_quote", items=[["flour", 2]])
+    quote = make_message(chain, BERT, 0, 1, event="quote", **QUOTE)
+    order = make_message(
+        chain, ANNA, 1, 1, event="place_order", quote=quote.message_id, shipping_method=0, total_minor=500
+    )
+    return [quote_request, quote, order, make_message(chain, BERT, 1, 2, event="accept", number="7")]
 
 
 def make_receipt(chain: RecordingCoop, message: DirectMessage, by: MemberSigner = BERT, **changes: Any) -> bytes:
@@ -111,12 +113,14 @@ def test_missing_forged_or_duplicate_messages_are_rejected(chain: RecordingCoop)
     ):
         with raises_rejection(RejectionReason.PROOF_MISMATCH):
             order_proof.verify_order_proof(make_proof(chain, thread_messages), chain.coop_id)
-    comment = make_message(chain, BERT, 0, 2, step="say", text="Hello")
+    comment = make_message(chain, BERT, 0, 2, event="comment", text="Hello")
     with raises_rejection(RejectionReason.PROOF_MISMATCH):
         order_proof.verify_order_proof(make_proof(chain, [quote_request, comment]), chain.coop_id)
     with raises_rejection(RejectionReason.BAD_SIGNATURE):
         order_proof.verify_order_proof(
-            make_proof(chain, [make_message(chain, ANNA, 0, 0, OTHER_COOP, step="ask", items=[["flour", 2]])]),
+            make_proof(
+                chain, [make_message(chain, ANNA, 0, 0, OTHER_COOP, event="request_quote", items=[["flour", 2]])]
+            ),
             chain.coop_id,
         )
 
@@ -126,7 +130,7 @@ def test_proof_must_contain_exactly_one_order(chain: RecordingCoop) -> None:
     for thread_messages in (
         [],
         [quote],
-        [quote_request, make_message(chain, BERT, 0, 1, thread_byte=1, step="say", text="Hello")],
+        [quote_request, make_message(chain, BERT, 0, 1, thread_byte=1, event="comment", text="Hello")],
     ):
         with raises_rejection(RejectionReason.NOT_A_PARTY):
             order_proof.verify_order_proof(make_proof(chain, thread_messages), chain.coop_id)

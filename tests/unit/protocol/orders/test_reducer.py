@@ -24,11 +24,11 @@ from tests.unit.protocol.builders import FAST_SETTINGS, derive_bytes, raises_rej
 from tests.unit.protocol.order_harness import BUYER, SELLER, OrderHarness
 from tests.unit.protocol.orders.test_steps import REQUIRED_FIELDS
 
-FLOUR = {"sku": "flour", "title": "Flour", "packs": 6, "each_minor": 250, "tax_bp": 700}
-SOAP = {"sku": "soap", "title": "Soap", "packs": 2, "each_minor": 400, "tax_bp": 1_900, "tax_included": False}
-PARCEL = {"name": "parcel", "way": "send", "fee_minor": 590, "tax_bp": 700}
-PICKUP = {"name": "pick-up", "way": "fetch", "fee_minor": 0}
-QUOTE = {"currency": "EUR", "lines": [FLOUR, SOAP], "delivery": [PARCEL, PICKUP], "until_ms": 1}
+FLOUR = {"sku": "flour", "title": "Flour", "quantity": 6, "unit_price_minor": 250, "tax_bp": 700}
+SOAP = {"sku": "soap", "title": "Soap", "quantity": 2, "unit_price_minor": 400, "tax_bp": 1_900, "tax_included": False}
+PARCEL = {"name": "parcel", "kind": "ship", "fee_minor": 590, "tax_bp": 700}
+PICKUP = {"name": "pick-up", "kind": "pickup", "fee_minor": 0}
+QUOTE = {"currency": "EUR", "lines": [FLOUR, SOAP], "shipping_methods": [PARCEL, PICKUP], "until_ms": 1}
 
 
 @pytest.fixture
@@ -47,7 +47,7 @@ def get_line_counts(dealing: OrderHarness, name: str) -> list[int]:
 
 
 def ship(dealing: OrderHarness, number: int = 1, **fields: Any) -> RejectionReason | None:
-    return dealing.send(OrderSide.SELLER, "parcel", parcel=number, **{"state": "sent", **fields})
+    return dealing.send(OrderSide.SELLER, "shipment", shipment=number, **{"status": "shipped", **fields})
 
 
 # From quote request to delivery
@@ -57,10 +57,10 @@ def test_order_goes_from_accepted_to_completed(accepted_order: OrderHarness) -> 
     assert get_status(accepted_order) is OrderStatus.ACCEPTED
     assert ship(accepted_order, lines=[[0, 4]]) is None
     assert get_status(accepted_order) is OrderStatus.ACCEPTED
-    assert ship(accepted_order, 2, state="ready", where="Quay 1") is None
+    assert ship(accepted_order, 2, status="ready", location="Quay 1") is None
     assert get_status(accepted_order) is OrderStatus.SHIPPED
     assert [shipment.lines for shipment in accepted_order.order.shipments] == [((0, 4),), ((0, 2), (1, 2))]
-    assert accepted_order.send(OrderSide.BUYER, "receive", parcel=1) is None
+    assert accepted_order.send(OrderSide.BUYER, "receive", shipment=1) is None
     assert get_status(accepted_order) is OrderStatus.SHIPPED
     assert accepted_order.send(OrderSide.BUYER, "receive") is None
     assert get_status(accepted_order) is OrderStatus.RECEIVED
@@ -80,26 +80,28 @@ def test_partially_accepted_order_owes_only_accepted_lines(accepted_order: Order
 
 def test_new_quote_replaces_old_quote() -> None:
     scenario = OrderHarness()
-    scenario.send(OrderSide.BUYER, "ask", items=[["flour", 6]])
+    scenario.send(OrderSide.BUYER, "request_quote", items=[["flour", 6]])
     scenario.send(OrderSide.SELLER, "quote", **QUOTE)
     old = scenario.order.quote_id
     scenario.send(OrderSide.SELLER, "quote", **{**QUOTE, "lines": [FLOUR]})
-    fields = {"delivery": 1, "total_minor": 1_500}
-    assert scenario.send(OrderSide.BUYER, "order", quote=old, **fields) is RejectionReason.WRONG_QUOTE
+    fields = {"shipping_method": 1, "total_minor": 1_500}
+    assert scenario.send(OrderSide.BUYER, "place_order", quote=old, **fields) is RejectionReason.QUOTE_MISMATCH
     assert (
-        scenario.send(OrderSide.BUYER, "order", quote=scenario.order.quote_id, **{**fields, "delivery": 2})
+        scenario.send(OrderSide.BUYER, "place_order", quote=scenario.order.quote_id, **{**fields, "shipping_method": 2})
         is RejectionReason.OUT_OF_RANGE
     )
     assert (
-        scenario.send(OrderSide.BUYER, "order", quote=scenario.order.quote_id, **{**fields, "total_minor": 1})
-        is RejectionReason.WRONG_SUM
+        scenario.send(OrderSide.BUYER, "place_order", quote=scenario.order.quote_id, **{**fields, "total_minor": 1})
+        is RejectionReason.TOTAL_MISMATCH
     )
-    assert scenario.send(OrderSide.BUYER, "order", quote=scenario.order.quote_id, **fields, reference="B-1") is None
+    assert (
+        scenario.send(OrderSide.BUYER, "place_order", quote=scenario.order.quote_id, **fields, reference="B-1") is None
+    )
     assert (scenario.order.reference, scenario.order.shipping_method) == ("B-1", PICKUP)
     assert [entry.reason for entry in scenario.order.history[-4:]] == [
-        RejectionReason.WRONG_QUOTE,
+        RejectionReason.QUOTE_MISMATCH,
         RejectionReason.OUT_OF_RANGE,
-        RejectionReason.WRONG_SUM,
+        RejectionReason.TOTAL_MISMATCH,
         None,
     ]
 
@@ -118,23 +120,23 @@ def test_new_quote_discards_unaccepted_order() -> None:
 
 def test_shipments_are_numbered_in_sequence_and_can_be_updated(accepted_order: OrderHarness) -> None:
     assert ship(accepted_order, 2) is RejectionReason.OUT_OF_RANGE
-    assert ship(accepted_order, carrier="DHL", track="123") is None
-    assert ship(accepted_order, state="delivered", by_ms=5) is None
+    assert ship(accepted_order, carrier="DHL", tracking_number="123") is None
+    assert ship(accepted_order, status="delivered", eta_ms=5) is None
     (parcel,) = accepted_order.order.shipments
-    assert (parcel.state, parcel.details["track"], parcel.details["by_ms"]) == ("delivered", "123", 5)
+    assert (parcel.status, parcel.details["tracking_number"], parcel.details["eta_ms"]) == ("delivered", "123", 5)
     assert ship(accepted_order, lines=[[0, 1]]) is RejectionReason.OUT_OF_RANGE
-    assert ship(accepted_order, 2) is RejectionReason.TOO_MUCH
+    assert ship(accepted_order, 2) is RejectionReason.LIMIT_EXCEEDED
     assert get_status(accepted_order) is OrderStatus.SHIPPED  # Delivery by the carrier is not receipt by the buyer.
 
 
 def test_missing_part_of_shipment_can_be_received_later(accepted_order: OrderHarness) -> None:
-    assert accepted_order.send(OrderSide.BUYER, "receive") is RejectionReason.TOO_MUCH
+    assert accepted_order.send(OrderSide.BUYER, "receive") is RejectionReason.LIMIT_EXCEEDED
     ship(accepted_order)
-    assert accepted_order.send(OrderSide.BUYER, "receive", parcel=2) is RejectionReason.OUT_OF_RANGE
-    assert accepted_order.send(OrderSide.BUYER, "receive", parcel=1, lines=[[0, 7]]) is RejectionReason.TOO_MUCH
-    assert accepted_order.send(OrderSide.BUYER, "receive", parcel=1, lines=[[0, 5]]) is None
+    assert accepted_order.send(OrderSide.BUYER, "receive", shipment=2) is RejectionReason.OUT_OF_RANGE
+    assert accepted_order.send(OrderSide.BUYER, "receive", shipment=1, lines=[[0, 7]]) is RejectionReason.LIMIT_EXCEEDED
+    assert accepted_order.send(OrderSide.BUYER, "receive", shipment=1, lines=[[0, 5]]) is None
     assert get_status(accepted_order) is OrderStatus.SHIPPED
-    assert accepted_order.send(OrderSide.BUYER, "receive", parcel=1) is RejectionReason.OUT_OF_RANGE
+    assert accepted_order.send(OrderSide.BUYER, "receive", shipment=1) is RejectionReason.OUT_OF_RANGE
     assert accepted_order.send(OrderSide.BUYER, "receive", lines=[[0, 1], [1, 2]]) is None
     assert get_status(accepted_order) is OrderStatus.RECEIVED
 
@@ -144,7 +146,7 @@ def test_receiving_lines_without_shipment_number_leaves_shipments_open(accepted_
     ship(accepted_order, 2)
     assert accepted_order.send(OrderSide.BUYER, "receive", lines=[[0, 5]]) is None
     assert [shipment.received for shipment in accepted_order.order.shipments] == [False, False]
-    assert accepted_order.send(OrderSide.BUYER, "receive", parcel=2) is None
+    assert accepted_order.send(OrderSide.BUYER, "receive", shipment=2) is None
     assert get_line_counts(accepted_order, "received") == [6, 2]
 
 
@@ -153,53 +155,53 @@ def test_receiving_lines_without_shipment_number_leaves_shipments_open(accepted_
 
 def test_buyer_can_cancel_only_unshipped_quantities(accepted_order: OrderHarness) -> None:
     ship(accepted_order, lines=[[0, 4]])
-    assert accepted_order.send(OrderSide.BUYER, "cancel", lines=[[0, 3]]) is RejectionReason.TOO_MUCH
+    assert accepted_order.send(OrderSide.BUYER, "cancel", lines=[[0, 3]]) is RejectionReason.LIMIT_EXCEEDED
     assert accepted_order.send(OrderSide.BUYER, "cancel") is None
     assert get_line_counts(accepted_order, "canceled") == [2, 2]
     assert get_status(accepted_order) is OrderStatus.SHIPPED
-    assert accepted_order.send(OrderSide.BUYER, "cancel") is RejectionReason.WRONG_TURN
+    assert accepted_order.send(OrderSide.BUYER, "cancel") is RejectionReason.INVALID_TRANSITION
 
 
 def test_returned_items_are_counted_once(accepted_order: OrderHarness) -> None:
     ship(accepted_order)
-    assert accepted_order.send(OrderSide.BUYER, "return", lines=[[0, 4]], why="Wet") is None
-    assert accepted_order.send(OrderSide.BUYER, "return", lines=[[0, 3]]) is RejectionReason.TOO_MUCH
-    assert accepted_order.send(OrderSide.SELLER, "take_back", lines=[[0, 3]]) is None
-    assert (get_line_counts(accepted_order, "returning"), get_line_counts(accepted_order, "taken_back")) == (
+    assert accepted_order.send(OrderSide.BUYER, "request_return", lines=[[0, 4]], reason="Wet") is None
+    assert accepted_order.send(OrderSide.BUYER, "request_return", lines=[[0, 3]]) is RejectionReason.LIMIT_EXCEEDED
+    assert accepted_order.send(OrderSide.SELLER, "receive_return", lines=[[0, 3]]) is None
+    assert (get_line_counts(accepted_order, "returning"), get_line_counts(accepted_order, "returned")) == (
         [1, 0],
         [3, 0],
     )
-    assert accepted_order.send(OrderSide.SELLER, "take_back", lines=[[0, 3], [1, 1]]) is None
-    assert (get_line_counts(accepted_order, "returning"), get_line_counts(accepted_order, "taken_back")) == (
+    assert accepted_order.send(OrderSide.SELLER, "receive_return", lines=[[0, 3], [1, 1]]) is None
+    assert (get_line_counts(accepted_order, "returning"), get_line_counts(accepted_order, "returned")) == (
         [0, 0],
         [6, 1],
     )
-    assert accepted_order.send(OrderSide.SELLER, "take_back", lines=[[0, 1]]) is RejectionReason.TOO_MUCH
+    assert accepted_order.send(OrderSide.SELLER, "receive_return", lines=[[0, 1]]) is RejectionReason.LIMIT_EXCEEDED
 
 
 def test_lost_shipment_is_closed_by_receiving_it_as_a_return(accepted_order: OrderHarness) -> None:
     ship(accepted_order)
-    assert accepted_order.send(OrderSide.SELLER, "take_back", lines=[[0, 6], [1, 2]]) is None
+    assert accepted_order.send(OrderSide.SELLER, "receive_return", lines=[[0, 6], [1, 2]]) is None
     assert (accepted_order.order.status, accepted_order.order.balance_due_minor) == (OrderStatus.RECEIVED, 0)
-    assert accepted_order.send(OrderSide.BUYER, "receive") is RejectionReason.TOO_MUCH
+    assert accepted_order.send(OrderSide.BUYER, "receive") is RejectionReason.LIMIT_EXCEEDED
 
 
 def test_closing_dispute_clears_dispute_and_pending_returns(accepted_order: OrderHarness) -> None:
     ship(accepted_order)
-    accepted_order.send(OrderSide.BUYER, "return", lines=[[0, 1]])
+    accepted_order.send(OrderSide.BUYER, "request_return", lines=[[0, 1]])
     accepted_order.send(OrderSide.BUYER, "dispute", text="It is wet.")
     assert accepted_order.order.dispute == "It is wet."
-    assert accepted_order.send(OrderSide.BUYER, "settle") is None
+    assert accepted_order.send(OrderSide.BUYER, "close_dispute") is None
     assert (accepted_order.order.dispute, get_line_counts(accepted_order, "returning")) == ("", [0, 0])
 
 
 def test_events_after_completion_do_not_reopen_order(accepted_order: OrderHarness) -> None:
     ship(accepted_order)
     accepted_order.send(OrderSide.SELLER, "complete")
-    for step in ("receive", "return"):
-        assert accepted_order.send(OrderSide.BUYER, step, lines=[[0, 1]]) is None
-    assert accepted_order.send(OrderSide.SELLER, "take_back", lines=[[0, 1]]) is None
-    assert ship(accepted_order, state="delivered") is None
+    for event in ("receive", "request_return"):
+        assert accepted_order.send(OrderSide.BUYER, event, lines=[[0, 1]]) is None
+    assert accepted_order.send(OrderSide.SELLER, "receive_return", lines=[[0, 1]]) is None
+    assert ship(accepted_order, status="delivered") is None
     assert get_status(accepted_order) is OrderStatus.COMPLETED
 
 
@@ -210,41 +212,45 @@ def test_payment_for_rejected_order_can_be_reported_and_refunded() -> None:
     scenario = OrderHarness()
     scenario.place_order([FLOUR], PICKUP)
     scenario.messages.pop()
-    scenario.send(OrderSide.SELLER, "refuse", why="The mill has burnt down.")
-    assert scenario.send(OrderSide.BUYER, "pay", amount_minor=1_500) is None
+    scenario.send(OrderSide.SELLER, "reject", reason="The mill has burnt down.")
+    assert scenario.send(OrderSide.BUYER, "report_payment", amount_minor=1_500) is None
     assert scenario.order.balance_due_minor == 0  # The seller has not confirmed the payment.
     assert scenario.send(OrderSide.BUYER, "dispute", text="Where is my money?") is None
-    assert scenario.send(OrderSide.SELLER, "paid", amount_minor=1_500) is None
+    assert scenario.send(OrderSide.SELLER, "confirm_payment", amount_minor=1_500) is None
     assert scenario.order.balance_due_minor == -1_500
-    assert scenario.send(OrderSide.SELLER, "refund", amount_minor=1_501) is RejectionReason.TOO_MUCH
+    assert scenario.send(OrderSide.SELLER, "refund", amount_minor=1_501) is RejectionReason.LIMIT_EXCEEDED
     assert scenario.send(OrderSide.SELLER, "refund", amount_minor=1_500) is None
     assert scenario.order.balance_due_minor == 0
 
 
 def test_mistaken_amount_is_corrected_with_negative_amount(accepted_order: OrderHarness) -> None:
     owed_minor = accepted_order.order.balance_due_minor
-    accepted_order.send(OrderSide.SELLER, "paid", amount_minor=90_000)
-    assert accepted_order.send(OrderSide.SELLER, "paid", amount_minor=-81_000) is None
+    accepted_order.send(OrderSide.SELLER, "confirm_payment", amount_minor=90_000)
+    assert accepted_order.send(OrderSide.SELLER, "confirm_payment", amount_minor=-81_000) is None
     assert accepted_order.order.balance_due_minor == owed_minor - 9_000
-    assert accepted_order.send(OrderSide.SELLER, "paid", amount_minor=-9_001) is RejectionReason.OUT_OF_RANGE
+    assert accepted_order.send(OrderSide.SELLER, "confirm_payment", amount_minor=-9_001) is RejectionReason.OUT_OF_RANGE
     accepted_order.send(OrderSide.SELLER, "refund", amount_minor=5_000)
     assert (
-        accepted_order.send(OrderSide.SELLER, "paid", amount_minor=-4_001) is RejectionReason.TOO_MUCH
+        accepted_order.send(OrderSide.SELLER, "confirm_payment", amount_minor=-4_001) is RejectionReason.LIMIT_EXCEEDED
     )  # That part has already been refunded.
     assert accepted_order.send(OrderSide.SELLER, "refund", amount_minor=-5_000) is None
     assert accepted_order.order.balance_due_minor == owed_minor - 9_000
 
 
 def test_payment_totals_cannot_exceed_maximum(accepted_order: OrderHarness) -> None:
-    for side, step in ((OrderSide.BUYER, "pay"), (OrderSide.SELLER, "paid"), (OrderSide.SELLER, "refund")):
-        assert accepted_order.send(side, step, amount_minor=MAX_PRICE_MINOR) is None
-        assert accepted_order.send(side, step, amount_minor=1) is RejectionReason.OUT_OF_RANGE
+    for side, event in (
+        (OrderSide.BUYER, "report_payment"),
+        (OrderSide.SELLER, "confirm_payment"),
+        (OrderSide.SELLER, "refund"),
+    ):
+        assert accepted_order.send(side, event, amount_minor=MAX_PRICE_MINOR) is None
+        assert accepted_order.send(side, event, amount_minor=1) is RejectionReason.OUT_OF_RANGE
 
 
 def test_quote_with_overflowing_total_is_rejected() -> None:
     scenario = OrderHarness()
-    scenario.send(OrderSide.BUYER, "ask", items=[["flour", 6]])
-    expensive_line = {**FLOUR, "packs": 10**9, "each_minor": MAX_PRICE_MINOR}
+    scenario.send(OrderSide.BUYER, "request_quote", items=[["flour", 6]])
+    expensive_line = {**FLOUR, "quantity": 10**9, "unit_price_minor": MAX_PRICE_MINOR}
     assert (
         scenario.send(OrderSide.SELLER, "quote", **{**QUOTE, "lines": [expensive_line]}) is RejectionReason.OUT_OF_RANGE
     )
@@ -257,8 +263,8 @@ def test_quote_currency_cannot_change_after_payment() -> None:
     scenario.messages.pop()
     assert scenario.send(OrderSide.SELLER, "quote", **{**QUOTE, "currency": "CHF"}) is None
     scenario.messages.pop()
-    scenario.send(OrderSide.BUYER, "pay", amount_minor=1_500)
-    assert scenario.send(OrderSide.SELLER, "quote", **{**QUOTE, "currency": "HUF"}) is RejectionReason.WRONG_QUOTE
+    scenario.send(OrderSide.BUYER, "report_payment", amount_minor=1_500)
+    assert scenario.send(OrderSide.SELLER, "quote", **{**QUOTE, "currency": "HUF"}) is RejectionReason.QUOTE_MISMATCH
     assert scenario.send(OrderSide.SELLER, "quote", **QUOTE) is None
 
 
@@ -268,7 +274,7 @@ def test_quote_currency_cannot_change_after_payment() -> None:
 @pytest.mark.parametrize(
     ("lines", "reason"),
     [
-        ([[0, 7]], RejectionReason.TOO_MUCH),
+        ([[0, 7]], RejectionReason.LIMIT_EXCEEDED),
         ([[0, 1], [0, 1]], RejectionReason.OUT_OF_RANGE),
         ([[2, 1]], RejectionReason.OUT_OF_RANGE),
         ([[0, 0]], RejectionReason.OUT_OF_RANGE),
@@ -308,7 +314,7 @@ def make_message(
     )
 
 
-ASK = {"step": "ask", "items": [["flour", 6]]}
+ASK = {"event": "request_quote", "items": [["flour", 6]]}
 
 
 def test_order_has_exactly_two_parties() -> None:
@@ -316,17 +322,17 @@ def test_order_has_exactly_two_parties() -> None:
     with raises_rejection(RejectionReason.NOT_A_PARTY):
         order_reducer.reduce_order([make_message(BUYER, ASK, (SELLER, third))])
     order = order_reducer.reduce_order(
-        [make_message(BUYER, ASK), make_message(third, {"step": "say", "text": "And I?"}, (BUYER,))]
+        [make_message(BUYER, ASK), make_message(third, {"event": "comment", "text": "And I?"}, (BUYER,))]
     )
     assert [entry.reason for entry in order.history] == [None, RejectionReason.NOT_A_PARTY]
 
 
 def test_event_can_be_checked_before_sending(accepted_order: OrderHarness) -> None:
-    order_reducer.validate_event(accepted_order.order, OrderSide.BUYER, {"step": "cancel"})
-    with raises_rejection(RejectionReason.WRONG_TURN):
-        order_reducer.validate_event(accepted_order.order, OrderSide.SELLER, {"step": "accept", "number": "2"})
-    with raises_rejection(RejectionReason.UNKNOWN_STEP):
-        order_reducer.validate_event(accepted_order.order, OrderSide.SELLER, {"step": []})
+    order_reducer.validate_event(accepted_order.order, OrderSide.BUYER, {"event": "cancel"})
+    with raises_rejection(RejectionReason.INVALID_TRANSITION):
+        order_reducer.validate_event(accepted_order.order, OrderSide.SELLER, {"event": "accept", "number": "2"})
+    with raises_rejection(RejectionReason.UNKNOWN_EVENT):
+        order_reducer.validate_event(accepted_order.order, OrderSide.SELLER, {"event": []})
 
 
 # Every transition in every status
@@ -334,31 +340,31 @@ def test_event_can_be_checked_before_sending(accepted_order: OrderHarness) -> No
 BY_BUYER, BY_SELLER = OrderSide.BUYER, OrderSide.SELLER
 PATHS_TO_STATUS: dict[OrderStatus, list[tuple[OrderSide, str]]] = {
     OrderStatus.NEW: [],
-    OrderStatus.REQUESTED: [(BY_BUYER, "ask")],
-    OrderStatus.QUOTED: [(BY_BUYER, "ask"), (BY_SELLER, "quote")],
-    OrderStatus.ORDERED: [(BY_BUYER, "ask"), (BY_SELLER, "quote"), (BY_BUYER, "order")],
+    OrderStatus.REQUESTED: [(BY_BUYER, "request_quote")],
+    OrderStatus.QUOTED: [(BY_BUYER, "request_quote"), (BY_SELLER, "quote")],
+    OrderStatus.ORDERED: [(BY_BUYER, "request_quote"), (BY_SELLER, "quote"), (BY_BUYER, "place_order")],
 }
-PATHS_TO_STATUS[OrderStatus.REJECTED] = [*PATHS_TO_STATUS[OrderStatus.ORDERED], (BY_SELLER, "refuse")]
+PATHS_TO_STATUS[OrderStatus.REJECTED] = [*PATHS_TO_STATUS[OrderStatus.ORDERED], (BY_SELLER, "reject")]
 PATHS_TO_STATUS[OrderStatus.ACCEPTED] = [*PATHS_TO_STATUS[OrderStatus.ORDERED], (BY_SELLER, "accept")]
-PATHS_TO_STATUS[OrderStatus.CANCELLED] = [*PATHS_TO_STATUS[OrderStatus.ACCEPTED], (BY_BUYER, "cancel")]
-PATHS_TO_STATUS[OrderStatus.SHIPPED] = [*PATHS_TO_STATUS[OrderStatus.ACCEPTED], (BY_SELLER, "parcel")]
+PATHS_TO_STATUS[OrderStatus.CANCELED] = [*PATHS_TO_STATUS[OrderStatus.ACCEPTED], (BY_BUYER, "cancel")]
+PATHS_TO_STATUS[OrderStatus.SHIPPED] = [*PATHS_TO_STATUS[OrderStatus.ACCEPTED], (BY_SELLER, "shipment")]
 PATHS_TO_STATUS[OrderStatus.RECEIVED] = [*PATHS_TO_STATUS[OrderStatus.SHIPPED], (BY_BUYER, "receive")]
 PATHS_TO_STATUS[OrderStatus.COMPLETED] = [*PATHS_TO_STATUS[OrderStatus.SHIPPED], (BY_SELLER, "complete")]
 
 
-def make_event_body(order: OrderState, step: str) -> dict[str, Any]:
+def make_event_body(order: OrderState, event: str) -> dict[str, Any]:
     """Return a body for the event kind that is valid for the order."""
-    body = {"step": OrderEventKind(step).value, **REQUIRED_FIELDS[OrderEventKind(step)]}
-    if step == "order" and order.quote is not None:
+    body = {"event": OrderEventKind(event).value, **REQUIRED_FIELDS[OrderEventKind(event)]}
+    if event == "place_order" and order.quote is not None:
         body |= {"quote": order.quote_id, "total_minor": compute_quote_total(order.quote, 0).total_minor}
     return body
 
 
 def make_order_in_status(target: OrderStatus) -> OrderState:
     order = OrderState(BUYER, SELLER)
-    for number, (side, step) in enumerate(PATHS_TO_STATUS[target]):
+    for number, (side, event) in enumerate(PATHS_TO_STATUS[target]):
         order = order_reducer.apply_message(
-            order, make_message(BUYER if side is BY_BUYER else SELLER, make_event_body(order, step), number=number)
+            order, make_message(BUYER if side is BY_BUYER else SELLER, make_event_body(order, event), number=number)
         )
     assert order.status is target
     return order
@@ -367,16 +373,16 @@ def make_order_in_status(target: OrderStatus) -> OrderState:
 @pytest.mark.parametrize("before_it", OrderStatus)
 def test_event_outside_transition_table_leaves_order_unchanged(before_it: OrderStatus) -> None:
     before = make_order_in_status(before_it)
-    for side, step in product(OrderSide, OrderEventKind):
+    for side, event in product(OrderSide, OrderEventKind):
         updated = order_reducer.apply_message(
-            before, make_message(BUYER if side is BY_BUYER else SELLER, make_event_body(before, step), number=99)
+            before, make_message(BUYER if side is BY_BUYER else SELLER, make_event_body(before, event), number=99)
         )
-        transition = TRANSITIONS.get((side, step))
+        transition = TRANSITIONS.get((side, event))
         entry = updated.history[-1]
-        assert (entry.side, entry.kind) == (side, step)
-        assert (entry.reason is RejectionReason.WRONG_TURN) == (
+        assert (entry.side, entry.kind) == (side, event)
+        assert (entry.reason is RejectionReason.INVALID_TRANSITION) == (
             transition is None or before_it not in transition.allowed
-        ), (side, step)
+        ), (side, event)
         if entry.reason is not None:
             assert replace(updated, history=before.history) == before
 
@@ -388,11 +394,11 @@ RANDOM_FIELDS = st.fixed_dictionaries(
     {},
     optional={
         "lines": LINE_LISTS,
-        "parcel": st.integers(1, 3),
-        "delivery": st.booleans(),
+        "shipment": st.integers(1, 3),
+        "includes_shipping": st.booleans(),
         "amount_minor": st.integers(-2_000, 3_000),
         "number": st.sampled_from("1234"),
-        "bill": st.sampled_from("12"),
+        "invoice": st.sampled_from("12"),
     },
 )
 EVENT_SEQUENCES = st.lists(
@@ -410,13 +416,13 @@ HAPPY_PATH = [
 @given(st.sampled_from([1, 3, 4, 4, 4]), EVENT_SEQUENCES)
 def test_random_events_keep_invariants_and_match_reference(prefix_length: int, events: list[Any]) -> None:
     order, reference = OrderState(BUYER, SELLER), orders.new_order()
-    for number, (side, step, random_fields) in enumerate(
+    for number, (side, event, random_fields) in enumerate(
         [*((*scripted, {}) for scripted in HAPPY_PATH[:prefix_length]), *events]
     ):
-        body = make_event_body(order, step)
-        if step is OrderEventKind.QUOTE:
+        body = make_event_body(order, event)
+        if event is OrderEventKind.QUOTE:
             body |= QUOTE
-        elif step is not OrderEventKind.PLACE_ORDER:
+        elif event is not OrderEventKind.PLACE_ORDER:
             body |= random_fields
         message = make_message(BUYER if side is BY_BUYER else SELLER, body, number=number)
         order = order_reducer.apply_message(order, message)
@@ -431,7 +437,7 @@ def test_random_events_keep_invariants_and_match_reference(prefix_length: int, e
         quantities = {name: getattr(line, name) for name in orders.LINE_COUNTERS}
         assert quantities == {name: other[name] for name in orders.LINE_COUNTERS}
         assert min(quantities.values()) >= 0
-        assert line.accepted - line.canceled >= line.packed >= max(line.received, line.taken_back + line.returning)
+        assert line.accepted - line.canceled >= line.fulfilled >= max(line.received, line.returned + line.returning)
         assert (line.unfulfilled >= 0, line.in_transit >= 0, order.get_billable_quantity(line) >= 0) == (
             True,
             True,
@@ -441,4 +447,4 @@ def test_random_events_keep_invariants_and_match_reference(prefix_length: int, e
         (credit_note.lines, -1) for credit_note in order.credit_notes
     ]
     for number, line in enumerate(order.lines):
-        assert line.billed == sum(sign * dict(lines).get(number, 0) for lines, sign in documents)
+        assert line.invoiced == sum(sign * dict(lines).get(number, 0) for lines, sign in documents)

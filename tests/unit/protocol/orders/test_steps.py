@@ -16,10 +16,10 @@ from tests.conformance.reference import RejectionError, orders
 from tests.unit.protocol.builders import raises_rejection
 
 LINES = [[0, 2]]
-LINE = {"sku": "flour", "title": "Flour", "packs": 6, "each_minor": 250}
+LINE = {"sku": "flour", "title": "Flour", "quantity": 6, "unit_price_minor": 250}
 REQUIRED_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
     OrderEventKind.REQUEST_QUOTE: {"items": [["flour", 6]]},
-    OrderEventKind.PLACE_ORDER: {"quote": bytes(32), "delivery": 0, "total_minor": 1_500},
+    OrderEventKind.PLACE_ORDER: {"quote": bytes(32), "shipping_method": 0, "total_minor": 1_500},
     OrderEventKind.RECEIVE: {},
     OrderEventKind.REQUEST_RETURN: {"lines": LINES},
     OrderEventKind.DISPUTE: {"text": "It is wet."},
@@ -28,15 +28,15 @@ REQUIRED_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
     OrderEventKind.QUOTE: {
         "currency": "EUR",
         "lines": [LINE],
-        "delivery": [{"name": "pick-up", "way": "fetch", "fee_minor": 0}],
+        "shipping_methods": [{"name": "pick-up", "kind": "pickup", "fee_minor": 0}],
         "until_ms": 1,
     },
     OrderEventKind.ACCEPT: {"number": "1"},
-    OrderEventKind.REJECT: {"why": "Sold out"},
-    OrderEventKind.SHIPMENT: {"parcel": 1, "state": "sent"},
+    OrderEventKind.REJECT: {"reason": "Sold out"},
+    OrderEventKind.SHIPMENT: {"shipment": 1, "status": "shipped"},
     OrderEventKind.RECEIVE_RETURN: {"lines": LINES},
     OrderEventKind.INVOICE: {"number": "R1", "issued_ms": 1},
-    OrderEventKind.CREDIT_NOTE: {"number": "G1", "bill": "R1", "issued_ms": 1},
+    OrderEventKind.CREDIT_NOTE: {"number": "G1", "invoice": "R1", "issued_ms": 1},
     OrderEventKind.REFUND: {"amount_minor": 1},
     OrderEventKind.CONFIRM_PAYMENT: {"amount_minor": 1},
     OrderEventKind.COMPLETE: {},
@@ -46,31 +46,31 @@ REQUIRED_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
 """Example values for the required fields of each event."""
 
 
-@pytest.mark.parametrize("step", OrderEventKind)
-def test_event_requires_its_fields_and_allows_unknown_ones(step: OrderEventKind) -> None:
-    body = {"step": step.value, **REQUIRED_FIELDS[step]}
-    assert events.parse_event_kind(body) is step
-    assert events.parse_event_kind({**body, "later": "more"}) is step
-    assert set(REQUIRED_FIELDS[step]) == set(EVENT_SCHEMAS[step][0])
-    for name in REQUIRED_FIELDS[step]:
+@pytest.mark.parametrize("event", OrderEventKind)
+def test_event_requires_its_fields_and_allows_unknown_ones(event: OrderEventKind) -> None:
+    body = {"event": event.value, **REQUIRED_FIELDS[event]}
+    assert events.parse_event_kind(body) is event
+    assert events.parse_event_kind({**body, "later": "more"}) is event
+    assert set(REQUIRED_FIELDS[event]) == set(EVENT_SCHEMAS[event][0])
+    for name in REQUIRED_FIELDS[event]:
         with raises_rejection(RejectionReason.WRONG_SHAPE):
             events.parse_event_kind({key: value for key, value in body.items() if key != name})
-    for name in {**EVENT_SCHEMAS[step][0], **EVENT_SCHEMAS[step][1]}:
+    for name in {**EVENT_SCHEMAS[event][0], **EVENT_SCHEMAS[event][1]}:
         with raises_rejection(RejectionReason.WRONG_SHAPE):
             events.parse_event_kind({**body, name: 0.5})
 
 
-@pytest.mark.parametrize("step", ["poem", "", None, 1, ["ask"], {}, "ASK"])
-def test_unknown_event_kind_is_rejected(step: Any) -> None:
-    with raises_rejection(RejectionReason.UNKNOWN_STEP):
-        events.parse_event_kind({"step": step})
-    with raises_rejection(RejectionReason.UNKNOWN_STEP):
+@pytest.mark.parametrize("event", ["poem", "", None, 1, ["request_quote"], {}, "ASK"])
+def test_unknown_event_kind_is_rejected(event: Any) -> None:
+    with raises_rejection(RejectionReason.UNKNOWN_EVENT):
+        events.parse_event_kind({"event": event})
+    with raises_rejection(RejectionReason.UNKNOWN_EVENT):
         events.parse_event_kind({})
 
 
 def test_error_names_path_of_invalid_nested_field() -> None:
-    quote = {"step": "quote", **REQUIRED_FIELDS[OrderEventKind.QUOTE], "lines": [{**LINE, "packs": 0}]}
-    with pytest.raises(ProtocolError, match="'lines': 'packs'"):
+    quote = {"event": "quote", **REQUIRED_FIELDS[OrderEventKind.QUOTE], "lines": [{**LINE, "quantity": 0}]}
+    with pytest.raises(ProtocolError, match="'lines': 'quantity'"):
         events.parse_event_kind(quote)
 
 
@@ -91,18 +91,18 @@ SELLER_DETAILS = {
 }
 OPTIONAL_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
     OrderEventKind.REQUEST_QUOTE: {
-        "brought": True,
+        "requires_shipping": True,
         "country": "CH",
-        "for_pool": "pool-1",
+        "for_group_buy": "pool-1",
         "guest": True,
         "language": "de",
         "place": {"lat_e7": 1, "lon_e7": 1},
-        "pool": "pool-1",
+        "group_buy": "pool-1",
         "postcode": "6000",
         "stops": [[bytes(20), 1]],
         "text": "Hello",
         "vat_id": "DE136695976",
-        "via": {"member": bytes(20), "storefront": "corner"},
+        "referrer": {"member": bytes(20), "storefront": "corner"},
     },
     OrderEventKind.QUOTE: {
         "lines": [
@@ -110,69 +110,70 @@ OPTIONAL_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
                 **LINE,
                 "commission_bp": 500,
                 "gtin": "40123455",
-                "list_minor": 300,
+                "list_price_minor": 300,
                 "pack_milli": 1_000,
                 "tax_bp": 700,
                 "tax_included": True,
                 "unit": "KGM",
                 "weight_g": 1_000,
-                "why": ["6 or more"],
+                "tier_quantity": 6,
+                "discounts": ["Members"],
             }
         ],
-        "delivery": [
+        "shipping_methods": [
             {
                 "name": "van",
-                "way": "hub",
+                "kind": "hub",
                 "fee_minor": 1,
                 "days": [0, 1],
                 "tax_bp": 1,
                 "text": "By van",
-                "where": "Quay",
+                "location": "Quay",
             }
         ],
         "commission": {"member": bytes(20), "storefront": "corner"},
         "export": True,
         "fee_bp": 150,
-        "fee_by": bytes(20),
-        "held_ms": 1,
-        "lacks": [["salt", "sold_out"]],
-        "on_bill": True,
-        "page": 7,
+        "fee_payer": bytes(20),
+        "reserved_until_ms": 1,
+        "unavailable": [["salt", "sold_out"]],
+        "on_statement": True,
+        "block": 7,
         "text": "Hello",
-        "untaxed": "K",
+        "tax_exemption": "K",
     },
     OrderEventKind.PLACE_ORDER: {
-        "fetched_by": bytes(20),
+        "collector": bytes(20),
         "pickups": [[bytes(20), "7"]],
         "reference": "B-1",
         "text": "Hello",
     },
     OrderEventKind.ACCEPT: {"lines": LINES, "text": "Hello"},
-    OrderEventKind.CANCEL: {"lines": LINES, "why": "Late"},
+    OrderEventKind.CANCEL: {"lines": LINES, "reason": "Late"},
     OrderEventKind.SHIPMENT: {
-        "by_ms": 1,
+        "eta_ms": 1,
         "carrier": "Post",
         "lines": LINES,
         "text": "Hello",
-        "track": "123",
-        "where": "Quay 1",
+        "tracking_number": "123",
+        "location": "Quay 1",
     },
-    OrderEventKind.RECEIVE: {"lines": LINES, "parcel": 1, "text": "Hello"},
-    OrderEventKind.REQUEST_RETURN: {"why": "Wet"},
+    OrderEventKind.RECEIVE: {"lines": LINES, "shipment": 1, "text": "Hello"},
+    OrderEventKind.REQUEST_RETURN: {"reason": "Wet"},
     OrderEventKind.RECEIVE_RETURN: {"text": "Hello"},
     OrderEventKind.INVOICE: {
         "account": {"name": "Mill", "iban": "DE02120300000000202051", "bic": "BYLADEM1001", "reference": "R1"},
-        "delivery": True,
+        "includes_shipping": True,
         "due_ms": 1,
         "lines": LINES,
         "seller": SELLER_DETAILS,
         "text": "Hello",
     },
-    OrderEventKind.CREDIT_NOTE: {"delivery": True, "lines": LINES, "seller": SELLER_DETAILS, "text": "Hello"},
+    OrderEventKind.CREDIT_NOTE: {"includes_shipping": True, "lines": LINES, "seller": SELLER_DETAILS, "text": "Hello"},
     OrderEventKind.CLOSE_DISPUTE: {"text": "Hello"},
     **{
-        step: {"how": "cash"}
-        for step in (OrderEventKind.REPORT_PAYMENT, OrderEventKind.CONFIRM_PAYMENT, OrderEventKind.REFUND)
+        event: {"method": "cash"}
+        for event in (OrderEventKind.REPORT_PAYMENT, OrderEventKind.CONFIRM_PAYMENT, OrderEventKind.REFUND)
     },
 }
 """Example values for the optional fields of each event."""
@@ -180,7 +181,7 @@ LENGTH_LIMITS = [1, 2, 3, 4, 6, 8, 11, 14, 15, 16, 20, 34, 35, 40, 60, 64, 70, 1
 EDGE_VALUES: list[Any] = [
     *(number + delta for number in (0, 1, 31, 365, 999, 10_000, 10**9, 10**15, 2**53) for delta in (-1, 0, 1)),
     *("a" * (length + delta) for length in LENGTH_LIMITS for delta in (-1, 0, 1)),
-    *("EUR", "eur", "AE", "a\nb", "a\x7fb", "send", "ready"),
+    *("EUR", "eur", "AE", "a\nb", "a\x7fb", "ship", "ready"),
     *(None, True, 0.5, bytes(19), bytes(20), bytes(32), [], {}, [[]], [[0, 1]] * 1_000, [[0, 1]] * 1_001),
 ]
 
@@ -197,15 +198,15 @@ def mutations(value: Any) -> Iterator[Any]:
             yield from ([*value[:index], mutated, *value[index + 1 :]] for mutated in mutations(child))
 
 
-@pytest.mark.parametrize("step", OrderEventKind)
-def test_validation_matches_reference_for_every_field_mutation(step: OrderEventKind) -> None:
-    all_fields = {**REQUIRED_FIELDS[step], **OPTIONAL_FIELDS.get(step, {})}
-    assert set(all_fields) == {*EVENT_SCHEMAS[step][0], *EVENT_SCHEMAS[step][1]}
-    assert events.parse_event_kind({"step": step.value, **all_fields}) is step
+@pytest.mark.parametrize("event", OrderEventKind)
+def test_validation_matches_reference_for_every_field_mutation(event: OrderEventKind) -> None:
+    all_fields = {**REQUIRED_FIELDS[event], **OPTIONAL_FIELDS.get(event, {})}
+    assert set(all_fields) == {*EVENT_SCHEMAS[event][0], *EVENT_SCHEMAS[event][1]}
+    assert events.parse_event_kind({"event": event.value, **all_fields}) is event
     for mutated in mutations(all_fields):
         if type(mutated) is not dict:
             continue  # an event body is always a map
-        body = {**mutated, "step": step.value}
+        body = {**mutated, "event": event.value}
         try:
             actual: str | None = events.parse_event_kind(body) and None
         except ProtocolError as error:
@@ -228,12 +229,12 @@ def test_spec_lists_every_event_and_field() -> None:
     section = spec.read_section("orders.md", "Events")
     documented: dict[str, dict[str, bool]] = {}
     for row in re.findall(r"^\| .*\|$", section, re.MULTILINE)[1:]:
-        step, field = (cell.strip() for cell in row.split("|")[1:3])
-        fields = documented.setdefault(step.strip("`") or list(documented)[-1], {})
+        event, field = (cell.strip() for cell in row.split("|")[1:3])
+        fields = documented.setdefault(event.strip("`") or list(documented)[-1], {})
         if field:
             fields[field.split("`")[1]] = field.endswith("*")
     implemented = {
-        step.value: {**dict.fromkeys(required, False), **dict.fromkeys(optional, True)}
-        for step, (required, optional) in EVENT_SCHEMAS.items()
+        event.value: {**dict.fromkeys(required, False), **dict.fromkeys(optional, True)}
+        for event, (required, optional) in EVENT_SCHEMAS.items()
     }
     assert documented == implemented

@@ -16,8 +16,8 @@ from tests.unit.protocol.builders import FAST_SETTINGS
 RATES = st.sampled_from([None, 0, 550, 700, 1900, 10_000])
 
 
-def make_line(each_minor: int, tax_bp: int | None = None, **extra: Any) -> dict[str, Any]:
-    return {"each_minor": each_minor, **({} if tax_bp is None else {"tax_bp": tax_bp}), **extra}
+def make_line(unit_price_minor: int, tax_bp: int | None = None, **extra: Any) -> dict[str, Any]:
+    return {"unit_price_minor": unit_price_minor, **({} if tax_bp is None else {"tax_bp": tax_bp}), **extra}
 
 
 def test_tax_inclusive_price_is_the_total() -> None:
@@ -81,9 +81,11 @@ def test_totals_match_reference_and_exact_arithmetic(
     assert [[item.tax_bp, item.net_minor, item.tax_minor] for item in totals.rates] == orders.compute_totals(
         lines, shipping_method
     )
-    included = sum(item["each_minor"] * quantity for item, quantity in lines if item["tax_included"]) + fee_minor
+    included = sum(item["unit_price_minor"] * quantity for item, quantity in lines if item["tax_included"]) + fee_minor
     tax_exclusive = [
-        (item["each_minor"] * quantity, item.get("tax_bp", 0)) for item, quantity in lines if not item["tax_included"]
+        (item["unit_price_minor"] * quantity, item.get("tax_bp", 0))
+        for item, quantity in lines
+        if not item["tax_included"]
     ]
     exact = included + sum(Fraction(amount * (10_000 + tax_bp), 10_000) for amount, tax_bp in tax_exclusive)
     assert abs(totals.total_minor - exact) <= Fraction(len(totals.rates), 2)

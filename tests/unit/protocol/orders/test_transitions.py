@@ -15,21 +15,21 @@ from tests.conformance import spec
 from tests.unit.protocol.builders import raises_rejection
 
 
-@pytest.mark.parametrize(("side", "step", "status"), list(product(OrderSide, OrderEventKind, OrderStatus)))
-def test_only_listed_transitions_are_allowed(side: OrderSide, step: OrderEventKind, status: OrderStatus) -> None:
-    transition = TRANSITIONS.get((side, step))
+@pytest.mark.parametrize(("side", "event", "status"), list(product(OrderSide, OrderEventKind, OrderStatus)))
+def test_only_listed_transitions_are_allowed(side: OrderSide, event: OrderEventKind, status: OrderStatus) -> None:
+    transition = TRANSITIONS.get((side, event))
     if transition is not None and status in transition.allowed:
-        assert transitions.get_next_status(side, step, status) is transition.target
-        assert step in transitions.get_allowed_events(side, status)
+        assert transitions.get_next_status(side, event, status) is transition.target
+        assert event in transitions.get_allowed_events(side, status)
     else:
-        with raises_rejection(RejectionReason.WRONG_TURN):
-            transitions.get_next_status(side, step, status)
-        assert step not in transitions.get_allowed_events(side, status)
+        with raises_rejection(RejectionReason.INVALID_TRANSITION):
+            transitions.get_next_status(side, event, status)
+        assert event not in transitions.get_allowed_events(side, status)
 
 
 def test_every_event_belongs_to_a_party() -> None:
-    assert {step for _, step in TRANSITIONS} == set(OrderEventKind)
-    both = {step for step in OrderEventKind if all((side, step) in TRANSITIONS for side in OrderSide)}
+    assert {event for _, event in TRANSITIONS} == set(OrderEventKind)
+    both = {event for event in OrderEventKind if all((side, event) in TRANSITIONS for side in OrderSide)}
     assert both == {OrderEventKind.CANCEL, OrderEventKind.COMMENT}
 
 
@@ -45,10 +45,10 @@ def test_transition_table_matches_spec() -> None:
     assert rows[1:] == [
         [
             side.value,
-            f"`{step.value}`",
+            f"`{event.value}`",
             ", ".join(f"`{status}`" for status in OrderStatus if status in transition.allowed),
             target_labels[transition.target] if isinstance(transition.target, StatusRule) else f"`{transition.target}`",
         ]
-        for (side, step), transition in TRANSITIONS.items()
+        for (side, event), transition in TRANSITIONS.items()
     ]
-    assert re.search(r"`wrong_turn`", section)
+    assert re.search(r"`invalid_transition`", section)

@@ -19,9 +19,9 @@ from coopnode.protocol.treasury.sales import RecognizedSale
 from tests.unit.protocol.builders import FAST_SETTINGS
 from tests.unit.protocol.order_harness import BUYER, MINUTE_MS, SELLER, START_MS, OrderHarness
 
-FLOUR = {"sku": "flour", "title": "Flour", "packs": 6, "each_minor": 1_070, "tax_bp": 700}
-SOAP = {"sku": "soap", "title": "Soap", "packs": 2, "each_minor": 400, "tax_bp": 1_900, "tax_included": False}
-PARCEL = {"name": "parcel", "way": "send", "fee_minor": 590, "tax_bp": 700}
+FLOUR = {"sku": "flour", "title": "Flour", "quantity": 6, "unit_price_minor": 1_070, "tax_bp": 700}
+SOAP = {"sku": "soap", "title": "Soap", "quantity": 2, "unit_price_minor": 400, "tax_bp": 1_900, "tax_included": False}
+PARCEL = {"name": "parcel", "kind": "ship", "fee_minor": 590, "tax_bp": 700}
 THREAD_ID = bytes(16)
 
 
@@ -33,7 +33,7 @@ def test_sale_counts_on_receipt_and_excludes_shipping_and_tax() -> None:
     harness = OrderHarness()
     assert get_sales(harness) == []
     harness.place_order([FLOUR, SOAP], PARCEL)
-    harness.send(OrderSide.SELLER, "parcel", parcel=1, state="sent")
+    harness.send(OrderSide.SELLER, "shipment", shipment=1, status="shipped")
     assert get_sales(harness) == []
     harness.send(OrderSide.BUYER, "receive")
     (sale,) = get_sales(harness)
@@ -41,14 +41,14 @@ def test_sale_counts_on_receipt_and_excludes_shipping_and_tax() -> None:
     assert (sale.seller, sale.buyer, sale.for_guest) == (get_party_member_id(SELLER), get_party_member_id(BUYER), False)
     assert sale.at_ms == START_MS + 5 * MINUTE_MS
     harness.send(OrderSide.SELLER, "complete")
-    harness.send(OrderSide.BUYER, "say", text="Thank you")
+    harness.send(OrderSide.BUYER, "comment", text="Thank you")
     assert get_sales(harness) == [sale]
 
 
 def test_seller_completion_counts_unconfirmed_delivery_as_sale() -> None:
     harness = OrderHarness()
     harness.place_order([FLOUR], PARCEL)
-    harness.send(OrderSide.SELLER, "parcel", parcel=1, state="sent")
+    harness.send(OrderSide.SELLER, "shipment", shipment=1, status="shipped")
     harness.send(OrderSide.SELLER, "complete")
     assert [entry.net_minor for entry in get_sales(harness)] == [6_000]
 
@@ -56,10 +56,10 @@ def test_seller_completion_counts_unconfirmed_delivery_as_sale() -> None:
 def test_return_creates_negative_sale() -> None:
     harness = OrderHarness()
     harness.place_order([FLOUR], PARCEL)
-    harness.send(OrderSide.SELLER, "parcel", parcel=1, state="sent")
+    harness.send(OrderSide.SELLER, "shipment", shipment=1, status="shipped")
     harness.send(OrderSide.BUYER, "receive")
-    assert harness.send(OrderSide.BUYER, "return", lines=[[0, 2]], why="stale") is None
-    assert harness.send(OrderSide.SELLER, "take_back", lines=[[0, 2]]) is None
+    assert harness.send(OrderSide.BUYER, "request_return", lines=[[0, 2]], reason="stale") is None
+    assert harness.send(OrderSide.SELLER, "receive_return", lines=[[0, 2]]) is None
     first, second = get_sales(harness)
     assert (first.net_minor, second.net_minor) == (6_000, -2_000)
     assert (first.fee_minor, second.fee_minor) == (120, -40)
@@ -69,7 +69,7 @@ def test_return_creates_negative_sale() -> None:
 def test_fee_follows_the_voted_rate() -> None:
     harness = OrderHarness()
     harness.place_order([FLOUR], PARCEL)
-    harness.send(OrderSide.SELLER, "parcel", parcel=1, state="sent")
+    harness.send(OrderSide.SELLER, "shipment", shipment=1, status="shipped")
     harness.send(OrderSide.BUYER, "receive")
     assert [entry.fee_minor for entry in get_sales(harness, 0)] == [0]
     assert [entry.fee_minor for entry in get_sales(harness, 500)] == [300]
@@ -78,7 +78,7 @@ def test_fee_follows_the_voted_rate() -> None:
 def test_backdated_quote_does_not_change_fee_date() -> None:
     harness, lookups = OrderHarness(), []
     harness.place_order([FLOUR], PARCEL)
-    harness.send(OrderSide.SELLER, "parcel", parcel=1, state="sent")
+    harness.send(OrderSide.SELLER, "shipment", shipment=1, status="shipped")
     harness.send(OrderSide.BUYER, "receive")
     first, quote, *rest = harness.messages
     backdated = replace(quote, sent_at_ms=1)
@@ -89,8 +89,8 @@ def test_backdated_quote_does_not_change_fee_date() -> None:
 
 def test_group_buy_share_is_not_charged_a_second_fee() -> None:
     harness = OrderHarness()
-    harness.place_order([FLOUR], PARCEL, request_fields={"pool": "lot"})
-    harness.send(OrderSide.SELLER, "parcel", parcel=1, state="sent")
+    harness.place_order([FLOUR], PARCEL, request_fields={"group_buy": "lot"})
+    harness.send(OrderSide.SELLER, "shipment", shipment=1, status="shipped")
     harness.send(OrderSide.BUYER, "receive")
     assert [entry.fee_minor for entry in get_sales(harness)] == [0]
     assert [(entry.share_fee_minor, entry.group_buy_fee_minor) for entry in get_sales(harness)] == [
@@ -100,8 +100,8 @@ def test_group_buy_share_is_not_charged_a_second_fee() -> None:
 
 def test_group_buy_share_uses_fee_rate_at_time_of_quote() -> None:
     harness = OrderHarness()
-    harness.place_order([FLOUR], PARCEL, request_fields={"pool": "lot"})
-    harness.send(OrderSide.SELLER, "parcel", parcel=1, state="sent")
+    harness.place_order([FLOUR], PARCEL, request_fields={"group_buy": "lot"})
+    harness.send(OrderSide.SELLER, "shipment", shipment=1, status="shipped")
     harness.send(OrderSide.BUYER, "receive")
     raised_ms = START_MS - 2 * sales.DAY_MS
     (sale,) = sales.derive_order_sales(THREAD_ID, harness.messages, lambda at_ms: 500 if at_ms > raised_ms else 200)
@@ -110,10 +110,10 @@ def test_group_buy_share_uses_fee_rate_at_time_of_quote() -> None:
 
 def test_organizer_purchase_is_marked_as_group_buy() -> None:
     harness = OrderHarness()
-    harness.place_order([FLOUR], PARCEL, request_fields={"for_pool": "lot"})
-    harness.send(OrderSide.SELLER, "parcel", parcel=1, state="sent")
+    harness.place_order([FLOUR], PARCEL, request_fields={"for_group_buy": "lot"})
+    harness.send(OrderSide.SELLER, "shipment", shipment=1, status="shipped")
     harness.send(OrderSide.BUYER, "receive")
-    assert harness.send(OrderSide.SELLER, "take_back", lines=[[0, 2]]) is None
+    assert harness.send(OrderSide.SELLER, "receive_return", lines=[[0, 2]]) is None
     assert [(entry.fee_minor, entry.group_buy_fee_minor, entry.share_fee_minor) for entry in get_sales(harness)] == [
         (120, 120, 0),
         (-40, -40, 0),
@@ -122,22 +122,22 @@ def test_organizer_purchase_is_marked_as_group_buy() -> None:
 
 def test_regular_order_cannot_become_fee_exempt_later() -> None:
     harness = OrderHarness()
-    harness.send(OrderSide.BUYER, "ask", items=[["flour", 6]])
-    harness.place_order([FLOUR], PARCEL, request_fields={"pool": "lot"})
-    harness.send(OrderSide.SELLER, "parcel", parcel=1, state="sent")
+    harness.send(OrderSide.BUYER, "request_quote", items=[["flour", 6]])
+    harness.place_order([FLOUR], PARCEL, request_fields={"group_buy": "lot"})
+    harness.send(OrderSide.SELLER, "shipment", shipment=1, status="shipped")
     harness.send(OrderSide.BUYER, "receive")
     assert [entry.fee_minor for entry in get_sales(harness)] == [120]
 
 
 def test_order_on_statement_bills_full_amount_owed() -> None:
     harness = OrderHarness()
-    harness.place_order([FLOUR], PARCEL, quote_fields={"on_bill": True})
-    harness.send(OrderSide.SELLER, "parcel", parcel=1, state="sent")
+    harness.place_order([FLOUR], PARCEL, quote_fields={"on_statement": True})
+    harness.send(OrderSide.SELLER, "shipment", shipment=1, status="shipped")
     assert get_sales(harness) == []
     harness.send(OrderSide.BUYER, "receive")
     assert [entry.statement_minor for entry in get_sales(harness)] == [6 * 1_070 + 590]
-    assert harness.send(OrderSide.SELLER, "paid", amount_minor=1_000) is None
-    assert harness.send(OrderSide.SELLER, "take_back", lines=[[0, 2]]) is None
+    assert harness.send(OrderSide.SELLER, "confirm_payment", amount_minor=1_000) is None
+    assert harness.send(OrderSide.SELLER, "receive_return", lines=[[0, 2]]) is None
     first, cash, returned = get_sales(harness)
     assert (cash.net_minor, cash.fee_minor, cash.statement_minor) == (0, 0, -1_000)
     assert (returned.net_minor, returned.statement_minor) == (-2_000, -2_140)
@@ -146,7 +146,7 @@ def test_order_on_statement_bills_full_amount_owed() -> None:
 
 def test_only_orders_between_two_members_go_on_statement() -> None:
     harness = OrderHarness()
-    order = harness.place_order([FLOUR], PARCEL, quote_fields={"on_bill": True})
+    order = harness.place_order([FLOUR], PARCEL, quote_fields={"on_statement": True})
     assert order.is_centrally_billed
     assert not replace(order, buyer=BUYER[:-1] + b"\1").is_centrally_billed
     assert not replace(order, buyer=SELLER).is_centrally_billed
@@ -182,11 +182,11 @@ def test_storefront_commission_is_billed_once_due() -> None:
         )
 
     messages = [
-        commission_message(1, 90, due=False, on_bill=True),
-        commission_message(2, 90, due=True, on_bill=True),
-        commission_message(3, 90, due=True, on_bill=True),
-        commission_message(4, 30, due=True, on_bill=True),
-        commission_message(5, 70, "CHF", due=True, on_bill=True),
+        commission_message(1, 90, due=False, on_statement=True),
+        commission_message(2, 90, due=True, on_statement=True),
+        commission_message(3, 90, due=True, on_statement=True),
+        commission_message(4, 30, due=True, on_statement=True),
+        commission_message(5, 70, "CHF", due=True, on_statement=True),
     ]
     result = sales.derive_commission_sales(THREAD_ID, messages)
     assert [(entry.at_ms, entry.statement_minor, entry.net_minor, entry.fee_minor) for entry in result] == [

@@ -70,19 +70,19 @@ def test_cart_is_split_by_seller_with_separate_shipping(post: FakeTransport) -> 
         post.net, make_cart(post.net, ("anna", "flour", 2), ("bert", "lamp", 1), ("anna", "rolls", 5))
     )
     assert [item["title"] for item in anna["lines"]] == ["Flour", "Rolls"]
-    assert [(item["name"], item["fee"]["minor"], item["total"]["minor"]) for item in anna["delivery"]] == [
+    assert [(item["name"], item["fee"]["minor"], item["total"]["minor"]) for item in anna["shipping_methods"]] == [
         ("Parcel", 490, 1_215),
         ("pick-up", 0, 725),
     ]
     assert (anna["total"]["minor"], anna["sends"]) == (1_215, True)
-    assert (bert["total"]["minor"], bert["sends"], bert["delivery"][0]["way"]) == (578, False, "fetch")
+    assert (bert["total"]["minor"], bert["sends"], bert["shipping_methods"][0]["kind"]) == (578, False, "pickup")
 
 
 def test_price_tiers_and_free_shipping_apply(post: FakeTransport) -> None:
     (part,) = estimate_cart(post.net, make_cart(post.net, ("anna", "flour", 10)))
     assert part["lines"][0]["each"]["minor"] == 200
-    assert part["lines"][0]["why"] == ["6 or more"]
-    assert part["delivery"][0]["fee"]["minor"] == 0
+    assert part["lines"][0]["tier_quantity"] == 6
+    assert part["shipping_methods"][0]["fee"]["minor"] == 0
 
 
 def test_unavailable_items_have_a_reason(post: FakeTransport) -> None:
@@ -91,11 +91,11 @@ def test_unavailable_items_have_a_reason(post: FakeTransport) -> None:
         *(("anna", "flour", 12), ("anna", "yeast", 1), ("anna", "rolls", 2), ("anna", "gone", 1), ("bert", "lamp", 1)),
     )
     anna, _ = estimate_cart(post.net, cart)
-    assert {line["sku"]: (line["packs"], line["lacks"]) for line in anna["lines"]} == {
-        "flour": (10, "fewer"),
+    assert {line["sku"]: (line["quantity"], line["unavailable"]) for line in anna["lines"]} == {
+        "flour": (10, "limited_stock"),
         "yeast": (0, "sold_out"),
-        "rolls": (5, "at_least"),
-        "gone": (0, "unknown"),
+        "rolls": (5, "minimum_quantity"),
+        "gone": (0, "unknown_sku"),
     }
 
 
@@ -113,7 +113,7 @@ def test_seller_with_two_currencies_gets_two_orders(post: FakeTransport) -> None
 def test_selected_shipping_method_is_used(post: FakeTransport) -> None:
     anna = post.net["anna"].member_id
     (part,) = estimate_cart(post.net, make_cart(post.net, ("anna", "flour", 2), shipping_methods={anna: "pick-up"}))
-    assert (part["way"], part["total"]["minor"]) == (1, 500)
+    assert (part["selected_method"], part["total"]["minor"]) == (1, 500)
 
 
 def test_quote_matches_estimate(post: FakeTransport) -> None:
@@ -136,7 +136,7 @@ def test_quote_matches_estimate(post: FakeTransport) -> None:
         lambda tables: checkout.serialize_checkout_orders(tables, core, CatalogReader(tables, core), "x" * 28)
     )
     assert order["status"] == "quoted"
-    assert [(method["name"], method["total"]["minor"]) for method in order["quote"]["delivery"]] == [
-        (method["name"], method["total"]["minor"]) for method in part["delivery"]
+    assert [(method["name"], method["total"]["minor"]) for method in order["quote"]["shipping_methods"]] == [
+        (method["name"], method["total"]["minor"]) for method in part["shipping_methods"]
     ]
-    assert part["delivery"][0]["name"] == "Cargo bike"
+    assert part["shipping_methods"][0]["name"] == "Cargo bike"

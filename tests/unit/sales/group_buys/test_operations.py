@@ -31,7 +31,7 @@ def test_cost_of_two_cases_is_split_exactly(group_buy_env: GroupBuyEnvironment) 
     group_buy_env.join(group_buy, cora=10, dora=9)
     details = group_buy_env.view_group_buy("cora", group_buy)
     assert (details["state"], details["taken"], details["missing"], details["members"]) == ("open", 24, 0, 2)
-    assert (details["share"]["is_in"], details["share"]["status"]) == (True, "asked"), (
+    assert (details["share"]["is_in"], details["share"]["status"]) == (True, "requested"), (
         "shares are not quoted before closing"
     )
     assert group_buy_env.net.run_operation("anna", order_operations.list_orders)["total"] == 0, (
@@ -50,11 +50,11 @@ def test_cost_of_two_cases_is_split_exactly(group_buy_env: GroupBuyEnvironment) 
     # 24 bottles for 122.00, plus 5.00 shipping.
     assert [item["total"]["minor"] for item in shares] == [5_083 + 208, 4_575 + 188]
     order = group_buy_env.get_share_order("cora", group_buy)
-    assert [(item["title"], item["packs"], item["each"]["minor"]) for item in order["lines"]] == [
+    assert [(item["title"], item["quantity"], item["each"]["minor"]) for item in order["lines"]] == [
         ("Olive oil, bottle", 7, 508),
         ("Olive oil, bottle", 3, 509),
     ]
-    assert order["delivery"]["where"] == "bert street 1"
+    assert order["shipping_method"]["location"] == "bert street 1"
     assert order["person"] == {"name": "cora", "phone": "041"}, "pickup orders need no address"
 
 
@@ -64,7 +64,7 @@ def test_shares_are_reduced_to_full_cases(group_buy_env: GroupBuyEnvironment) ->
     assert group_buy_env.view_group_buy("cora", group_buy)["missing"] == 0
     group_buy_env.close_group_buy(group_buy)
     assert [
-        sum(item["packs"] for item in group_buy_env.get_share_order(name, group_buy)["lines"])
+        sum(item["quantity"] for item in group_buy_env.get_share_order(name, group_buy)["lines"])
         for name in ("cora", "dora")
     ] == [12, 12]
 
@@ -74,7 +74,7 @@ def test_organizer_can_fill_the_last_case(group_buy_env: GroupBuyEnvironment) ->
     group_buy_env.join(group_buy, cora=15, dora=15)
     group_buy_env.close_group_buy(group_buy)
     assert [
-        sum(item["packs"] for item in group_buy_env.get_share_order(name, group_buy)["lines"])
+        sum(item["quantity"] for item in group_buy_env.get_share_order(name, group_buy)["lines"])
         for name in ("cora", "dora")
     ] == [15, 15]
     assert group_buy_env.view_group_buy("cora", group_buy)["taken"] == 36
@@ -108,7 +108,7 @@ def test_leaving_requires_permission_and_an_open_group_buy(group_buy_env: GroupB
         group_buy_env.do("cora", group_buy_operations.leave_group_buy, pool=binding)
     share = group_buy_env.view_group_buy("cora", binding)["share"]["order"]
     with pytest.raises(InvalidInputError, match="cannot leave this group buy"):
-        group_buy_env.do("cora", order_operations.submit_order_event, order=share, side="buyer", step="cancel")
+        group_buy_env.do("cora", order_operations.submit_order_event, order=share, side="buyer", action="cancel")
     group_buy_env.do("cora", group_buy_operations.leave_group_buy, pool=non_binding)
     details = group_buy_env.view_group_buy("cora", non_binding)
     assert (details["taken"], details["members"], details["share"]) == (24, 1, None)
@@ -144,7 +144,7 @@ def test_participant_can_leave_if_organizer_left_the_coop(group_buy_env: GroupBu
     advance_time(group_buy_env.net, 2)
     assert group_buy_env.net.run_operation("cora", group_buy_operations.list_group_buys)["pools"] == []
     group_buy_env.do("cora", group_buy_operations.leave_group_buy, pool=group_buy)
-    assert group_buy_env.get_share_order("cora", group_buy)["status"] == "cancelled"
+    assert group_buy_env.get_share_order("cora", group_buy)["status"] == "canceled"
 
 
 @pytest.mark.parametrize(

@@ -64,7 +64,7 @@ def test_group_buy_below_minimum_is_cancelled_at_no_cost(group_buy_env: GroupBuy
         group_buy_env.view_group_buy("cora", group_buy)["why"],
     ) == ("canceled", "below_minimum")
     assert get_share_outcome(group_buy_env, "cora", group_buy) == (
-        "refused",
+        "rejected",
         group_buy_service.CANCELLATION_MESSAGES["below_minimum"],
     )
     assert get_supplier_statuses(group_buy_env) == []
@@ -79,7 +79,7 @@ def test_member_who_left_before_closing_is_excluded(group_buy_env: GroupBuyEnvir
     assert [
         (item["member_name"], item["status"]) for item in group_buy_env.view_group_buy("bert", group_buy)["shares"]
     ] == [
-        ("cora", "refused"),
+        ("cora", "rejected"),
         ("dora", "accepted"),
     ]
 
@@ -95,7 +95,7 @@ def test_organizer_absorbs_share_of_member_who_left_after_closing(group_buy_env:
     group_buy_env.post.retry_now("bert")
     group_buy_env.advance_time(1)
     assert [(item["pieces"], item["status"]) for item in group_buy_env.view_group_buy("bert", group_buy)["shares"]] == [
-        (10, "refused"),
+        (10, "rejected"),
         (14, "accepted"),
     ]
     assert group_buy_env.get_share_order("dora", group_buy)["sum"]["total"]["minor"] == 12_700 * 14 // 24 + 1, (
@@ -134,16 +134,16 @@ def test_offline_supplier_cancels_the_group_buy_after_a_week(group_buy_env: Grou
     assert (
         group_buy_env.view_group_buy("cora", group_buy)["state"],
         group_buy_env.get_share_order("cora", group_buy)["status"],
-    ) == ("buying", "asked")
+    ) == ("buying", "requested")
     group_buy_env.advance_time(2 * DAY_MINUTES)
     assert get_share_outcome(group_buy_env, "cora", group_buy) == (
-        "refused",
+        "rejected",
         group_buy_service.CANCELLATION_MESSAGES["timed_out"],
     )
     group_buy_env.net.offline.clear()
     group_buy_env.post.retry_now("bert")
     group_buy_env.advance_time(1)
-    assert get_supplier_statuses(group_buy_env) == ["cancelled"]
+    assert get_supplier_statuses(group_buy_env) == ["canceled"]
 
 
 def test_supplier_returning_in_time_accepts_the_order(group_buy_env: GroupBuyEnvironment) -> None:
@@ -161,7 +161,7 @@ def test_supplier_returning_in_time_accepts_the_order(group_buy_env: GroupBuyEnv
     )
 
 
-@pytest.mark.parametrize(("price_minor", "status"), [(6_111, "refused"), (6_000, "accepted")])
+@pytest.mark.parametrize(("price_minor", "status"), [(6_111, "rejected"), (6_000, "accepted")])
 def test_price_drop_is_passed_on_and_price_rise_cancels(
     group_buy_env: GroupBuyEnvironment, price_minor: int, status: str
 ) -> None:
@@ -176,7 +176,7 @@ def test_price_drop_is_passed_on_and_price_rise_cancels(
         assert order["sum"]["total"]["minor"] == 2 * price_minor + 500
     else:
         assert order["history"][-1]["text"] == group_buy_service.CANCELLATION_MESSAGES["terms_changed"]
-        assert get_supplier_statuses(group_buy_env) == ["cancelled"]
+        assert get_supplier_statuses(group_buy_env) == ["canceled"]
 
 
 def test_sold_out_product_cancels_the_group_buy(group_buy_env: GroupBuyEnvironment) -> None:
@@ -185,7 +185,7 @@ def test_sold_out_product_cancels_the_group_buy(group_buy_env: GroupBuyEnvironme
     group_buy_env.net.run_operation("anna", rpc(SetStock), sku="oil", quantity_milli=1_000)
     group_buy_env.close_group_buy(group_buy)
     assert get_share_outcome(group_buy_env, "cora", group_buy) == (
-        "refused",
+        "rejected",
         group_buy_service.CANCELLATION_MESSAGES["terms_changed"],
     )
 
@@ -195,9 +195,9 @@ def test_shares_are_cancelled_when_the_supplier_cancels(group_buy_env: GroupBuyE
     group_buy_env.join(group_buy, cora=24)
     group_buy_env.close_group_buy(group_buy)
     (order,) = group_buy_env.net.run_operation("anna", order_operations.list_orders)["orders"]
-    group_buy_env.do("anna", order_operations.submit_order_event, order=order["thread"], side="seller", step="cancel")
+    group_buy_env.do("anna", order_operations.submit_order_event, order=order["thread"], side="seller", action="cancel")
     assert get_share_outcome(group_buy_env, "cora", group_buy) == (
-        "cancelled",
+        "canceled",
         group_buy_service.CANCELLATION_MESSAGES["rejected"],
     )
 
@@ -207,7 +207,7 @@ def test_organizer_can_cancel(group_buy_env: GroupBuyEnvironment) -> None:
     group_buy_env.join(group_buy, cora=24)
     group_buy_env.do("bert", group_buy_operations.close_group_buy, pool=group_buy, off=True)
     assert get_share_outcome(group_buy_env, "cora", group_buy) == (
-        "refused",
+        "rejected",
         group_buy_service.CANCELLATION_MESSAGES["by_organizer"],
     )
 
@@ -265,7 +265,7 @@ def test_restore_while_supplier_is_offline_sends_no_second_request(group_buy_env
     group_buy_env.advance_time(8 * DAY_MINUTES)
     assert (get_supplier_statuses(group_buy_env), get_share_outcome(group_buy_env, "cora", group_buy)) == (
         [],
-        ("refused", group_buy_service.CANCELLATION_MESSAGES["timed_out"]),
+        ("rejected", group_buy_service.CANCELLATION_MESSAGES["timed_out"]),
     )
 
 
@@ -282,7 +282,7 @@ def request_raw_share(
         box = MessageBox(tables, core)
         agreed = PriceLimit(10_000, "EUR")
         return buyer.request_quote(
-            box, bert, items, {"pool": group_buy}, {}, bytes(16), seat=seat, price_limit=agreed
+            box, bert, items, {"group_buy": group_buy}, {}, bytes(16), seat=seat, price_limit=agreed
         ), box.post_commit
 
     thread_id = group.do(name, write)
@@ -304,11 +304,11 @@ def test_invalid_share_request_is_rejected(group_buy_env: GroupBuyEnvironment) -
         (request_raw_share(group_buy_env, "cora", "other", ("other", 1)), group_buy_service.CLOSED_MESSAGE),
         (request_raw_share(group_buy_env, "cora", group_buy, (group_buy, 31)), group_buy_service.FULL_MESSAGE),
     ):
-        assert (details["status"], details["history"][-1]["text"]) == ("refused", reason)
+        assert (details["status"], details["history"][-1]["text"]) == ("rejected", reason)
     group_buy_env.join(group_buy, dora=24)
     group_buy_env.close_group_buy(group_buy)
     late = request_raw_share(group_buy_env, "cora", group_buy, (group_buy, 1))
-    assert (late["status"], late["history"][-1]["text"]) == ("refused", group_buy_service.CLOSED_MESSAGE)
+    assert (late["status"], late["history"][-1]["text"]) == ("rejected", group_buy_service.CLOSED_MESSAGE)
     assert group_buy_env.view_group_buy("cora", group_buy)["taken"] == 24
 
 
@@ -335,17 +335,19 @@ def test_coop_fee_is_paid_once_by_the_supplier(group_buy_env: GroupBuyEnvironmen
         group_buy_env.net.run_operation(name, order_operations.list_orders)["orders"][0]["thread"]
         for name in ("anna", "bert")
     )
-    group_buy_env.do("anna", order_operations.submit_order_event, order=supplier_order, side="seller", step="parcel")
-    group_buy_env.do("bert", order_operations.submit_order_event, order=supplier_order, side="buyer", step="receive")
+    group_buy_env.do(
+        "anna", order_operations.submit_order_event, order=supplier_order, side="seller", action="shipment"
+    )
+    group_buy_env.do("bert", order_operations.submit_order_event, order=supplier_order, side="buyer", action="receive")
     group_buy_env.do(
         "bert",
         order_operations.submit_order_event,
         order=shares,
         side="seller",
-        step="parcel",
-        data={"state": "ready"},
+        action="shipment",
+        data={"status": "ready"},
     )
-    group_buy_env.do("cora", order_operations.submit_order_event, order=shares, side="buyer", step="receive")
+    group_buy_env.do("cora", order_operations.submit_order_event, order=shares, side="buyer", action="receive")
 
     def get_fees(thread_id: str) -> list[int]:
         core = group_buy_env.net["bert"].context
@@ -369,18 +371,20 @@ def test_accounts_separate_group_purchase_from_shares(group_buy_env: GroupBuyEnv
     shares = [
         item["thread"] for item in group_buy_env.net.run_operation("bert", order_operations.list_orders)["orders"]
     ]
-    group_buy_env.do("anna", order_operations.submit_order_event, order=supplier_order, side="seller", step="parcel")
-    group_buy_env.do("bert", order_operations.submit_order_event, order=supplier_order, side="buyer", step="receive")
+    group_buy_env.do(
+        "anna", order_operations.submit_order_event, order=supplier_order, side="seller", action="shipment"
+    )
+    group_buy_env.do("bert", order_operations.submit_order_event, order=supplier_order, side="buyer", action="receive")
     for thread_id in shares:
         group_buy_env.do(
             "bert",
             order_operations.submit_order_event,
             order=thread_id,
             side="seller",
-            step="parcel",
-            data={"state": "ready"},
+            action="shipment",
+            data={"status": "ready"},
         )
-        group_buy_env.do("bert", order_operations.submit_order_event, order=thread_id, side="seller", step="complete")
+        group_buy_env.do("bert", order_operations.submit_order_event, order=thread_id, side="seller", action="complete")
     publish_all_accounts(group_buy_env.post)
     (euros,) = group_buy_env.net.run_operation("dora", rpc(GetTreasuryReport))["currencies"]
     assert {item["member_name"]: item["fee"]["minor"] for item in euros["members"]} == {

@@ -20,8 +20,8 @@ RATES = st.one_of(st.sampled_from([None, 0, 500, 700, 1_900, 2_500]), st.integer
 MINOR = st.integers(0, 30_000)
 LINES = st.lists(
     st.fixed_dictionaries(
-        {"packs": st.integers(1, 300), "each_minor": MINOR, "tax_bp": RATES, "tax_included": st.booleans()},
-        optional={"list_minor": MINOR},
+        {"quantity": st.integers(1, 300), "unit_price_minor": MINOR, "tax_bp": RATES, "tax_included": st.booleans()},
+        optional={"list_price_minor": MINOR},
     ),
     min_size=1,
     max_size=6,
@@ -40,11 +40,11 @@ def create_invoiced_order(
     """Sell the given lines and issue the invoice."""
     scenario = OrderHarness()
     quoted_lines = [
-        {"sku": f"a{index}", "title": f"A{index}", "why": ["many"], **drop_none_values(line)}
+        {"sku": f"a{index}", "title": f"A{index}", "discounts": ["many"], **drop_none_values(line)}
         for index, line in enumerate(lines)
     ]
-    scenario.place_order(quoted_lines, {"name": "parcel", "way": "send", **drop_none_values(fee)}, currency=currency)
-    assert scenario.send(OrderSide.SELLER, "bill", number="1", issued_ms=1_800_000_000_000) is None
+    scenario.place_order(quoted_lines, {"name": "parcel", "kind": "ship", **drop_none_values(fee)}, currency=currency)
+    assert scenario.send(OrderSide.SELLER, "invoice", number="1", issued_ms=1_800_000_000_000) is None
     return scenario
 
 
@@ -54,10 +54,10 @@ def build_document(scenario: OrderHarness, kind: DocumentKind, number: str = "")
 
 @given(LINES, FEES, st.sampled_from(["EUR", "JPY", "KWD"]))
 # No whole number of cents plus 19 % gives 119.03.
-@example([{"packs": 1, "each_minor": 11_903, "tax_bp": 1_900}], {"fee_minor": 0, "tax_bp": None}, "EUR")
+@example([{"quantity": 1, "unit_price_minor": 11_903, "tax_bp": 1_900}], {"fee_minor": 0, "tax_bp": None}, "EUR")
 # A net price and a gross shipping fee at the same rate are taxed together.
 @example(
-    [{"packs": 3, "each_minor": 333, "tax_bp": 1_900, "tax_included": False}],
+    [{"quantity": 3, "unit_price_minor": 333, "tax_bp": 1_900, "tax_included": False}],
     {"fee_minor": 499, "tax_bp": 1_900},
     "EUR",
 )
@@ -77,7 +77,7 @@ def test_document_totals_match_agreed_total(
 def test_validator_detects_a_one_cent_error() -> None:
     xml = ubl_export.render_ubl(
         build_document(
-            create_invoiced_order([{"packs": 1, "each_minor": 11_903, "tax_bp": 1_900}], {"fee_minor": 0}),
+            create_invoiced_order([{"quantity": 1, "unit_price_minor": 11_903, "tax_bp": 1_900}], {"fee_minor": 0}),
             DocumentKind.INVOICE,
             "1",
         )
@@ -88,7 +88,7 @@ def test_validator_detects_a_one_cent_error() -> None:
 
 def test_unreachable_gross_amount_uses_rounding() -> None:
     totals = build_document(
-        create_invoiced_order([{"packs": 1, "each_minor": 11_903, "tax_bp": 1_900}], {"fee_minor": 0}),
+        create_invoiced_order([{"quantity": 1, "unit_price_minor": 11_903, "tax_bp": 1_900}], {"fee_minor": 0}),
         DocumentKind.INVOICE,
         "1",
     ).totals
@@ -104,6 +104,6 @@ def test_prices_use_the_fewest_decimals_needed() -> None:
 
 
 def test_discount_is_listed_with_the_undiscounted_price() -> None:
-    cost = QuotedCost(10 * 90, TaxCategory("S", 2_000), includes_tax=True, list_minor=10 * 108, quantity=10)
+    cost = QuotedCost(10 * 90, TaxCategory("S", 2_000), includes_tax=True, list_price_minor=10 * 108, quantity=10)
     line = compute_line_amounts(cost, 750, ["10 or more"])
     assert (line.discount_minor, int(line.price_minor), line.discount_reasons) == (150, 90, ("10 or more",))

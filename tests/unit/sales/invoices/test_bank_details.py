@@ -78,7 +78,7 @@ def test_qr_code_encodes_payee_amount_and_reference() -> None:
         "invalid BIC",
         "no name",
         "outside SEPA",
-        "paid",
+        "confirm_payment",
     ],
 )
 def test_no_qr_code_without_a_sepa_transfer(document: OrderDocument) -> None:

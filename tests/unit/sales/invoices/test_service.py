@@ -59,7 +59,7 @@ def test_invoice_includes_seller_and_bank_details(order_env: OrderEnvironment) -
     settings = update_settings(order_env, **INVOICE_SETTINGS)
     assert (settings["iban"], settings["vat_id"], settings["lacks"]) == ("DE89370400440532013000", "DE136695976", [])
     order = order_env.buy()
-    order_env.send_event("anna", order, "bill")
+    order_env.send_event("anna", order, "invoice")
     xml = export_document(order_env, "anna", order, "invoice")
     assert en16931_rules.find_violations(xml) == []
     for expected in (">Anna's Mill<", ">DE89370400440532013000<", ">Thank you!<", ">Clara Muster<"):
@@ -69,12 +69,12 @@ def test_invoice_includes_seller_and_bank_details(order_env: OrderEnvironment) -
 def test_both_sides_generate_identical_documents(order_env: OrderEnvironment) -> None:
     update_settings(order_env, **INVOICE_SETTINGS)
     order = order_env.buy()
-    order_env.send_event("anna", order, "parcel", lines=[[0, 3]])
-    order_env.send_event("anna", order, "bill")
+    order_env.send_event("anna", order, "shipment", lines=[[0, 3]])
+    order_env.send_event("anna", order, "invoice")
     assert list_documents(order_env, order) == [
         ("order", ""),
         ("confirmation", ""),
-        ("parcel", "1"),
+        ("packing-slip", "1"),
         ("invoice", "2027-00001"),
     ]
     for kind, number in list_documents(order_env, order):
@@ -86,7 +86,7 @@ def test_both_sides_generate_identical_documents(order_env: OrderEnvironment) ->
 def test_issued_invoice_is_unaffected_by_later_settings(order_env: OrderEnvironment) -> None:
     update_settings(order_env, **INVOICE_SETTINGS)
     order = order_env.buy()
-    order_env.send_event("anna", order, "bill")
+    order_env.send_event("anna", order, "invoice")
     before = export_document(order_env, "anna", order, "invoice")
     update_settings(order_env, city="Hamburg", iban="", note="")
     assert export_document(order_env, "anna", order, "invoice") == before
@@ -97,7 +97,7 @@ def test_seller_details_default_to_the_profile(order_env: OrderEnvironment) -> N
     assert settings["seller"] == {"name": "anna"}
     assert settings["lacks"] == ["address", "city", "country", "tax_number"]
     order = order_env.buy()
-    order_env.send_event("anna", order, "bill")
+    order_env.send_event("anna", order, "invoice")
     assert ">anna<" in export_document(order_env, "bert", order, "invoice")
 
 
@@ -127,11 +127,11 @@ def test_invalid_invoice_settings_are_rejected(
 
 def test_rejected_invoice_leaves_no_gap_in_numbering(order_env: OrderEnvironment) -> None:
     order, other = order_env.buy(), order_env.buy()
-    order_env.send_event("anna", order, "bill", lines=[[0, 1]])
+    order_env.send_event("anna", order, "invoice", lines=[[0, 1]])
     with pytest.raises(InvalidInputError, match="5 exceeds the remaining quantity"):
-        order_env.send_event("anna", order, "bill", lines=[[0, 5]])
-    order_env.send_event("anna", other, "bill")
-    order_env.send_event("anna", order, "bill")
+        order_env.send_event("anna", order, "invoice", lines=[[0, 5]])
+    order_env.send_event("anna", other, "invoice")
+    order_env.send_event("anna", order, "invoice")
     numbers = [
         item["number"]
         for item in (*order_env.view_order("anna", order)["bills"], *order_env.view_order("anna", other)["bills"])
@@ -141,31 +141,31 @@ def test_rejected_invoice_leaves_no_gap_in_numbering(order_env: OrderEnvironment
 
 def test_restored_database_does_not_reuse_numbers(order_env: OrderEnvironment) -> None:
     order = order_env.buy()
-    order_env.send_event("anna", order, "bill")
+    order_env.send_event("anna", order, "invoice")
     core = order_env.net["anna"].context
     core.write(lambda tables: tables.meta.set_int("number invoice 2027", 0))  # Simulate an old backup.
-    order_env.send_event("bert", order, "say", text="Thanks!")
+    order_env.send_event("bert", order, "comment", text="Thanks!")
     assert (
         core.write(lambda tables: numbering.allocate_number(tables, numbering.INVOICE_SERIES, core.env.now_ms()))
         == "2027-00002"
     )
 
 
-@pytest.mark.parametrize("step", ["bill", "credit"])
-def test_unsynced_node_assigns_no_numbers(order_env: OrderEnvironment, step: str) -> None:
+@pytest.mark.parametrize("action", ["invoice", "credit_note"])
+def test_unsynced_node_assigns_no_numbers(order_env: OrderEnvironment, action: str) -> None:
     order = order_env.buy()
-    order_env.send_event("anna", order, "bill", lines=[[0, 1]])
+    order_env.send_event("anna", order, "invoice", lines=[[0, 1]])
     order_env.send_event("bert", order, "cancel")
     order_env.net["anna"].context.publisher.phase = PublisherPhase.BEHIND
     with pytest.raises(NodeError, match="must sync with other members first"):
-        order_env.send_event("anna", order, step)
+        order_env.send_event("anna", order, action)
 
 
 def test_invalid_profile_does_not_consume_a_number(order_env: OrderEnvironment) -> None:
     order_env.net.run_operation("anna", rpc(SetProfile), profile={"name": "Anna", "email": "-"})
     update_settings(order_env, automatic=True)
     order = order_env.buy()
-    order_env.send_event("anna", order, "parcel")
+    order_env.send_event("anna", order, "shipment")
     assert list_documents(order_env, order)[-1] == ("invoice", "2027-00001")
 
 
@@ -173,22 +173,22 @@ def test_invoice_is_issued_automatically_on_shipment(order_env: OrderEnvironment
     update_settings(order_env, automatic=True, prefix="A-")
     order = order_env.buy()
     assert list_documents(order_env, order) == [("order", ""), ("confirmation", "")]
-    order_env.send_event("anna", order, "parcel", lines=[[0, 2]])
-    order_env.send_event("anna", order, "parcel")
+    order_env.send_event("anna", order, "shipment", lines=[[0, 2]])
+    order_env.send_event("anna", order, "shipment")
     invoices = order_env.view_order("bert", order)["bills"]
     assert [(item["number"], item["sum"]["total"]["minor"]) for item in invoices] == [
         ("A-2027-00001", 500),
         ("A-2027-00002", 450),
     ]
-    order_env.send_event("anna", order, "take_back", lines=[[1, 1]])
-    assert list_documents(order_env, order)[-1] == ("credit", "A-2027-00003")
+    order_env.send_event("anna", order, "receive_return", lines=[[1, 1]])
+    assert list_documents(order_env, order)[-1] == ("credit-note", "A-2027-00003")
 
 
 def test_manually_credited_items_are_not_invoiced_again(order_env: OrderEnvironment) -> None:
     update_settings(order_env, automatic=True)
     order = order_env.buy()
-    order_env.send_event("anna", order, "parcel")
-    order_env.send_event("anna", order, "credit", lines=[[0, 1]])  # One bag was torn, and the buyer keeps it.
+    order_env.send_event("anna", order, "shipment")
+    order_env.send_event("anna", order, "credit_note", lines=[[0, 1]])  # One bag was torn, and the buyer keeps it.
     order_env.send_event("bert", order, "receive")
     assert [kind for kind, _ in list_documents(order_env, order)].count("invoice") == 1
 
@@ -196,15 +196,15 @@ def test_manually_credited_items_are_not_invoiced_again(order_env: OrderEnvironm
 def test_invoice_is_voided_and_reissued(order_env: OrderEnvironment) -> None:
     update_settings(order_env, automatic=True)
     order = order_env.buy()
-    order_env.send_event("anna", order, "parcel")
-    order_env.send_event("anna", order, "credit", lines=[[0, 1]])
+    order_env.send_event("anna", order, "shipment")
+    order_env.send_event("anna", order, "credit_note", lines=[[0, 1]])
     order_env.post.execute("anna", invoice_operations.void_invoice, order=order, text="The address was wrong.")
     with pytest.raises(InvalidInputError, match="already been fully credited"):
         order_env.post.execute("anna", invoice_operations.void_invoice, order=order)
     with pytest.raises(InvalidInputError, match="no such invoice"):
         order_env.post.execute("anna", invoice_operations.void_invoice, order=order, invoice="7")
     update_settings(order_env, city="Bern")
-    order_env.send_event("anna", order, "bill")
+    order_env.send_event("anna", order, "invoice")
     details = order_env.view_order("bert", order)
     assert [item["sum"]["total"]["minor"] for item in (*details["bills"], *details["credits"])] == [950, 950, 250, 700]
     assert ">Bern<" in export_document(order_env, "bert", order, "invoice")
@@ -213,13 +213,13 @@ def test_invoice_is_voided_and_reissued(order_env: OrderEnvironment) -> None:
 def test_exempt_seller_cannot_invoice_taxed_goods(order_env: OrderEnvironment) -> None:
     update_settings(order_env, exempt="Small business, no VAT is charged.", automatic=True)
     order = order_env.buy()
-    order_env.send_event("anna", order, "parcel")
+    order_env.send_event("anna", order, "shipment")
     assert list_documents(order_env, order)[-1] == (
-        "parcel",
+        "packing-slip",
         "1",
     )  # The shipment goes out, but no invoice is issued automatically.
     with pytest.raises(InvalidInputError, match="this order includes tax"):
-        order_env.send_event("anna", order, "bill")
+        order_env.send_event("anna", order, "invoice")
 
 
 @pytest.mark.parametrize(
@@ -234,10 +234,10 @@ def test_eu_business_order_is_tax_exempt_and_needs_manual_acceptance(
     )
     order = order_env.buy()
     details = order_env.view_order("anna", order)
-    assert (details["status"], details["untaxed"], details["vat_id"]) == ("ordered", code, "ATU12345678")
+    assert (details["status"], details["tax_exemption"], details["vat_id"]) == ("ordered", code, "ATU12345678")
     assert details["sum"]["total"]["minor"] == 3 * 234 + 2 * 84, "2.50 and 1.00 without 7 and 19 %"
     order_env.send_event("anna", order, "accept")
-    order_env.send_event("anna", order, "bill")
+    order_env.send_event("anna", order, "invoice")
     xml = export_document(order_env, "anna", order, "invoice")
     assert en16931_rules.find_violations(xml) == []
     for expected in (f">{reason}<", f"<cbc:ID>{code}<", 'schemeID="9930">DE136695976<', 'schemeID="9914">ATU12345678<'):
@@ -250,12 +250,12 @@ def test_export_outside_the_eu_is_tax_exempt(order_env: OrderEnvironment) -> Non
     price_limit = {"max_minor": 950, "currency": "EUR", "way": "parcel"}
     order = order_env.buy(where={"country": "CH"}, agreed=price_limit)
     details = order_env.view_order("anna", order)
-    assert (details["status"], details["untaxed"], details["sum"]["total"]["minor"]) == (
+    assert (details["status"], details["tax_exemption"], details["sum"]["total"]["minor"]) == (
         "accepted",
         "G",
         3 * 234 + 2 * 84,
     )
-    order_env.send_event("anna", order, "bill")
+    order_env.send_event("anna", order, "invoice")
     xml = export_document(order_env, "bert", order, "invoice")
     assert en16931_rules.find_violations(xml) == []
     assert "VATEX-EU-G" in xml
@@ -267,7 +267,7 @@ def test_invoice_mixes_reverse_charge_and_taxed_lines(order_env: OrderEnvironmen
     order_env.net.run_operation("bert", invoice_operations.update_invoice_settings, data={"vat_id": "DE123456789"})
     order = order_env.buy()
     order_env.send_event("anna", order, "accept")
-    order_env.send_event("anna", order, "bill")
+    order_env.send_event("anna", order, "invoice")
     xml = export_document(order_env, "anna", order, "invoice")
     assert en16931_rules.find_violations(xml) == []
     assert "<cbc:ID>AE<" in xml
@@ -279,7 +279,7 @@ def test_erasing_customer_data_removes_the_vat_id(order_env: OrderEnvironment, f
     if not fields:
         order_env.net.run_operation("bert", invoice_operations.update_invoice_settings, data={"vat_id": "ATU12345678"})
     order = order_env.buy(**fields)
-    order_env.send_event("anna", order, "bill")
+    order_env.send_event("anna", order, "invoice")
     assert "ATU12345678" in export_document(order_env, "anna", order, "invoice")
     order_env.net.run_operation("anna", order_operations.erase_customer_data, order=order)
     messages = order_env.net["anna"].context.database.read(
@@ -294,7 +294,7 @@ def test_domestic_and_private_buyers_pay_tax(order_env: OrderEnvironment, vat_id
     update_settings(order_env, **INVOICE_SETTINGS, abroad="goods")
     order_env.net.run_operation("bert", invoice_operations.update_invoice_settings, data={"vat_id": vat_id})
     details = order_env.view_order("anna", order_env.buy())
-    assert (details["status"], details["untaxed"], details["sum"]["total"]["minor"]) == ("accepted", "", 950)
+    assert (details["status"], details["tax_exemption"], details["sum"]["total"]["minor"]) == ("accepted", "", 950)
 
 
 def test_unregistered_seller_invoices_outside_the_scope_of_vat(order_env: OrderEnvironment) -> None:
@@ -307,7 +307,7 @@ def test_unregistered_seller_invoices_outside_the_scope_of_vat(order_env: OrderE
         )
     order_env.net.run_operation("bert", invoice_operations.update_invoice_settings, data={"vat_id": "ATU12345678"})
     order = order_env.buy()
-    order_env.send_event("anna", order, "bill")
+    order_env.send_event("anna", order, "invoice")
     xml = export_document(order_env, "anna", order, "invoice")
     assert en16931_rules.find_violations(xml) == []
     assert "VATEX-EU-O" in xml

@@ -38,19 +38,19 @@ LINES = [
     {
         "sku": "flour",
         "title": "Flour & <rye>",
-        "packs": 6,
-        "each_minor": 250,
+        "quantity": 6,
+        "unit_price_minor": 250,
         "tax_bp": 700,
         "gtin": "4006381333931",
         "unit": "KGM",
-        "list_minor": 280,
-        "why": ["5 or more"],
+        "list_price_minor": 280,
+        "tier_quantity": 5,
     },
-    {"sku": "soap", "title": "Soap", "packs": 2, "each_minor": 11_903, "tax_bp": 1_900},
-    {"sku": "book", "title": "Book", "packs": 1, "each_minor": 1_000, "tax_bp": 0, "tax_included": False},
-    {"sku": "gift", "title": "Something", "packs": 1, "each_minor": 100},
+    {"sku": "soap", "title": "Soap", "quantity": 2, "unit_price_minor": 11_903, "tax_bp": 1_900},
+    {"sku": "book", "title": "Book", "quantity": 1, "unit_price_minor": 1_000, "tax_bp": 0, "tax_included": False},
+    {"sku": "gift", "title": "Something", "quantity": 1, "unit_price_minor": 100},
 ]
-SHIPPING_METHOD = {"name": "parcel", "way": "send", "fee_minor": 590, "tax_bp": 700}
+SHIPPING_METHOD = {"name": "parcel", "kind": "ship", "fee_minor": 590, "tax_bp": 700}
 
 
 @pytest.fixture(scope="module")
@@ -60,14 +60,17 @@ def invoiced_order() -> OrderHarness:
     scenario.place_order(LINES, SHIPPING_METHOD, reference="PO 17", text="Ring twice")
     account = {"name": "Mill GmbH", "iban": "DE89370400440532013000", "bic": "COBADEFFXXX"}
     invoice = {"number": "2027-00001", "issued_ms": START_MS, "due_ms": START_MS + 14 * DAY_MS, "account": account}
-    for step, fields in (
-        ("parcel", {"parcel": 1, "state": "sent", "lines": [[0, 4], [1, 2]], "carrier": "DHL", "track": "123"}),
-        ("bill", {**invoice, "seller": COMPANY, "text": "Thank you"}),
-        ("parcel", {"parcel": 2, "state": "ready"}),
-        ("take_back", {"lines": [[0, 2]]}),
-        ("credit", {"number": "2027-00002", "bill": "2027-00001", "issued_ms": START_MS, "seller": COMPANY}),
+    for event, fields in (
+        (
+            "shipment",
+            {"shipment": 1, "status": "shipped", "lines": [[0, 4], [1, 2]], "carrier": "DHL", "tracking_number": "123"},
+        ),
+        ("invoice", {**invoice, "seller": COMPANY, "text": "Thank you"}),
+        ("shipment", {"shipment": 2, "status": "ready"}),
+        ("receive_return", {"lines": [[0, 2]]}),
+        ("credit_note", {"number": "2027-00002", "invoice": "2027-00001", "issued_ms": START_MS, "seller": COMPANY}),
     ):
-        assert scenario.send(SELLER, step, **fields) is None
+        assert scenario.send(SELLER, event, **fields) is None
     return scenario
 
 
@@ -88,8 +91,8 @@ def test_order_has_expected_documents(invoiced_order: OrderHarness) -> None:
     assert list(export_documents(invoiced_order)) == [
         "order-2027-00001.xml",
         "confirmation-2027-00001.xml",
-        "parcel-2027-00001-1.xml",
-        "parcel-2027-00001-2.xml",
+        "packing-slip-2027-00001-1.xml",
+        "packing-slip-2027-00001-2.xml",
         "invoice-2027-00001.xml",
         "credit-note-2027-00002.xml",
     ]
@@ -165,7 +168,7 @@ def test_confirmation_lists_accepted_quantities(invoiced_order: OrderHarness, pa
 def test_rejected_order_has_rejection_code() -> None:
     scenario = OrderHarness()
     scenario.place_order(LINES, SHIPPING_METHOD, accepts=False)
-    scenario.send(SELLER, "refuse", why="The mill has burnt down.")
+    scenario.send(SELLER, "reject", reason="The mill has burnt down.")
     response = ElementTree.fromstring(
         next(text for name, text in export_documents(scenario).items() if "confirm" in name)
     )
@@ -175,7 +178,8 @@ def test_rejected_order_has_rejection_code() -> None:
 
 def test_despatch_advice_lists_outstanding_quantities(invoiced_order: OrderHarness) -> None:
     first, second = (
-        ElementTree.fromstring(export_documents(invoiced_order)[f"parcel-2027-00001-{number}.xml"]) for number in (1, 2)
+        ElementTree.fromstring(export_documents(invoiced_order)[f"packing-slip-2027-00001-{number}.xml"])
+        for number in (1, 2)
     )
     names = ("DeliveredQuantity", "OutstandingQuantity")
     quantities = [
@@ -222,5 +226,5 @@ def test_importer_recovers_listings_from_documents(invoiced_order: OrderHarness,
 def test_out_of_range_due_date_is_omitted() -> None:
     scenario = OrderHarness()
     scenario.place_order(LINES, SHIPPING_METHOD)
-    assert scenario.send(SELLER, "bill", number="1", issued_ms=START_MS, due_ms=2**53) is None
+    assert scenario.send(SELLER, "invoice", number="1", issued_ms=START_MS, due_ms=2**53) is None
     assert "DueDate" not in export_documents(scenario)["invoice-1.xml"]

@@ -43,7 +43,7 @@ def test_order_completes_when_offline_seller_returns(order_env: OrderEnvironment
     order_env.net.offline.add("anna")
     order = order_env.buy(("flour", 2))
     details = order_env.view_order("bert", order)
-    assert (details["status"], [message["error_message"] for message in details["outgoing"]]) == ("asked", ["away"])
+    assert (details["status"], [message["error_message"] for message in details["outgoing"]]) == ("requested", ["away"])
     order_env.net.offline.clear()
     order_env.net.clock.tick(10)
     order_env.post.deliver_all()
@@ -59,7 +59,7 @@ def test_price_limit_expires(order_env: OrderEnvironment, days: int, status: str
     order_env.post.retry_now("bert")
     order_env.post.deliver_all()
     details = order_env.view_order("bert", order)
-    assert (details["status"], details["waits_for"]) == (status, "order" if status == "quoted" else "")
+    assert (details["status"], details["waits_for"]) == (status, "place_order" if status == "quoted" else "")
 
 
 def test_mixed_currencies_are_not_combined(order_env: OrderEnvironment) -> None:
@@ -71,13 +71,13 @@ def test_mixed_currencies_are_not_combined(order_env: OrderEnvironment) -> None:
         quantity_milli=5_000,
     )
     details = order_env.view_order("bert", order_env.buy(("flour", 1), ("cheese", 1)))
-    assert (details["status"], details["quote"]["lacks"]) == ("quoted", [["cheese", "other_currency"]])
+    assert (details["status"], details["quote"]["unavailable"]) == ("quoted", [["cheese", "other_currency"]])
 
 
 def test_customer_details_are_sent_only_with_the_order(order_env: OrderEnvironment) -> None:
     order = order_env.buy(("flour", 1), agreed=None)
     assert order_env.view_order("anna", order)["person"] == {}
-    order_env.send_event("bert", order, "order", delivery=1)
+    order_env.send_event("bert", order, "place_order", shipping_method=1)
     assert order_env.view_order("anna", order)["person"] == {"name": CUSTOMER["name"]}, "pickup orders need no address"
     stored_limit = order_env.net["bert"].context.database.read(
         lambda tables: tables.orders.get_price_limit(bytes.fromhex(order))

@@ -29,19 +29,19 @@ def test_order_shows_the_sellers_next_action(order_env: OrderEnvironment) -> Non
     order = order_env.buy()
     assert get_pending_action(order_env) == "accept"
     order_env.send_event("anna", order, "accept", lines=[[0, 3]])
-    assert get_pending_action(order_env) == "parcel"
-    order_env.send_event("bert", order, "pay", amount_minor=750)
-    assert get_pending_action(order_env) == "paid"
-    order_env.send_event("anna", order, "paid", amount_minor=750)
-    order_env.send_event("anna", order, "parcel")
+    assert get_pending_action(order_env) == "shipment"
+    order_env.send_event("bert", order, "report_payment", amount_minor=750)
+    assert get_pending_action(order_env) == "confirm_payment"
+    order_env.send_event("anna", order, "confirm_payment", amount_minor=750)
+    order_env.send_event("anna", order, "shipment")
     assert get_pending_action(order_env) == ""
     order_env.send_event("bert", order, "dispute", text="One bag is open.")
-    assert get_pending_action(order_env) == "say"
-    order_env.send_event("anna", order, "say", text="Send it back, please.")
+    assert get_pending_action(order_env) == "comment"
+    order_env.send_event("anna", order, "comment", text="Send it back, please.")
     assert get_pending_action(order_env) == ""
-    order_env.send_event("bert", order, "return", lines=[[0, 1]], why="It is open.")
-    assert get_pending_action(order_env) == "take_back"
-    order_env.send_event("anna", order, "take_back", lines=[[0, 1]])
+    order_env.send_event("bert", order, "request_return", lines=[[0, 1]], reason="It is open.")
+    assert get_pending_action(order_env) == "receive_return"
+    order_env.send_event("anna", order, "receive_return", lines=[[0, 1]])
     assert get_pending_action(order_env) == "refund"
     order_env.send_event("anna", order, "refund", amount_minor=250)
     assert get_pending_action(order_env) == ""
@@ -78,43 +78,43 @@ def test_customer_data_can_be_erased(order_env: OrderEnvironment) -> None:
 
 def test_only_counterparty_events_are_unread_and_each_once(order_env: OrderEnvironment) -> None:
     order = order_env.buy()
-    order_env.send_event("anna", order, "say", text="Tomorrow?")
-    order_env.send_event("bert", order, "say", text="Yes.")
+    order_env.send_event("anna", order, "comment", text="Tomorrow?")
+    order_env.send_event("bert", order, "comment", text="Yes.")
     order_env.post.retry_now("bert")
     order_env.post.deliver_all()
     (row,) = order_env.list_orders("anna")["orders"]
-    assert row["news"] == ["order", "say"]
+    assert row["news"] == ["place_order", "comment"]
     (row,) = order_env.list_orders("bert", side="buyer")["orders"]
-    assert row["news"] == ["say"]
+    assert row["news"] == ["comment"]
 
 
 def test_late_event_is_shown_with_the_reason_it_was_ignored(order_env: OrderEnvironment) -> None:
     order = order_env.buy()
     order_env.net.offline.add("bert")
     order_env.send_event("anna", order, "accept")
-    order_env.send_event("anna", order, "parcel", carrier="Post")
+    order_env.send_event("anna", order, "shipment", carrier="Post")
     details = order_env.view_order("anna", order)
     assert [row["member_name"] for row in details["outgoing"]] == ["bert", "bert"]
     assert "Not yet delivered to bert (since" in details["outgoing"][0]["said"]
-    order_env.send_event("bert", order, "cancel", why="Changed my mind")
+    order_env.send_event("bert", order, "cancel", reason="Changed my mind")
     order_env.net.offline.clear()
     order_env.post.retry_now("anna")
     order_env.post.retry_now("bert")
     order_env.post.deliver_all()
     last = order_env.view_order("anna", order)["history"][-1]
-    assert (last["said"], last["text"], last["reason"]) == ("Cancelled", "Changed my mind", "wrong_turn")
+    assert (last["said"], last["text"], last["reason"]) == ("Cancelled", "Changed my mind", "invalid_transition")
     assert last["ignored"].startswith("Ignored: not possible")
-    assert order_env.view_order("bert", order)["status"] == "sent"
+    assert order_env.view_order("bert", order)["status"] == "shipped"
 
 
 def test_amount_defaults_to_the_outstanding_balance(order_env: OrderEnvironment) -> None:
     order = order_env.buy()
     order_env.send_event("anna", order, "accept")
-    order_env.send_event("bert", order, "pay")
+    order_env.send_event("bert", order, "report_payment")
     assert order_env.view_order("anna", order)["said_paid"]["minor"] == 950
     with pytest.raises(InvalidInputError, match="Nothing is outstanding"):  # Simulates a double submission.
-        order_env.send_event("bert", order, "pay")
-    order_env.send_event("anna", order, "paid")
+        order_env.send_event("bert", order, "report_payment")
+    order_env.send_event("anna", order, "confirm_payment")
     with pytest.raises(InvalidInputError, match="Nothing is outstanding"):
         order_env.send_event("anna", order, "refund")
     order_env.send_event("anna", order, "cancel", lines=[[1, 2]])

@@ -46,14 +46,14 @@ def get_flour_stock(market: OrderEnvironment) -> str:
 
 def test_first_of_two_buyers_gets_the_last_unit(order_env: OrderEnvironment) -> None:
     first, second = order_env.buy(("flour", 1)), order_env.buy(("flour", 1))
-    assert [order_env.view_order("bert", item)["status"] for item in (first, second)] == ["accepted", "refused"]
+    assert [order_env.view_order("bert", item)["status"] for item in (first, second)] == ["accepted", "rejected"]
     assert get_flour_stock(order_env) == "0"
 
 
 def test_quote_reserves_the_last_unit(order_env: OrderEnvironment) -> None:
     quoted_order = order_env.buy(("flour", 1), agreed=None)
-    assert order_env.view_order("bert", order_env.buy(("flour", 1)))["status"] == "refused"
-    order_env.send_event("bert", quoted_order, "order")
+    assert order_env.view_order("bert", order_env.buy(("flour", 1)))["status"] == "rejected"
+    order_env.send_event("bert", quoted_order, "place_order")
     assert order_env.view_order("bert", quoted_order)["status"] == "accepted"
 
 
@@ -64,22 +64,22 @@ def test_without_reservations_the_slower_buyer_is_rejected(
     monkeypatch.setattr(OrderTable, "get_reserved_milli", lambda *_, **__: 0)
     quoted_order = order_env.buy(("flour", 1), agreed=None)
     assert order_env.view_order("bert", order_env.buy(("flour", 1)))["status"] == "accepted"
-    order_env.send_event("bert", quoted_order, "order")
-    assert (order_env.view_order("bert", quoted_order)["status"], get_flour_stock(order_env)) == ("refused", "0")
+    order_env.send_event("bert", quoted_order, "place_order")
+    assert (order_env.view_order("bert", quoted_order)["status"], get_flour_stock(order_env)) == ("rejected", "0")
 
 
 def test_expired_reservation_is_released(order_env: OrderEnvironment) -> None:
     slow = order_env.buy(("flour", 1), agreed=None)
     order_env.net.clock.tick(RESERVATION_TTL_MS / MINUTE_MS)
     quick = order_env.buy(("flour", 1))
-    order_env.send_event("bert", slow, "order")
-    assert [order_env.view_order("bert", item)["status"] for item in (quick, slow)] == ["accepted", "refused"]
+    order_env.send_event("bert", slow, "place_order")
+    assert [order_env.view_order("bert", item)["status"] for item in (quick, slow)] == ["accepted", "rejected"]
 
 
 def test_quotes_cannot_reserve_all_stock(order_env: OrderEnvironment) -> None:
     set_flour_stock(order_env, 10)
     reserved_until = [
-        order_env.view_order("bert", order_env.buy(("flour", quantity), agreed=None))["quote"]["held_ms"]
+        order_env.view_order("bert", order_env.buy(("flour", quantity), agreed=None))["quote"]["reserved_until_ms"]
         for quantity in (10, 5, 1)
     ]
     assert [item is not None for item in reserved_until] == [False, True, False], (
@@ -99,21 +99,21 @@ def test_without_the_cap_one_quote_reserves_all_stock(
     monkeypatch.setattr(reservations, "reserve_for_quote", always_reserve)
     set_flour_stock(order_env, 10)
     order_env.buy(("flour", 10), agreed=None)
-    assert order_env.view_order("bert", order_env.buy(("flour", 1)))["status"] == "refused"
+    assert order_env.view_order("bert", order_env.buy(("flour", 1)))["status"] == "rejected"
 
 
 def test_expired_reservation_can_be_renewed_only_after_cooldown(order_env: OrderEnvironment) -> None:
     """Otherwise three requests an hour would block the last unit indefinitely."""
 
     def is_reserved(order: str) -> bool:
-        return order_env.view_order("bert", order)["quote"]["held_ms"] is not None
+        return order_env.view_order("bert", order)["quote"]["reserved_until_ms"] is not None
 
     first = order_env.buy(("flour", 1), agreed=None)
-    until_ms = order_env.view_order("bert", first)["quote"]["held_ms"]
+    until_ms = order_env.view_order("bert", first)["quote"]["reserved_until_ms"]
     order_env.net.clock.tick(RESERVATION_TTL_MS / MINUTE_MS / 2)
     order_env.net.run_operation("bert", repeat_quote_request, first)
     order_env.post.deliver_all()
-    assert order_env.view_order("bert", first)["quote"]["held_ms"] == until_ms, (
+    assert order_env.view_order("bert", first)["quote"]["reserved_until_ms"] == until_ms, (
         "repeating the request must not extend the reservation"
     )
     order_env.net.clock.tick(RESERVATION_TTL_MS / MINUTE_MS / 2)
@@ -127,8 +127,8 @@ def test_completed_order_has_no_reservation_cooldown(order_env: OrderEnvironment
     set_flour_stock(order_env, 9)
     for _ in range(2):
         quoted_order = order_env.buy(("flour", 1), agreed=None)
-        assert order_env.view_order("bert", quoted_order)["quote"]["held_ms"]
-        order_env.send_event("bert", quoted_order, "order")
+        assert order_env.view_order("bert", quoted_order)["quote"]["reserved_until_ms"]
+        order_env.send_event("bert", quoted_order, "place_order")
         order_env.net.clock.tick(RESERVATION_TTL_MS / MINUTE_MS)
 
 
@@ -146,10 +146,10 @@ def test_cancelled_and_returned_items_are_restocked_once(order_env: OrderEnviron
     assert get_flour_stock(order_env) == "0"
     order_env.send_event("bert", order, "cancel", lines=[[0, 2]])
     assert get_flour_stock(order_env) == "2"
-    order_env.send_event("anna", order, "parcel")
-    order_env.send_event("bert", order, "return", lines=[[0, 1]], why="open")
+    order_env.send_event("anna", order, "shipment")
+    order_env.send_event("bert", order, "request_return", lines=[[0, 1]], reason="open")
     assert get_flour_stock(order_env) == "2", "the return has not been received yet"
-    order_env.send_event("anna", order, "take_back", lines=[[0, 1]])
+    order_env.send_event("anna", order, "receive_return", lines=[[0, 1]])
     order_env.post.run_maintenance()
     assert get_flour_stock(order_env) == "3"
 
@@ -159,7 +159,7 @@ def test_order_awaiting_acceptance_keeps_its_reservation(tmp_path: Path) -> None
     set_flour_stock(market, 1)
     pending_order = market.buy(("flour", 1))
     market.net.clock.tick(3 * RESERVATION_TTL_MS / MINUTE_MS)
-    assert market.view_order("bert", market.buy(("flour", 1)))["status"] == "refused"
+    assert market.view_order("bert", market.buy(("flour", 1)))["status"] == "rejected"
     market.send_event("anna", pending_order, "accept")
     assert (market.view_order("bert", pending_order)["status"], get_flour_stock(market)) == ("accepted", "0")
     market.net.close()
@@ -189,7 +189,7 @@ def test_guest_and_member_cannot_both_get_the_last_unit(order_env: OrderEnvironm
 
     guest_order, member_order = order_env.net.run_operation("anna", order_as_guest), order_env.buy(("flour", 1))
     assert order_env.view_order("anna", guest_order.hex())["status"] == "accepted"
-    assert order_env.view_order("bert", member_order)["status"] == "refused"
+    assert order_env.view_order("bert", member_order)["status"] == "rejected"
     assert get_flour_stock(order_env) == "0"
 
 

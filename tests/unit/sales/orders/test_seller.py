@@ -35,17 +35,17 @@ def test_expired_quote_is_requoted_if_the_price_changed(order_env: OrderEnvironm
     order = order_env.buy(("flour", 2), agreed=None)
     raise_flour_price(order_env)
     order_env.net.clock.tick(QUOTE_TTL_MS / MINUTE_MS + 1)
-    order_env.send_event("bert", order, "order")
+    order_env.send_event("bert", order, "place_order")
     details = order_env.view_order("bert", order)
     assert (details["status"], details["sum"]["total"]["minor"]) == ("quoted", 600)
-    order_env.send_event("bert", order, "order")
+    order_env.send_event("bert", order, "place_order")
     assert order_env.view_order("bert", order)["status"] == "accepted"
 
 
 def test_valid_quote_is_honored_despite_a_price_change(order_env: OrderEnvironment) -> None:
     order = order_env.buy(("flour", 2), agreed=None)
     raise_flour_price(order_env)
-    order_env.send_event("bert", order, "order")
+    order_env.send_event("bert", order, "place_order")
     details = order_env.view_order("bert", order)
     assert (details["status"], details["sum"]["total"]["minor"]) == ("accepted", 500)
 
@@ -53,7 +53,7 @@ def test_valid_quote_is_honored_despite_a_price_change(order_env: OrderEnvironme
 def test_expired_quote_is_accepted_if_nothing_changed(order_env: OrderEnvironment) -> None:
     order = order_env.buy(("flour", 2), agreed=None)
     order_env.net.clock.tick(QUOTE_TTL_MS / MINUTE_MS + 1)
-    order_env.send_event("bert", order, "order")
+    order_env.send_event("bert", order, "place_order")
     assert order_env.view_order("bert", order)["status"] == "accepted"
 
 
@@ -61,7 +61,7 @@ def test_insufficient_stock_is_quoted_at_the_available_quantity(order_env: Order
     order_env.net.run_operation("anna", rpc(SetStock), sku="flour", quantity_milli=2_000)
     details = order_env.view_order("bert", order_env.buy(("flour", 3)))
     assert details["status"] == "quoted", "the buyer has not agreed to a lower quantity"
-    assert (details["lines"][0]["packs"], details["quote"]["lacks"]) == (2, [["flour", "fewer"]])
+    assert (details["lines"][0]["quantity"], details["quote"]["unavailable"]) == (2, [["flour", "limited_stock"]])
 
 
 @pytest.mark.parametrize("days", [-1, 1])
@@ -75,7 +75,7 @@ def test_clock_skew_of_a_day_has_no_effect(order_env: OrderEnvironment, days: in
     order = order_env.buy(("flour", 2))
     assert order_env.view_order("anna", order)["status"] == order_env.view_order("bert", order)["status"] == "accepted"
     slow = order_env.buy(("flour", 2), agreed=None)
-    order_env.send_event("bert", slow, "order")
+    order_env.send_event("bert", slow, "place_order")
     assert order_env.view_order("bert", slow)["status"] == "accepted"
 
 
@@ -97,4 +97,4 @@ def test_order_with_a_full_thread_does_not_block_others(
     order_env.net.clock.tick(1)
     order_env.post.run_maintenance()
     order_env.post.deliver_all()
-    assert [order_env.view_order("bert", order)["status"] for order in (full, other)] == ["asked", "accepted"]
+    assert [order_env.view_order("bert", order)["status"] for order in (full, other)] == ["requested", "accepted"]

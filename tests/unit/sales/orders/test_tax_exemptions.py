@@ -15,7 +15,7 @@ from coopnode.sales.orders.quotes import QuoteDraft
 from coopnode.storage import Transaction, open_database
 
 INVOICE_SETTINGS = {"vat_id": "DE136695976", "abroad": "goods", "reverse": "scrap", "exports": True}
-SHIPPING, PICKUP = {"way": "send", "fee_minor": 119, "tax_bp": 1_900}, {"way": "fetch", "fee_minor": 0}
+SHIPPING, PICKUP = {"kind": "ship", "fee_minor": 119, "tax_bp": 1_900}, {"kind": "pickup", "fee_minor": 0}
 
 
 @pytest.fixture
@@ -34,7 +34,7 @@ class FakeSeller:
 
 
 def make_quote(tables: Transaction, request: dict[str, Any], vat_id: str = "", *lines: dict[str, Any]) -> QuoteDraft:
-    quote_lines = lines or ({"sku": "tea", "each_minor": 119, "tax_bp": 1_900},)
+    quote_lines = lines or ({"sku": "tea", "unit_price_minor": 119, "tax_bp": 1_900},)
     return tax_exemptions.apply_tax_exemption(
         tables, cast(SellerTerms, FakeSeller()), request, vat_id, QuoteDraft("EUR", quote_lines, (), (SHIPPING, PICKUP))
     )
@@ -48,14 +48,14 @@ def make_quote(tables: Transaction, request: dict[str, Any], vat_id: str = "", *
         ({"country": "GR"}, "EL123456789", "K"),
         ({"country": "DE"}, "ATU12345678", ""),  # The goods stay in the country.
         ({"country": "CH"}, "ATU12345678", ""),  # The buyer might pick the goods up.
-        ({"country": "CH", "brought": True}, "ATU12345678", "G"),
-        ({"country": "CH", "brought": True}, "", "G"),
-        ({"country": "AT", "brought": True}, "", ""),
-        ({"brought": True}, "", ""),
+        ({"country": "CH", "requires_shipping": True}, "ATU12345678", "G"),
+        ({"country": "CH", "requires_shipping": True}, "", "G"),
+        ({"country": "AT", "requires_shipping": True}, "", ""),
+        ({"requires_shipping": True}, "", ""),
         ({}, "DE123456789", ""),
         ({}, "CHE123456789", ""),
         ({}, "ATU1", ""),  # Invalid ID from a node that does not validate it.
-        ({"for_pool": "p"}, "ATU12345678", ""),
+        ({"for_group_buy": "p"}, "ATU12345678", ""),
         ({}, "", ""),
     ],
 )
@@ -63,14 +63,14 @@ def test_exemption_depends_on_destination_and_vat_id(
     tables: Transaction, request_fields: dict[str, Any], vat_id: str, code: str
 ) -> None:
     quote = make_quote(tables, request_fields, vat_id)
-    assert (quote.exemption_category, quote.lines[0]["each_minor"]) == (code, 100 if code else 119)
-    assert [item["way"] for item in quote.shipping_methods] == (["send"] if code == "G" else ["send", "fetch"])
+    assert (quote.exemption_category, quote.lines[0]["unit_price_minor"]) == (code, 100 if code else 119)
+    assert [item["kind"] for item in quote.shipping_methods] == (["ship"] if code == "G" else ["ship", "pickup"])
     body = quote.to_body(0, None)
-    assert (body.get("export", False), body.get("untaxed", "")) == (code == "G", "" if code == "G" else code)
+    assert (body.get("export", False), body.get("tax_exemption", "")) == (code == "G", "" if code == "G" else code)
 
 
 def test_domestic_reverse_charge_applies_to_tagged_products(tables: Transaction) -> None:
-    tea, scrap = ({"sku": sku, "each_minor": 119, "tax_bp": 1_900} for sku in ("tea", "scrap"))
+    tea, scrap = ({"sku": sku, "unit_price_minor": 119, "tax_bp": 1_900} for sku in ("tea", "scrap"))
     quote = make_quote(tables, {}, "DE123456789", tea, scrap)
     assert [item["tax_bp"] for item in (*quote.lines, quote.shipping_methods[0])] == [1_900, 0, 1_900]
     scrap_only = make_quote(tables, {}, "DE123456789", scrap)
@@ -79,7 +79,7 @@ def test_domestic_reverse_charge_applies_to_tagged_products(tables: Transaction)
         scrap_only.shipping_methods[0]["fee_minor"],
         scrap_only.shipping_methods[0]["tax_bp"],
     ) == ("AE", 100, 0)
-    book = {"sku": "book", "each_minor": 100, "tax_bp": 0}
+    book = {"sku": "book", "unit_price_minor": 100, "tax_bp": 0}
     assert make_quote(tables, {}, "DE123456789", book, scrap).exemption_category == "", (
         "zero-rated and reverse-charge lines would be indistinguishable on the invoice"
     )
@@ -91,10 +91,10 @@ def test_included_tax_is_removed_from_prices_and_fees(tables: Transaction) -> No
         tables,
         {},
         "ATU12345678",
-        {"sku": "a", "each_minor": 119, "list_minor": 238, "tax_bp": 1_900},
-        {"sku": "b", "each_minor": 100, "tax_bp": 700, "tax_included": False},
-        {"sku": "c", "each_minor": 100},
+        {"sku": "a", "unit_price_minor": 119, "list_price_minor": 238, "tax_bp": 1_900},
+        {"sku": "b", "unit_price_minor": 100, "tax_bp": 700, "tax_included": False},
+        {"sku": "c", "unit_price_minor": 100},
     )
-    assert [item["each_minor"] for item in quote.lines] == [100, 100, 100]
-    assert quote.lines[0]["list_minor"] == 200
+    assert [item["unit_price_minor"] for item in quote.lines] == [100, 100, 100]
+    assert quote.lines[0]["list_price_minor"] == 200
     assert [(item["fee_minor"], item["tax_bp"]) for item in quote.shipping_methods] == [(100, 0), (0, 0)]

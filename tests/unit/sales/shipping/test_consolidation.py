@@ -93,4 +93,4 @@ def test_route_is_ordered_as_estimated(post: FakeTransport) -> None:
     assert [item["person"].get("address") for item in orders] == [None, None, "Mill Lane 9"], (
         "only the carrier gets the address"
     )
-    assert [item["fetched_by_name"] for item in orders] == ["hub", "hub", None]
+    assert [item["collector_name"] for item in orders] == ["hub", "hub", None]

@@ -144,7 +144,7 @@ def test_route_is_ordered_after_all_sellers_accept(net: InMemoryCoop) -> None:
     def get_status(thread_id: bytes) -> Any:
         return net.run_operation("cara", order_operations.show_order, order=thread_id.hex())["status"]
 
-    assert (get_status(first), get_status(second), get_status(route_order)) == ("accepted", "asked", "quoted")
+    assert (get_status(first), get_status(second), get_status(route_order)) == ("accepted", "requested", "quoted")
     net.offline.clear()
     post.retry_now("cara")
     post.deliver_all()
@@ -155,4 +155,4 @@ def test_route_is_ordered_after_all_sellers_accept(net: InMemoryCoop) -> None:
         ("anna", "2027-00001"),
         ("bert", "2027-00001"),
     ]
-    assert net.run_operation("anna", order_operations.show_order, order=first.hex())["fetched_by_name"] == "hub"
+    assert net.run_operation("anna", order_operations.show_order, order=first.hex())["collector_name"] == "hub"

@@ -77,7 +77,7 @@ class StorefrontEnvironment:
         self, name: str, *items: tuple[str, int], via: str = "bert", seller: str = "anna", **options: Any
     ) -> str:
         """Order products through a storefront and return the thread ID."""
-        where = {"via": {"member": self.net[via].member_id, "storefront": STOREFRONT_KEY}}
+        where = {"referrer": {"member": self.net[via].member_id, "storefront": STOREFRONT_KEY}}
         arguments = {"person": CUSTOMER, "agreed": {"max_minor": 100_000, "currency": "EUR"}} | options
         lines = [list(item) for item in items or (("flour", 4),)]
         result = self.post.execute(
@@ -92,8 +92,8 @@ class StorefrontEnvironment:
 
     def fulfill_order(self, order: str) -> None:
         """Have anna ship and complete an order."""
-        self.post.execute("anna", order_operations.submit_order_event, order=order, step="parcel", data={})
-        self.post.execute("anna", order_operations.submit_order_event, order=order, step="complete", data={})
+        self.post.execute("anna", order_operations.submit_order_event, order=order, action="shipment", data={})
+        self.post.execute("anna", order_operations.submit_order_event, order=order, action="complete", data={})
 
 
 def create_environment(folder: Path) -> StorefrontEnvironment:

@@ -213,10 +213,10 @@ def test_returned_items_earn_no_commission(storefront_env: StorefrontEnvironment
     order = storefront_env.place_order("cleo")
     storefront_env.fulfill_order(order)
     storefront_env.post.execute(
-        "cleo", order_operations.submit_order_event, order=order, step="return", data={"lines": [[0, 2]]}
+        "cleo", order_operations.submit_order_event, order=order, action="request_return", data={"lines": [[0, 2]]}
     )
     storefront_env.post.execute(
-        "anna", order_operations.submit_order_event, order=order, step="take_back", data={"lines": [[0, 2]]}
+        "anna", order_operations.submit_order_event, order=order, action="receive_return", data={"lines": [[0, 2]]}
     )
     assert get_commissions(storefront_env) == [("anna", 0, 47)]
 
@@ -231,7 +231,7 @@ def test_license_revoked_after_the_quote_still_applies(storefront_env: Storefron
     storefront_env.grant_license(name="For all")
     order = storefront_env.place_order("cleo", agreed=None)
     storefront_env.revoke_license("For all")
-    storefront_env.post.execute("cleo", order_operations.submit_order_event, order=order, step="order", data={})
+    storefront_env.post.execute("cleo", order_operations.submit_order_event, order=order, action="place_order", data={})
     assert get_commissions(storefront_env) == [("anna", 94, 0)]
 
 
@@ -241,7 +241,9 @@ def test_revoked_license_does_not_apply_after_the_quote_expires(storefront_env: 
     storefront_env.revoke_license("For all")
     storefront_env.net.clock.tick(QUOTE_TTL_MS / MINUTE_MS + 1)
     for _ in range(2):  # The first attempt yields a new quote without the commission.
-        storefront_env.post.execute("cleo", order_operations.submit_order_event, order=order, step="order", data={})
+        storefront_env.post.execute(
+            "cleo", order_operations.submit_order_event, order=order, action="place_order", data={}
+        )
     assert storefront_env.net.run_operation("cleo", order_operations.show_order, order=order)["status"] == "accepted"
     assert get_commissions(storefront_env) == []
 
@@ -256,7 +258,7 @@ def test_storefront_shows_sellers_current_price_and_stock(storefront_env: Storef
     (product,) = section["articles"]
     assert (product["price"]["minor"], product["stock"][0]["available"]) == (300, False)
     order = storefront_env.place_order("cleo")
-    assert storefront_env.net.run_operation("cleo", order_operations.show_order, order=order)["status"] == "refused"
+    assert storefront_env.net.run_operation("cleo", order_operations.show_order, order=order)["status"] == "rejected"
     assert get_commissions(storefront_env) == []
 
 
@@ -425,7 +427,13 @@ def test_unrelated_message_in_commission_thread_is_ignored(storefront_env: Store
     order = storefront_env.place_order("cleo")
     commission_thread_id = commissions.derive_commission_thread_id(bytes.fromhex(order))
     send_raw_message(
-        storefront_env, "anna", events.ORDER_MESSAGE_KIND, "bert", commission_thread_id, step="say", text="By the way"
+        storefront_env,
+        "anna",
+        events.ORDER_MESSAGE_KIND,
+        "bert",
+        commission_thread_id,
+        event="comment",
+        text="By the way",
     )
     storefront_env.fulfill_order(order)
     assert get_commissions(storefront_env) == [("anna", 0, 94)]

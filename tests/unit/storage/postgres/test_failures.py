@@ -265,7 +265,7 @@ def test_values_round_trip(store: Database) -> None:
     select_all = "SELECT /* many */ * FROM stock_reservations WHERE quantity_milli >= ? ORDER BY quantity_milli"
     last = (b"", "a\ufffdb", "", len(rows), 1)
     assert store.read(lambda tables: list(tables.connection.execute(select_all, (0,)))) == [*rows, last]
-    select_sum = "SELECT sum(until_ms), max(NULL) FROM stock_reservations WHERE quantity_milli < ?"
+    select_sum = "SELECT sum(expires_at_ms), max(NULL) FROM stock_reservations WHERE quantity_milli < ?"
     assert store.read(lambda tables: tables.connection.execute(select_sum, (4,)).fetchone()) == (1 << 64, None)
     with pytest.raises(StorageError, match="out of range"):
         store.read(lambda tables: tables.connection.execute(select_sum, (1 << 63,)))

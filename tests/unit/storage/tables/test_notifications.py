@@ -28,8 +28,8 @@ def test_notification_is_delivered_once_per_channel(store: Database) -> None:
     def deliver(tables: Transaction) -> None:
         notifications = tables.notifications
         notifications.add(b"a", "seller", "order", 5, ALL_CHANNELS)
-        notifications.add(b"b", "seller", "say", 6, frozenset({DeliveryChannel.WEB}))
-        notifications.add(b"c", "guest", "say", 7, frozenset())
+        notifications.add(b"b", "seller", "comment", 6, frozenset({DeliveryChannel.WEB}))
+        notifications.add(b"c", "guest", "comment", 7, frozenset())
         assert (
             notifications.list_undelivered(DeliveryChannel.WEBHOOK, 0)
             == notifications.list_undelivered(DeliveryChannel.EMAIL, 5)

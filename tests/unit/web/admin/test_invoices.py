@@ -63,8 +63,8 @@ async def create_order(node: RunningNode) -> str:
     return str(await node.perform(place_guest_order))
 
 
-async def apply_order_action(node: RunningNode, order: str, step: str, **data: Any) -> None:
-    await node.perform(order_operations.submit_order_event, order=order, step=step, data=data, side="seller")
+async def apply_order_action(node: RunningNode, order: str, action: str, **data: Any) -> None:
+    await node.perform(order_operations.submit_order_event, order=order, action=action, data=data, side="seller")
 
 
 async def latest_document_number(node: RunningNode, order: str, kind: str) -> str:
@@ -82,7 +82,7 @@ async def save_invoice_settings(member: AdminSession, **fields: str) -> Any:
 async def test_invoice_is_available_as_page_and_ubl(member: AdminSession) -> None:
     assert (await save_invoice_settings(member, country="de", vat_id="DE136695976")).status == 303
     order = await create_order(member.node)
-    await apply_order_action(member.node, order, "bill")
+    await apply_order_action(member.node, order, "invoice")
     number = await latest_document_number(member.node, order, "invoice")
     page = parse_page(await member.get(f"/admin/orders/{order}/invoice/{number}"))
     for expected in ("Mill GmbH", "Clara <b>Muster</b>", IBAN, "€132.83", "regular price €2.50", "Payment due by"):
@@ -101,7 +101,7 @@ async def test_reverse_charge_invoice_states_the_exemption(
     order = await create_order(member.node)
     assert "check that VAT ID ATU12345678 belongs to it" in parse_page(await member.get(f"/admin/orders/{order}")).text
     await apply_order_action(member.node, order, "accept")
-    await apply_order_action(member.node, order, "bill")
+    await apply_order_action(member.node, order, "invoice")
     document_path = f"/admin/orders/{order}/invoice/{await latest_document_number(member.node, order, 'invoice')}"
     text = parse_page(await member.get(document_path)).text
     for expected in ("VAT-exempt intra-Community supply", "Your VAT ID: ATU12345678", "€112.93"):
@@ -117,10 +117,10 @@ async def test_order_on_statement_has_no_payment_details(member: AdminSession, m
         "on the co-op statement for the month of delivery"
         in parse_page(await member.get(f"/admin/orders/{order}")).text
     )
-    await apply_order_action(member.node, order, "parcel")
+    await apply_order_action(member.node, order, "shipment")
     await apply_order_action(member.node, order, "complete")
     assert "This order is on the co-op statement for 20" in parse_page(await member.get(f"/admin/orders/{order}")).text
-    await apply_order_action(member.node, order, "bill")
+    await apply_order_action(member.node, order, "invoice")
     document_path = f"/admin/orders/{order}/invoice/{await latest_document_number(member.node, order, 'invoice')}"
     text = parse_page(await member.get(document_path)).text
     assert ("No separate payment is needed" in text, IBAN in text, "Payment due" in text) == (True, False, False)
@@ -129,37 +129,39 @@ async def test_order_on_statement_has_no_payment_details(member: AdminSession, m
 
 async def test_invoice_can_be_voided(member: AdminSession) -> None:
     order = await create_order(member.node)
-    await apply_order_action(member.node, order, "bill")
+    await apply_order_action(member.node, order, "invoice")
     number = await latest_document_number(member.node, order, "invoice")
     document_path = f"/admin/orders/{order}/invoice/{number}"
     assert ("button", {"class": "danger"}) in parse_page(await member.get(document_path)).tags
     assert ("button", {"class": "danger"}) not in parse_page(await member.get(f"{document_path}?side=buyer"), 404).tags
     assert (await member.post_form(f"{document_path}/retract")).status == 303
-    assert await latest_document_number(member.node, order, "credit") > number
+    assert await latest_document_number(member.node, order, "credit-note") > number
 
 
 async def test_each_document_type_has_a_page(member: AdminSession) -> None:
     await save_invoice_settings(member, automatic="on")
     order = await create_order(member.node)
-    await apply_order_action(member.node, order, "parcel", carrier="Post", track="99")
-    await apply_order_action(member.node, order, "take_back", lines=[[0, 2]])
-    invoice, credit = [await latest_document_number(member.node, order, kind) for kind in ("invoice", "credit")]
+    await apply_order_action(member.node, order, "shipment", carrier="Post", tracking_number="99")
+    await apply_order_action(member.node, order, "receive_return", lines=[[0, 2]])
+    invoice, credit = [await latest_document_number(member.node, order, kind) for kind in ("invoice", "credit-note")]
     for path, expected in (
         ("order", "Flour"),
         ("confirmation", "Order confirmation 20"),
-        ("parcel/1", "Packing slip 1"),
+        ("packing-slip/1", "Packing slip 1"),
         (f"invoice/{invoice}", "Scan with your banking app"),
-        (f"credit/{credit}", f"Invoice {invoice}"),
+        (f"credit-note/{credit}", f"Invoice {invoice}"),
     ):
         page = parse_page(await member.get(f"/admin/orders/{order}/{path}"))
         assert expected in page.text
         assert ("a", {"href": f"/admin/orders/{order}"}) in page.tags
-    assert "€" not in parse_page(await member.get(f"/admin/orders/{order}/parcel/1")).text  # the shipment may be a gift
+    assert (
+        "€" not in parse_page(await member.get(f"/admin/orders/{order}/packing-slip/1")).text
+    )  # the shipment may be a gift
 
 
 async def test_invoice_number_may_contain_a_slash(member: AdminSession) -> None:
     order = await create_order(member.node)
-    await apply_order_action(member.node, order, "bill", number="RE/7 ä")
+    await apply_order_action(member.node, order, "invoice", number="RE/7 ä")
     (document_path,) = [
         attributes["href"]
         for _, attributes in parse_page(await member.get(f"/admin/orders/{order}")).tags
@@ -178,7 +180,7 @@ async def test_admin_documents_require_login(member: AdminSession) -> None:
 async def test_guest_accesses_documents_with_order_token(member: AdminSession) -> None:
     await save_invoice_settings(member, automatic="on", vat_id="DE136695976")
     order = await create_order(member.node)
-    await apply_order_action(member.node, order, "parcel")
+    await apply_order_action(member.node, order, "shipment")
     number = await latest_document_number(member.node, order, "invoice")
     document_path = f"/order/{ORDER_TOKEN}/{order}/invoice/{number}"
     assert ("a", {"href": document_path}) in parse_page(await member.node.get(f"/order/{ORDER_TOKEN}")).tags

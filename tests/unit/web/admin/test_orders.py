@@ -52,8 +52,8 @@ async def anna(node: RunningNode) -> AdminSession:
     return await log_in_admin(node)
 
 
-async def submit_action(anna: AdminSession, order: str, step: str, **fields: str) -> None:
-    response = await anna.post_form(f"{ORDERS}/{order}", step=step, side="seller", **fields)
+async def submit_action(anna: AdminSession, order: str, action: str, **fields: str) -> None:
+    response = await anna.post_form(f"{ORDERS}/{order}", action=action, side="seller", **fields)
     assert (response.status, response.headers["Location"]) == (303, f"{ORDERS}/{order}?side=seller&done=stepped")
 
 
@@ -80,21 +80,21 @@ async def test_seller_processes_an_order_to_completion(anna: AdminSession, order
     page = parse_page(await anna.get(f"{ORDERS}/{order}"))
     assert "Review order" in page.text
     assert "Clara Muster Mill Lane 3" in page.text
-    await submit_action(anna, order, "accept", packs0="2", packs1="2")
+    await submit_action(anna, order, "accept", quantity0="2", quantity1="2")
     page = parse_page(await anna.get(f"{ORDERS}/{order}?done=stepped"))
     assert "Done. The other party has been notified." in page.text
     assert "Accepted as order 2027-00002: 2 × Flour 1 kg, 2 × Salt" in page.text
-    await submit_action(anna, order, "parcel", packs0="2", packs1="0", state="sent", carrier="Post")
+    await submit_action(anna, order, "shipment", quantity0="2", quantity1="0", status="shipped", carrier="Post")
     slip = next(
         href
         for href in parse_page(await anna.get(f"{ORDERS}/{order}")).attribute_values("a", "href")
-        if "/parcel/" in href
+        if "/packing-slip/" in href
     )
     assert "Packing slip" in parse_page(await anna.get(slip)).text
-    await submit_action(anna, order, "parcel", parcel="1", state="delivered", carrier="Post")
-    await submit_action(anna, order, "cancel", packs1="2", why="It is sold out.")
-    await submit_action(anna, order, "paid", amount="5,00", currency="EUR")
-    await submit_action(anna, order, "say", text="Thank you!\r\nAnna")
+    await submit_action(anna, order, "shipment", shipment="1", status="delivered", carrier="Post")
+    await submit_action(anna, order, "cancel", quantity1="2", reason="It is sold out.")
+    await submit_action(anna, order, "confirm_payment", amount="5,00", currency="EUR")
+    await submit_action(anna, order, "comment", text="Thank you!\r\nAnna")
     await submit_action(anna, order, "complete")
     page = parse_page(await anna.get(f"{ORDERS}/{order}"))
     for text in (
@@ -112,18 +112,18 @@ async def test_seller_processes_an_order_to_completion(anna: AdminSession, order
 
 
 async def test_invalid_form_shows_error_and_keeps_input(anna: AdminSession, orders: list[str]) -> None:
-    async def error_page(step: str, **fields: str) -> str:
-        response = await anna.post_form(f"{ORDERS}/{orders[0]}", step=step, side="seller", **fields)
+    async def error_page(action: str, **fields: str) -> str:
+        response = await anna.post_form(f"{ORDERS}/{orders[0]}", action=action, side="seller", **fields)
         return parse_page(response, 400).text
 
     assert "This order has changed" in await error_page("complete", text="Still here")
     assert "Still here" in await error_page("complete", text="Still here")
-    assert "That is more than remains in this order" in await error_page("accept", packs0="9")
-    assert "Select at least one item" in await error_page("accept", packs0="0")
-    assert "as a whole number" in await error_page("accept", packs0="some")
+    assert "That is more than remains in this order" in await error_page("accept", quantity0="9")
+    assert "Select at least one item" in await error_page("accept", quantity0="0")
+    assert "as a whole number" in await error_page("accept", quantity0="some")
     assert "Unknown order action" in await error_page("dance")
     assert await order_status(anna, orders[0]) == "ordered"
-    foreign = await anna.node.request("POST", f"{ORDERS}/{orders[0]}", data={"step": "accept"})
+    foreign = await anna.node.request("POST", f"{ORDERS}/{orders[0]}", data={"action": "accept"})
     assert foreign.status == 401
     assert (await anna.node.get(ORDERS)).status == 303
 
@@ -131,7 +131,7 @@ async def test_invalid_form_shows_error_and_keeps_input(anna: AdminSession, orde
 async def test_duplicate_submission_is_applied_once(anna: AdminSession, orders: list[str]) -> None:
     """Recording the same payment twice would double the amount paid."""
     detail = await anna.node.perform(order_operations.show_order, order=orders[1])
-    paid = {"step": "paid", "amount": "10,00", "currency": "EUR", "stands": str(detail["stands"])}
+    paid = {"action": "confirm_payment", "amount": "10,00", "currency": "EUR", "stands": str(detail["stands"])}
     assert (await anna.post_form(f"{ORDERS}/{orders[1]}", **paid)).status == 303
     assert (
         "has changed since you viewed it" in parse_page(await anna.post_form(f"{ORDERS}/{orders[1]}", **paid), 400).text
@@ -149,11 +149,11 @@ async def test_order_is_marked_new_until_viewed(anna: AdminSession, orders: list
 
 
 async def test_pick_list_aggregates_open_orders(anna: AdminSession, orders: list[str]) -> None:
-    await submit_action(anna, orders[0], "accept", packs0="3", packs1="2")
+    await submit_action(anna, orders[0], "accept", quantity0="3", quantity1="2")
     page = parse_page(await anna.get(f"{ORDERS}/pick"))
     assert "7 Flour 1 kg flour 4 × 2027-00001 Clara Muster · 3 × 2027-00002 Clara Muster" in page.text
     for order in orders:
-        await submit_action(anna, order, "parcel")
+        await submit_action(anna, order, "shipment")
     assert "No items to pick" in parse_page(await anna.get(f"{ORDERS}/pick")).text
 
 

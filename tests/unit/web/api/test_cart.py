@@ -44,22 +44,25 @@ async def post_json(shop: RunningNode, path: str, body: Any, status: int = 200) 
 def checkout_body(seller_id: str, sku: str, quantity: int, **extra: Any) -> dict[str, Any]:
     return {
         "person": {"name": "Gil"},
-        "orders": [{"member": seller_id, "items": [{"sku": sku, "packs": quantity}], **extra}],
+        "orders": [{"member": seller_id, "items": [{"sku": sku, "quantity": quantity}], **extra}],
     }
 
 
 async def test_cart_estimate(shop: RunningNode) -> None:
     members = await member_ids(shop)
     items = [
-        {"member": members[MILL], "sku": "w1", "packs": 2},
-        {"member": members[CORNER], "sku": "tin", "packs": 30},
-        {"member": members[CORNER], "sku": "gone", "packs": 1},
+        {"member": members[MILL], "sku": "w1", "quantity": 2},
+        {"member": members[CORNER], "sku": "tin", "quantity": 30},
+        {"member": members[CORNER], "sku": "gone", "quantity": 1},
     ]
     result = await post_json(shop, "cart/estimate", {"items": items})
     assert [total["text"] for total in result["totals"]] == ["19.00 EUR"]
     mill, corner = result["parts"]
-    assert (mill["member_name"], mill["total"]["minor"], mill["delivery"][0]["way"]) == (MILL, 320, "fetch")
-    assert [(line["packs"], line["lacks"]) for line in corner["lines"]] == [(20, "fewer"), (0, "unknown")]
+    assert (mill["member_name"], mill["total"]["minor"], mill["shipping_methods"][0]["kind"]) == (MILL, 320, "pickup")
+    assert [(line["quantity"], line["unavailable"]) for line in corner["lines"]] == [
+        (20, "limited_stock"),
+        (0, "unknown_sku"),
+    ]
 
 
 async def test_client_orders_tracks_and_cancels(shop: RunningNode) -> None:
@@ -72,9 +75,9 @@ async def test_client_orders_tracks_and_cancels(shop: RunningNode) -> None:
     assert await post_json(shop, "checkout", body) == result, "checkout is idempotent"
     assert (await shop.perform(order_operations.list_orders))["total"] == 1
     updated = await post_json(
-        shop, f"orders/{ORDER_TOKEN}", {"order": order["thread"], "step": "cancel", "data": {"why": "Too much"}}
+        shop, f"orders/{ORDER_TOKEN}", {"order": order["thread"], "action": "cancel", "data": {"reason": "Too much"}}
     )
-    assert updated["orders"][0]["status"] == "cancelled"
+    assert updated["orders"][0]["status"] == "canceled"
     assert (await shop.json(f"/api/v1/orders/{ORDER_TOKEN}"))["orders"][0]["history"][-1]["text"] == "Too much"
 
 
@@ -82,21 +85,21 @@ async def test_quote_awaits_confirmation_without_price_limit(shop: RunningNode) 
     members = await member_ids(shop)
     result = await post_json(shop, "checkout", checkout_body(members[MILL], "w1", 2))
     (order,) = result["orders"]
-    assert (order["status"], order["waits_for"]) == ("quoted", "order")
-    data = {"quote": order["quote"]["id"], "delivery": 0, "total_minor": 320}
-    step = {"order": order["thread"], "step": "order", "data": data}
-    problem = await post_json(shop, f"orders/{result['link']}", step | {"data": data | {"total_minor": 1}}, 400)
-    assert problem["type"].endswith("wrong_sum")
-    assert (await post_json(shop, f"orders/{result['link']}", step))["orders"][0]["status"] == "accepted"
+    assert (order["status"], order["waits_for"]) == ("quoted", "place_order")
+    data = {"quote": order["quote"]["id"], "shipping_method": 0, "total_minor": 320}
+    action = {"order": order["thread"], "action": "place_order", "data": data}
+    problem = await post_json(shop, f"orders/{result['link']}", action | {"data": data | {"total_minor": 1}}, 400)
+    assert problem["type"].endswith("total_mismatch")
+    assert (await post_json(shop, f"orders/{result['link']}", action))["orders"][0]["status"] == "accepted"
 
 
 async def test_duplicate_confirmation_orders_once(shop: RunningNode) -> None:
     members = await member_ids(shop)
     result = await post_json(shop, "checkout", checkout_body(members[MILL], "w1", 2))
     (order,) = result["orders"]
-    data = {"quote": order["quote"]["id"], "delivery": 0, "total_minor": 320}
-    step = {"order": order["thread"], "step": "order", "data": data}
-    first, second = [await post_json(shop, f"orders/{result['link']}", step) for _ in range(2)]
+    data = {"quote": order["quote"]["id"], "shipping_method": 0, "total_minor": 320}
+    action = {"order": order["thread"], "action": "place_order", "data": data}
+    first, second = [await post_json(shop, f"orders/{result['link']}", action) for _ in range(2)]
     assert first == second
 
 
@@ -109,11 +112,13 @@ async def test_shipping_requires_an_address(shop: RunningNode) -> None:
         "orders"
     ]
     assert (pickup_order["status"], pickup_order["total"]["minor"]) == ("accepted", 160)
-    result = await post_json(shop, "checkout", checkout_body(members[MILL], "w1", 1, most=max_total, way="parcel"))
+    result = await post_json(
+        shop, "checkout", checkout_body(members[MILL], "w1", 1, most=max_total, shipping_method="parcel")
+    )
     (quoted_order,) = result["orders"]
     assert quoted_order["status"] == "quoted"
-    data = {"quote": quoted_order["quote"]["id"], "delivery": 0, "total_minor": 260}
-    body = {"order": quoted_order["thread"], "step": "order", "data": data}
+    data = {"quote": quoted_order["quote"]["id"], "shipping_method": 0, "total_minor": 260}
+    body = {"order": quoted_order["thread"], "action": "place_order", "data": data}
     assert "no shipping address" in (await post_json(shop, f"orders/{result['link']}", body, 400))["detail"]
 
 
@@ -121,16 +126,16 @@ async def test_invalid_order_action_returns_reason(shop: RunningNode) -> None:
     members = await member_ids(shop)
     result = await post_json(shop, "checkout", checkout_body(members[MILL], "w1", 2))
     (order,) = result["orders"]
-    valid = {"quote": order["quote"]["id"], "delivery": 0, "total_minor": 320}
-    for step, data, expected in (
-        ("order", valid | {"delivery": "0"}, "whole number"),
-        ("order", valid | {"delivery": 7}, "not part of the quote"),
-        ("order", valid | {"total_minor": 3.2}, "whole number"),
-        ("order", valid | {"thread": "x"}, "unknown field 'thread'"),
-        ("cancel", {"step": "say", "text": "Hello"}, "unknown field 'step'"),
-        ("say", {"text": "Hello", "more": 1.5}, "unknown field 'more'"),
+    valid = {"quote": order["quote"]["id"], "shipping_method": 0, "total_minor": 320}
+    for action, data, expected in (
+        ("place_order", valid | {"shipping_method": "0"}, "whole number"),
+        ("place_order", valid | {"shipping_method": 7}, "not part of the quote"),
+        ("place_order", valid | {"total_minor": 3.2}, "whole number"),
+        ("place_order", valid | {"thread": "x"}, "unknown field 'thread'"),
+        ("cancel", {"event": "comment", "text": "Hello"}, "unknown field 'event'"),
+        ("comment", {"text": "Hello", "more": 1.5}, "unknown field 'more'"),
     ):
-        body = {"order": order["thread"], "step": step, "data": data}
+        body = {"order": order["thread"], "action": action, "data": data}
         assert expected in (await post_json(shop, f"orders/{result['link']}", body, 400))["detail"]
     assert len((await shop.json(f"/api/v1/orders/{result['link']}"))["orders"][0]["history"]) == 2
 

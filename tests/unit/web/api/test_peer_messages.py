@@ -17,7 +17,7 @@ from coopnode.protocol.messaging import envelopes, messages
 from coopnode.storage import Transaction
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node
 
-ASK = {"step": "ask", "items": [["flour", 1]]}
+ASK = {"event": "request_quote", "items": [["flour", 1]]}
 
 
 @pytest.fixture

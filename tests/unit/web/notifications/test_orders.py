@@ -121,7 +121,7 @@ async def test_seller_is_notified_once_per_channel(
         await let_scheduler_run(node)
     assert len(inbox.received) == len(smtp.received) == 1
     body, email_message = inbox.received[0][0], smtp.received[0]
-    assert (body["kind"], body["step"], body["order"], body["number"]) == ("order", "order", order, "2027-00001")
+    assert (body["kind"], body["step"], body["order"], body["number"]) == ("order", "place_order", order, "2027-00001")
     assert (email_message["Subject"], email_message["To"]) == ("You have a new order: 2027-00001.", "anna@mill.example")
     assert f"/admin/orders/{order}" in email_message.get_content()
     assert smtp.logins == [PASSWORD.encode()]
@@ -226,7 +226,7 @@ async def test_guest_gets_localized_updates_after_opting_in(market: OrderEnviron
         assert len(smtp.received) == 1, "a GET by a link scanner must not confirm"
         assert (await node.request("POST", f"{confirm_path[:-4]}AAA=")).status == 404
         assert (await node.request("POST", confirm_path)).headers["Location"] == "/order/28-signs"
-        market.send_event("anna", market.list_orders("anna")["orders"][0]["thread"], "say", text="Hello")
+        market.send_event("anna", market.list_orders("anna")["orders"][0]["thread"], "comment", text="Hello")
         await wait_until(lambda: len(smtp.received) == 2)
         url = node.url
     email_message = smtp.received[1]

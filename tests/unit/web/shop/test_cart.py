@@ -62,12 +62,14 @@ async def test_cart_can_be_updated(shop: RunningNode) -> None:
     guest, members = GuestBrowser(shop), await member_ids(shop)
     await guest.add_to_cart((members[MILL], "w1", 2), (members[CORNER], "tin", 6), (members[HARDWARE], "soap", 1))
     rows = [str(field["value"]) for field in input_elements(await guest.page("/cart")) if field.get("name") == "item"]
-    fields = [pair for row, quantity in zip(rows, "351", strict=True) for pair in (("item", row), ("packs", quantity))]
+    fields = [
+        pair for row, quantity in zip(rows, "351", strict=True) for pair in (("item", row), ("quantity", quantity))
+    ]
     response = await guest.post("/cart/change", [*fields, ("remove", rows[2]), ("near", "47.0, 8.3")])
     assert response.headers["Location"] == "/cart"
     assert [(item.sku, item.quantity) for item in guest.cart.items] == [("w1", 3), ("tin", 5)]
     assert guest.cart.near == "47.0, 8.3"
-    invalid = await guest.post("/cart/change", [("item", rows[0]), ("packs", "some")])
+    invalid = await guest.post("/cart/change", [("item", rows[0]), ("quantity", "some")])
     assert "whole number" in parse_page(invalid, 400).text
     assert len(guest.cart.items) == 2, "the cart is unchanged"
 
@@ -91,10 +93,10 @@ async def test_shipping_methods_depend_on_buyer_location(shop: RunningNode) -> N
     guest, members = GuestBrowser(shop), await member_ids(shop)
     await guest.add_to_cart((members[MILL], "w1", 1))
     assert "cannot ship this order" in (await guest.page("/cart")).text
-    await guest.post("/cart/change", {"item": f"{members[MILL]}:1:w1", "packs": "1", "near": "47.001, 8.301"})
+    await guest.post("/cart/change", {"item": f"{members[MILL]}:1:w1", "quantity": "1", "near": "47.001, 8.301"})
     assert "Cargo bike , €2.50" in (await guest.page("/cart")).text
     assert "€4.10" in (await guest.page("/cart/send")).text
-    await guest.post("/cart/change", {"item": f"{members[MILL]}:1:w1", "packs": "1", "near": "Atlantis"})
+    await guest.post("/cart/change", {"item": f"{members[MILL]}:1:w1", "quantity": "1", "near": "Atlantis"})
     assert "We could not find “Atlantis”" in (await guest.page("/cart")).text
 
 
@@ -228,13 +230,13 @@ async def test_lists_and_plans_can_be_added_to_the_cart(shop: RunningNode) -> No
     fields = [
         (str(field["name"]), str(field["value"]))
         for field in input_elements(planned)
-        if field.get("name") in ("add", "way")
+        if field.get("name") in ("add", "shipping_method")
     ]
     assert ("add", f"{members[MILL]}:2:potato") in fields, "sold per kilogram, so rounded up to two"
     await guest.post("/cart", fields)
     assert guest.cart.shipping_methods == {bytes.fromhex(members[MILL]): "pick-up"}
     page = await guest.page(f"/listing/{members[MILL]}/rolls")
-    assert "5" in [field.get("value") for field in input_elements(page) if field.get("name") == "packs"], (
+    assert "5" in [field.get("value") for field in input_elements(page) if field.get("name") == "quantity"], (
         "the minimum order quantity"
     )
 
@@ -257,7 +259,10 @@ async def test_consolidated_delivery_is_offered_when_cheaper(tmp_path: Path, mon
         guest, members = GuestBrowser(shop), await member_ids(shop)
         await guest.add_to_cart((members[MILL], "w1", 1), (members[CORNER], "tin", 1))
         rows = [(f"{members[MILL]}:1:w1", "1"), (f"{members[CORNER]}:1:tin", "1")]
-        fields = [("near", "47.01, 8.3"), *(pair for row in rows for pair in zip(("item", "packs"), row, strict=True))]
+        fields = [
+            ("near", "47.01, 8.3"),
+            *(pair for row in rows for pair in zip(("item", "quantity"), row, strict=True)),
+        ]
         assert "€16.39" in (await guest.page("/cart")).text
         await guest.post("/cart/change", fields)
         text = (await guest.page("/cart")).text

@@ -114,7 +114,7 @@ async def test_guest_never_sees_member_prices(node: RunningNode, member: AdminSe
     assert not reveals_discount(await view_cart(node, anna))
     for path in ("/list", "/list/plan"):
         assert not reveals_discount(await match_list(node, path=path))
-    body = {"items": [{"member": anna, "sku": "flour", "packs": 1}]}
+    body = {"items": [{"member": anna, "sku": "flour", "quantity": 1}]}
     for headers in ({}, {"Cookie": member.cookie}):
         assert not reveals_discount(await node.request("POST", "/api/v1/cart/estimate", json=body, headers=headers))
 

@@ -49,9 +49,11 @@ async def list_orders(shop: RunningNode, side: str = "seller") -> list[dict[str,
     return rows
 
 
-async def seller_action(shop: RunningNode, step: str, **data: Any) -> None:
+async def seller_action(shop: RunningNode, action: str, **data: Any) -> None:
     (order,) = await list_orders(shop)
-    await shop.perform(order_operations.submit_order_event, order=order["thread"], step=step, side="seller", data=data)
+    await shop.perform(
+        order_operations.submit_order_event, order=order["thread"], action=action, side="seller", data=data
+    )
 
 
 async def test_order_page_requires_the_access_token(shop: RunningNode) -> None:
@@ -88,12 +90,12 @@ async def test_page_shows_shipments_messages_and_payments(shop: RunningNode) -> 
     guest, members = GuestBrowser(shop), await member_ids(shop)
     order_path = await guest.buy((members[MILL], "w1", 2))
     thread_id = (await list_orders(shop))[0]["thread"]
-    comment = {"order": thread_id, "step": "say", "text": "Is it\r\nfresh?"}
+    comment = {"order": thread_id, "action": "comment", "text": "Is it\r\nfresh?"}
     assert (await guest.post(order_path, comment)).headers["Location"] == f"{order_path}#{thread_id}"
-    await seller_action(shop, "say", text="Ground today.")
-    await seller_action(shop, "parcel", state="ready", where="At the back door")
+    await seller_action(shop, "comment", text="Ground today.")
+    await seller_action(shop, "shipment", status="ready", location="At the back door")
     account = {"name": "The Mill", "iban": "DE02120300000000202051", "reference": "R1"}
-    await seller_action(shop, "bill", account=account)
+    await seller_action(shop, "invoice", account=account)
     text = (await guest.page(order_path)).text
     for expected in (
         "Is it fresh?",
@@ -104,15 +106,15 @@ async def test_page_shows_shipments_messages_and_payments(shop: RunningNode) -> 
         "R1",
     ):
         assert expected in text
-    await guest.post(order_path, {"order": thread_id, "step": "pay"})
-    await guest.post(order_path, {"order": thread_id, "step": "receive", "parcel": "1"})
+    await guest.post(order_path, {"order": thread_id, "action": "report_payment"})
+    await guest.post(order_path, {"order": thread_id, "action": "receive", "shipment": "1"})
     assert "You have received all items" in (await guest.page(order_path)).text
-    lines = {"order": thread_id, "step": "return", "packs0": "1", "text": "Too much"}
+    lines = {"order": thread_id, "action": "request_return", "quantity0": "1", "text": "Too much"}
     assert "and a reason" in parse_page(await guest.post(order_path, lines | {"text": ""}), 400).text
     assert (await guest.post(order_path, lines)).status == 303
-    await guest.post(order_path, {"order": thread_id, "step": "dispute", "text": "One bag is open"})
+    await guest.post(order_path, {"order": thread_id, "action": "dispute", "text": "One bag is open"})
     assert "One bag is open" in (await guest.page(order_path)).text
-    await guest.post(order_path, {"order": thread_id, "step": "settle"})
+    await guest.post(order_path, {"order": thread_id, "action": "close_dispute"})
     assert "You reported a problem:" not in (await guest.page(order_path)).text
 
 
@@ -152,9 +154,9 @@ async def test_order_can_be_cancelled_once(shop: RunningNode) -> None:
     guest, members = GuestBrowser(shop), await member_ids(shop)
     order_path = await guest.buy((members[MILL], "w1", 2))
     thread_id = (await list_orders(shop))[0]["thread"]
-    assert (await guest.post(order_path, {"order": thread_id, "step": "cancel"})).status == 303
+    assert (await guest.post(order_path, {"order": thread_id, "action": "cancel"})).status == 303
     assert "canceled" in (await guest.page(order_path)).text
-    again = parse_page(await guest.post(order_path, {"order": thread_id, "step": "cancel"}), 400)
+    again = parse_page(await guest.post(order_path, {"order": thread_id, "action": "cancel"}), 400)
     assert "not possible in the order's status" in again.text
 
 
@@ -168,28 +170,28 @@ async def test_changed_quote_requires_buyer_acceptance(shop: RunningNode) -> Non
     page = await guest.page(order_path)
     assert "Only 3 left" in page.text
     assert "Available from other sellers: Corner Shop" in page.text
-    quote_form = hidden_fields(page) | {"step": "order"}
-    shipping_options = [str(field["value"]) for field in input_elements(page) if field.get("name") == "delivery"]
+    quote_form = hidden_fields(page) | {"action": "place_order"}
+    shipping_options = [str(field["value"]) for field in input_elements(page) if field.get("name") == "shipping_method"]
     assert shipping_options == ["0:270"]
-    assert (await guest.post(order_path, quote_form | {"delivery": "0:100"})).status == 400, (
+    assert (await guest.post(order_path, quote_form | {"shipping_method": "0:100"})).status == 400, (
         "the total differs from the quote"
     )
-    assert (await guest.post(order_path, quote_form | {"delivery": "0:270", "quote": "00" * 32})).status == 400, (
-        "unknown quote"
-    )
-    assert (await guest.post(order_path, quote_form | {"delivery": shipping_options[0]})).status == 303
+    assert (
+        await guest.post(order_path, quote_form | {"shipping_method": "0:270", "quote": "00" * 32})
+    ).status == 400, "unknown quote"
+    assert (await guest.post(order_path, quote_form | {"shipping_method": shipping_options[0]})).status == 303
     assert "accepted" in (await guest.page(order_path)).text
 
 
 @pytest.mark.parametrize(
-    "form", [{}, {"step": "quote"}, {"step": "say", "text": " "}, {"step": "receive", "parcel": "x"}]
+    "form", [{}, {"action": "quote"}, {"action": "comment", "text": " "}, {"action": "receive", "shipment": "x"}]
 )
 async def test_invalid_action_shows_an_error(shop: RunningNode, form: dict[str, str]) -> None:
     guest, members = GuestBrowser(shop), await member_ids(shop)
     order_path = await guest.buy((members[MILL], "w1", 2))
     thread_id = (await list_orders(shop))[0]["thread"]
     assert 'role="alert"' in (await guest.post(order_path, {"order": thread_id} | form)).text
-    assert (await guest.post(order_path, {"order": "00" * 16, "step": "say", "text": "x"})).status == 404
+    assert (await guest.post(order_path, {"order": "00" * 16, "action": "comment", "text": "x"})).status == 404
 
 
 # Data deletion
