@@ -26,6 +26,7 @@ from coopnode.cli.context import (
 )
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.governance.members.rpc_schemas import RecoverySheet
 from coopnode.node.rpc_schemas import ProfileInput, SetProfile
 
 if TYPE_CHECKING:
@@ -38,9 +39,6 @@ class CreatedNode(Struct):
     data_dir: str
     member: str
     recovery_key: str
-
-
-from coopnode.governance.members.rpc_schemas import RecoverySheet
 
 
 @click.command()

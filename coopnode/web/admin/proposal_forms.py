@@ -155,7 +155,7 @@ class ProposalForms:
         fee = [policy for policy in numbers if policy.name == "fee_bp"]
         others = [policy for policy in numbers if policy.decision == charter.NUMBER and policy not in fee]
         return ProposalForm(
-            "number",
+            "set_by_median",
             _("Fee or other number"),
             _(
                 "Each member enters their preferred value and the median wins, so exaggerating does not help. "
@@ -169,7 +169,7 @@ class ProposalForms:
 
     def _policy_form(self) -> ProposalForm:
         return ProposalForm(
-            "set",
+            "set_parameter",
             _("Policy change"),
             _("If passed, sets one of the co-op's policies to the value you enter."),
             _("Require two seconders for each proposal"),
@@ -391,7 +391,7 @@ class ProposalForms:
         unchanged_hint = _("Leave empty to keep the current value")
         duration_hint = _("For example 12h or 7d. {rest}", rest=unchanged_hint)
         return ProposalForm(
-            "rule",
+            "set_rule",
             _("Voting rules"),
             _("Changes the rules for one class of decision. Open proposals keep the rules they started with."),
             _("Two weeks to vote on spending"),

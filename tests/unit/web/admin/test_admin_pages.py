@@ -533,12 +533,12 @@ async def test_inventory_export(node: RunningNode, member: AdminSession) -> None
 PROPOSAL_FORMS = {
     "question": ({}, ""),
     "options": ({"options": "Tree\nBridge\n", "method": "ranked"}, ""),
-    "number": ({"name": "fee_bp"}, "sets the fee on members' sales to the median"),
-    "set": ({"name": "seconders", "value": "2"}, "to 2"),
+    "set_by_median": ({"name": "fee_bp"}, "sets the fee on members' sales to the median"),
+    "set_parameter": ({"name": "seconders", "value": "2"}, "to 2"),
     "spend": ({"amount": "500", "currency": "eur", "recipient": "Valley Garage"}, "spends 500.00 EUR"),
     "elect": ({"office": "board", "candidates": "{me}", "term": "1y", "method": "ranked"}, "board"),
     "criterion": ({"criterion": "Local!", "requirement": "Is it grown here?"}, "Is it grown here?"),
-    "rule": ({"decision": "spending", "window": "14d", "quorum": "50"}, "14 days"),
+    "set_rule": ({"decision": "spending", "window": "14d", "quorum": "50"}, "14 days"),
 }
 """For each proposal kind: the form fields, and text expected on the vote page."""
 
