@@ -191,7 +191,7 @@ async def test_goal_room_from_rfq_to_testimonial(start_shops: StartShops, browse
     wait_until(lambda: solar.rpc("testimonial.list")["testimonials"], "solar to have the testimonial")
     testimonial = solar.rpc("testimonial.publish", room=room)["testimonial"]
     wait_for_sync(shops)
-    await page.goto(f"{other.rpc('status')['url']}/members/{testimonial['member']}")
+    await page.goto(f"{other.url}/members/{testimonial['member']}")
     await expect(page.get_by_text("They came when it snowed.")).to_be_visible()
     proof_url = f"{other.url}/api/v1/proof/testimonial/{testimonial['member']}/{testimonial['key']}"
     verification = other.cli_json("verify", proof_url, "--coop", other.rpc("status")["coop_id"])

@@ -60,7 +60,7 @@ def build_notification(
         "coop_id": membership.coop_id.hex(),
         "member": context.member_id.hex(),
         "room": notice.thread_id.hex(),
-        "step": notice.event_kind,
+        "event": notice.event_kind,
         "at_ms": notice.at_ms,
     }
     return OutgoingNotification(notification_id, body, recipient)
@@ -83,7 +83,7 @@ def _build_rfq_notification(
         "coop_id": membership.coop_id.hex(),
         "member": context.member_id.hex(),
         "response": notice.thread_id.hex(),
-        "step": notice.event_kind,
+        "event": notice.event_kind,
         "at_ms": notice.at_ms,
     }
     return OutgoingNotification(notification_id, body)

@@ -156,7 +156,7 @@ def test_requester_is_notified_of_responses(room_env: RoomEnvironment) -> None:
     (notification,) = context.database.read(
         orders.get_due_notifications, context, "http://bakery", DeliveryChannel.WEBHOOK
     )
-    assert (notification.body["kind"], notification.body["step"]) == ("rfq", "responded")
+    assert (notification.body["kind"], notification.body["event"]) == ("rfq", "responded")
     assert notification.body["text"].endswith("http://bakery/admin/rfqs")
     assert "cheaper" not in str(notification.body), "notifications pass through third parties"
     context.database.write(lambda tx: tx.rfq_responses.delete_before(2**53))

@@ -69,8 +69,8 @@ async def test_member_is_notified_once_per_channel(
         await let_scheduler_run(node)
     assert len(inbox.received) == len(smtp.received) == 2, "unread messages trigger a single notification"
     bodies = [message[0] for message in inbox.received]
-    assert [(message["kind"], message["step"], message["room"]) for message in bodies] == [
-        ("room", step, room) for step in ("invited", "commented")
+    assert [(message["kind"], message["event"], message["room"]) for message in bodies] == [
+        ("room", event, room) for event in ("invited", "commented")
     ]
     assert f"/admin/rooms/{room}" in smtp.received[0].get_content()
     for text in (*(message["text"] for message in bodies), *(message.as_string() for message in smtp.received)):
@@ -102,11 +102,11 @@ def test_notifications_resume_after_viewing_and_stop_on_removal(room_coop: RoomE
     room_coop.perform("solar", room, "comment", {"text": "One"})
     room_coop.net.run_operation("bakery", rpc(MarkRoomSeen), room=room, seat=1)
     room_coop.perform("solar", room, "comment", {"text": "Two"})
-    to_guest = [message.body["step"] for message in due_notifications(room_coop, "bakery") if message.recipient]
+    to_guest = [message.body["event"] for message in due_notifications(room_coop, "bakery") if message.recipient]
     assert to_guest == ["invited", "commented", "commented"]
     room_coop.perform("bakery", room, "remove_participant", {"participant": "Gil"})
     room_coop.perform("solar", room, "comment", {"text": "Three"})
-    assert [message.body["step"] for message in due_notifications(room_coop, "bakery") if message.recipient] == [
+    assert [message.body["event"] for message in due_notifications(room_coop, "bakery") if message.recipient] == [
         "invited",
         "commented",
         "commented",
