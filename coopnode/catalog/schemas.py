@@ -212,7 +212,7 @@ class TestimonialMetricSchema(ApiResponse, frozen=True, kw_only=True):
 class TestimonialSchema(ApiResponse, frozen=True, kw_only=True):
     """A buyer's signed testimonial about a member."""
 
-    key: Annotated[str, describe_field("Unique per member; also used in /api/v1/proof/reference.")]
+    key: Annotated[str, describe_field("Unique per member; also used in /api/v1/proof/testimonial.")]
     member: MemberId
     buyer: Annotated[MemberId, describe_field("The member that signed it.")]
     buyer_name: str

@@ -200,7 +200,7 @@ def _describe_testimonial(testimonial: SignedTestimonial, state_proof: VerifiedS
     if entry is not None and not entry.is_current:
         text += f" {buyer.hex()[:12]} is no longer in the co-op: {entry.status}."
     fields = {
-        "kind": "reference",
+        "kind": "testimonial",
         "name": f"{subject}/{testimonial.key.decode()}",
         "buyer": buyer.hex(),
         "is_guest": is_guest,

@@ -380,7 +380,7 @@ LISTING_PROOF: ApiEndpoint[ApiResponse] = ApiEndpoint(
     can_return_404=True,
 )
 TESTIMONIAL_PROOF: ApiEndpoint[ApiResponse] = ApiEndpoint(
-    "reference",
+    "testimonial_proof",
     "/api/v1/proof/testimonial/{member}/{key}",
     "Get a testimonial with its proof.",
     media_type=MSGPACK,
