@@ -27,7 +27,7 @@ _BP_PER_PERCENT = 100
 
 
 def describe_reasons(product: MatchedProduct) -> list[str]:
-    """Return one sentence for each of a product's match reasons."""
+    """Return one sentence per `MatchReason` of a product, explaining why it does or does not fit the list line."""
     words, names = (", ".join(f"“{word}”" for word in terms) for terms in (product.missing_words, product.synonyms))
     labels = {
         MatchReason.CHOSEN: _("You chose this product."),
@@ -47,7 +47,7 @@ def describe_reasons(product: MatchedProduct) -> list[str]:
 
 
 def describe_drawbacks(product: MatchedProduct) -> list[str]:
-    """Return the sentences for a product's reasons, without the positive ones."""
+    """Return the sentences of `describe_reasons` that speak against a product."""
     positive = (MatchReason.CHOSEN, MatchReason.CODE, MatchReason.GOOD_MATCH)
     return describe_reasons(
         replace(product, reasons=tuple(reason for reason in product.reasons if reason not in positive))

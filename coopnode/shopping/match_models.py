@@ -15,7 +15,7 @@ from coopnode.shopping.parser.models import ShoppingListLine
 
 @dataclass(frozen=True, slots=True)
 class LinePreference:
-    """The buyer's preference for a line, by product number (the same on every node)."""
+    """The products that the buyer wants or excludes for a list line, by product number (the same on every node)."""
 
     only: frozenset[int] = frozenset()
     """The products to choose from. Empty means any that match."""
@@ -29,7 +29,7 @@ class MatchReason(StrEnum):
     CODE = "code"
     """The product code matches."""
     GOOD_MATCH = "good_match"
-    """All words match, and it is in the dominant category."""
+    """All words match, and the product is in the category that most search hits share."""
     UNCERTAIN = "uncertain"
     """All words match, but confidence is low."""
     SYNONYM = "synonym"
@@ -53,7 +53,7 @@ class SellerOffer:
     """One seller's offer for a matched product."""
 
     listing: Json
-    """As returned by `CatalogReader`."""
+    """The decoded catalog listing, as returned by `CatalogReader`."""
     pack: PackOption
     quantity: int
     """Packs needed to cover the requested amount."""
@@ -87,13 +87,13 @@ class MatchedProduct:
 
     @property
     def best_offer(self) -> SellerOffer:
-        """The offer that represents the product."""
+        """The first of `offers`, which is shown for the product as a whole."""
         return self.offers[0]
 
 
 @dataclass(frozen=True, slots=True)
 class LineMatch:
-    """A line with its matching products: acceptable ones first, then substitutes."""
+    """A shopping list line with its matching products: those that the planner may buy first, then substitutes."""
 
     line: ShoppingListLine
     required: RequiredAmount

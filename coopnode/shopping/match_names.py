@@ -1,7 +1,7 @@
-"""Mapping of list lines and listings to concepts in the synonym dictionary.
+"""Mapping of shopping list lines and listings to concepts: thesaurus entries that group a product's synonyms.
 
-A title's head noun comes last in English and German ("bread knife") and first in French ("couteau à pain"). This is how
-a knife is told apart from bread.
+A title's head noun, the noun that names the product, comes last in English and German ("bread knife") and first in
+French ("couteau à pain"). This is how a knife is told apart from bread.
 """
 
 from __future__ import annotations
@@ -20,42 +20,42 @@ _PREPOSITIONS = frozenset(tokenizer.split_words("aus avec for from fur im in mit
 
 @dataclass(frozen=True, slots=True)
 class ListingConcepts:
-    """The concepts found in a listing."""
+    """The thesaurus concepts (kinds of product and attributes) that a listing mentions."""
 
     title: tuple[ConceptPhrase, ...]
     labels: tuple[ConceptPhrase, ...]
-    """From its labels, such as categories and tags."""
+    """Phrases from the listing's categories and tags."""
     head: frozenset[int]
-    """The concepts of the title's head noun. Empty if unknown."""
+    """The concepts of the title's main noun, such as "knife" in "bread knife". Empty if unknown."""
 
 
 @dataclass(frozen=True, slots=True)
 class LineConcepts:
-    """The concepts found in a list line."""
+    """The thesaurus concepts (kinds of product and attributes) that a shopping list line mentions."""
 
     parts: tuple[ConceptPhrase, ...]
     concept_ids: frozenset[int]
-    """All named concepts except attributes."""
+    """The kinds of product mentioned, without attributes such as "organic"."""
 
     @classmethod
     def from_text(cls, text: str) -> LineConcepts:
-        """Find the concepts in a line's words."""
+        """Look up the words of a shopping list line in the thesaurus."""
         parts = load_thesaurus().segment(tokenizer.split_words(tokenizer.fold_title(text)))
         return cls(parts, frozenset().union(*(part.concepts for part in parts if not part.is_qualifier)))
 
     def is_same_concept(self, concepts: ListingConcepts) -> bool:
-        """Return whether a listing is the requested concept or a kind of it."""
+        """Return whether a listing is the requested kind of product or a more specific kind of it."""
         return not concepts.head.isdisjoint(load_thesaurus().get_narrower_concepts(self.concept_ids))
 
     def is_other_concept(self, concepts: ListingConcepts) -> bool:
-        """Return whether a listing is known to be something else. Always False if the line has unknown words."""
+        """Return whether a listing is known to be another kind of product. False if the line has unknown words."""
         if not (concepts.head and all(part.names for part in self.parts)) or self.is_same_concept(concepts):
             return False
         return self.concept_ids.isdisjoint(load_thesaurus().get_narrower_concepts(concepts.head))
 
 
 def extract_listing_concepts(listing: Mapping[str, Any]) -> ListingConcepts:
-    """Find the concepts in a listing."""
+    """Look up a listing's title, categories and tags in the thesaurus."""
     language = listing.get("language", "")[:2].lower()
     folded = tokenizer.fold_title(listing["title"])
     terms = tokenizer.split_words(folded)
@@ -69,9 +69,9 @@ def extract_listing_concepts(listing: Mapping[str, Any]) -> ListingConcepts:
 
 
 def find_synonym(part: ConceptPhrase, concepts: ListingConcepts) -> tuple[Sequence[str], str] | None:
-    """Return the listing's words for a phrase of a line and their display name, or None.
+    """Find a synonym of the phrase *part* in a listing; return (the listing's words, display name), or None.
 
-    The name is empty if the phrase matches only a label, such as a bicycle category.
+    The name is empty if only a category or tag matches, not the title.
     """
     concept_ids = load_thesaurus().get_narrower_concepts(part.concepts)
     for title_part, name in _iter_names(concepts.title):

@@ -21,7 +21,7 @@ from coopnode.shopping import match_names
 from coopnode.shopping.match_names import LineConcepts, ListingConcepts
 
 CATEGORY_WEIGHT, TITLE_WEIGHT = 1.0, 0.05
-"""Weights of category share and title similarity relative to the search score, tuned on the judged queries."""
+"""Weights of category share and title similarity relative to the search score, tuned on labeled test queries."""
 CATEGORY_SAMPLE_SIZE = 30
 """Number of top hits used to infer the intended category."""
 MIN_WORD_SIMILARITY = 0.75
@@ -37,10 +37,10 @@ _MIN_FUZZY_CHARS = 4
 _OPTIONAL_WORDS = STOP_WORDS | {"mm", "cm"}
 """Words that a listing may omit: "50 mm" can match a plain 50."""
 _DIMENSIONS = re.compile(r"[a-z]{0,2}\d+(?:[.,]\d+)?(?: x \d+(?:[.,]\d+)?)+")
-"""Dimensions in folded text, matched as a whole: "m8 x 40", "3 x 1.5"."""
+"""Dimensions in normalized text, matched as a whole: "m8 x 40", "3 x 1.5"."""
 _SATURATION_SCORE = 10_000
 _INTERCEPT, _CATEGORY_COEFFICIENT, _TITLE_COEFFICIENT, _SCORE_COEFFICIENT, _WORD_COEFFICIENT = -12.5, 2.3, 4.9, 3.6, 7.7
-"""From a logistic regression over the judged queries and 60 queries for unavailable products."""
+"""Confidence model: a logistic regression over labeled test queries and 60 queries for unavailable products."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,7 +49,7 @@ class MatchCandidate:
 
     listing: Mapping[str, Any]
     search_score: int
-    """From the ranking that the members voted on."""
+    """The search engine's relevance score, computed with the weights that the members voted on."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,9 +69,9 @@ class MatchScore:
     synonyms: tuple[str, ...] = ()
     """Synonyms that the listing uses for words of the line."""
     is_same_concept: bool = False
-    """Whether the title's head noun is known to be the requested concept."""
+    """Whether the title's main noun is known to be the requested kind of product."""
     is_other_concept: bool = False
-    """Whether it is known to be something else, such as a bread knife for "bread"."""
+    """Whether the listing is known to be another kind of product, such as a bread knife for "bread"."""
     is_attribute_unstated: bool = False
     """Whether the only missing words are attributes that the listing does not contradict."""
 
@@ -176,7 +176,7 @@ def _match_part(
 
 
 def _match_word_by_synonym(word: str, concepts: ListingConcepts) -> float:
-    """Return the similarity of a single word that the listing has under a synonym, else 0."""
+    """Return a fixed high similarity if the listing contains a synonym of *word*, else 0."""
     return (
         _SUBSTRING_SIMILARITY
         if all(match_names.find_synonym(part, concepts) for part in load_thesaurus().segment((word,)))
@@ -185,7 +185,7 @@ def _match_word_by_synonym(word: str, concepts: ListingConcepts) -> float:
 
 
 def _get_uncontradicted_attributes(parts: Sequence[ConceptPhrase], concepts: ListingConcepts) -> set[str]:
-    """Return the attribute words that a listing does not contradict."""
+    """Return the line's attribute words, such as "red", for which the listing states no conflicting value."""
     return {
         word
         for part in parts

@@ -34,11 +34,11 @@ MIN_RELATIVE_SCORE = 0.75
 _SUBSTITUTE_REASONS = frozenset(
     {MatchReason.ATTRIBUTE_UNSTATED, MatchReason.MISSING_WORDS, MatchReason.UNCERTAIN, MatchReason.OTHER_MEASURE}
 )
-"""Reasons that make a product a substitute."""
+"""Match reasons that demote a product to a substitute, which the planner does not buy on its own."""
 _MAX_SURPLUS_RATIO = 3
-"""A pack is too large if its surplus ratio exceeds the smallest one by this factor."""
+"""A product's pack is too large if it forces buying this many times as much as the best-fitting product does."""
 _QUERY_SYNTAX = str.maketrans({'"': " ", ":": " "})
-"""Search syntax has no special meaning in a shopping list."""
+"""Replaces search operators with spaces, since they have no special meaning in a shopping list."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -154,7 +154,7 @@ def retrieve_candidates(find: Callable[[SearchQuery], SearchResults], query: Sea
 
 
 def _build_product(catalog: CatalogReader, required: RequiredAmount, scored: _ScoredProduct) -> MatchedProduct | None:
-    """Build a matched product from its representative offer."""
+    """Build a `MatchedProduct` from a search hit, using only the one offer that was scored."""
     search_offers, reasons = (scored.product.offer,), _get_reasons(scored.match_score)
     offers = _build_offers(catalog, required, search_offers)
     if not offers:
@@ -240,7 +240,7 @@ def _rank_products(
     products: Sequence[MatchedProduct],
     scored: Sequence[_ScoredProduct],
 ) -> list[MatchedProduct]:
-    """Sort products for display and mark the acceptable ones."""
+    """Sort products for display and mark those that the planner may buy."""
     by_number = {candidate.product.product_id: candidate for candidate in scored}
     disqualifiers = _SUBSTITUTE_REASONS
     if not any(_is_qualified(candidate, disqualifiers) for candidate in products):

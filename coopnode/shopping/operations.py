@@ -74,7 +74,7 @@ def get_shopping_list(tx: Transaction, context: NodeContext, request: GetShoppin
 def set_product_preference(
     tx: Transaction, context: NodeContext, request: SetProductPreference
 ) -> tuple[ProductPreferenceView, PostCommit]:
-    """Save or clear the preference for an item."""
+    """Save or clear which products to use or avoid for a shopping list item."""
     line = parse.parse_line(request.line)
     if line is None:
         raise InvalidInputError("Enter the item that this preference applies to, such as flour.")
@@ -84,14 +84,14 @@ def set_product_preference(
 
 
 def load_preferences(tx: Transaction) -> dict[str, LinePreference]:
-    """Return the saved product preferences by line key."""
+    """Return the saved product preferences, keyed by `models.get_line_key`."""
     return models.deserialize_preferences(
         {key: json.loads(preference) for key, preference in tx.shopping.get_preferences().items()}
     )
 
 
 def save_preferences(tx: Transaction, shopping_list: ShoppingList, keys: list[str]) -> None:
-    """Save the list's preferences for `keys`, clearing those that it does not have."""
+    """Save the list's product preferences for the lines in *keys*; clear the saved one where the list has none."""
     packed = models.serialize_preferences(shopping_list.preferences)
     for key in keys:
         tx.shopping.save_preference(key, json.dumps(packed[key]) if key in packed else "")

@@ -38,9 +38,9 @@ class OptimalityReport:
     gap_minor: int | None = None
     """If BOUNDED, the most by which another plan could improve the objective."""
     gap_bp: int | None = None
-    """The gap relative to the plan's cost, in basis points, rounded up."""
+    """The possible improvement relative to the plan's cost, in basis points, rounded up."""
     is_pruned: bool = False
-    """Whether shops were pruned, so that the result holds only for the remaining ones."""
+    """Whether some shops were left out to keep the problem small, so that the result holds only for the rest."""
 
 
 def assess_optimality(trip_problem: TripProblem, plan: PurchasePlan, *, has_solver: bool) -> OptimalityReport:

@@ -1,7 +1,7 @@
-"""Calculation of how many packs of a listing cover a line, and what they cost.
+"""Calculation of how many packs (units of sale) of a listing cover a shopping list line, and what they cost.
 
 The line determines the unit (grams, milliliters, pieces or packs), and each listing's pack size is converted to it
-using integer arithmetic. A listing sold by another measure cannot be converted.
+using integer arithmetic. A listing sold by another measure, such as volume instead of weight, cannot be converted.
 """
 
 from __future__ import annotations
@@ -26,9 +26,9 @@ _PIECES = re.compile(
     r"|sachet|netz|schachtel) (?:of|de|zu|mit|a|with) (\d{1,5})\b"
     r"|\b(\d{1,5}) ?(?:pieces|pcs|pc|count|ct|stuck|stk|er pack|er packung|pieces?)\b"
 )
-"""In a folded title: "box of 50", "100 pcs", "10er-Pack"."""
+"""Matches a piece count in a normalized title: "box of 50", "100 pcs", "10er-Pack"."""
 _COUNTED = re.compile(r"\b(\d{1,5}) ?([a-z]{2,})\b")
-"""In a folded title: "9 rolls", "500 sheets", "3 paar"."""
+"""Matches a count with its unit in a normalized title: "9 rolls", "500 sheets", "3 paar"."""
 _CONTAINER_UNITS = frozenset({"XBO", "XCA", "XJR", "XPT", "XCU", "XTB", "XBR"})
 """Units whose count and size appear in titles: "6 x 0.5 l" is six bottles."""
 _PAIR, _SHEET = "PR", "XST"
@@ -76,7 +76,7 @@ class PackPriceTier:
 
 @dataclass(frozen=True, slots=True)
 class PackOption:
-    """One pack of a listing, expressed in a line's unit."""
+    """One pack (unit of sale) of a listing, with its size converted to the unit of a shopping list line."""
 
     size: int
     """In the unit of `RequiredAmount.amount`."""
@@ -167,7 +167,7 @@ def _get_price_tiers(listing: Mapping[str, Any]) -> tuple[PackPriceTier, ...]:
 def _build_bulk_pack(
     contents: BaseAmount, required: RequiredAmount, tiers: tuple[PackPriceTier, ...], min_quantity: int
 ) -> PackOption:
-    """Return the whole required amount as one pack, since bulk goods need not be whole units."""
+    """For goods weighed or cut to order, return a single pack that holds exactly the required amount."""
     unit_size = max(contents[1] // _MICRO_PER_MILLI, 1)
     amount = max(required.amount, min_quantity * unit_size)
     price = next((tier.price_minor for tier in reversed(tiers) if tier.min_quantity * unit_size <= amount), None)

@@ -34,12 +34,12 @@ SERVICE_TIME_S = 300
 HORIZON = timedelta(hours=14)
 """Longer than any shopping trip."""
 CHEAPEST, NEAREST, WIDEST_COVERAGE, MAX_SHOPS = 8, 4, 8, 40
-"""Limits for pruning shops: the cheapest and nearest per line, those covering the most lines, and the overall cap.
+"""Limits on the shops considered: cheapest and nearest per line, those covering the most lines, and the total.
 
-More cost time and change little.
+Higher limits slow down planning and rarely improve the plan.
 """
 _PENALTY_FACTOR, _BASE_PENALTY_MINOR = 5, 3_000
-"""Penalty for an unmet demand: a multiple of its price plus a fixed amount."""
+"""Penalty for not buying a list item: a multiple of its price plus a fixed amount."""
 _LOOKAHEAD = timedelta(days=7)
 _WINDOW_START_S, _WINDOW_END_S = 2_400, 4_500
 """A shop counts as usable if it is open at some time in this window after departure."""
@@ -120,7 +120,7 @@ class TripProblem:
 def build_trip_problem(
     matches: Sequence[LineMatch], get_seller: Callable[[str], TripSeller], options: TripOptions, now: datetime
 ) -> TripProblem:
-    """Build the problem of buying all acceptable matches. *now* is the local time at the start."""
+    """Build the planner's input from the matched lines of a shopping list. *now* is the local time at the start."""
     currency = _choose_currency(matches)
     plannable: list[LineMatch] = []
     choices: list[list[tuple[MatchedProduct, SellerOffer]]] = []
@@ -274,7 +274,7 @@ def _build_offer(demand: int, shop: int, seller_offer: SellerOffer, rank: int) -
 
 
 def _build_demand(match: LineMatch, candidates: Sequence[tuple[MatchedProduct, SellerOffer]]) -> ItemDemand:
-    """Build a demand whose penalty is based on the median price, which resists outliers."""
+    """Build the planner's input for one line. The penalty for not buying it is based on the sellers' median price."""
     costs: dict[str, int] = {}
     for _, offer in candidates:
         member, cost = offer.listing["member"], offer.cost_minor or 0

@@ -29,7 +29,7 @@ _MAX_RFQS_PER_MEMBER = 1_000
 
 @dataclass(frozen=True, slots=True)
 class PublishedRfq:
-    """A request published by a member."""
+    """A member's published request for quotation (RFQ), or a request for or offer of help."""
 
     member: str
     """Member ID in hex."""

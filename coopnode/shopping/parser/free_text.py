@@ -59,7 +59,7 @@ _HEADING = re.compile(r"#+ [^\W\d]")
 _ZERO_WIDTH = dict.fromkeys(map(ord, "\ufeff\u200b\u200e\u200f\u2060\u00ad"))
 """Invisible characters from web pages and files, which would split words."""
 _THANKS = re.compile(r"(?:thanks|thank you|thx|cheers|danke|vielen dank|merci)\b[^0-9,]*[!.]", re.IGNORECASE)
-"""Thanks that are not in the list of closings: "Thanks a million!"."""
+"""Matches a thank-you line that `CLOSINGS` does not list: "Thanks a million!"."""
 _IMAGE_FILENAME = re.compile(r"\S+\.(?:jpe?g|png|gif|webp)", re.IGNORECASE)
 _AMOUNT = re.compile(r"\.?[0-9¼-¾⅐-⅞]")
 _NEXT_SENTENCE = re.compile(r"\w{4}[.!?] \w")
@@ -68,9 +68,9 @@ _CLOSING_STARTS = frozenset(phrase.split()[0] for phrase in CLOSINGS)
 _PROSE_WORDS = FUNCTION_WORDS | SENTENCE_OPENERS
 _MAX_BULLETS = 3
 _MAX_SHORT_ITEM_WORDS = 3
-"""For an item between commas."""
+"""Number of words up to which a phrase is short enough to pass as a shopping item rather than prose."""
 _MIN_SENTENCE_WORDS = 5
-"""From this length on, a line that ends like a sentence is one."""
+"""A line with at least this many words that ends like a sentence is treated as prose."""
 _MAX_ITEM_WORDS = 12
 """Longer lines are unlikely to be items, however they end."""
 
@@ -238,7 +238,10 @@ def _iter_text_lines(lines: Sequence[str]) -> Iterator[_TextLine]:
 
 
 def _iter_item_lines(lines: Sequence[_TextLine], *, lenient: bool = False) -> Iterator[_TextLine]:
-    """Yield the lines that name items. If *lenient*, skip only sentences that also start like one."""
+    """Yield the lines that name items to buy, skipping prose.
+
+    If *lenient*, a line counts as prose only if its first word is also in `SENTENCE_OPENERS`.
+    """
     headings = [_parse_heading(line.text) for line in lines]
     in_list = not any(
         words is LIST_HEADINGS for words, _ in headings
@@ -305,7 +308,10 @@ def _find_title_and_closing(lines: Sequence[_TextLine]) -> set[int]:
 
 
 def _parse_heading(text: str) -> tuple[frozenset[str] | None, str]:
-    """Return a heading's vocabulary and the rest of its line: "Zutaten (für 4): 3 Eier, Salz"."""
+    """Return (`LIST_HEADINGS`, `INSTRUCTION_HEADINGS` or None, text after the colon) for a possible heading.
+
+    An example of such a line is "Zutaten (für 4): 3 Eier, Salz".
+    """
     heading, _, rest = text.partition(":")
     plain = _strip_decoration(_FOR.split(_BRACKETS.sub("", heading))[0])
     return next((words for words in (LIST_HEADINGS, INSTRUCTION_HEADINGS) if plain in words), None), rest.strip()

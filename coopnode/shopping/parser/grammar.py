@@ -60,7 +60,7 @@ _MAX_CRATE_SIZE = 24
 
 @dataclass(frozen=True, slots=True)
 class QuantityFactor:
-    """One factor of a quantity, such as "2 x" or "500 g"."""
+    """One of the numbers that multiply to a line's total quantity, such as "2 x" or "500 g"."""
 
     value: Fraction
     named_unit: UnitAlias = _PIECE
@@ -103,7 +103,7 @@ class LineScanner:
         return True
 
     def consume_quantity(self, end: int, *factors: QuantityFactor) -> bool:
-        """Consume the tokens up to *end* as a quantity, dropping adjacent connectors."""
+        """Consume the tokens up to *end* as a quantity, dropping adjacent words such as "of"."""
         self.factors += factors
         if self.words and self.words[-1].key in CONNECTORS and self.words[-1].text.islower():
             self.words.pop()
@@ -281,7 +281,7 @@ class LineScanner:
         return self.parse_measure(inner, unit, QuantityFactor(number.value, is_multiplier=True))
 
     def parse_measure(self, number: ParsedNumber, unit: tuple[UnitAlias, int], *before: QuantityFactor) -> bool:
-        """Consume a number with its unit. A second measure is the pack size or a product word."""
+        """Consume a number with its unit. If the line already has one, this is the pack size or part of the name."""
         named_unit, end = unit
         half = quantities.skip_and_a_half(self.keys, end)
         # Before a large unit, a lone separator is a decimal mark: "1,500 kg" is 1.5 kg.
@@ -376,7 +376,7 @@ class LineScanner:
         return abbreviation == "kl." or (abbreviation == "gr." and number.value < _MIN_GRAMS and noun[0].isupper())
 
     def _is_model(self, number: ParsedNumber) -> bool:
-        """Return whether a number before a package word is a model: "2 iPhone 15 cases"."""
+        """Return whether a number before a word such as "cases" is a model number: "2 iPhone 15 cases"."""
         if self.words and self.words[-1].key in MODEL_BRANDS:
             return True
         if (

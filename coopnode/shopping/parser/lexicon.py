@@ -23,9 +23,9 @@ APPROXIMATORS = _word_set(
     "ca circa zirka etwa ungefähr rund knapp gut mind mindestens about approx approximately around roughly min"
     " env environ ~ ≈ ±"
 )
-"""Ignored before a number."""
+"""Words such as "about" that are ignored before a number."""
 RANGE_WORDS = _word_set("- \u2013 \u2014 to or bis oder à ou")
-"""Between the ends of a range."""
+"""Words and dashes between the two numbers of a range: "2 to 3"."""
 ARTICLES = _word_set("a an ein eine einen einer eines 'n 'ne un une")
 COLLECTIVE_NUMBERS = {
     word: size
@@ -42,12 +42,12 @@ COLLECTIVE_NUMBERS = {
 }
 """Number nouns that can be counted: "two dozen", "une dizaine"."""
 LIMIT_PHRASES = _phrase_set("max, maximal, höchstens, at least, at most, up to, au moins, au plus, jusqu'à")
-"""Ignored before a number at the start of a line."""
+"""Phrases such as "at least" that are ignored before a number at the start of a line."""
 MULTIPLIERS = _word_set("x × * mal fois times")
 DASHES = _word_set("- \u2013 \u2014")
 """Ignored between a quantity and the product. After the product, a remark may follow."""
 COUNT_LABELS = _word_set(": - = \u2013 \u2014 qty quantity anzahl menge qté quantité nombre")
-"""Introduce a count that ends the line or precedes the product."""
+"""Words and symbols that introduce a count: "qty 3 hammer", "eggs: 12"."""
 CURRENCIES = _word_set("€ $ £ eur euro euros chf usd gbp fr sfr cent cents pence")
 SPECIFICATION_UNITS = _word_set(
     "v kv mv w kw wp a ma ah mah wh kwh va hz khz mhz ghz b kb mb gb tb kib mib gib tib ko mo go to lm lux lumen"
@@ -63,7 +63,7 @@ MODEL_BRANDS = _word_set("hp iphone ipad galaxy pixel xbox playstation")
 FASTENERS_WITHOUT_LENGTH = _word_set(
     "washer washers nut nuts mutter muttern unterlegscheibe unterlegscheiben scheiben rondelle rondelles écrou écrous"
 )
-"""Sized by thread alone: "nuts M8 x 50" is fifty nuts."""
+"""Fasteners sized by thread alone, so that "x 50" is a count: "nuts M8 x 50" is fifty nuts."""
 FASTENERS_WITH_LENGTH = _word_set("bolt bolts screw screws stud studs schraube schrauben vis boulon boulons")
 MULTIPACK_WORDS = _word_set("pack pk PK")
 """Case-sensitive: "4 pack" is one pack of four, but the German "4 Pack" is four packs."""
@@ -73,25 +73,25 @@ SINGULAR_PACKAGES = _word_set("case box can bag bottle jar tray crate bucket she
 # Between the quantity and the product
 
 CONNECTORS = _word_set("of de d' du des von vom aus à a je zu per with mit avec @ each =")
-"""Dropped next to a quantity."""
+"""Words such as "of" that link a quantity to the product and are dropped: "2 kg of flour"."""
 CONNECTOR_ARTICLES = _word_set("la l' the")
-"""Dropped after a connector."""
+"""Articles that are dropped after one of the `CONNECTORS`: "1 kg de la farine"."""
 SIZE_ADJECTIVES = _word_set(
     "small large big heaped level generous good scant kleine kleiner kleines kleinen grosse grosser grosses"
     " grossen gute guter gutes gehäufter gehäufte gestrichener gestrichene gestr geh petite petit petites petits"
     " grande grand grandes grands bonne bon bonnes bons rase rases kl"
 )
-"""Between a number and its unit: "1 small can", "2 gehäufte EL"."""
+"""Adjectives allowed between a number and its unit: "1 small can", "2 gehäufte EL"."""
 BOXES = _word_set("box packet pack bag boîte paquet sachet lot carton packung karton schachtel paket beutel tüte")
 """Before these, a pair of numbers is a size: "screws 4x40 box of 200", unlike "wine 2x6 bottles"."""
 BARE_MEASURES = _word_set("kilo litre liter pint quart gallon pound pfund six-pack sixpack")
-"""Imply a quantity of one before "of", or in German before the product: "pint of milk", "Pfund Butter"."""
+"""Units that imply a quantity of one when written without a number: "pint of milk", "Pfund Butter"."""
 GERMAN_MEASURES = _word_set("kilo liter pfund")
 GERMAN_PACKAGES = _word_set(
     "flasche packung päckchen sack dose büchse beutel tüte kiste kasten becher rolle bund tafel paket schale"
     " schachtel netz eimer satz"
 )
-"""German has no connector between a package and its contents: "Sack Zement"."""
+"""German package words, which precede their contents without a word for "of": "Sack Zement"."""
 CONTAINERS = _word_set(
     "bag bags sack sacks beutel säcke bucket buckets eimer box boxes backpack bin bins kanister topf töpfe tonne"
     " koffer sac sacs seau seaux bidon bidons bac bacs poubelle"
@@ -109,7 +109,7 @@ FILLER_WORDS = _word_set(
     "some any etwas einige mehrere quelques plusieurs several du des noch evtl eventuell ggf perhaps maybe"
     " peut-être please bitte buy need gern gerne + and und et ach oh"
 )
-"""Ignored at the start of a line."""
+"""Words such as "some" or "please" that are ignored at the start of a line."""
 REQUEST_PHRASES = _phrase_set(
     "bringst du, holst du, besorgst du, kaufst du, nimmst du, can you, could you, would you, we need, i need,"
     " get, bring, buy, pick up, please, kannst du, könntest du, könnt ihr, bitte, wir brauchen, ich brauche, hol,"
@@ -119,9 +119,12 @@ REQUEST_PHRASES = _phrase_set(
     " voudrais, nous voudrions, j'aimerais, j'ai besoin, nous avons besoin, on a besoin, je cherche, avez-vous,"
     " as-tu, pouvez-vous, pourriez-vous, n b"
 )
-"""Also ignored at the start, up to three words long. "n. B." is German recipe shorthand for "as needed"."""
+"""Phrases such as "we need" that are ignored at the start of a line, up to three words long.
+
+"n. B." is German recipe shorthand for "as needed".
+"""
 OBJECT_PRONOUNS = _word_set("me us mir uns nous")
-"""After a request phrase: "bring us some milk"."""
+"""Pronouns that are ignored after one of the `REQUEST_PHRASES`: "bring us some milk"."""
 REQUEST_ENDINGS = _word_set("mit mitbringen besorgen kaufen einkaufen holen bestellen reservieren zurücklegen")
 """Final verbs and particles of German requests: "Bringst du 2 kg Mehl mit?"."""
 VAGUE_AMOUNTS = _word_set(
@@ -137,7 +140,7 @@ PRICE_PREFIXES = _word_set(
 )
 EACH = _word_set("each apiece stück pièce st stk")
 PER = _word_set("pro per par le la das die der the a je")
-"""After a price, before a unit."""
+"""Words between a price and its unit: "3 € per kg"."""
 PREPARATION_ADVERBS = _word_set(
     "finely roughly freshly thinly coarsely fein grob frisch dünn finement grossièrement coupé coupés"
 )
@@ -152,7 +155,7 @@ PREPARATION_WORDS = _word_set(
 )
 """After a comma, these start a preparation note."""
 PREPARATION_PREPOSITIONS = _word_set("at to in into cut plus en à nach zum coupé coupés coupée coupées")
-"""Preparation words that take a complement: "cut into cubes"."""
+"""Words of a preparation note that need further words after them: "cut into cubes"."""
 PLUS = _word_set("+ plus and und et")
 """Between two amounts of one product: "1 cup plus 2 tbsp flour"."""
 PURPOSES = _phrase_set(
@@ -160,11 +163,11 @@ PURPOSES = _phrase_set(
     " belieben, nach bedarf, zum braten, zum ausbacken, zum bestäuben, zum einfetten, zum garnieren, zum"
     " servieren, au goût, selon goût, pour servir, pour décorer"
 )
-"""At the end of a recipe line."""
+"""Phrases such as "to taste" that end a recipe line and are not part of the product name."""
 REMARK_OPENERS = _word_set(
     "but if not for because see e.g z.b aber falls wenn nicht für weil um siehe ich mais si pas pour parce voir car i"
 )
-"""Start a remark after a comma or dash."""
+"""Words such as "but" or "if" that start a remark after a comma or dash."""
 OR = _word_set("or oder ou alternativ bzw resp")
 """Introduce an alternative quantity: "3 small eggs or 2 large"."""
 
@@ -184,7 +187,7 @@ DESCRIPTORS = _word_set(
 )
 """After a comma, these describe the preceding item: "shirt, blue" is one item."""
 SEASONING = _word_set("salt salz sel")
-"""Salt and pepper are two items, whereas "nuts and bolts" may be one."""
+"""Words for salt. "Salt and pepper" is always two items, whereas "nuts and bolts" may be one."""
 
 # Lines without items
 
@@ -226,7 +229,7 @@ COOKING_IMPERATIVES = _word_set(
 )
 """Start a cooking instruction, as does any French word ending in -ez."""
 FUNCTION_WORDS = _word_set("the on it everything all until over into le la les tout jusqu'à dans")
-"""English and French instructions contain one of these; "Cook top cleaner" does not."""
+"""Words that confirm a line is an English or French cooking instruction. "Cook top cleaner" has none."""
 GERMAN_COOKING_VERBS = _word_set(
     "schlagen rühren verrühren unterrühren geben dazugeben hinzugeben backen kochen lassen schneiden schälen"
     " kneten verkneten mischen vermischen unterheben pürieren braten anbraten servieren bestreuen streichen"
@@ -253,7 +256,7 @@ GTIN_LABELS = _word_set("ean gtin isbn upc barcode ean-13 gtin-13 ean13 gtin13 s
 NON_ITEM_WORDS = _word_set(
     "to you your the this that these those it them me up back in zu dich sie ihr es que de partir"
 )
-"""A request that continues with these names no item: "we need to talk"."""
+"""Words showing that a phrase such as "we need" is not followed by a product: "we need to talk"."""
 REQUEST_PATTERN = re.compile(
     r"\b(?:(?:(?:can|could|would|will) you|please|to)(?: please| also| maybe)*"
     r" (?:pick up|get|buy|bring|grab|order|fetch)(?: me| us)?|(?:we|i)(?: also| still|'ll)* need|(?:are|we're) out of"

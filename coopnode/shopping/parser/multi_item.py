@@ -25,7 +25,7 @@ _COMMA = re.compile(r",\s+|,(?![0-9])|;\s*|\s+/\s+")
 _AND = re.compile(r"\s+(?:and|und|et|&)\s+", re.IGNORECASE)
 _AMOUNT = re.compile(r"\.?[0-9¼-¾⅐-⅞]")
 _MAX_SHORT_ITEM_WORDS = 3
-"""For an item between commas."""
+"""Maximum number of words for a comma-separated segment without a quantity to count as an item of its own."""
 _MAX_ANALYZED_SEGMENTS = 200
 """A line with more segments is rejected anyway, so they are not analyzed."""
 
@@ -105,7 +105,7 @@ def _is_bare(scanner: LineScanner) -> bool:
 
 
 def _is_fragment(item: str) -> bool:
-    """Return whether a segment without a quantity is not an item itself, making the line one item."""
+    """Return whether a comma-separated segment looks like part of a longer product name rather than an item."""
     return len(item.split()) > _MAX_SHORT_ITEM_WORDS or any(map(str.isdigit, item)) or _is_title_case(item)
 
 

@@ -137,7 +137,10 @@ def _build_line(text: str, scanner: LineScanner) -> ShoppingListLine:
 
 
 def _build_wordless_line(text: str, scanner: LineScanner) -> ShoppingListLine:
-    """Read "6 glasses" as six items. A bare amount such as "2 kg" stays as text."""
+    """Build a list line that has quantities but no product words.
+
+    "6 glasses" becomes six of the product "glasses". A bare amount such as "2 kg" stays as text.
+    """
     if len(scanner.factors) == 1 and scanner.factors[0].is_package:
         factor = scanner.factors[0]
         return ShoppingListLine(

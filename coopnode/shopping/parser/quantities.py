@@ -103,8 +103,9 @@ _ONE = Fraction(1)
 
 
 NumeralReadings: TypeAlias = tuple[Fraction, Fraction]
-"""Two readings of a numeral. They differ if a lone separator precedes three digits; the second treats it as a decimal
-mark.
+"""A numeral's value with an ambiguous separator read as (thousands separator, decimal mark): "1.500" is (1500, 1.5).
+
+Both values are equal if the numeral is unambiguous.
 """
 
 

@@ -16,12 +16,12 @@ from coopnode.shopping.parser.lexicon import COLUMN_HEADERS
 
 MAX_COLUMNS = 40
 _ITEM_AND_COUNT = re.compile(r"([^\W\d][^,;|\t]*[^\W\d])(?:, ?| )([0-9]{1,4})|([0-9]{1,4}),([^\W\d][^,;|\t]*)")
-"""An item and an integer: "eggs 12" or "12,eggs".
+"""Matches an item with an integer: "eggs 12" or "12,eggs".
 
-In one line it could be a model; if all lines match, it is a count.
+The integer could be a model number, so it is read as a count only if all lines match.
 """
 _PHRASE_COLUMNS = ("amount", "unit", "item", "code")
-"""Columns in phrase order. Others become notes."""
+"""The columns that are joined, in this order, into a phrase such as "2 kg flour". Others become notes."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,7 +31,7 @@ class ShoppingListEntry:
     raw: str
     """The original text."""
     text: str
-    """Without bullet or checkbox. For a table row, the cells in phrase order."""
+    """The text without bullet or checkbox. For a table row, the cells joined into a phrase such as "2 kg flour"."""
     is_clean: bool = False
     """Whether markers are already stripped and the text is known to name an item."""
 

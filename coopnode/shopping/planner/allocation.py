@@ -1,4 +1,4 @@
-"""Incremental minimum-cost allocation of all demands to the open sellers.
+"""Incremental minimum-cost assignment of all demands (list items) to the open sellers (those that the plan uses).
 
 `savings` holds each seller's marginal value: the cost saved by opening it, or added by closing it. Toggling a seller
 updates only the demands it affects, so this scales to hundreds of sellers.
@@ -25,7 +25,7 @@ class AllocationSnapshot(NamedTuple):
 
 
 class PurchaseAllocation:
-    """The cheapest assignment of purchases to the currently open sellers."""
+    """The cheapest assignment of purchases to the open sellers, meaning those that the plan currently uses."""
 
     def __init__(self, objective: PlanningObjective, penalties: Sequence[int]) -> None:
         self.solvers: list[SourcingSolver] = build_sourcing_solvers(objective, penalties)
@@ -39,7 +39,7 @@ class PurchaseAllocation:
         self._bits = [0] * len(self.solvers)
         self.sourcings = [solver.solve(0) for solver in self.solvers]
         self.savings = [0] * len(objective.sellers)
-        """In objective units."""
+        """For each seller, how much using it lowers the cost, in objective units."""
         self.sales = [0] * len(objective.sellers)
         """Each seller's sales in minor units, actual or if opened. Maintained only if some seller delivers."""
         self._tracks_sales = any(seller.deliveries for seller in objective.sellers)
@@ -52,7 +52,7 @@ class PurchaseAllocation:
                 self.sales[seller] += sold
 
     def toggle_seller(self, seller: int) -> None:
-        """Open *seller* if it is closed, or close it if it is open."""
+        """Add *seller* to the sellers that the plan uses, or remove it if it is among them."""
         bits, sourcings, savings, solvers, cost = self._bits, self.sourcings, self.savings, self.solvers, self.cost
         for demand, bit in self._demand_bits[seller]:
             bits[demand] ^= bit
@@ -73,7 +73,7 @@ class PurchaseAllocation:
         self.cost = cost
 
     def get_alternatives(self, seller: int) -> list[tuple[int, list[DemandSourcing]]]:
-        """Return (demand, sourcings that use *seller*) for every demand it can supply."""
+        """For every list item that *seller* can supply, return (its index, ways to buy it that use *seller*)."""
         top_ups = self._top_ups.get(seller)
         if top_ups is None:
             offers_by_demand = enumerate(self._objective.offers_by_demand)

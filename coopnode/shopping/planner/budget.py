@@ -19,12 +19,12 @@ SURCHARGE_SCALES = (1.0, 0.5, 0.8, 1.3)
 Packs are indivisible, so no single value suits all plans.
 """
 INITIAL_MULTIPLIER, MULTIPLIER_GROWTH, MAX_EXPANSIONS = 0.5, 4, 5
-"""The multiplier starts at 0.5 and is quadrupled until it brackets the budget."""
+"""Search for the surcharge, as a multiple of prices: start at 0.5 and quadruple until spending fits the budget."""
 BISECTION_STEPS = 3
 
 
 class BudgetRelaxation:
-    """An allocation and its evaluator under one *surcharge* per minor unit spent."""
+    """The purchase allocation with a *surcharge* added per minor unit spent, which steers it toward the budget."""
 
     def __init__(self, objective: PlanningObjective, penalties: Sequence[int], surcharge: int = 0) -> None:
         relaxed = replace(objective, surcharge=surcharge) if surcharge else objective
@@ -33,7 +33,7 @@ class BudgetRelaxation:
         self._empty = self.allocation.snapshot()
 
     def set_open_sellers(self, sellers: Sequence[int]) -> None:
-        """Open exactly these sellers."""
+        """Reset the allocation so that it buys from exactly these sellers."""
         self.allocation.restore(self._empty)
         for seller in sellers:
             self.allocation.toggle_seller(seller)
@@ -42,7 +42,7 @@ class BudgetRelaxation:
 def find_budget_relaxations(
     objective: PlanningObjective, penalties: Sequence[int], estimate_spending: Callable[[BudgetRelaxation], int]
 ) -> list[BudgetRelaxation]:
-    """Find by bisection the relaxations under which spending is close to the budget.
+    """Find by bisection the price surcharge at which spending is close to the budget; return relaxations around it.
 
     *estimate_spending* returns the minor units that a greedy plan spends under a relaxation.
     """

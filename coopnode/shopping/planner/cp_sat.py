@@ -200,7 +200,7 @@ class _CpSatModel:
             self._add_cost(self._objective.penalties[index], unmet, demand.amount)
 
     def _forbid_surplus(self, supply: tuple[tuple[int, int], ...], supplied: Any, required: int) -> None:
-        """Forbid packs beyond the demand, which would otherwise be bought to reach a threshold."""
+        """Forbid buying more packs than needed just to reach a minimum order or free shipping."""
         for variables in self._offer_variables[len(self._offer_variables) - len(supply) :]:
             offer = self._objective.problem.offers[variables.offer]
             if len(offer.price_tiers) == 1 and variables.by_tier:

@@ -1,8 +1,8 @@
 """Ruin-and-recreate local search with simulated annealing.
 
-Each iteration closes a few sellers, greedily opens those that save more than their travel or delivery cost, and
-improves the tour. Annealing restarts in rounds of doubling length, so progress does not depend on the iteration budget
-and a time limit only decides when to stop.
+Each iteration closes (removes from the plan) a few sellers, greedily opens (adds) those that save more than their
+travel or delivery cost, and improves the tour. Annealing restarts in rounds of doubling length, so progress does not
+depend on the iteration budget and a time limit only decides when to stop.
 """
 
 from __future__ import annotations
@@ -27,9 +27,9 @@ START_TEMPERATURE, END_TEMPERATURE = 0.3, 0.001
 SHORT_TOUR_STOPS, MIN_START_TEMPERATURE = 10, 0.005
 """One stop matters less in a longer tour, so longer tours start cooler, down to this minimum."""
 MAX_RUIN_SIZE = 12
-"""Maximum sellers closed per iteration. Small numbers are more likely."""
+"""Maximum number of sellers removed from the plan per iteration. Small numbers are more likely."""
 RELAXATION_PERIOD = 40
-"""Iterations between switches of the budget relaxation."""
+"""Iterations after which the search switches to another budget surcharge (see `budget`)."""
 NOISE = 0.3
 """Maximum random discount on a seller's gain, so that repair does not always reopen the same ones."""
 OPTIMISTIC_FEE_RATE = 0.3
@@ -169,12 +169,12 @@ class _LocalSearch:
         self._relaxation, self._allocation, self._evaluator = relaxation, relaxation.allocation, relaxation.evaluator
 
     def _switch_relaxation(self, turn: int) -> None:
-        """Switch to another budget relaxation, keeping the same sellers open."""
+        """Switch to another budget surcharge, keeping the same sellers in the plan."""
         self._use_relaxation(self._relaxations[turn % len(self._relaxations)])
         self._relaxation.set_open_sellers([seller for seller, is_open in enumerate(self._open) if is_open])
 
     def _estimate_spending(self, relaxation: BudgetRelaxation) -> int:
-        """Return the minor units that a greedy plan spends under a relaxation, ignoring the budget."""
+        """Return the minor units that a greedy plan spends under a budget surcharge, without enforcing the budget."""
         while len(self._route.stops) > FIRST_SELLER_NODE:
             self._remove_stop(1)
         for seller in self._shippers:
@@ -221,7 +221,7 @@ class _LocalSearch:
                 self._remove_stop(pick - len(shippers) + 1)
 
     def _recreate(self, threshold: int | None = None) -> AllocationCost | None:
-        """Open worthwhile sellers and return the cost, or None if it is infeasible or above *threshold*."""
+        """Add worthwhile sellers to the plan and return its cost, or None if it is infeasible or above *threshold*."""
         rejected: set[int] = set()
         filled = False
         while True:
@@ -245,7 +245,7 @@ class _LocalSearch:
             self._toggle_seller(evaluation.below_minimum)
 
     def _open_best_seller(self, rejected: set[int]) -> bool:
-        """Open the seller with the largest net saving, and return whether there was one."""
+        """Add the seller with the largest net saving to the plan, and return whether there was one."""
         savings, is_open, route = self._allocation.savings, self._open, self._route
         best = 0
         choice: tuple[int, int | None] = (-1, None)
@@ -285,7 +285,7 @@ class _LocalSearch:
         return shipping[0] * self._relaxation.money_weight
 
     def _close_unprofitable(self) -> None:
-        """Close sellers that cost more than they save."""
+        """Remove sellers from the plan that cost more than they save."""
         savings, stops = self._allocation.savings, self._route.stops
         index = 1
         while index < len(stops) - 1:

@@ -17,7 +17,7 @@ TIME_WINDOW_FACTOR = 3
 
 
 def compute_search_penalties(objective: PlanningObjective, route: PurchaserTour) -> list[int]:
-    """Return the search's penalty per unmet unit of each demand, never above the true penalty."""
+    """Return, for each list item, the penalty per unit not bought that the search uses, at most the true penalty."""
     limits = objective.problem.limits
     if any(limit is not None for limit in (limits.max_stops, limits.max_distance_m, limits.budget_minor)):
         # With limits, some demand may stay unmet, and the true penalties decide which.
@@ -32,7 +32,7 @@ def compute_search_penalties(objective: PlanningObjective, route: PurchaserTour)
 
 
 def _get_standalone_cost(objective: PlanningObjective, route: PurchaserTour, seller: int) -> int:
-    """Return the cost of using *seller* alone."""
+    """Return the cost of a trip to, or a minimum order from, *seller* alone, whichever is lower."""
     channel, node, leg_costs = objective.sellers[seller], seller + FIRST_SELLER_NODE, route.leg_costs
     costs = [objective.money_weight * (method.fee_minor + method.minimum_minor) for method in channel.deliveries]
     if channel.place is not None:
@@ -44,7 +44,7 @@ def _get_standalone_cost(objective: PlanningObjective, route: PurchaserTour, sel
 
 
 def _get_sufficient_penalty(objective: PlanningObjective, demand: int, standalone_costs: list[int]) -> int:
-    """Return the unit penalty at which it pays to open enough sellers to meet the demand."""
+    """Return a penalty per missing unit high enough that using more sellers beats leaving the item unbought."""
     offers, required = objective.problem.offers, objective.problem.demands[demand].amount
     supply: dict[int, int] = {}
     for seller, offer_index in objective.offers_by_demand[demand]:

@@ -13,7 +13,7 @@ from coopnode.shopping.planner.problem import PlanningMode
 
 
 class ShortfallReason(StrEnum):
-    """Why a demand is not met."""
+    """Why a plan does not buy the full amount of a list item."""
 
     NO_OFFER = "no_offer"
     """No shop offers it."""
@@ -22,7 +22,7 @@ class ShortfallReason(StrEnum):
     OUT_OF_REACH = "out_of_reach"
     """The limits, opening hours or mode rule it out."""
     TOO_EXPENSIVE = "too_expensive"
-    """It would cost more than its penalty."""
+    """Buying it would cost more than the penalty for leaving it out."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,7 +60,7 @@ class PlannedDelivery:
 
 @dataclass(frozen=True, slots=True)
 class DemandShortfall:
-    """The unmet part of a demand."""
+    """The part of a list item's required amount that the plan does not buy."""
 
     demand: int
     amount: int

@@ -55,7 +55,7 @@ class SupplyPriceTier:
 
 @dataclass(frozen=True, slots=True)
 class SupplyOffer:
-    """One shop's offer for one demand."""
+    """One shop's offer for one shopping list item."""
 
     demand: int
     shop: int

@@ -17,10 +17,10 @@ from coopnode.shopping.planner.route_improvement import build_neighbor_lists, im
 from coopnode.shopping.planner.weights import PlanningObjective
 
 START, END = 0, 1
-"""The first two nodes. Seller 0 is node 2, and so on."""
+"""Indexes of the tour's start and end in the route graph. Seller 0 has index 2, and so on."""
 FIRST_SELLER_NODE = 2
 MAX_NEW_LEGS = 100
-"""After this many new legs, it is cheaper to drop the insertion cache."""
+"""Once the tour has gained this many new edges, clearing the insertion cache is cheaper than updating it."""
 
 
 class ImprovementEffort(Enum):
@@ -43,13 +43,13 @@ class TourSchedule(NamedTuple):
 
 
 class _Insertion(NamedTuple):
-    """The cheapest insertion point for a node outside the tour."""
+    """The cheapest place in the tour to insert a stop that it does not yet include."""
 
     added_cost: int
     before: int
     after: int
     legs_seen: int
-    """The number of new legs when it was computed."""
+    """Length of `PurchaserTour._new_legs` when this was computed; later edges have not been considered."""
 
 
 class TourSnapshot(NamedTuple):
@@ -253,7 +253,10 @@ class PurchaserTour:
         return node
 
     def is_feasible(self) -> bool:
-        """Return whether the tour is feasible. A removal can break it only without the triangle inequality."""
+        """Return whether the tour meets all time windows and limits.
+
+        Removing a stop can make it infeasible only if travel violates the triangle inequality.
+        """
         return not self.is_constrained or self.compute_schedule(self.stops) is not None
 
     def _update_wait_cost(self) -> None:

@@ -17,20 +17,21 @@ from coopnode.shopping.planner.weights import PlanningObjective, compute_price_m
 MAX_KNAPSACK_STATES = 200
 """Beam width when searching for a way to reach a threshold."""
 MAX_TURNS = 6
-"""How often a seller may win back purchases that others took from it."""
+"""How often purchases may be moved back to one seller while balancing orders between sellers."""
 INITIAL_SHADOW_PRICE, SHADOW_PRICE_GROWTH = 0.1, 1.5
-"""Taking sales from a seller below its threshold is charged at a tenth of their price at first, then more each time, so
-that two sellers do not trade the same goods forever.
+"""Penalty for moving purchases away from a seller that needs them to reach a shipping threshold.
+
+It starts at a tenth of their price and grows each time, so that goods do not move between two sellers forever.
 """
 
 
 class AllocationCost(NamedTuple):
-    """The total cost of an allocation."""
+    """The total cost of an assignment of purchases to sellers."""
 
     cost: int
     """Goods, penalties and fees, in objective units."""
     sourcings: Sequence[DemandSourcing]
-    """The sourcing for each demand after rebalancing."""
+    """The purchases for each list item, after moving some between sellers to save shipping fees."""
     below_minimum: int | None = None
     """A seller whose order is below its minimum. If set, the other fields are meaningless."""
 
@@ -59,10 +60,10 @@ def estimate_best_fee(methods: Sequence[DeliveryRate], goods_minor: int) -> int:
 
 
 class SourcingChange(NamedTuple):
-    """A replacement sourcing for one demand."""
+    """An alternative way to buy one list item, which raises a seller's order value."""
 
     moved: int
-    """Progress toward the target amount, in minor units. At least 1."""
+    """The increase in the seller's order value, in minor units. At least 1."""
     cost: int
     demand: int
     sourcing: DemandSourcing
@@ -71,7 +72,7 @@ class SourcingChange(NamedTuple):
 def select_cheapest_changes(
     changes: Iterable[SourcingChange], gap: int, cost_limit: int
 ) -> list[SourcingChange] | None:
-    """Return the cheapest changes that move at least *gap*, or None if they cost *cost_limit* or more.
+    """Return the cheapest changes that add at least *gap* to an order, or None if they cost *cost_limit* or more.
 
     This is a multiple-choice knapsack over at most `MAX_KNAPSACK_STATES` non-dominated states.
     """
@@ -104,7 +105,7 @@ def _furthest_first(state: tuple[int, int, tuple[SourcingChange, ...]]) -> tuple
 
 
 class AllocationEvaluator:
-    """Computes the total cost of an allocation, including shipping."""
+    """Computes the total cost of an assignment of purchases to sellers, including shipping."""
 
     def __init__(self, objective: PlanningObjective) -> None:
         self._objective = objective
@@ -133,9 +134,9 @@ class AllocationEvaluator:
     def evaluate(
         self, allocation: PurchaseAllocation, shippers: Sequence[int], stops: Iterable[int] = ()
     ) -> AllocationCost | None:
-        """Return the cost if *shippers* deliver, or None if the budget cannot be met.
+        """Return the total cost if the sellers in *shippers* deliver, or None if the budget cannot be met.
 
-        *stops* are the other open sellers.
+        *stops* are the sellers that the buyer visits.
         """
         if not shippers and self._budget is None:
             return AllocationCost(allocation.cost, allocation.sourcings)
@@ -164,7 +165,7 @@ class AllocationEvaluator:
         )
 
     def _remove_surcharge(self, sourcing: DemandSourcing) -> DemandSourcing:
-        """Return a sourcing with its true cost, without the budget surcharge."""
+        """Return an item's purchases at their true cost, without the surcharge that steers toward the budget."""
         surcharge = self._objective.surcharge * sum([lot.price_minor for lot in sourcing.lots])
         return DemandSourcing(sourcing.cost - surcharge, sourcing.lots, [], []) if surcharge else sourcing
 
@@ -206,7 +207,7 @@ class AllocationEvaluator:
                     )
 
     def _iter_reduced_lots(self, lots: tuple[PurchaseLot, ...]) -> Iterable[tuple[PurchaseLot, ...]]:
-        """Yield the lots with all dropped, with one dropped, or with fewer packs in one."""
+        """Yield cheaper variants of an item's purchases: all dropped, one dropped, or one with fewer packs."""
         if len(lots) > 1:
             yield ()
         for index, lot in enumerate(lots):
@@ -239,7 +240,7 @@ class _OrderBalancer:
         """The cost of adding one minor unit to each seller's order."""
 
     def balance(self) -> list[DemandSourcing]:
-        """Return the sourcings with the lowest total cost found, including fees."""
+        """Return the purchases for each list item that give the lowest total cost found, including fees."""
         best, best_cost = self._sourcings[:], self._get_total_cost()
         queue, turns = list(self._shippers), dict.fromkeys(self._shippers, MAX_TURNS)
         while queue:

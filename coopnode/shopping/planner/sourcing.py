@@ -1,8 +1,10 @@
-"""Minimum-cost sourcing of one demand from a set of open sellers.
+"""Finds the cheapest way to buy one shopping list item from a given set of sellers.
 
-A seller is open if it is visited or delivers. Sets of sellers are bitmasks, and results are memoized by mask. Each
-result includes every seller's marginal value, so the search can evaluate moves without trying them. The three solvers
-are exact, except that quantities are sampled above a dozen packs of mixed sizes.
+The item's required amount is a *demand*, the purchases that cover it are its *sourcing*, and a seller is *open* if it
+is visited or delivers. Sets of sellers are bitmasks, and results are memoized by mask. Each result includes every
+seller's marginal value, so the search can evaluate moves without trying them.
+
+The three solvers are exact, except that quantities are sampled above a dozen packs of mixed sizes.
 """
 
 from __future__ import annotations
@@ -17,7 +19,7 @@ from coopnode.shopping.planner.weights import PlanningObjective, compute_price_m
 QUANTITY_SAMPLES = 12
 """Up to this many packs of an offer, every quantity is tried; above it, they are sampled."""
 ALL_SELLERS_BIT = 1 << 10_000
-"""Higher than any seller's bit."""
+"""A bit above every seller's bit in a seller bitmask. As `highest_bit`, it means that all sellers matter."""
 
 
 class PurchaseLot(NamedTuple):
@@ -31,21 +33,21 @@ class PurchaseLot(NamedTuple):
 
 @dataclass(frozen=True, slots=True, eq=False)
 class DemandSourcing:
-    """The purchases for one demand. Costs are in objective units."""
+    """The purchases that cover one shopping list item. Costs are in objective units (see `weights`)."""
 
     cost: int
     """Cost of the lots plus the penalty for unmet demand."""
     lots: tuple[PurchaseLot, ...]
     savings: list[tuple[int, int]]
-    """(seller, marginal value of it being open), for the sellers that matter."""
+    """(seller, cost saved by using it rather than not), for the sellers that affect this item."""
     sales: list[tuple[int, int]]
-    """(seller, sales in minor units if open). May be empty if no seller delivers."""
+    """(seller, what it sells of this item if used, in minor units). May be empty if no seller delivers."""
     highest_bit: int = ALL_SELLERS_BIT
-    """The highest relevant bit. Toggling a seller above it changes nothing."""
+    """The highest bit of the seller bitmask that matters. Adding or removing a seller above it changes nothing."""
 
 
 def compute_shortfalls(problem: PurchaserProblem, lots: Iterable[PurchaseLot]) -> list[int]:
-    """Return the unmet amount of each demand."""
+    """Return, for each list item, the amount that the purchases in *lots* leave uncovered."""
     remaining = [demand.amount for demand in problem.demands]
     for lot in lots:
         offer = problem.offers[lot.offer]
@@ -54,16 +56,16 @@ def compute_shortfalls(problem: PurchaserProblem, lots: Iterable[PurchaseLot]) -
 
 
 class SourcingSolver(Protocol):
-    """Finds the cheapest sourcing of one demand."""
+    """Finds the cheapest way to buy one shopping list item from a set of sellers."""
 
     sellers: list[int]
-    """The seller for each bit, starting with the lowest."""
+    """The seller that each bit of a seller bitmask stands for, starting with the lowest bit."""
 
     def solve(self, open_bits: int) -> DemandSourcing:
-        """Return the cheapest lots from the sellers in *open_bits*."""
+        """Return the cheapest purchases from the sellers in the bitmask *open_bits*."""
 
     def get_alternatives(self, open_bits: int, index: int) -> list[DemandSourcing]:
-        """Return the cheapest sourcing for each amount that the seller at *index* can supply."""
+        """Return the cheapest way to buy the item for each amount that the seller at *index* can supply."""
 
 
 class PurchaseOption(NamedTuple):
@@ -75,9 +77,9 @@ class PurchaseOption(NamedTuple):
 
 
 def build_sourcing_solvers(objective: PlanningObjective, penalties: Sequence[int]) -> list[SourcingSolver]:
-    """Return the simplest applicable solver for each demand.
+    """Return the simplest applicable `SourcingSolver` for each list item.
 
-    *penalties* is the cost per unmet unit of each demand.
+    *penalties* is each item's cost per unit not bought.
     """
     solvers: list[SourcingSolver] = []
     has_delivery = any(seller.deliveries for seller in objective.sellers)
@@ -159,7 +161,7 @@ def _get_unit_option(
 
 
 class SingleSourceSolver:
-    """Solver for a demand that any one seller can meet and where splitting is never cheaper."""
+    """Solver for a list item that any one seller can supply in full and where splitting is never cheaper."""
 
     def __init__(self, options: list[PurchaseOption], penalty: int, has_delivery: bool) -> None:
         self._has_delivery = has_delivery
@@ -176,7 +178,7 @@ class SingleSourceSolver:
         self._cache: dict[int, DemandSourcing] = {}
 
     def solve(self, open_bits: int) -> DemandSourcing:
-        """Return the cheapest sourcing, which depends only on the two cheapest open sellers."""
+        """Return the cheapest purchase, which depends only on the two cheapest sellers in *open_bits*."""
         first = open_bits & -open_bits
         rest = open_bits ^ first
         key = first | (rest & -rest)
@@ -220,7 +222,7 @@ class GreedySourcingSolver:
         self._cache_by_prefix: dict[int, DemandSourcing] = {}
 
     def solve(self, open_bits: int) -> DemandSourcing:
-        """Return the cheapest sourcing. Sellers too expensive to matter are masked out of the cache key."""
+        """Return the cheapest purchases. Sellers too expensive to matter are masked out of the cache key."""
         sourcing = self._cache.get(open_bits)
         if sourcing is None:
             remaining, rest = self._required + self._max_stock, open_bits
@@ -251,7 +253,7 @@ class GreedySourcingSolver:
         return taken, remaining
 
     def get_alternatives(self, open_bits: int, index: int) -> list[DemandSourcing]:
-        """Return sourcings for sampled quantities up to the seller's stock."""
+        """Return ways to buy the item that take various quantities, up to its stock, from the seller at *index*."""
         (cost, stock), (seller, offer, _, price) = self._supply[index], self._lots[index]
         others, _ = self._fill_greedily(open_bits & ~(1 << index))
         alternatives = []
@@ -338,13 +340,13 @@ class _PartialSourcing(NamedTuple):
 
 
 class _ParetoFront:
-    """The non-dominated partial sourcings for a set of sellers, trading unmet amount against cost."""
+    """The Pareto-optimal ways to buy part of an item from a set of sellers, trading unmet amount against cost."""
 
     __slots__ = ("bits", "gains", "parts", "sales")
 
     def __init__(self, parts: list[_PartialSourcing], bits: int) -> None:
         self.parts, self.bits = parts, bits
-        """The sellers that affect the front."""
+        """`bits` is the bitmask of the sellers that affect `parts`."""
         self.gains: list[tuple[int, int]] | None = None
         """(seller, saving if opened), computed lazily."""
         self.sales: list[tuple[int, int]] = []

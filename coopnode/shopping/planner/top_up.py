@@ -17,9 +17,9 @@ MAX_COMBINATIONS = 500
 
 
 def enumerate_top_ups(objective: PlanningObjective, demand: int, seller: int, penalty: int) -> list[DemandSourcing]:
-    """Return the Pareto front of sales against cost for buying a demand from *seller* alone.
+    """Return ways to buy a list item from *seller* alone that are Pareto-optimal in order value and cost.
 
-    *penalty* is the cost per unmet unit.
+    *penalty* is the cost per unit not bought.
     """
     required = objective.problem.demands[demand].amount
     offers = [
@@ -71,5 +71,5 @@ def _sample_quantities(offer: SupplyOffer, required: int) -> list[int]:
 
 
 def _is_needed(offer: SupplyOffer, supplied: int, required: int) -> bool:
-    """Return whether the demand needs an offer's last packs, or a price tier may make them cheaper."""
+    """Return whether an offer's last packs are needed to reach *required*, or may unlock a cheaper price tier."""
     return len(offer.price_tiers) > 1 or supplied - offer.pack_size * offer.min_quantity < required

@@ -13,7 +13,7 @@ from math import gcd
 from coopnode.shopping.planner.problem import UNREACHABLE, DeliveryRate, PlanningMode, PurchaserProblem, SupplyOffer
 
 UNITS_PER_MINOR = 1_800_000
-"""Objective units per minor unit before reduction.
+"""Objective units (the planner's integer cost scale) per minor currency unit, before dividing by a common divisor.
 
 Keeps costs per meter and per second integral, even at a hundredth of their weight.
 """
@@ -35,7 +35,7 @@ class PlannerSeller:
 
 @dataclass(frozen=True, slots=True)
 class PlanningObjective:
-    """The weights of the objective, and which sellers supply each demand."""
+    """The weights of the cost function that the planner minimizes, and which sellers supply each list item."""
 
     problem: PurchaserProblem
     mode: PlanningMode
@@ -45,7 +45,7 @@ class PlanningObjective:
     second_weight: int
     stop_weight: int
     penalties: tuple[int, ...]
-    """Per unmet unit of each demand."""
+    """For each list item, the cost per unit not bought."""
     divisor: int
     """The common divisor by which all weights were reduced."""
     sellers: tuple[PlannerSeller, ...]

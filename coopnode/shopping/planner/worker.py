@@ -30,7 +30,7 @@ MAX_QUEUED = 20
 STARTUP_ALLOWANCE_S = 20
 """Time allowed for startup and I/O on a busy machine."""
 WARM_START_MS, WARM_START_ITERATIONS = 5_000, 5_000
-"""Limits of the local search before a proof. A good initial plan speeds up the solver."""
+"""Limits of the local search that precedes the exact solver. A good initial plan speeds up the solver."""
 TIMEOUT_FACTOR = 5
 """A request times out after this multiple of its time budget."""
 _LENGTH_PREFIX_BYTES = 8
@@ -45,7 +45,7 @@ class PlanRequest:
     """For the local search."""
     iterations: int = DEFAULT_ITERATIONS
     solver_time_ms: int = 0
-    """For the exact solver, or for the local search if OR-Tools is missing. 0 skips the proof."""
+    """Time for the exact solver, or for the local search if OR-Tools is missing. 0 skips the exact solver."""
 
 
 class PlannerClient:
