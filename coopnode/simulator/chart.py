@@ -41,7 +41,7 @@ def render_chart(result: dict[str, Any], cluster: SimulatedCluster) -> str:
 
 
 def get_coverage_series(cluster: SimulatedCluster) -> dict[str, Points]:
-    """Return the delivery CDF of all items together and of the slowest item."""
+    """Return the CDF of delivery latency for all broadcast messages together and for the slowest one."""
     traces = [trace for trace in cluster.recorder.traces.values() if trace.delays_ms]
     if not traces:
         return {}

@@ -19,7 +19,7 @@ from coopnode.simulator.storage import MemoryTransaction, SharedItems, create_me
 STARTUP_WINDOW_US = 5 * SECOND
 """Nodes start at random times within this window."""
 OVERLAY_SETTLE_US = 15 * SECOND
-"""Time after startup for the overlay to stabilize."""
+"""Time after startup for the nodes' peer connections to stabilize."""
 NodeFactory = Callable[[SimulationEnvironment, SimulatedMember, MemoryTransaction, int], SimulatedNode]
 
 
@@ -92,7 +92,7 @@ class SimulatedCluster:
         return condition()
 
     def start(self, nodes: Iterable[SimulatedNode] | None = None) -> None:
-        """Start the nodes and wait for the overlay to stabilize."""
+        """Start the nodes and wait for their peer connections to stabilize."""
         for node in self.nodes if nodes is None else nodes:
             self.scheduler.call_later(
                 int(self.random.random() * STARTUP_WINDOW_US), lambda starting: starting.start(), node
@@ -106,17 +106,17 @@ class SimulatedCluster:
     # Publishing
 
     def publish(self, node: SimulatedNode) -> None:
-        """Make a node publish its next head now."""
+        """Make a node publish a new signed catalog version now."""
         self._content_counter += 1
         if node.is_up:
             node.publish(b"content %d" % self._content_counter)
 
     def publish_later(self, delay_s: float, node: SimulatedNode) -> None:
-        """Make a node publish its next head after *delay_s*."""
+        """Make a node publish a new signed catalog version after *delay_s*."""
         self.scheduler.call_later(int(delay_s * SECOND), self.publish, node)
 
     def publish_all(self, nodes: Iterable[SimulatedNode], interval_ms: float) -> list[BroadcastTrace]:
-        """Make the nodes publish in turn at random intervals; return the traces of their items."""
+        """Make the nodes publish a catalog update in turn, at random intervals; return each update's delivery trace."""
         before = len(self.recorder.traces)
         delay_s = 0.0
         for node in nodes:
@@ -132,7 +132,7 @@ class SimulatedCluster:
         return [node for node in self.nodes if node.is_up and node.is_honest]
 
     def is_missing(self, node: SimulatedNode, trace: BroadcastTrace) -> bool:
-        """Return whether a node has neither this head nor a newer one of the same stream."""
+        """Return whether a node has neither the traced catalog version nor a newer one of the same catalog."""
         if trace.hops[node.number] != NOT_DELIVERED:
             return False
         head = self.coop.cache.decode_head(trace.data)
@@ -140,16 +140,16 @@ class SimulatedCluster:
         return stored is None or self.coop.cache.decode_head(stored).version < head.version
 
     def count_missing(self, traces: Iterable[BroadcastTrace], nodes: Iterable[SimulatedNode] | None = None) -> int:
-        """Count the (item, node) pairs that are not delivered."""
+        """Count the (traced catalog update, node) pairs where the node still lacks the update."""
         candidates = self.get_live_nodes() if nodes is None else list(nodes)
         return sum(self.is_missing(node, trace) for trace in traces for node in candidates)
 
     def is_fully_delivered(self, traces: Iterable[BroadcastTrace]) -> bool:
-        """Return whether every live honest node has all the traced items."""
+        """Return whether every live honest node has all the traced catalog updates, or newer ones."""
         candidates = self.get_live_nodes()
         return not any(self.is_missing(node, trace) for trace in traces for node in candidates)
 
     def count_frontiers(self, nodes: Iterable[SimulatedNode] | None = None) -> int:
-        """Count the distinct frontiers among the nodes; 1 means that they have converged."""
+        """Count the distinct sets of stored gossip items among the nodes; 1 means that they have converged."""
         candidates = self.get_live_nodes() if nodes is None else nodes
         return len({node.tx.gossip_items.get_frontier() for node in candidates})

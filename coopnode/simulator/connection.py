@@ -1,7 +1,7 @@
-"""The per-connection state of a simulated node, including its catch-up exchanges.
+"""The per-connection state of a simulated node, including its catch-up exchanges, which fetch missed gossip.
 
 An exchange works as in the daemon: one request at a time, each response is committed before the next request, and the
-cursor advances only after that.
+sync cursor advances only after that.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ NEVER_US = 1 << 62
 
 @dataclass(slots=True)
 class SimulatedCatchUp:
-    """A catch-up exchange in progress."""
+    """A running request-response exchange that fetches the gossip that this node has missed from a peer."""
 
     catch_up: CatchUpExchange
     saved_cursor: SyncCheckpoint | None
@@ -66,7 +66,7 @@ class SimulatedConnection:
         self.is_admitted = False
         self.last_request_us = now_us
         self.visit_end_us = NEVER_US
-        """When a visit ends, unless the peer sends another request first."""
+        """When a short-lived anti-entropy connection closes, unless the peer sends another request first."""
         self.deadline_us = NEVER_US
         self.blocked = False
         """Whether reading is paused while items from this connection are being committed."""
@@ -80,7 +80,7 @@ class SimulatedConnection:
         self.probe: Callable[[bool], None] | None = None
         """Callback that receives the result of a liveness probe."""
         self.probe_nonce = 0
-        """Nonce of that probe; a pong to an older ping may still arrive from a dead instance."""
+        """Nonce of the probe's ping, since a pong to an older ping may still arrive from a dead peer process."""
 
     @property
     def is_outbound(self) -> bool:

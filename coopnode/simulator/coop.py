@@ -1,8 +1,8 @@
-"""The simulated co-op: members with real keys and signed heads, sharing one membership.
+"""The simulated co-op: members with real keys and signed catalog versions (heads), sharing one member list.
 
 Signatures are real Ed25519 and are checked by the protocol code, but each result is cached for all nodes
-(`VerificationCache`). Forged data still goes through full verification and fails. The roster is built directly, so it
-is not limited to MAX_FOUNDERS members.
+(`VerificationCache`). Forged data still goes through full verification and fails. The member list is built directly, so
+it is not limited to MAX_FOUNDERS members.
 """
 
 from __future__ import annotations
@@ -62,11 +62,11 @@ class VerificationCache:
         return session.SessionBackend(self.decode_message, self.decode_identity, self.sign, self.verify)
 
     def get_head_functions(self) -> ingest_pipeline.HeadFunctions:
-        """Return the cached head functions for the ingest pipeline."""
+        """Return the cached functions that decode and verify signed catalog heads, for the ingest pipeline."""
         return ingest_pipeline.HeadFunctions(self.decode_head, self.verify_head)
 
     def decode_message(self, data: bytes) -> WireMessage:
-        """Decode a wire message. Only pushes, which reach many nodes, are cached."""
+        """Decode a wire message. Only gossip push messages, which reach many nodes, are cached."""
         message = self._messages.get(data)
         if message is None:
             message = messages.decode_wire_message(data)
@@ -77,14 +77,14 @@ class VerificationCache:
         return message
 
     def decode_identity(self, data: bytes) -> IdentityStatement:
-        """Decode an identity statement and verify its signature."""
+        """Decode a member's signed identity statement (its public keys) and verify the signature."""
         statement = self._identities.get(data)
         if statement is None:
             statement = self._identities[data] = identity.decode_identity_statement(data)
         return statement
 
     def decode_head(self, data: bytes) -> SignedHead:
-        """Decode a head, using the cache."""
+        """Decode a signed catalog head (a catalog's version and root hash), using the cache."""
         head = self._heads.get(data)
         if head is None:
             head = catalog_head.decode_head(data)
@@ -94,7 +94,7 @@ class VerificationCache:
         return head
 
     def verify_head(self, head: SignedHead, coop_id: bytes, identity: MemberIdentity) -> None:
-        """Verify a head, caching the result by signature, body and identity state."""
+        """Verify a catalog head's signature, caching the result by signature, body and the author's identity state."""
         key = (head.signed.signature, head.signed.body, identity.current.statement_id, identity.is_frozen)
         if key not in self._head_results:
             if len(self._head_results) >= MAX_CACHE_ENTRIES:
@@ -153,7 +153,7 @@ class SimulatedCoop:
     def sign_head(
         self, member: SimulatedMember, rev: int, content: bytes, *, seed: bytes | None = None, epoch: int = 1
     ) -> bytes:
-        """Return a signed head of *member*'s public catalog. Pass another key's *seed* to forge it."""
+        """Return a signed head (version and root hash) of *member*'s public catalog. Another key's *seed* forges it."""
         body = catalog_head.encode_head_body(
             stream=StreamId(member.member_id, 0),
             version=StreamVersion(epoch, rev),

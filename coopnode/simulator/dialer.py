@@ -36,7 +36,7 @@ class SimulatedDialer:
         self.next_dial_us = NEVER_US
         self.next_visit_us = NEVER_US
         self._dialing: dict[int, bool] = {}
-        """Dials in progress, by node number. True marks an anti-entropy visit."""
+        """Dials in progress, by node number. True marks a short-lived connection for anti-entropy."""
         self._backoffs: dict[int, tuple[int, int]] = {}
         """By node number: the earliest next attempt and the following backoff."""
 
@@ -58,7 +58,7 @@ class SimulatedDialer:
         self.next_dial_us = min(self.next_dial_us, self._node.scheduler.now_us + delay_us)
 
     def on_connected(self, number: int) -> bool:
-        """Record a successful dial; return whether it was for a visit."""
+        """Record a successful dial; return whether it was for a short-lived anti-entropy connection."""
         return self._dialing.pop(number, False)
 
     def on_closed(self, connection: SimulatedConnection) -> None:

@@ -1,4 +1,4 @@
-"""Ingest and commit of a simulated node: items are validated, committed and only then relayed.
+"""How a simulated node accepts gossip items (signed catalog heads and statements): validate, commit, then relay.
 
 As in the daemon, all queued batches share one transaction. It commits after `commit_us`, and a crash before that loses
 it.
@@ -30,7 +30,7 @@ IncomingItem = tuple[ItemKind, bytes]
 
 @dataclass(slots=True)
 class IngestBatch:
-    """Items queued for the next commit. *source* is None for our own."""
+    """Gossip items queued for the next commit. *source* is the connection they came from, or None for our own."""
 
     items: list[IncomingItem]
     source: SimulatedConnection | None
@@ -39,7 +39,7 @@ class IngestBatch:
 
 
 class SimulatedWriter:
-    """Validates, stores and relays a node's items. Recreated on each restart."""
+    """Validates, stores and relays the gossip that a node receives or publishes. Recreated on each restart."""
 
     def __init__(self, node: SimulatedNode) -> None:
         self._node = node
@@ -48,11 +48,11 @@ class SimulatedWriter:
         self._committing = False
         self._versions: dict[StreamId, StreamVersion] = {}
         self.retry_deferred_us = NEVER_US
-        """When to retry deferred items."""
+        """When to retry gossip items that could not be validated yet."""
 
     @property
     def seen_count(self) -> int:
-        """Number of item IDs in the seen cache."""
+        """Number of gossip item IDs in the deduplication cache."""
         return len(self._seen)
 
     def receive_items(
@@ -65,7 +65,7 @@ class SimulatedWriter:
         pushed: bool,
         on_done: Callable[[], None] | None = None,
     ) -> None:
-        """Queue unseen items in dependency order: identities, statements, heads."""
+        """Queue unseen gossip items in dependency order: member identities, other signed statements, catalog heads."""
         incoming: list[IncomingItem] = []
         for kind, batch in (
             (ItemKind.IDENTITY, identity_statements),
@@ -127,7 +127,7 @@ class SimulatedWriter:
         self._node.flush()
 
     def _ingest(self, kind: ItemKind, data: bytes) -> IngestResult:
-        """Ingest an item, and record a violation if an accepted head is not newer than the last."""
+        """Validate and store a gossip item; record a violation if an outdated catalog version is accepted."""
         node = self._node
         result = node.ingest.ingest(node.tx.as_transaction(), kind, data)
         if result.status is IngestStatus.ACCEPTED and result.head is not None and result.reason is None:
@@ -139,7 +139,11 @@ class SimulatedWriter:
         return result
 
     def _handle_results(self, batch: IngestBatch, results: list[IngestResult], retried: list[IngestResult]) -> None:
-        """Relay new items, report duplicates to the tree, and send newer heads to their authors."""
+        """Act on the results of a committed batch of gossip.
+
+        Relays new items, reports duplicates to the broadcast tree, bans forgers, and tells an author who sent an
+        outdated version of its own catalog about the newer one.
+        """
         connection = batch.source
         for result in (*results, *retried):
             if result.status is IngestStatus.ACCEPTED and result.item is not None:
@@ -166,7 +170,7 @@ class SimulatedWriter:
     def _record_result(
         self, item_id: bytes, data: bytes, result: IngestResult, connection: SimulatedConnection, *, pushed: bool
     ) -> None:
-        """Update the seen cache and the tree from the ingest result of a valid item."""
+        """Mark a valid gossip item as seen, and report it to the broadcast tree if it was a duplicate push."""
         if result.reason is None:
             self._mark_seen(item_id)
             if pushed and result.status is IngestStatus.KNOWN:
@@ -175,7 +179,10 @@ class SimulatedWriter:
             self._node.broadcast.mark_seen(item_id)
 
     def _is_forged(self, kind: ItemKind, data: bytes, reason: RejectionReason) -> bool:
-        """Return whether the item proves forgery. Honest nodes never rotate keys here, so no log is fetched."""
+        """Return whether a rejected gossip item proves that its sender misbehaved.
+
+        Honest nodes never rotate keys in the simulator, so the author's key history is not fetched.
+        """
         if reason in misbehavior.ENCODING_FAULTS:
             return True
         if reason is not RejectionReason.BAD_SIGNATURE or kind is not ItemKind.HEAD:
@@ -197,7 +204,7 @@ class SimulatedWriter:
             self._node.dirty[connection] = None
 
     def broadcast_item(self, item: GossipItem, source: SimulatedConnection | None, *, pushed: bool) -> None:
-        """Broadcast a newly committed item."""
+        """Broadcast a newly committed gossip item to the node's peers."""
         node = self._node
         self._mark_seen(item.item_id)
         now_us = node.scheduler.now_us
@@ -218,7 +225,7 @@ class SimulatedWriter:
             node.recorder.own_items_not_pushed += 1
 
     def tick(self, now_us: int) -> None:
-        """Retry deferred items if that is due."""
+        """Retry the gossip items that could not be validated earlier, if the retry is due."""
         if self.retry_deferred_us <= now_us:
             self.retry_deferred_us = NEVER_US
             self.enqueue(IngestBatch([], None, pushed=False))

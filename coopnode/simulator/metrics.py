@@ -32,7 +32,7 @@ def summarize_distribution(values: Sequence[int]) -> SimulationMetrics:
 
 
 def collect_broadcast_metrics(cluster: SimulatedCluster, traces: Sequence[BroadcastTrace]) -> SimulationMetrics:
-    """Return the hop counts, redundancy and latency of the traced items."""
+    """Return the hop counts, redundancy and latency of the traced broadcasts."""
     live_count = len(cluster.get_live_nodes())
     redundancies = [trace.pushes / (trace.reached - 1) - 1 if trace.reached > 1 else 0.0 for trace in traces]
     return {

@@ -88,7 +88,7 @@ class ConnectionEndpoint:
         self.wants_writable = False
         self.closed = False
         self.blocked_batches: list[list[bytes] | None] | None = None
-        """Batches held back by a partition. None stands for closing the connection."""
+        """Message batches held back by a network partition. A None entry stands for closing the connection."""
 
 
 @dataclass(slots=True)

@@ -70,9 +70,9 @@ class SimulationEnvironment:
     auto_dial: bool = True
     """Whether nodes dial peers on their own."""
     broadcast: bool = True
-    """Whether new items are broadcast."""
+    """Whether new gossip items are broadcast. If not, they spread only when nodes catch up."""
     lazy_push: bool = True
-    """Whether IHAVE and GRAFT are used. Without them a broken tree is never repaired, which shows their effect."""
+    """Whether Plumtree's IHAVE and GRAFT messages are used. Without them a broken broadcast tree is never repaired."""
 
 
 class SimulatedNode:
@@ -99,7 +99,7 @@ class SimulatedNode:
         self.network = env.network
         self.recorder = env.recorder
         self._version: StreamVersion | None = None
-        """Version of the last signed head. Survives data loss, like the high-water mark."""
+        """The last catalog version that this node signed. Survives data loss, like the daemon's high-water mark."""
         self._epoch = 1
         self._reset_volatile_state()
 
@@ -150,7 +150,7 @@ class SimulatedNode:
         self._reset_volatile_state()
 
     def lose_items(self, share: float) -> None:
-        """Lose a *share* of the stored items while down, as with an old backup, invalidating all cursors."""
+        """Simulate restoring an old backup: drop a *share* of the stored gossip and invalidate all sync cursors."""
         for item_id in self.tx.gossip_items.list_unshared_ids():
             if self.env.random.random() < share:
                 self.tx.gossip_items.delete(item_id)
@@ -159,11 +159,11 @@ class SimulatedNode:
         self._epoch += 1
 
     def has_future_head(self) -> bool:
-        """Return whether the last own head is too far in the future for peers to accept."""
+        """Return whether this node's last catalog version has a timestamp too far in the future for peers to accept."""
         return self._version is not None and self._version.rev > (self.now_ms() + MAX_CLOCK_SKEW_MS) * 1_000
 
     def publish(self, content: bytes) -> bytes:
-        """Sign and return the next own head. It is broadcast once committed."""
+        """Sign and return this node's next catalog head (version and root hash). It is broadcast once committed."""
         if self.has_future_head():
             self._epoch += 1  # otherwise peers would defer all later heads
         self._version = next_version(self._version, self._epoch, self.now_ms() * 1_000)
@@ -173,7 +173,7 @@ class SimulatedNode:
         return data
 
     def publish_statement(self, statement: bytes) -> None:
-        """Store and broadcast an own statement."""
+        """Store and broadcast a statement signed by this node's member, such as a ballot or contact details."""
         self.writer.enqueue(IngestBatch([(ItemKind.STATEMENT, statement)], None, pushed=False))
         self.flush()
 
@@ -227,7 +227,7 @@ class SimulatedNode:
         }
 
     def get_neighbors(self) -> dict[bytes, OverlayConnection]:
-        """Return the overlay state of each connection by member ID, excluding visits."""
+        """Return the state of each long-lived peer connection by member ID, excluding anti-entropy connections."""
         return {
             peer: OverlayConnection(
                 is_outbound=connection.is_outbound, is_unresponsive=connection.session.is_unresponsive

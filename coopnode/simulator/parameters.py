@@ -20,13 +20,13 @@ class SimulationParameters:
     nodes: int = 100
     seed: int = 7
     items: int = 50
-    """Number of items published and measured."""
+    """Number of catalog updates published and measured."""
     warmup_items: int = 50
-    """Number of warm-up items published first, to build the broadcast tree."""
+    """Number of unmeasured catalog updates published first, to build the broadcast tree."""
     interval_ms: int = 200
-    """Mean interval between items."""
+    """Mean interval between catalog updates."""
     streams: int = 200
-    """Maximum number of publishing members; each costs every node the memory of one head."""
+    """Maximum number of publishing members; every node keeps the latest catalog head of each in memory."""
     latency_ms: float = 50.0
     """One-way latency between two regions at medium distance."""
     loss: float = 0.001
@@ -43,9 +43,9 @@ class SimulationParameters:
     weeks: int = 52
     """Simulated lifetime of the co-op (`soak` scenario)."""
     stored_heads: int = 1_000
-    """Number of heads that both nodes store beforehand (`reconnect` scenario)."""
+    """Number of signed catalog heads that both nodes store beforehand (`reconnect` scenario)."""
     heads_per_day: float = 24.0
-    """Publishing rate per member (`cost` scenario)."""
+    """Catalog updates that each member publishes per day (`cost` scenario)."""
     members: int = 0
     """Number of members to estimate the cost for; 0 means the number of nodes."""
     kinds: str = ""

@@ -34,7 +34,7 @@ MESSAGE_GROUPS = {
 
 @dataclass(slots=True)
 class BroadcastTrace:
-    """The propagation of one published item."""
+    """How one published gossip item, such as a catalog update, spread through the network."""
 
     data: bytes
     author: int
@@ -80,7 +80,7 @@ class SimulationRecorder:
         self.longest_queue = 0
         self.max_deferred = 0
         self.own_items_not_pushed = 0
-        """Own items that were not queued for push on every connection."""
+        """Number of gossip items that their author did not queue for push on every connection."""
         self.duplicate_node_reports = 0
         self.suspected = 0
         """How often a connection was suspected of having failed."""
@@ -92,21 +92,21 @@ class SimulationRecorder:
         """Items delivered by anti-entropy to a node that already had them."""
         self.forged: set[bytes] = set()
         self.future_heads_are_forged = True
-        """Whether future-dated heads count as forged. False when clock skew can explain them."""
+        """Whether future-dated catalog heads count as forged. False when clock skew can explain them."""
         self.equivocations: dict[bytes, tuple[bytes, bytes]] = {}
-        """Two heads signed with the same version, by member ID."""
+        """Pairs of different catalog heads that one member signed with the same version, by member ID."""
         self.traffic_by_second: Counter[tuple[int, int]] = Counter()
         """Bytes by (second, message type number)."""
 
     def on_send(self, now_us: int, data: bytes) -> None:
-        """Count a sent message. Its type number is the second byte, since rows have fewer than 16 fields."""
+        """Count a sent message by type. The type number is its second byte, after a one-byte array header."""
         number, size = data[1], len(data)
         self.bytes_by_number[number] += size
         self.messages_by_number[number] += 1
         self.traffic_by_second[now_us // 1_000_000, number] += size
 
     def record_publish(self, data: bytes, author: int, now_us: int) -> BroadcastTrace:
-        """Start tracing an item that its author has committed."""
+        """Start tracing the spread of a gossip item that its author has committed."""
         trace = self.traces[data] = BroadcastTrace(data, author, now_us, bytearray([NOT_DELIVERED]) * self.nodes)
         trace.first_senders = array("i", [-1]) * self.nodes
         trace.hops[author] = 0
@@ -117,7 +117,7 @@ class SimulationRecorder:
     def record_delivery(
         self, data: bytes, receiver: int, sender: int | None, now_us: int, *, pushed: bool, honest: bool = True
     ) -> None:
-        """Record that a node has stored a new item."""
+        """Record that a node has stored a new gossip item."""
         if data in self.forged and honest:
             self.forged_accepted += 1
         trace = self.traces.get(data)
@@ -143,7 +143,7 @@ class SimulationRecorder:
         trace.order.append(receiver)
 
     def record_duplicate(self, data: bytes, receiver: int, sender: int) -> None:
-        """Record a push to a node that already had the item."""
+        """Record that a gossip item was pushed to a node that already had it."""
         self.duplicate_bytes += len(data)
         trace = self.traces.get(data)
         if trace is not None:

@@ -1,8 +1,9 @@
 """In-memory storage for a simulated node: the database tables that gossip needs.
 
-The classes mirror the real tables method for method, and a test checks that they behave alike. The identity statements
-that all nodes start with are stored once and shared. Only committed data is stored here, so it survives a simulated
-crash.
+A gossip *item* is a signed catalog head or signed statement. Its *slot* is the key under which a newer item replaces an
+older one. The classes mirror the real tables method for method, and a test checks that they behave alike. The identity
+statements that all nodes start with are stored once and shared. Only committed data is stored here, so it survives a
+simulated crash.
 """
 
 from __future__ import annotations
@@ -22,11 +23,11 @@ from coopnode.storage import Transaction
 from coopnode.storage.tables.gossip_items import StoredItem
 
 SharedItemRow = tuple[ItemKind, bytes, bytes, bytes]
-"""(kind, slot, data, member ID). The slot is also the item ID."""
+"""A member's identity statement as (kind, storage key, data, member ID). The storage key is also the item ID."""
 
 
 class SharedItems:
-    """The immutable identity statements that every node starts with, in arrival order."""
+    """The members' signed identity statements (public keys), which all nodes start with and share, in arrival order."""
 
     def __init__(self, rows: Sequence[SharedItemRow]) -> None:
         self.items = [StoredItem(seq, kind, slot, data, 0) for seq, (kind, slot, data, _) in enumerate(rows, 1)]
@@ -35,7 +36,7 @@ class SharedItems:
         self.by_member = {row[3]: self.by_id[row[1]] for row in rows}
         self.sorted_ids = sorted(self.by_id)
         self.frontiers: dict[bytes, bytes] = {}
-        """Frontier cache keyed by the hash of a node's other item IDs, shared by nodes with equal items."""
+        """Cached results of `get_frontier`, keyed by the hash of a node's unshared item IDs."""
 
 
 class MemoryItemTable:
@@ -61,7 +62,7 @@ class MemoryItemTable:
         received_ms: int,
         topic: bytes | None = None,
     ) -> int:
-        """Store an item, replacing the one in its slot; return its sequence number."""
+        """Store a gossip item, replacing any of its kind under the key *slot*; return its sequence number."""
         older = self._by_slot.get((kind, slot))
         if older is not None:
             self.delete(older)
@@ -73,7 +74,7 @@ class MemoryItemTable:
         return self._seq
 
     def delete(self, item_id: bytes) -> None:
-        """Delete an item if it is stored."""
+        """Delete a gossip item if it is stored."""
         row = self._by_id.pop(item_id, None)
         if row is not None:
             del self._by_slot[row[0].kind, row[1]]
@@ -81,7 +82,7 @@ class MemoryItemTable:
             self._frontier = None
 
     def get_by_slot(self, kind: ItemKind, slot: bytes) -> bytes | None:
-        """Return the item in a slot, or None."""
+        """Return the gossip item of this kind stored under the key *slot*, or None."""
         item_id = self._by_slot.get((kind, slot))
         if item_id is not None:
             return self._by_id[item_id][0].data
@@ -89,21 +90,21 @@ class MemoryItemTable:
         return None if item is None else item.data
 
     def get_by_id(self, item_id: bytes) -> StoredItem | None:
-        """Return the item with this ID, or None."""
+        """Return the gossip item with this ID, or None."""
         row = self._by_id.get(item_id)
         return self._shared.by_id.get(item_id) if row is None else row[0]
 
     def get_member_id(self, item_id: bytes) -> bytes | None:
-        """Return the member that an item belongs to, or None if it is not stored."""
+        """Return the member that a gossip item belongs to, or None if it is not stored."""
         row = self._by_id.get(item_id)
         return self._shared.member_by_id.get(item_id) if row is None else row[2]
 
     def contains(self, item_id: bytes) -> bool:
-        """Return whether the item is stored."""
+        """Return whether the gossip item is stored."""
         return item_id in self._by_id or item_id in self._shared.by_id
 
     def list_after(self, seq: int, limit: int) -> list[StoredItem]:
-        """Return up to *limit* items that arrived after *seq*, in order."""
+        """Return up to *limit* gossip items that arrived after sequence number *seq*, in order."""
         items = self._shared.items[seq : seq + limit]
         if len(items) < limit:
             newer: list[StoredItem] = []
@@ -115,7 +116,7 @@ class MemoryItemTable:
         return items
 
     def list_by_kind(self, kind: ItemKind, member_id: bytes | None = None) -> list[StoredItem]:
-        """Return all items of a kind, optionally for one member."""
+        """Return all gossip items of a kind, optionally for one member."""
         if member_id is not None:
             shared_items = (
                 [self._shared.by_member[member_id]]
@@ -131,7 +132,7 @@ class MemoryItemTable:
         return shared_items + [row[0] for row in self._by_id.values() if row[0].kind is kind]
 
     def list_by_topic(self, topic: bytes, after: int = 0) -> list[StoredItem]:
-        """Return the statements under *topic* with a sequence number above *after*, in order."""
+        """Return the signed statements under *topic* with a sequence number above *after*, in order."""
         return [row[0] for row in self._by_id.values() if row[3] == topic and row[0].seq > after]
 
     def get_last_seq(self) -> int:
@@ -139,11 +140,11 @@ class MemoryItemTable:
         return self._seq
 
     def count(self) -> int:
-        """Return the number of items."""
+        """Return the number of stored gossip items."""
         return len(self._shared.items) + len(self._by_id)
 
     def get_frontier(self) -> bytes:
-        """Return the hash of all item IDs in sorted order."""
+        """Return the hash of all sorted gossip item IDs, which is equal on nodes that store the same items."""
         if self._frontier is None:
             key = hashlib.sha256(b"".join(self._sorted_ids)).digest()
             frontier = self._shared.frontiers.get(key)
@@ -153,26 +154,26 @@ class MemoryItemTable:
         return self._frontier
 
     def list_ids(self) -> list[bytes]:
-        """Return all item IDs, sorted."""
+        """Return the IDs of all stored gossip items, sorted."""
         return sorted(self._shared.sorted_ids + self._sorted_ids) if self._sorted_ids else list(self._shared.sorted_ids)
 
     def list_unshared_ids(self) -> list[bytes]:
-        """Return the sorted IDs of the items that are not in the shared set."""
+        """Return the sorted IDs of the gossip items other than the `SharedItems` that every node starts with."""
         return list(self._sorted_ids)
 
     def add_evidence(self, slot: bytes, pair: Iterable[bytes], received_ms: int) -> None:
-        """Store two conflicting signed objects."""
+        """Store two conflicting signed objects as evidence that their author equivocated."""
         first, second = sorted(pair)
         pairs = self._evidence.setdefault(slot, [])
         if (first, second) not in pairs:
             pairs.append((first, second))
 
     def list_evidence(self) -> list[tuple[bytes, bytes]]:
-        """Return all pairs of conflicting objects."""
+        """Return all stored evidence of equivocation, as pairs of conflicting signed objects."""
         return [pair for pairs in self._evidence.values() for pair in pairs]
 
     def _iter_heads(self, member_id: bytes) -> Iterator[StoredItem]:
-        """Yield a member's public head and, if they equivocated, the conflicting one."""
+        """Yield a member's signed public catalog head and, if they signed two for one version, the conflicting one."""
         slot = member_id + bytes([STREAM_PUBLIC])
         for key in (slot, get_evidence_slot(slot)):
             item_id = self._by_slot.get((ItemKind.HEAD, key))
@@ -207,7 +208,7 @@ class MemoryMetaTable:
         self._values[name] = str(value).encode()
 
     def record_rejection(self, reason: str, detail: str, now_ms: int) -> None:
-        """Count one rejection."""
+        """Count one rejection of received data, by reason."""
         self._rejections[reason] = self._rejections.get(reason, 0) + 1
 
     def get_rejection_counts(self) -> dict[str, int]:
@@ -226,7 +227,7 @@ class MemoryPeerTable:
         self._own_seqs: dict[bytes, int] = {}
 
     def get_cursor(self, member_id: bytes) -> tuple[bytes, int] | None:
-        """Return (store nonce, cursor) of the last catch-up with a peer, or None."""
+        """Return (the peer's database ID, position in its change log) as of the last catch-up, or None."""
         return self._cursors.get(member_id) or self._initial_cursors.get(member_id)
 
     def set_cursor(self, member_id: bytes, store_nonce: bytes, cursor: int) -> None:
@@ -235,7 +236,7 @@ class MemoryPeerTable:
         self._own_seqs[member_id] = self._items.get_last_seq()
 
     def count_items_since_cursor(self, member_id: bytes) -> int:
-        """Return how many items arrived since a peer's cursor was saved, or 0 if there is none."""
+        """Return how many gossip items arrived since a peer's sync cursor was saved, or 0 if there is none."""
         if self.get_cursor(member_id) is None:
             return 0
         return self._items.get_last_seq() - self._own_seqs.get(member_id, self._initial_seq)
@@ -249,7 +250,7 @@ class MemoryBlockTable:
     """Stub of `BlockTable` for a co-op without blocks."""
 
     def get_genesis(self) -> bytes | None:
-        """Return None; the simulator never requests the genesis."""
+        """Return None; the simulator never requests the co-op's founding record (genesis)."""
         return None
 
     def list_after(self, slot: int, limit: int) -> list[bytes]:

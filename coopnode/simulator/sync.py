@@ -44,7 +44,7 @@ class SimulatedSync:
     def __init__(self, node: SimulatedNode) -> None:
         self._node = node
         self._banned_until_us: dict[bytes, int] = {}
-        """Ban expiry for members that sent forged items."""
+        """Ban expiry for members that sent forged gossip."""
 
     def ban_peer(self, connection: SimulatedConnection) -> None:
         """Close the connection and ban its peer temporarily."""
@@ -93,7 +93,11 @@ class SimulatedSync:
         self._admit(connection, status)
 
     def _probe(self, other: SimulatedConnection, connection: SimulatedConnection, status: StatusMessage) -> None:
-        """Check whether the older instance is alive after a new instance of the peer has connected."""
+        """Ping the existing connection when a second process connects as the same member.
+
+        A reply means that the node runs twice, and both are told. Otherwise it has restarted, and the old connection is
+        closed.
+        """
 
         def on_result(alive: bool) -> None:
             if other.probe is not on_result:
@@ -172,7 +176,7 @@ class SimulatedSync:
         self._continue_exchange(connection, exchange)
 
     def _continue_exchange(self, connection: SimulatedConnection, exchange: SimulatedCatchUp) -> None:
-        """Send the next request or finish the exchange."""
+        """Send the next request of a catch-up exchange, or finish the exchange."""
         if not connection.is_open or connection.peer is None:
             return
         catch_up = exchange.catch_up

@@ -92,7 +92,7 @@ def run_many_publishers(params: SimulationParameters) -> tuple[SimulatedCluster,
 
 
 def run_burst(params: SimulationParameters) -> tuple[SimulatedCluster, SimulationMetrics]:
-    """Publish all items at once."""
+    """Publish all catalog updates at once."""
 
     def select_publishers(cluster: SimulatedCluster, count: int) -> list[SimulatedNode]:
         return [cluster.authors[number % len(cluster.authors)] for number in range(count)]

@@ -1,6 +1,7 @@
 """Byzantine node behaviors, and the scenario in which a share of the nodes shows them.
 
-Each Byzantine node is a member with a valid key. Apart from its attack it behaves like an honest node.
+Each Byzantine node is a member with a valid key. Apart from its attack it behaves like an honest node. The attacks
+target gossip items, mainly catalog heads (a catalog's signed version and root hash).
 """
 
 from __future__ import annotations
@@ -64,19 +65,19 @@ class ByzantineNode(SimulatedNode):
         """Perform one attack. Subclasses override this."""
 
     def get_open_connections(self) -> list[SimulatedConnection]:
-        """Return the open, admitted connections."""
+        """Return the open connections whose peer this node has accepted."""
         return [connection for connection in self.connections if connection.is_open and connection.is_admitted]
 
     def get_current_rev(self) -> int:
-        """Return a revision for the current time."""
+        """Return a catalog revision number for now: the node's wall-clock time in microseconds."""
         return self.now_ms() * 1_000
 
 
 class _WithholdingIngest(SimulatedWriter):
-    """Stores and announces other members' items but never delivers them."""
+    """Stores and announces other members' gossip but never delivers it."""
 
     def broadcast_item(self, item: GossipItem, source: SimulatedConnection | None, *, pushed: bool) -> None:
-        """Broadcast own items normally and only announce the others."""
+        """Broadcast this node's own gossip normally; for other members' gossip, send only the ID."""
         node = self._node
         if item.author == node.member.member_id:
             super().broadcast_item(item, source, pushed=pushed)
@@ -88,7 +89,7 @@ class _WithholdingIngest(SimulatedWriter):
 
 
 class _WithholdingSync(SimulatedSync):
-    """Claims to have no new items."""
+    """Answers catch-up requests as if it had no new gossip."""
 
     def _respond(self, connection: SimulatedConnection, request: PeerRequest) -> None:
         nonce = self._node.tx.meta.get("store_nonce") or bytes(8)
@@ -102,7 +103,7 @@ class _WithholdingSync(SimulatedSync):
 
 
 class WithholdingNode(ByzantineNode):
-    """Announces items but never relays them."""
+    """Announces other members' gossip but never relays it."""
 
     def _create_ingest_writer(self) -> SimulatedWriter:
         return _WithholdingIngest(self)
@@ -113,16 +114,16 @@ class WithholdingNode(ByzantineNode):
     def handle_control_message(
         self, connection: SimulatedConnection, message: HaveMessage | GraftMessage | PruneMessage
     ) -> None:
-        """Ignore GRAFT requests."""
+        """Ignore Plumtree GRAFT messages, with which peers request announced gossip."""
         if not isinstance(message, GraftMessage):
             super().handle_control_message(connection, message)
 
 
 class _CensoringIngest(_WithholdingIngest):
-    """Relays everything except one member's items."""
+    """Relays all gossip except that of one censored member."""
 
     def broadcast_item(self, item: GossipItem, source: SimulatedConnection | None, *, pushed: bool) -> None:
-        """Withhold the victim's items and relay the rest."""
+        """Withhold the censored member's gossip and relay the rest."""
         node = self._node
         if item.author == _get_victim_id(node.env):
             super().broadcast_item(item, source, pushed=pushed)
@@ -131,7 +132,7 @@ class _CensoringIngest(_WithholdingIngest):
 
 
 class _CensoringSync(SimulatedSync):
-    """Responds correctly, except that it omits one member's heads."""
+    """Answers catch-up requests correctly, except that it omits one censored member's catalog updates."""
 
     def _respond(self, connection: SimulatedConnection, request: PeerRequest) -> None:
         response = handle_request(self._node.tx.as_transaction(), request)
@@ -161,10 +162,10 @@ class ColludingNode(ByzantineNode):
 
 
 class ForgingNode(ByzantineNode):
-    """Sends heads signed with the wrong key, with corrupt signatures, or for unknown members."""
+    """Sends catalog heads signed with the wrong key, with corrupt signatures, or for unknown members."""
 
     def attack(self) -> None:
-        """Send invalid heads on every connection."""
+        """Send forged catalog updates on every connection."""
         coop, random = self.env.coop, self.env.random
         other_count = len(coop.members) - 1
         victim = coop.members[(self.number + 1 + random.randrange(other_count)) % (other_count + 1)]
@@ -188,10 +189,10 @@ class ForgingNode(ByzantineNode):
 
 
 class EquivocatingNode(ByzantineNode):
-    """Sends different heads with the same version to each half of its peers."""
+    """Signs two different catalog states with the same version and sends each to half of its peers."""
 
     def attack(self) -> None:
-        """Publish two heads with one revision. Only once, since a later head would resolve the conflict."""
+        """Publish two conflicting catalog heads with one version. Only once, since a later one ends the conflict."""
         if self.member.member_id in self.recorder.equivocations:
             return
         coop, random = self.env.coop, self.env.random
@@ -206,10 +207,10 @@ class EquivocatingNode(ByzantineNode):
 
 
 class FloodingNode(ByzantineNode):
-    """Publishes continuously and keeps resending known items."""
+    """Publishes continuously and keeps resending gossip that its peers already have."""
 
     def attack(self) -> None:
-        """Publish twenty heads and resend stored items on every connection."""
+        """Publish twenty catalog updates and resend stored gossip on every connection."""
         for _ in range(20):
             rev = self.get_current_rev() + self.env.random.randrange(1_000_000)
             data = self.env.coop.sign_head(self.member, rev, self.env.random.randbytes(8))
@@ -221,10 +222,10 @@ class FloodingNode(ByzantineNode):
 
 
 class _RecordingIngest(SimulatedWriter):
-    """Records every item for later replay."""
+    """Records all relayed gossip for a later replay attack."""
 
     def broadcast_item(self, item: GossipItem, source: SimulatedConnection | None, *, pushed: bool) -> None:
-        """Relay the item and record it."""
+        """Relay a gossip item and record it for replay."""
         node = self._node
         assert isinstance(node, ReplayingNode)
         node.recorded.append(item.data)
@@ -232,7 +233,7 @@ class _RecordingIngest(SimulatedWriter):
 
 
 class ReplayingNode(ByzantineNode):
-    """Replays other members' old items."""
+    """Replays other members' outdated gossip."""
 
     def __init__(
         self, env: SimulationEnvironment, member: SimulatedMember, tx: MemoryTransaction, skew_ms: int
@@ -244,7 +245,7 @@ class ReplayingNode(ByzantineNode):
         return _RecordingIngest(self)
 
     def attack(self) -> None:
-        """Send the oldest recorded items on every connection."""
+        """Send the oldest recorded gossip on every connection."""
         oldest = self.recorded[:50]
         for connection in self.get_open_connections() if oldest else ():
             self.send(connection, PushMessage(oldest, [], []))
@@ -259,7 +260,7 @@ BYZANTINE_KINDS: dict[str, type[ByzantineNode]] = {
     "collude": ColludingNode,
 }
 INDEPENDENT_KINDS = tuple(name for name in BYZANTINE_KINDS if name != "collude")
-"""Kinds that do not depend on collusion."""
+"""The kinds of Byzantine node that attack without colluding."""
 
 
 def run_byzantine(params: SimulationParameters) -> tuple[SimulatedCluster, SimulationMetrics]:

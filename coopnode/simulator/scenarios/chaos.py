@@ -1,9 +1,10 @@
 """The chaos scenario: inject all kinds of fault at once, then check that honest nodes converge.
 
 Faults are drawn from the seed, in the ranges used by TigerBeetle's simulator: lost and duplicated messages, one-way and
-two-way partitions, crashes, partial data loss, and clock skew of up to a day. Byzantine nodes keep attacking, so only
-honest members' items are compared. Future-dated heads are not relayed (protocol/spec/catalog.md), so convergence
-requires correcting the clocks when the faults end.
+two-way partitions, crashes, partial data loss, and clock skew of up to a day.
+
+Byzantine nodes keep attacking, so only honest members' catalog versions are compared. Future-dated versions are not
+relayed (protocol/spec/catalog.md), so convergence requires correcting the clocks when the faults end.
 """
 
 from __future__ import annotations
@@ -46,7 +47,7 @@ class FaultProfile:
     """Mean time between crashes across all nodes."""
     downtime_s: float
     data_loss_rate: float
-    """Share of crashes that lose part of the stored items."""
+    """Share of crashes that lose part of the stored gossip."""
     byzantine_nodes: int
 
 
@@ -74,7 +75,7 @@ class ChaosInjector:
         self.cluster = cluster
         self.counts: Counter[str] = Counter()
         self.nodes_with_data_loss: set[int] = set()
-        """Nodes that lost stored items; anything they had not yet relayed may be gone."""
+        """Nodes that lost stored gossip; anything they had not yet relayed may be gone."""
         self._profile = profile
         self._skew_ms = skew_ms
         self._normal_loss = cluster.network.loss
@@ -209,7 +210,7 @@ def run_chaos(params: SimulationParameters) -> tuple[SimulatedCluster, Simulatio
 
 
 def count_distinct_views(cluster: SimulatedCluster) -> int:
-    """Count the distinct sets of honest members' heads among the honest nodes."""
+    """Count the distinct views that honest nodes have of honest members' catalog versions; 1 means all agree."""
     slots = [node.member.member_id + bytes([STREAM_PUBLIC]) for node in cluster.nodes if node.is_honest]
     return len(
         {
@@ -220,7 +221,7 @@ def count_distinct_views(cluster: SimulatedCluster) -> int:
 
 
 def count_lost_heads(cluster: SimulatedCluster, nodes_with_data_loss: set[int]) -> int:
-    """Count members whose last committed head some node lacks, except those that lost data."""
+    """Count honest members whose latest catalog version some node lacks, ignoring members that lost data."""
     decode_head = cluster.coop.cache.decode_head
     last: dict[int, StreamVersion] = {}
     for trace in cluster.recorder.traces.values():

@@ -17,7 +17,7 @@ ALLOWED_FAULTS = {"fault timed_out": 1.0}
 MAX_RECOVERY_MS = 15_000
 MAX_HEAL_S = 180.0
 MAX_RECONNECT_S = 25.0
-"""Survivors must have new connections by then, well before the dead ones time out."""
+"""Time after a mass crash by which surviving nodes must have reconnected, well before dead connections time out."""
 
 
 def start_warm_cluster(params: SimulationParameters) -> SimulatedCluster:
@@ -158,7 +158,7 @@ def run_churn(params: SimulationParameters) -> tuple[SimulatedCluster, Simulatio
 
 
 def run_nat(params: SimulationParameters) -> tuple[SimulatedCluster, SimulationMetrics]:
-    """Make a share of the nodes outbound-only; their items must still propagate."""
+    """Make a share of the nodes outbound-only, as behind NAT; their updates must still propagate."""
     cluster = SimulatedCluster(params)
     unreachable = set(cluster.random.sample(range(params.nodes), int(params.nodes * params.share)))
     for number in unreachable:

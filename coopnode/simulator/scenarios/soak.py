@@ -39,7 +39,7 @@ LONG_LIVED_NODE_STRIDE = 5
 QUARTERS = ("first", "second", "third", "fourth")
 DAY_MS = 24 * 3_600_000
 BYTES_PER_SEEN_ITEM = 1_000
-"""Memory allowance per received item, for the seen cache and the recent-item cache.
+"""Memory allowance per received gossip item, for the deduplication cache and the recent-item cache.
 
 Both have their own limits in the protocol.
 """
@@ -68,7 +68,7 @@ class SoakWorkload:
         self._poll: PollState | None = None
 
     def sign(self, node: SimulatedNode, kind: str, fields: dict[str, Any]) -> SignedStatement:
-        """Sign a statement of a member with a revision higher than all earlier ones."""
+        """Sign a member's statement, such as a ballot, with a revision higher than all earlier ones."""
         self._revision += 1
         member, coop = node.member, self.cluster.coop
         return statements.sign_statement(
@@ -82,7 +82,7 @@ class SoakWorkload:
         )
 
     def publish_statement(self, args: tuple[SimulatedNode, str, dict[str, Any]]) -> None:
-        """Make a node publish a statement if it is up."""
+        """Make a node publish a signed statement, such as a ballot, if the node is up."""
         if args[0].is_up:
             self.statement_count += 1
             args[0].publish_statement(self.sign(*args).signed.to_bytes())
@@ -132,7 +132,7 @@ class SoakWorkload:
         self._poll = poll
 
     def run_week(self, week: int, seconds: float, skew_ms: int) -> None:
-        """Simulate part of a week: heads, contact statements, ballots, restarts and clock skew."""
+        """Simulate part of a week: catalog updates, contact details, ballots, restarts and clock skew."""
         cluster, rng = self.cluster, self.cluster.random
         assert self._poll is not None
 

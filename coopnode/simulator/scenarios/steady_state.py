@@ -36,7 +36,11 @@ def run_anti_entropy(params: SimulationParameters) -> tuple[SimulatedCluster, Si
 
 
 def run_reconnect(params: SimulationParameters) -> tuple[SimulatedCluster, SimulationMetrics]:
-    """Reconnect two nodes after no changes, 100 changes, lost cursors, all changed and 90% lost."""
+    """Measure the traffic that two nodes need to resync after reconnecting.
+
+    The cases are: no changes, 100 changed catalogs (also with lost sync cursors), all changed, and 90% of one node's
+    data lost.
+    """
     cluster = SimulatedCluster(params)
     first, second = cluster.nodes[0], cluster.nodes[1]
     # Exclude their own streams, because own heads are exchanged separately in the status message.
@@ -91,7 +95,7 @@ def run_reconnect(params: SimulationParameters) -> tuple[SimulatedCluster, Simul
 
 
 def _preload_head(cluster: SimulatedCluster, node: SimulatedNode, data: bytes) -> None:
-    """Store a head as if it had been received earlier."""
+    """Store a signed catalog head on a node as if it had been received earlier."""
     node.ingest.ingest(node.tx.as_transaction(), ItemKind.HEAD, data)
 
 
