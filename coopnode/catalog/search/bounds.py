@@ -1,7 +1,8 @@
 """Bounds on match counts and scores, estimated from document frequencies without running the query.
 
-Titles whose subject is a query term are rare and outscore almost all other matches, so they are fetched first.
-`max_other_score` is the score above which no other match can rank among them.
+A title's *subject* is its main noun, such as "knife" in "bread knife". Titles whose subject is a query term are rare
+and outscore almost all other matches, so they are fetched first. `max_other_score` is the most that any other match can
+score.
 """
 
 from __future__ import annotations
@@ -23,21 +24,21 @@ class MatchBounds:
     """Estimates for the matches of a query. Recently deleted listings may still be counted."""
 
     max_other_score: int = 0
-    """Highest possible score of a match whose subject is not a query term."""
+    """Highest possible score of a match whose title's main noun is not a query term."""
     subject_share: float = 0.0
-    """Approximate share of matches whose subject is a query term."""
+    """Approximate share of matches whose title's main noun is a query term."""
     max_matches: int = UNBOUNDED
     """Upper bound on the number of matches."""
 
 
 def count_subject_terms(dictionary: TermDictionary, form: TermForm, length: int) -> dict[str, int]:
-    """Return the document frequency of each subject term of *form* for titles of *length* words."""
+    """Count the titles of *length* words whose main noun is one of *form*'s words, keyed by index term."""
     terms = (subject_term(word, length) for word in form.words)
     return {term: count for term in terms if (count := dictionary.get_doc_frequency(FILTER_TERMS, term))}
 
 
 def estimate_bounds(dictionary: TermDictionary, groups: Sequence[TermGroup], weights: RankingWeights) -> MatchBounds:
-    """Estimate the bounds for a query that requires all terms."""
+    """Estimate the match count and score bounds for a query that requires all terms."""
     terms = [term for group in groups for term in group.terms]
     max_other_score, subject_share, max_matches = (
         weights.adjacency * SCORE_SCALE if len(terms) > 1 else 0,
@@ -61,7 +62,7 @@ def estimate_bounds(dictionary: TermDictionary, groups: Sequence[TermGroup], wei
 
 
 def _get_field_stats(dictionary: TermDictionary, term: QueryTerm, field: str) -> tuple[int, int]:
-    """Return the highest percentage among a term's forms that occur in a field, and their total document frequency."""
+    """Return (best match weight in percent, total document frequency) of a query word's variants in *field*."""
     best = total = 0
     for form in term.forms:
         count = UNBOUNDED if form.max_edits else sum(dictionary.get_doc_frequency(field, word) for word in form.words)

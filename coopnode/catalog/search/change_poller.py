@@ -20,20 +20,20 @@ from coopnode.storage.tables.catalogs import StreamState
 from coopnode.storage.trie.collections import CollectionChanges
 
 StreamChange = tuple[StreamId, Mapping[str, CollectionChanges], int]
-"""(stream, changes by collection, sequence number)."""
+"""A change to one member's catalog: (catalog ID, changes by collection, sequence number)."""
 ChunkOutlines = dict[tuple[StreamId, str], dict[str, tuple[int, int]]]
 MAX_OVERLAY_RECORDS = 100_000
-"""With more individual changes than this, the whole collection is treated as new."""
+"""With more records changed outside the stored chunks than this, the whole collection is rescanned."""
 
 
 class ChangePoller:
-    """Tracks how far a reader has followed the database."""
+    """Polls the database for catalog changes, remembering how far it has read."""
 
     def __init__(self) -> None:
         self._seq = 0
         self._versions: dict[StreamId, StreamVersion | None] = {}
         self._outlines: ChunkOutlines = {}
-        """Chunk outlines at the last comparison. Any later change is in a new chunk or in the overlay."""
+        """Each collection's chunk IDs at the last comparison, used to find the chunks that were rewritten since."""
 
     def mark_all_seen(self, tx: Transaction) -> None:
         """Treat the current state as already seen."""
@@ -96,7 +96,7 @@ def get_changes_since(
 def _diff_chunks(
     tx: Transaction, stream: StreamId, before: ChunkOutlines, current: ChunkOutlines
 ) -> Mapping[str, CollectionChanges]:
-    """Return the changes relative to the chunk outlines *before*, and store the new outlines in *current*."""
+    """Find a catalog's changes by comparing its chunk IDs with *before*, and store the new IDs in *current*."""
     changed, stream_state = _full_rescan_changes(), tx.catalogs.get_stream(stream)
     if stream_state is None:
         return changed

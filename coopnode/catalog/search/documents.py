@@ -175,19 +175,19 @@ def build_document(member_id: bytes, seller: str, key: bytes, value: bytes) -> s
 
 
 def hash_listing(member_id: bytes, key: bytes) -> int:
-    """Return a listing's 64-bit hash: key bits followed by seller bits. It also serves as the tie-break key."""
+    """Return a listing's 64-bit hash: bits from its key, then from its seller's ID. Also used for tie-breaking."""
     # Two CRCs are five times faster than a cryptographic hash. A collision affects only the seller's own listings.
     key_hash = crc32(key) << 8 | crc_hqx(key, 0) & 255
     return key_hash << SELLER_BITS | int.from_bytes(member_id[: SELLER_BITS // 8])
 
 
 def get_bucket(listing_hash: int) -> int:
-    """Return the bucket of a listing hash."""
+    """Return the sampling bucket of a listing hash, one of `BUCKET_COUNT`."""
     return (listing_hash >> SELLER_BITS) % BUCKET_COUNT
 
 
 def bucket_term(bucket: int) -> str:
-    """Return the filter term for a bucket."""
+    """Return the index term that selects the listings in a sampling bucket."""
     return f"p{bucket:x}"
 
 
@@ -196,7 +196,7 @@ _BUCKET_TERMS = tuple(f" {bucket_term(bucket)}" for bucket in range(BUCKET_COUNT
 
 
 def subject_term(word: str, length: int) -> str:
-    """Return the filter term for titles with this subject word and word count."""
+    """Return the index term that selects titles with this main noun and word count."""
     return "s" + tokenizer.append_title_length(word, length)
 
 
@@ -244,13 +244,13 @@ def currency_terms(currency: str, measure: BaseUnit | None = None) -> tuple[str,
 
 @lru_cache(maxsize=4_096)  # These values repeat within a catalog.
 def _analyze_brand(brand: str) -> tuple[str, str]:
-    """Return a brand's folded text and its filter term."""
+    """Return a brand's normalized text and its filter term."""
     return tokenizer.fold_text(brand), " " + brand_term(brand)
 
 
 @lru_cache(maxsize=4_096)
 def _analyze_category(path: tuple[str, ...]) -> tuple[str, str, str]:
-    """Return a category's display name, its folded text, and filter terms for it and all its ancestors."""
+    """Return a category's display name, its normalized text, and filter terms for it and all its ancestors."""
     terms = "".join(" " + category_term(path[:depth]) for depth in range(1, len(path) + 1))
     return CATEGORY_SEPARATOR.join(path), " " + tokenizer.fold_text(" ".join(path)), terms
 

@@ -52,7 +52,7 @@ from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 
 _MAX_PAGE_OFFERS = 4_096  # Across all products of one page.
 _SUBJECT_FIRST_THRESHOLD = 4_000
-"""Above this many matches it is faster to fetch the subject matches, which are certain to rank first."""
+"""Above this many matches, it is faster to start with titles whose main noun is a query term, which rank first."""
 _OFFERS_PER_RESULT = 8
 """Offers fetched per result slot, since some belong to the same product and many do not rank high enough."""
 _SELLER_SORT_BATCH_SIZE = 2_000
@@ -127,7 +127,7 @@ class SearchExecutor:
         return 0, TopHits([], [], [], True, TieBreakShuffle(0))
 
     def _iter_matching_variants(self) -> Iterator[tuple[int, MatchCounts]]:
-        """Yield the first query variant that has matches, with its counts."""
+        """Yield the strictest variant of the query that has any matches, with its match counts."""
         for variant in self._variants.get_fallback_order(None if self._cursor is None else self._cursor.variant):
             match_counts = self._count_variant(variant)
             if not match_counts.total:
@@ -163,7 +163,7 @@ class SearchExecutor:
         )
 
     def _get_text_query(self, variant: int) -> Query:
-        """Return the text query of an existing variant."""
+        """Return the text query of a query variant that is known to apply to this search."""
         text_query = self._variants.build_query(variant)
         return self._builder.match_all() if text_query is None else text_query
 
@@ -175,7 +175,7 @@ class SearchExecutor:
         )
 
     def _iter_top_hits(self, variant: int, match_counts: MatchCounts) -> Iterator[TopHits]:
-        """Yield increasingly long prefixes of the ranking."""
+        """Yield ever longer lists of the top-ranked matches, until the caller has enough."""
         text_query, compiled = self._get_text_query(variant), self.compiled
         step, expected = self._choose_first_step(match_counts.total)
         seed = ranking.derive_query_seed(self._ranking_context.seed, self._search.text)
@@ -196,7 +196,7 @@ class SearchExecutor:
             yield self._fetch_top_hits(text_query, match_counts, shuffle, next_step)
 
     def _fetch_subject_matches(self, text_query: Query, match_counts: MatchCounts, shuffle: TieBreakShuffle) -> TopHits:
-        """Return the top of the ranking, considering only titles whose subject is a query term."""
+        """Return the top-ranked matches, considering only titles whose main noun is a query term."""
         max_hits = top_k.FETCH_LIMITS[top_k.FIRST_SHUFFLED_STEP]
         rounds: int | None = 0
         expected = match_counts.total * self.compiled.bounds.subject_share
@@ -219,9 +219,9 @@ class SearchExecutor:
         )
 
     def _choose_first_step(self, total: int) -> tuple[int, int]:
-        """Return the initial fetch step and the expected number of tied matches.
+        """Return the index into `top_k.FETCH_LIMITS` to start with, and the expected number of tied matches.
 
-        A single very common term produces many ties, which need random tie-breaking from the first step.
+        A single very common term produces many ties, which need random tie-breaking from the first fetch.
         """
         terms = [term for group in self.compiled.groups for term in group.terms]
         if self._search.sort is not SearchSort.RELEVANCE or len(terms) > 1 or (terms and self.compiled.filters):
@@ -255,7 +255,7 @@ class SearchExecutor:
     def _partition_by_seller_score(
         self, text_query: Query, match_counts: MatchCounts, skipped_max_score: int | None = None
     ) -> list[QueryPartition]:
-        """Return one query per group of sellers with the same seller score."""
+        """Return one query per group of sellers with the same bonus for distance, freshness and attested criteria."""
         if self._search.sort is not SearchSort.RELEVANCE:
             return [QueryPartition(self.build_query(text_query), match_counts.total)]
         seller_counts = match_counts.sellers
@@ -295,7 +295,7 @@ class SearchExecutor:
         return [*partitions, QueryPartition(query, remaining_count, groups[-1][1], all_tied, skipped_max_score)]
 
     def _get_allowed_sellers(self, skip_facet: str) -> list[str] | None:
-        """Return the sellers that pass the distance and criteria filters, or None if there is no restriction."""
+        """Return the sellers that pass the filters for distance and attested criteria, or None if neither is set."""
         location = self._search.near
         within_m = None if location is None else location.within_m
         criteria = frozenset() if skip_facet == "criterion" else frozenset(self._search.criteria)
@@ -310,7 +310,7 @@ class SearchExecutor:
         ]
 
     def _get_seller_features(self, signals: SellerSignals) -> tuple[int, int | None, int | None, int]:
-        """Return a seller's scoring inputs: criteria count, catalog age, distance and search radius."""
+        """Return a seller's scoring inputs: number of attested criteria, catalog age, distance and search radius."""
         location = self._search.near
         if location is None:
             return len(signals.criteria), signals.age_ms, None, 0
@@ -318,7 +318,7 @@ class SearchExecutor:
 
     @cached_property
     def _sellers_by_score(self) -> Mapping[int, Sequence[str]]:
-        """Sellers grouped by their seller score."""
+        """Sellers grouped by their score bonus for distance, catalog freshness and attested criteria."""
         if self._search.near is None and self._ranking_context.sellers_by_score is not None:
             return self._ranking_context.sellers_by_score
         return group_sellers_by_score(
@@ -342,7 +342,7 @@ class SearchExecutor:
         )
 
     def _rank_by_seller(self, query: Query, match_counts: MatchCounts, shuffle: TieBreakShuffle, step: int) -> TopHits:
-        """Sort by a per-seller value, querying only as many sellers as are needed."""
+        """Rank matches by their seller's distance or catalog freshness, querying only as many sellers as are needed."""
         counts = match_counts.sellers
         sellers_by_value: dict[int, list[str]] = defaultdict(list)
         for seller in counts:
@@ -520,7 +520,7 @@ class SearchExecutor:
         return terms[0][0][1:].partition("/")[0].upper() if terms else ""
 
     def _get_default_measure(self) -> BaseUnit | None:
-        """Return the measure in which most matches are sold."""
+        """Return the measure, such as weight or volume, in which most matches are sold."""
         text_query = self.compiled.text_queries[0] if self.compiled.text_queries else None
         counts = {}
         for measure in BaseUnit:

@@ -55,7 +55,7 @@ class TermForm:
 
 @dataclass(frozen=True, slots=True)
 class QueryTerm:
-    """A query word and its forms, closest first."""
+    """A query word and the index terms that it matches (exact, inflected, misspelled and so on), closest first."""
 
     word: str
     forms: tuple[TermForm, ...]
@@ -81,7 +81,7 @@ class TermDictionary:
         self._synonym_cache: dict[tuple[str, str], tuple[str, ...]] = {}
 
     def expand_word(self, word: str, *, is_open_ended: bool = False, before: str = "", after: str = "") -> QueryTerm:
-        """Return the forms of *word*, given the neighboring query words.
+        """Return the index terms that *word* matches, grouped by weight, given the neighboring query words.
 
         If *is_open_ended*, the word may be incomplete and is also matched as a prefix.
         """

@@ -1,8 +1,8 @@
 """Keeps the search index in sync with the database.
 
-Changes are indexed after their transaction commits. After a crash, every stream that changed since the index checkpoint
-is reindexed. Listings that are still being replicated are indexed early, chunk by chunk; this is safe because every hit
-is looked up in the database before it is shown.
+Changes are indexed after their transaction commits. After a crash, every stream (one member's catalog) that changed
+since the index checkpoint is reindexed. Listings that are still being replicated are indexed early, chunk by chunk;
+this is safe because every hit is looked up in the database before it is shown.
 
 All Python indexing work runs on the writer thread. Tantivy releases the GIL for every document, so a second busy Python
 thread would contend for it constantly. Tantivy's own Rust threads use the other cores.
@@ -72,9 +72,9 @@ class SearchIndexer:
         self._preindexed: dict[StreamId, set[int]] = {}
         self._sync_counts: dict[StreamId, int] = {}
         self._change_counts = Counter[StreamId]()
-        """Listing changes per stream. A running reindex must not duplicate documents added by a concurrent change."""
+        """Listing changes per catalog. A running reindex must not duplicate documents added by a concurrent change."""
         self._reindexed_seq: dict[StreamId, int] = {}
-        """Latest change seen by a reindex of each stream. Such a change may be indexed before it is submitted."""
+        """Latest change seen by a reindex of each catalog. Such a change may be indexed before it is submitted."""
         self._seq = self._searchable_seq = self.index.checkpoint
         self._complete_seq: int | None = self.index.checkpoint
         """While catching up, the sequence number up to which the index has no gaps; otherwise None."""
@@ -109,13 +109,13 @@ class SearchIndexer:
             self.index.close()
 
     def submit_change(self, stream: StreamId, changed: Mapping[str, CollectionChanges], seq: int) -> None:
-        """Queue a committed change of a stream for indexing."""
+        """Queue a committed change to a member's catalog for indexing."""
         if self.on_change is not None:
             self.on_change(stream, changed, seq)
         self._submit_job(self._apply_change, stream, changed, seq)
 
     def begin_preindexing(self, stream: StreamId) -> None:
-        """Record that the initial sync of *stream* has started."""
+        """Record that the first download of a member's catalog has started, so that it is indexed as it arrives."""
         self._sync_counts[stream] = self._sync_counts.get(stream, 0) + 1
 
     @property
@@ -198,7 +198,7 @@ class SearchIndexer:
             self._dirty.set()
 
     async def catch_up(self) -> None:
-        """Load stock and reindex every stream changed since the checkpoint, yielding to other writers between steps."""
+        """Load stock and reindex every catalog changed since the checkpoint, letting other writers run in between."""
         await self._run_steps(self._catch_up_steps())
 
     async def _run_steps(self, steps: WorkSteps) -> None:
@@ -240,7 +240,7 @@ class SearchIndexer:
             self._seq = self._searchable_seq = self._complete_seq = 0
 
     def preindex_chunks(self, stream: StreamId, chunks: Iterable[tuple[int, RecordChunk]]) -> None:
-        """Index verified (chunk ID, chunk) pairs that are not yet part of a committed state."""
+        """Index listings of a catalog that is still being downloaded, given as verified (chunk ID, chunk) pairs."""
         if stream.number != STREAM_PUBLIC or stream not in self._sync_counts:
             return
         preindexed_chunks = self._get_preindexed_chunks(stream)
@@ -260,7 +260,7 @@ class SearchIndexer:
         return self._preindexed[stream]
 
     def _reindex_steps(self, stream: StreamId) -> WorkSteps:
-        """Reindex all listings of a stream."""
+        """Reindex all listings of a member's catalog, yielding after each batch."""
         if stream.number != STREAM_PUBLIC:
             return
         self.index.remove_member(stream.member_id)
@@ -320,7 +320,7 @@ class SearchIndexer:
         return True
 
     def _index_rewritten_chunks(self, stream: StreamId, prefixes: Iterable[str]) -> bool:
-        """Reindex the given prefixes and remove listings that no longer exist. Return False if a chunk is missing."""
+        """Reindex the catalog chunks at these trie prefixes, dropping deleted listings. False if one is missing."""
         pending, listing_hashes = set(prefixes), array("Q")
         if pending:
             # `retain_listings` sees only committed documents, and recently added ones may have been deleted again.

@@ -41,7 +41,7 @@ class CompiledQuery:
     filters: Mapping[str, Query] = field(default_factory=dict)
     """Filter queries by facet name."""
     subject_query: Query | None = None
-    """The first text query restricted to titles whose subject is a query term, if those can be shown to rank first."""
+    """The first text query restricted to titles whose main noun is a query term, if those are sure to rank first."""
     bounds: MatchBounds = field(default_factory=MatchBounds)
     """Estimates for the matches of the first text query."""
 
@@ -54,7 +54,7 @@ class ExpandedQuery:
     strict: Query
     """Requires every term."""
     relaxed: Query | None
-    """Requires the product terms but not the qualifiers. None if the query has no qualifiers."""
+    """Requires the product words but not qualifiers such as "organic". None if the query has no qualifiers."""
 
 
 class SearchQueryBuilder:
@@ -206,7 +206,7 @@ class SearchQueryBuilder:
     def _build_interpretation_query(
         self, groups: Sequence[TermGroup], required: Sequence[TermGroup], weights: RankingWeights
     ) -> Query:
-        """Return the query for one interpretation. Groups that are not required only add to the score."""
+        """Return the query for one reading of the search words. Groups that are not required only add to the score."""
         term_count = len(groups)
         clauses = [
             (Occur.Must if group in required else Occur.Should, self._build_group_query(group, weights, term_count))
@@ -278,7 +278,7 @@ class SearchQueryBuilder:
     def _build_subject_clauses(
         self, groups: Sequence[TermGroup], weights: RankingWeights, term_count: int
     ) -> list[Clause]:
-        """Return the clauses that boost titles whose subject is a query term."""
+        """Return the clauses that boost titles whose main noun is a query term."""
         if not (weights.subject or weights.brevity):
             return []
         forms = (form for group in groups for term in group.terms for form in term.forms)
@@ -299,7 +299,7 @@ class SearchQueryBuilder:
                 yield Occur.Should, Query.const_score_query(phrase, score)
 
     def _build_subject_query(self, form: TermForm, weights: RankingWeights, term_count: int) -> Query | None:
-        """Return the query for titles whose subject is this form. Shorter titles score higher."""
+        """Return the query for titles whose main noun is one of *form*'s words. Shorter titles score higher."""
         clauses = []
         for length in bounds.TITLE_LENGTHS:
             if subject_terms := bounds.count_subject_terms(self.dictionary, form, length):
@@ -379,11 +379,11 @@ class SearchQueryBuilder:
         )
 
     def match_all(self) -> Query:
-        """Return a query for every listing, excluding the checkpoint document."""
+        """Return a query for every listing, excluding the internal document that stores the index checkpoint."""
         return Query.const_score_query(Query.exists_query(LISTING_HASH), 0)
 
     def sample_query(self, query: Query, bucket_count: int) -> Query:
-        """Restrict a query to the first *bucket_count* hash buckets."""
+        """Restrict a query to a sample of the listings: those in the first *bucket_count* hash buckets."""
         bucket_query = self._match_any(FILTER_TERMS, [documents.bucket_term(bucket) for bucket in range(bucket_count)])
         return Query.boolean_query([(Occur.Must, Query.const_score_query(bucket_query, 0)), (Occur.Must, query)])
 

@@ -23,17 +23,17 @@ from coopnode.catalog.search.synonyms import ConceptPhrase, ProductThesaurus
 
 @dataclass(frozen=True, slots=True)
 class QueryInterpretation:
-    """One segmentation of the query into concepts."""
+    """One way of splitting the query into thesaurus concepts: "bike tire" can be one concept or two."""
 
     groups: tuple[TermGroup, ...]
     required: tuple[TermGroup, ...]
-    """The groups that name the product, as opposed to qualifiers."""
+    """The word groups that name the product, as opposed to qualifiers such as "organic"."""
 
 
 def interpret_query(
     dictionary: TermDictionary, terms: Sequence[QueryTerm], thesaurus: ProductThesaurus
 ) -> tuple[QueryInterpretation, ...]:
-    """Return the interpretations of the query terms, or none if no term has a synonym."""
+    """Return the ways of reading the query terms as thesaurus concepts, or none if no term has a synonym."""
     query_words = [term.word for term in terms]
     terms_by_word = {term.word: term for term in terms}
     longest_phrases = thesaurus.segment(query_words)
@@ -73,7 +73,7 @@ def _expand_phrase(
 def _iter_synonym_forms(
     dictionary: TermDictionary, phrase: ConceptPhrase, thesaurus: ProductThesaurus
 ) -> Iterator[TermForm]:
-    """Yield the indexed names of a phrase's concepts and of all narrower concepts."""
+    """Yield the synonyms of a phrase, and the names of more specific products, that occur in the index."""
     single_words: dict[str, set[str]] = defaultdict(set)
     for synonym in thesaurus.iter_names(thesaurus.get_narrower_concepts(phrase.concepts)):
         language = synonym.language if synonym.is_language_specific else ""

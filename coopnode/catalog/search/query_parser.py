@@ -20,7 +20,7 @@ class QueryToken:
     """A whitespace-delimited or quoted token, which may be a product code or words."""
 
     text: str
-    """Folded text."""
+    """The text, lowercase and without diacritics."""
     codes: tuple[str, ...] = ()
     is_phrase: bool = False
     name: str = ""
@@ -30,7 +30,7 @@ class QueryToken:
 
 @dataclass(frozen=True, slots=True)
 class ParsedQuery:
-    """The whole query read as a product code, and its tokens."""
+    """A parsed search text: its tokens, and the product codes that the text as a whole could be."""
 
     codes: tuple[str, ...]
     tokens: tuple[QueryToken, ...]

@@ -25,7 +25,7 @@ _LITERAL_COMPONENT = ScoreComponent("exact_match", ranking.LITERAL_MATCH_SCORE, 
 
 
 class QueryVariants:
-    """Builds the variants of one query."""
+    """Builds the variants of one search query: literal, with synonyms, and with fewer required words."""
 
     def __init__(
         self,

@@ -33,7 +33,7 @@ DEFAULT_RADIUS_M = 50_000
 
 @dataclass(frozen=True, slots=True)
 class RankingWeights:
-    """The `rank_*` policy parameters, in points (protocol/spec/voting.md)."""
+    """The ranking weights that the members vote on (`rank_*` policy parameters, protocol/spec/voting.md), in points."""
 
     title: int
     subject: int
@@ -73,7 +73,7 @@ def score_term(weight: int, percent: int, term_count: int) -> int:
 
 
 def score_subject(weights: RankingWeights, percent: int, term_count: int, length: int) -> int:
-    """Return the score of a title of *length* words whose subject is a query term, including the brevity bonus."""
+    """Return the score of a title of *length* words whose main noun is a query term, with the short-title bonus."""
     return weights.subject * percent + score_brevity(weights, percent, term_count, length)
 
 
@@ -94,7 +94,7 @@ def score_seller(
     distance_m: int | None = None,
     within_m: int = 0,
 ) -> tuple[int, int, int]:
-    """Return a seller's proximity, criteria and freshness scores."""
+    """Return a seller's score bonuses for being near, meeting attested criteria and having a fresh catalog."""
     return (
         0 if distance_m is None else score_distance(weights.proximity, distance_m, within_m),
         weights.criterion * SCORE_SCALE * criteria_count,
@@ -236,7 +236,7 @@ def score_proximity(weight: int, terms: Sequence[QueryTerm], title: Sequence[str
 
 
 def _get_match_percent(term: QueryTerm, field_words: Set[str], language: str, *, is_full_field: bool = True) -> int:
-    """Return the percentage of the best form of a term that occurs in *field_words*.
+    """Return the weight, in percent, of the closest variant of a query word that occurs in *field_words*.
 
     If not *is_full_field*, the field is a single word, and multi-word names and typos are not considered.
     """
@@ -273,15 +273,15 @@ def _describe_matches(terms: Sequence[QueryTerm], percents: Sequence[int]) -> st
 
 
 def derive_daily_seed(block_id: bytes, day: int) -> int:
-    """Return the public tie-break seed for a day, derived from the latest finalized block and the day number.
+    """Return the public seed that orders tied results on one day, from the co-op's latest finalized block and the day.
 
-    The seed is unpredictable before that block and verifiable afterwards.
+    The seed is unpredictable before that consensus block and verifiable afterwards.
     """
     return int.from_bytes(blake2b(b"%s%d" % (block_id, day), digest_size=16).digest())
 
 
 def derive_query_seed(day_seed: int, text: str) -> int:
-    """Return the seed for one query, so that no seller is favored in all of a day's searches."""
+    """Return the tie-break seed for one query, so that no seller is favored in all of a day's searches."""
     normalized = " ".join(tokenizer.split_words(tokenizer.fold_text(text))).encode("utf-8", "replace")
     return int.from_bytes(blake2b(normalized, key=day_seed.to_bytes(16), digest_size=16).digest())
 
@@ -295,6 +295,6 @@ def get_hash_parameters(seed: int) -> tuple[int, int, int]:
 
 
 def compute_tie_break_key(number: int, seed: int) -> int:
-    """Return the tie-break key of a number."""
+    """Return the seeded pseudorandom sort key that orders *number* among tied results."""
     multiplier, offset, prime = get_hash_parameters(seed)
     return (number * multiplier + offset) % prime

@@ -1,6 +1,7 @@
-"""Ranking inputs from outside the index: voted weights, the daily tie-break seed and seller signals.
+"""Ranking inputs from outside the index: the members' voted weights, the daily tie-break seed and seller data.
 
-Plain values, filled in by `seller_signals` and `search_service`.
+Seller data is each seller's distance, catalog age and attested criteria. These are plain values, filled in by
+`seller_signals` and `search_service`.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from coopnode.catalog.search.ranking import RankingWeights
 
 @dataclass(frozen=True, slots=True)
 class SellerSignals:
-    """Properties of a seller that affect ranking and filtering for one search."""
+    """A seller's distance, catalog age and attested criteria, which affect ranking and filtering in one search."""
 
     distance_m: int | None = None
     age_ms: int | None = None
@@ -32,7 +33,7 @@ class RankingContext:
     seed: int = 0
     sellers: Mapping[str, SellerSignals] = field(default_factory=dict)
     sellers_by_score: Mapping[int, Sequence[str]] | None = None
-    """Sellers grouped by their criteria and freshness score, if precomputed."""
+    """Sellers grouped by their score bonus for attested criteria and catalog freshness, if precomputed."""
     hidden: frozenset[str] = frozenset()
     """Sellers that are currently not allowed to sell."""
     is_in_stock: Callable[[int], bool] = bool
@@ -44,7 +45,7 @@ class RankingContext:
 def group_sellers_by_score(
     weights: RankingWeights, sellers: Mapping[str, tuple[int, int | None, int | None, int]]
 ) -> Mapping[int, Sequence[str]]:
-    """Group sellers by their seller score, given each seller's scoring inputs."""
+    """Group sellers by their total score bonus, given each seller's arguments to `ranking.score_seller`."""
     groups: dict[int, list[str]] = defaultdict(list)
     for seller, features in sellers.items():
         groups[sum(ranking.score_seller(weights, *features))].append(seller)

@@ -1,6 +1,7 @@
-"""Seller signals for ranking: distance, catalog freshness and attested criteria.
+"""Per-seller inputs to search ranking ("signals"): distance, catalog freshness and attested criteria.
 
-Locations come from the indexer. Ages and criteria are cached briefly, so most searches need no database reads for them.
+Criteria are properties of a seller, defined by the co-op, that have been attested for it. Locations come from the
+indexer. Catalog ages and criteria are cached briefly, so most searches need no database reads for them.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage import Transaction
 
 CACHE_TTL_MS = 15_000
-"""Ages and criteria may be this stale; freshness is measured in hours and days."""
+"""Sellers' cached catalog ages and criteria may be this stale; freshness is measured in hours and days."""
 MemberLocations = Mapping[bytes, tuple[int, int]]
 """Maps member ID to (latitude, longitude) in degrees times 10^7."""
 
@@ -29,7 +30,7 @@ _EARTH_RADIUS_M = 6_371_009
 
 @dataclass(slots=True)
 class _SignalsSnapshot:
-    """Seller signals as last loaded."""
+    """The sellers' catalog ages and attested criteria as last loaded from the database."""
 
     loaded_at_ms: int
     block_id: bytes
@@ -40,7 +41,7 @@ class _SignalsSnapshot:
 
 
 class SellerSignalsCache:
-    """Caches the ranking signals of the co-op's members."""
+    """Caches the seller data that search ranking uses, such as catalog age and attested criteria."""
 
     def __init__(self) -> None:
         self._snapshot: _SignalsSnapshot | None = None
@@ -53,7 +54,7 @@ class SellerSignalsCache:
         near: SearchLocation | None,
         now_ms: int,
     ) -> RankingContext:
-        """Return the ranking context for a search: voted weights, daily seed and seller signals."""
+        """Return a search's ranking inputs: voted weights, daily tie-break seed and per-seller data."""
         if state is None:
             return RankingContext()
         snapshot = self._snapshot

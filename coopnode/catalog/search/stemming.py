@@ -1,4 +1,4 @@
-"""Rule-based stemming, so that "potatoes" matches "potato". Input must be folded with `tokenizer.fold_text`."""
+"""Rule-based stemming, so that "potatoes" matches "potato". Input must be normalized with `tokenizer.fold_text`."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
-"""Keeps the stock bitmap and seller locations in sync with the database.
+"""Keeps the in-memory set of in-stock listings and the seller locations in sync with the database.
 
-Reading five million stock records takes most of a minute, so each member's stock set is saved in a snapshot file that
-names its head. On startup the snapshot is loaded and later deltas are applied. If either is missing or corrupt, the
-records are scanned instead. Not thread-safe.
+Reading five million stock records takes most of a minute, so each member's stock set is saved in a snapshot file
+together with its catalog version. On startup the snapshot is loaded and later deltas are applied. If either is missing
+or corrupt, the records are scanned instead. Not thread-safe.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ _CHECKSUM_BYTES = 32
 
 
 class StockSnapshot(NamedTuple):
-    """A member's in-stock listings at one head."""
+    """A member's in-stock listings at one version of its catalog."""
 
     version: StreamVersion
     root: bytes
@@ -60,9 +60,9 @@ class StockIndexer:
         self.locations: dict[bytes, tuple[int, int]] = {}
         """Member locations from their profiles, as (latitude, longitude) in degrees times 10^7."""
         self._seq: dict[StreamId, int] = {}
-        """Sequence number of the last applied change per stream. The database may be ahead."""
+        """Sequence number of the last applied change per catalog. The database may be ahead."""
         self._dirty_streams: set[StreamId] = set()
-        """Streams whose snapshot is missing or stale."""
+        """Catalogs whose stock snapshot is missing or stale."""
         self._is_consistent = False
 
     def load_steps(self) -> WorkSteps:

@@ -1,7 +1,8 @@
 """Multilingual thesaurus of everyday products: "bread rolls", "Brötchen", "Semmeln", "petits pains".
 
-Text is segmented by longest match, so "oat milk" is one concept and not a kind of milk. The data is in `synonyms.txt`
-and `qualities.txt`, whose headers describe the format.
+A *concept* is one kind of product, or a *qualifier* such as "organic", with all its names. Text is segmented by longest
+match, so "oat milk" is one concept and not a kind of milk. The data is in `synonyms.txt` and `qualities.txt`, whose
+headers describe the format.
 """
 
 from __future__ import annotations
@@ -32,13 +33,13 @@ _MIN_UNAMBIGUOUS_LENGTH = 5
 
 @dataclass(frozen=True, slots=True)
 class ConceptName:
-    """One name of a concept."""
+    """One name of a thesaurus concept, such as "Semmeln" for bread rolls."""
 
     concept: int
     text: str
     """Original spelling."""
     words: tuple[str, ...]
-    """Folded words without stop words."""
+    """The words, lowercase and without diacritics or stop words."""
     language: str
     is_language_specific: bool
     """Whether the name means something else in other languages."""
@@ -61,7 +62,7 @@ class ConceptPhrase:
 
 
 class ProductThesaurus:
-    """Concepts and their names. Concept IDs are valid only within this process."""
+    """Kinds of product and qualifiers ("concepts") with their synonyms. Concept IDs are valid only in this process."""
 
     def __init__(self, products_text: str, qualifiers_text: str) -> None:
         """Parse the product and qualifier lists. Raises ValueError for a malformed line."""
@@ -92,7 +93,7 @@ class ProductThesaurus:
             max_lengths[key[0]] = max(max_lengths.get(key[0], 0), len(key))
 
     def segment(self, tokens: Sequence[str], language: str | None = None) -> tuple[ConceptPhrase, ...]:
-        """Segment folded words into phrases.
+        """Split normalized words into phrases, each with the thesaurus concepts that it may refer to.
 
         *language* is a listing's language, "" if that is unknown, or None for a user's query. Queries match names in
         any language. Listings in an unknown language match only unambiguous names.
@@ -128,7 +129,7 @@ class ProductThesaurus:
         return tuple(phrases)
 
     def get_narrower_concepts(self, concepts: Iterable[int]) -> frozenset[int]:
-        """Return the given concepts and all narrower ones."""
+        """Return the given concepts and all more specific kinds of them."""
         return frozenset().union(*(self._narrower.get(concept, frozenset((concept,))) for concept in concepts))
 
     def __contains__(self, concept: object) -> bool:
@@ -141,7 +142,7 @@ class ProductThesaurus:
             yield from self._names[concept]
 
     def get_exclusive_qualifiers(self, qualifiers: Iterable[int]) -> frozenset[int]:
-        """Return the qualifiers that are mutually exclusive with the given ones."""
+        """Return the qualifiers that contradict the given ones, as "blue" contradicts "red"."""
         return frozenset().union(*(self._exclusive.get(concept, frozenset()) for concept in qualifiers))
 
     def _add_concepts(self, rows: Iterable[Sequence[str]]) -> None:

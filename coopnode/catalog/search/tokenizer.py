@@ -29,7 +29,7 @@ _DIMENSION_PATTERN = re.compile(r"\bx(\d)")
 _WORD_PATTERN = re.compile(r"[^\W_]+")
 _LENGTH_SUFFIXES = [f"#{number}" for number in range(MAX_TITLE_WORDS + 1)]
 _DETAILS_PATTERN = re.compile(r"[^\w \-'&.%]|\d| - ")
-"""Matches where the details of a title begin."""
+"""Matches where a title's trailing details, such as sizes or text after a comma, begin."""
 
 
 def fold_text(text: str) -> str:
@@ -46,7 +46,7 @@ def fold_text(text: str) -> str:
 
 
 def fold_title(text: str) -> str:
-    """Fold a title and split numbers from following letters: "M6x20 2.5kg" becomes "m6 x 20 2.5 kg"."""
+    """Normalize a title with `fold_text` and split numbers from letters: "M6x20 2.5kg" becomes "m6 x 20 2.5 kg"."""
     folded = fold_text(text)
     if is_alphabetic(folded):
         return folded
@@ -55,7 +55,7 @@ def fold_title(text: str) -> str:
 
 
 def split_words(text: str) -> list[str]:
-    """Split folded text into words as the index does, except for the combining marks of some scripts."""
+    """Split normalized text into words as the index does, except for the combining marks of some scripts."""
     return _WORD_PATTERN.findall(text)
 
 
@@ -65,18 +65,18 @@ def is_alphabetic(title: str) -> bool:
 
 
 def count_title_words(title: str) -> int:
-    """Return the word count of a folded title, capped at MAX_TITLE_WORDS."""
+    """Return the word count of a normalized title, capped at MAX_TITLE_WORDS."""
     count = title.count(" ") + 1
     return count if count < MAX_TITLE_WORDS else MAX_TITLE_WORDS
 
 
 def append_title_length(word: str, length: int) -> str:
-    """Append the title's word count to a word, so that one index term encodes both subject and length."""
+    """Append the title's word count to its main noun, so that one index term encodes both."""
     return word + _LENGTH_SUFFIXES[length]
 
 
 def strip_details(title: str) -> str:
-    """Return a folded title without trailing details, such as sizes or text after a comma."""
+    """Return a normalized title without trailing details, such as sizes or text after a comma."""
     details = None if is_alphabetic(title) else _DETAILS_PATTERN.search(title, 2)
     if details is None:
         return title
@@ -86,9 +86,9 @@ def strip_details(title: str) -> str:
 
 
 def extract_subject(title: str) -> str:
-    """Return the head noun of a folded title: the last word before the details.
+    """Return the main noun of a normalized title: the last word before details such as sizes.
 
-    This suits English and German. French often puts it first, which only costs a few points.
+    This suits English and German. French often puts it first, which only lowers the score slightly.
     """
     parts = strip_details(title).rsplit(None, 1)  # Split on any whitespace, since the result must be a single token.
     return parts[-1].strip(".'&%-") if parts else ""

@@ -1,8 +1,8 @@
-"""Top-k retrieval with fair, seeded tie-breaking.
+"""Top-k retrieval with fair, seeded tie-breaking. Stock is ignored, so positions stay stable during pagination.
 
-Stock is ignored, so positions stay stable during pagination. The index can return only some of a very large set of tied
-matches, so ties are broken in two stages. The seed first shuffles the hash buckets into rounds of a few hundred
-matches, and the query boosts the first rounds. Matches are then shuffled within each round.
+The index can return only some of a very large set of tied matches, so ties are broken in two stages. Listings are
+divided into buckets by hash. The seed first shuffles the buckets into *rounds*, groups of a few hundred matches, and
+the query boosts the first rounds. Matches are then shuffled within each round.
 """
 
 from __future__ import annotations
@@ -28,18 +28,21 @@ from coopnode.catalog.search.documents import (
 )
 
 FETCH_LIMITS = (384, 5_000, 1_000, 5_000, 20_000)
-"""Number of matches fetched at each step. The next step is used if one is not enough."""
+"""Number of matches fetched at each attempt ("step"). The next step is used if one is not enough."""
 FIRST_SHUFFLED_STEP = 2
-"""From this step on, the query boosts the first rounds. With few ties, that costs more than it saves."""
+"""Index into `FETCH_LIMITS` from which the query itself boosts a seeded sample of the matches to break ties.
+
+With few ties, that costs more than it saves.
+"""
 _STEP_MATCH_LIMITS = (1_500, 10_000)
 """Match counts up to which the first or second step probably fetches everything tied with the best match."""
 _INITIAL_ROWS = 64
 """Rows ranked initially, plus ties with the last one. This is enough for a first page."""
 _ROUND_SIZE = 512
-"""Approximate number of matches per round; larger if a single bucket holds more."""
+"""Approximate number of matches per tie-break group ("round"); larger if a single hash bucket holds more."""
 _SELLER_MASK = 2**SELLER_BITS - 1
 SortKey = tuple[int, int, int, int, int]
-"""(sort value, round, seller turn, seller tie-break key, listing tie-break key), in ascending order."""
+"""A match's ascending sort key: the first five fields of `RankedHit`."""
 
 
 class RankedHit(NamedTuple):
@@ -73,18 +76,18 @@ class TieBreakShuffle:
     """Match count at the time of the first page, or 0 if not known yet."""
 
     def get_rounds(self) -> Sequence[int]:
-        """Return the round of each bucket, or an empty sequence if all matches fit in one round."""
+        """Return the tie-break group ("round") of each hash bucket, or nothing if all matches fit in one group."""
         if self.total <= FETCH_LIMITS[0]:
             return ()
         return _assign_rounds(self.seed, max(_ROUND_SIZE * BUCKET_COUNT // self.total, 1))
 
     def count_fetchable_rounds(self, max_hits: int) -> int:
-        """Return how many rounds fit into *max_hits* matches."""
+        """Return how many tie-break groups ("rounds") of matches fit into a fetch of *max_hits*."""
         return max(max_hits * 9 // (10 * max(_ROUND_SIZE, self.total // BUCKET_COUNT)), 1)
 
 
 def choose_first_step(expected: int, *, all_tied: bool) -> int:
-    """Return the initial step for *expected* matches that may be tied, or are known to be if *all_tied*."""
+    """Return the `FETCH_LIMITS` index to start with for *expected* matches that may be tied (or are *all_tied*)."""
     if all_tied and expected // BUCKET_COUNT * 10 > FETCH_LIMITS[FIRST_SHUFFLED_STEP] * 9:
         return FIRST_SHUFFLED_STEP + 1 + (expected // BUCKET_COUNT * 10 > FETCH_LIMITS[FIRST_SHUFFLED_STEP + 1] * 9)
     limits = (FETCH_LIMITS[0],) if all_tied else _STEP_MATCH_LIMITS
@@ -103,9 +106,9 @@ def _assign_rounds(seed: int, buckets_per_round: int) -> Sequence[int]:
 
 @dataclass(frozen=True, slots=True)
 class QueryPartition:
-    """The matches of a group of sellers with the same seller score, which is added as `bonus`.
+    """The matches of a group of sellers who share a score `bonus` for distance, freshness and attested criteria.
 
-    One query per group is faster than having the index add the seller score to every match.
+    One query per group is faster than having the index add each seller's bonus to every match.
     """
 
     query: Query
@@ -120,7 +123,7 @@ class QueryPartition:
 
 @dataclass(frozen=True, slots=True)
 class TopHits:
-    """A prefix of the full ranking."""
+    """The top-ranked matches of a search, in their final order."""
 
     rows: list[RankedHit]
     addresses: list[tantivy.DocAddress]
@@ -143,11 +146,11 @@ def fetch_top_hits(
     max_hits: int = 0,
     all_rows: bool = False,
 ) -> TopHits:
-    """Return a prefix of the ranking, which grows with *step*.
+    """Return the top-ranked matches; a higher *step* (index into `FETCH_LIMITS`) fetches more.
 
-    Sorts by score, or ascending by a *column* that every match has. *rounds* is the number of rounds to boost, and
-    *max_hits* raises the step's fetch limit. With *all_rows*, every match whose position is certain is ranked, not just
-    enough for a first page.
+    Sorts by score, or ascending by a *column* that every match has. *rounds* is the number of tie-break groups to
+    boost, and *max_hits* raises the step's fetch limit. With *all_rows*, every match whose position is certain is
+    ranked, not just enough for a first page.
     """
     max_hits = max(max_hits, FETCH_LIMITS[step])
     candidates: list[tuple[float, tantivy.DocAddress]] = []
