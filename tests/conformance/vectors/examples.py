@@ -136,7 +136,7 @@ def _signature_examples() -> dict[str, list[Row]]:
 
 
 def _messaging_examples() -> dict[str, list[Row]]:
-    message = messaging.make_message(body={"step": "comment", "text": "Good morning"})
+    message = messaging.make_message(body={"event": "comment", "text": "Good morning"})
     envelope = messaging.make_envelope_fields(message)
     return {
         "direct-message": [

@@ -47,7 +47,7 @@ def make_message_fields(**changes: Any) -> dict[str, Any]:
         "sent_ms": NOW_MS,
         "salt": make_bytes("salt", 16),
         "private": None,
-        "body": {"step": "comment", "text": "Is the bread still warm?"},
+        "body": {"event": "comment", "text": "Is the bread still warm?"},
     }
     return {**row, **changes}
 
