@@ -14,6 +14,7 @@ from functools import lru_cache
 from hashlib import sha256
 from typing import Any, TypeVar
 
+from coopnode.catalog.rpc_schemas import NamedMember
 from coopnode.catalog.search.index import ListingHits
 from coopnode.common.money import format_milli, format_minor
 from coopnode.common.schemas import Json
@@ -251,6 +252,10 @@ class CatalogReader:
         if name is None and member_id == self._context.member_id:
             name = self._context.config.name
         return name or member_id.hex()[:12]
+
+    def get_named_member(self, member_id: bytes) -> NamedMember:
+        """Return a member's ID together with its name."""
+        return NamedMember(member_id.hex(), self.get_member_name(member_id))
 
     def get_coverage(self) -> Json:
         """Return how much of the co-op's catalog is replicated, and therefore searchable, on this node."""

@@ -42,6 +42,13 @@ class AuthorFault(Struct):
     reason: str
 
 
+class NamedMember(Struct):
+    """A member's hex ID and name."""
+
+    member: str
+    member_name: str
+
+
 class PublicationStatus(Struct):
     """Whether this node is publishing its member's changes."""
 

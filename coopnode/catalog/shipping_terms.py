@@ -10,8 +10,6 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from coopnode.common.money import format_minor
-from coopnode.common.schemas import Json
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import POLICY
@@ -47,26 +45,6 @@ class ShippingTerms:
         destinations = self.countries or ((seller_country,) if seller_country else ())
         return not country or not destinations or country in destinations
 
-    def to_json(self) -> Json:
-        """Return the terms as JSON with formatted amounts."""
-
-        def format_amount(price_minor: int | None) -> str | None:
-            return None if price_minor is None else format_minor(price_minor, self.currency)
-
-        return {
-            "name": self.name,
-            "fee_minor": self.fee_minor,
-            "free_from_minor": self.free_from_minor,
-            "minimum_minor": self.minimum_minor,
-            "fee": format_amount(self.fee_minor),
-            "free_from": format_amount(self.free_from_minor),
-            "minimum": format_amount(self.minimum_minor or None),
-            "currency": self.currency,
-            "within_m": self.within_m,
-            "countries": list(self.countries),
-            "days": None if self.days is None else list(self.days),
-        }
-
 
 def derive_shipping_key(name: str) -> bytes:
     """Return the record key for a shipping method's name."""
@@ -74,7 +52,7 @@ def derive_shipping_key(name: str) -> bytes:
 
 
 def parse_shipping_terms(key: bytes, value: Mapping[str, Any]) -> ShippingTerms | None:
-    """Return the shipping terms in a policy, or None if it is not a delivery policy with a fee."""
+    """Return the shipping terms in a policy, or None if it is not a shipping policy with a fee."""
     if value["kind"] != SHIPPING_KIND or "fee_minor" not in value:
         return None
     days = value.get("days")

@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from decimal import Decimal
 
 from coopnode.common import i18n
-from coopnode.common.errors import ParseError
+from coopnode.common.errors import InvalidInputError, ParseError
 from coopnode.protocol.limits import MAX_PRICE_MINOR, MAX_QUANTITY_MILLI
 
 # ISO 4217, list one. All other currencies have two decimals.
@@ -91,6 +91,14 @@ def parse_price(text: str, currency: str, *, decimal: str | None = None) -> int:
     if price_minor > MAX_PRICE_MINOR:
         raise ParseError("'{text}' exceeds the maximum price", text=_excerpt(text))
     return price_minor
+
+
+def parse_price_input(text: str, currency: str) -> int:
+    """Parse a price that a user typed. Unlike `parse_price`, it raises InvalidInputError."""
+    try:
+        return parse_price(text, currency)
+    except ParseError as error:
+        raise InvalidInputError("{reason:sentence}", reason=error) from error
 
 
 def parse_amount(text: str, currency: str) -> int:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.schemas import Json
@@ -30,6 +30,15 @@ def publish_records(
     tx.pending_edits.add(encoded)
     check_listing_quota(tx, context)
     return context.publish(tx)
+
+
+def omit_empty(fields: Mapping[str, object]) -> Json:
+    """Return a record without the fields that are None, False or empty, which records leave out. Zero is kept."""
+    return {
+        name: list(value) if isinstance(value, tuple) else value
+        for name, value in fields.items()
+        if value or type(value) is int
+    }
 
 
 def check_listing_quota(tx: Transaction, context: NodeContext) -> None:

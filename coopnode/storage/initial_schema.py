@@ -451,7 +451,7 @@ CREATE TABLE license_requests (
     text TEXT NOT NULL,
     at_ms INTEGER NOT NULL,
     status TEXT NOT NULL,
-    response TEXT NOT NULL,
+    rejection_reason TEXT NOT NULL,
     PRIMARY KEY (seller, curator)
 ) STRICT, WITHOUT ROWID;
 

@@ -19,14 +19,14 @@ from coopnode.core.context import open_context
 from coopnode.p2p.messaging.contact import get_contact
 from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.sales.cart.seller_terms import SellerTerms as PriceList
-from coopnode.sales.discounts import operations as discount_operations
+from coopnode.sales.discounts.rpc_schemas import SetDiscount
 from coopnode.sales.invoices import operations as invoice_operations
 from coopnode.sales.orders import operations as order_operations
-from coopnode.sales.shipping import operations as shipping_operations
-from coopnode.sales.shipping import pickup_operations
+from coopnode.sales.shipping.rpc_schemas import SetPickupRoute, SetShippingMethod
 from coopnode.storage import Transaction
 from coopnode.web.middleware import sessions
 from tests.browser.test_pages import SCREENSHOT_DIR, VIEWPORTS, accessibility_violations
+from tests.support.rpc import rpc
 from tests.unit.shopping.builders import create_default_coop
 from tests.unit.web.harness import LocalCoop, MemberNode, RunningNode, running_node, wait_until
 
@@ -84,11 +84,9 @@ async def shipping_network(tmp_path: Path) -> AsyncIterator[ShopNetwork]:
     """Three shops that ship parcels; the mill also offers consolidated delivery."""
     coop = create_default_coop(tmp_path)
     for shop in coop.shops:
-        shop.run_operation(
-            shipping_operations.set_shipping_method, way="Parcel", data={"fee_minor": 590, "currency": "EUR"}
-        )
+        shop.run_operation(rpc(SetShippingMethod), name="Parcel", fee_minor=590, currency="EUR")
     terms = {"fee_minor": 200, "per_stop_minor": 50, "currency": "EUR"}
-    coop.shops[0].run_operation(pickup_operations.set_pickup_route, name="Cargo bike", data=terms)
+    coop.shops[0].run_operation(rpc(SetPickupRoute), name="Cargo bike", **terms)
     coop.sync()
     network = ShopNetwork(coop)
     await network.start(0, 1, 2)
@@ -162,7 +160,7 @@ async def test_guest_orders_from_three_shops_at_once(browser: Browser, shops: li
 
 async def test_member_buys_at_member_price(page: Page, shops: list[RunningNode]) -> None:
     mill, _, corner = shops
-    await corner.perform(discount_operations.set_discount, name="Among neighbours", percent="25")
+    await corner.perform(rpc(SetDiscount), name="Among neighbours", percent="25")
     await wait_until(lambda: bool(mill.node.context.database.read(_known_discounts, mill, corner)))
     link = await mill.node.write(sessions.create_login_token, mill.node.context.env)
     page.set_default_timeout(15_000)

@@ -23,7 +23,7 @@ from coopnode.inventory.feeds.rpc_schemas import AddFeed
 from coopnode.inventory.feeds.run_log import FeedTrigger
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY
-from coopnode.sales.storefronts import operations as storefront_operations
+from coopnode.sales.storefronts.rpc_schemas import SetStorefront
 from coopnode.web.middleware import sessions
 from tests.support.rpc import rpc
 from tests.unit.web.admin import test_invoices
@@ -209,7 +209,7 @@ async def all_page_paths(shop: RunningNode) -> dict[str, str]:
         window_ms=3_600_000,
     )
     await wait_until_poll_opens(shop, f"/votes/{poll['id']}")
-    front = await shop.perform(storefront_operations.set_storefront, name="Anna's Corner", text="Light for every room.")
+    front = await shop.perform(rpc(SetStorefront), name="Anna's Corner", text="Light for every room.")
     response = await shop.get("/?q=lamp")
     product = re.search("/product/[0-9]+", response.text)
     assert product is not None
@@ -245,7 +245,7 @@ async def all_page_paths(shop: RunningNode) -> dict[str, str]:
         "own-profile": "/admin/profile",
         "own-shops": "/admin/storefronts",
         "own-shop": f"/admin/storefronts/{front['key']}",
-        "own-goods": f"/admin/storefronts/goods?member={me}&sku=lamp",
+        "own-goods": f"/admin/storefronts/items?member={me}&sku=lamp",
         "own-delivery": "/admin/shipping",
         "own-discounts": "/admin/discounts",
         "own-treasury": "/admin/treasury",

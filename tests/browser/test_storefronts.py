@@ -12,10 +12,11 @@ import pytest
 from playwright.async_api import Browser, BrowserContext, Page, expect
 
 from coopnode.sales.orders import operations as order_operations
-from coopnode.sales.storefronts import earnings, licenses
+from coopnode.sales.storefronts.rpc_schemas import GrantLicense, ListCommissions
 from coopnode.web.middleware import sessions
 from tests.browser.test_checkout import ShopNetwork
 from tests.browser.test_pages import SCREENSHOT_DIR, VIEWPORTS, accessibility_violations
+from tests.support.rpc import rpc
 from tests.unit.shopping.builders import create_default_coop
 from tests.unit.web.harness import RunningNode
 
@@ -55,18 +56,18 @@ async def test_guest_buys_licensed_products_from_two_sellers(browser: Browser, n
     curator, seller = await open_admin_page(context, corner), await open_admin_page(context, mill)
 
     # The hardware store licenses all members; the mill grants a license on request.
-    await hardware.perform(licenses.grant_license, data={"commission_bp": 2_000})
+    await hardware.perform(rpc(GrantLicense), commission_bp=2_000)
     await curator.goto(f"{corner.url}/admin/storefronts")
     await curator.get_by_label("Storefront name").fill("Good things")
     await curator.get_by_role("button", name="Create storefront").click()
-    await curator.goto(f"{corner.url}/admin/storefronts/goods?member={ids[0]}&sku=w1")
+    await curator.goto(f"{corner.url}/admin/storefronts/items?member={ids[0]}&sku=w1")
     await curator.get_by_role("button", name="Request license").click()
     await reload_until_shown(seller, f"{mill.url}/admin", "wants to list your products")
     await seller.get_by_role("link", name="Respond").click()
     await seller.get_by_role("textbox", name="Commission (%)").fill("10")
     await seller.get_by_role("button", name="Grant license").first.click()
     for member, sku, expected in ((ids[0], "w1", "You earn 10 %"), (ids[1], "soap", "You earn 20 %")):
-        await reload_until_shown(curator, f"{corner.url}/admin/storefronts/goods?member={member}&sku={sku}", expected)
+        await reload_until_shown(curator, f"{corner.url}/admin/storefronts/items?member={member}&sku={sku}", expected)
         await curator.get_by_role("button", name="Add to storefront").click()
         await expect(curator.get_by_text("Added to your storefront.")).to_be_visible()
 
@@ -87,14 +88,14 @@ async def test_guest_buys_licensed_products_from_two_sellers(browser: Browser, n
     await expect(guest.get_by_text("accepted", exact=True)).to_have_count(2)
 
     # Each seller owes the commission that the storefront expects.
-    rows = (await corner.perform(earnings.list_commissions))["earned"]
-    assert sorted((row["member_name"], row["coming"]["minor"] > 0) for row in rows) == [
+    rows = (await corner.perform(rpc(ListCommissions)))["earned"]
+    assert sorted((row["member_name"], row["pending"]["minor"] > 0) for row in rows) == [
         ("Bolts and More", True),
         ("The Mill", True),
     ]
     for node, earned in zip((mill, hardware), sorted(rows, key=lambda row: ids.index(row["member"])), strict=True):
-        (owed,) = (await node.perform(earnings.list_commissions))["owed"]
-        assert owed["coming"] == earned["coming"]
+        (owed,) = (await node.perform(rpc(ListCommissions)))["owed"]
+        assert owed["pending"] == earned["pending"]
         (order,) = (await node.perform(order_operations.list_orders, side="seller"))["orders"]
         assert order["status"] == "accepted"
     await context.close()

@@ -35,10 +35,10 @@ def set_up_seller(shop: ShopProcess) -> None:
         listing = {"currency": "CHF", "tax_bp": 260, **product}
         shop.rpc("stock.add", sku=f"a{number}", listing=listing, quantity_milli=50_000)
     if goods:
-        shop.rpc("shipping.set", way="parcel", data={"fee_minor": 700, "currency": "CHF"})
+        shop.rpc("shipping.set", name="parcel", fee_minor=700, currency="CHF")
     else:
         route = {"currency": "CHF", "fee_minor": 200, "per_stop_minor": 100, "per_km_minor": 50}
-        shop.rpc("pickup_route.set", name="cargo bike", data=route)
+        shop.rpc("pickup_route.set", name="cargo bike", **route)
 
 
 def list_sales(shop: ShopProcess) -> list[Any]:

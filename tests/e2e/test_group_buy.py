@@ -16,7 +16,7 @@ BOTTLES = {"cora": 4, "dora": 3, "emil": 2}
 
 def get_group_buy_state(shop: ShopProcess) -> str:
     """Return the state of the group buy as seen by this node."""
-    return "".join(group_buy["state"] for group_buy in shop.rpc("group_buy.list")["pools"])
+    return "".join(group_buy["status"] for group_buy in shop.rpc("group_buy.list")["group_buys"])
 
 
 def test_group_buy_is_ordered_once_full(start_shop: Callable[[str], ShopProcess]) -> None:
@@ -29,23 +29,31 @@ def test_group_buy_is_ordered_once_full(start_shop: Callable[[str], ShopProcess]
     wait_for_relays(shops, 3)
     wait_for_sync(shops)
     bert.rpc(
-        "group_buy.open", member=anna.rpc("status")["member"], sku="oil", title="Bottle", pieces=12, most=12, own=3
+        "group_buy.create",
+        member=anna.rpc("status")["member"],
+        sku="oil",
+        title="Bottle",
+        pieces_per_unit=12,
+        max_pieces=12,
+        organizer_pieces=3,
     )
     wait_until(lambda: all(get_group_buy_state(shop) == "open" for shop in shops), "all members to see the group buy")
 
     anna.stop()
     for shop in others:
-        shop.rpc("group_buy.join", pool="bottle", pieces=BOTTLES[shop.home.name])
+        shop.rpc("group_buy.join", group_buy="bottle", pieces=BOTTLES[shop.home.name])
     wait_until(lambda: all(get_group_buy_state(shop) == "buying" for shop in others), "the group buy to be full")
     bert.kill()
     bert.start()
     anna.start()
     wait_until(lambda: all(get_group_buy_state(shop) == "bought" for shop in others), "the case to be bought", 120)
     wait_until(
-        lambda: [entry["status"] for entry in bert.rpc("group_buy.show", pool="bottle")["shares"]] == ["accepted"] * 3,
+        lambda: (
+            [entry["status"] for entry in bert.rpc("group_buy.show", group_buy="bottle")["shares"]] == ["accepted"] * 3
+        ),
         "all shares to be ordered",
     )
-    shares = {entry["member_name"]: entry for entry in bert.rpc("group_buy.show", pool="bottle")["shares"]}
+    shares = {entry["member_name"]: entry for entry in bert.rpc("group_buy.show", group_buy="bottle")["shares"]}
     assert {name.lower(): entry["pieces"] for name, entry in shares.items()} == BOTTLES
     assert sum(entry["total"]["minor"] for entry in shares.values()) == 6_100 * 9 // 12
     assert [entry["status"] for entry in anna.rpc("order.list")["orders"]] == ["accepted"]

@@ -90,15 +90,17 @@ async def test_all_nodes_agree_on_fees_and_patronage_refunds(
     create_coop(shops)
     ids = {shop.home.name: shop.rpc("status")["member"] for shop in shops}
     corner.rpc("storefront.set", name="Corner", text="From two who know their trade.")
-    corner.rpc("section.set", front="corner", name="Breakfast")
+    corner.rpc("storefront.section.set", storefront="corner", name="Breakfast")
     for seller, title, commission_bp in ((mill, "Flour", 1_000), (dairy, "Butter", 2_000)):
         listing = {"title": title, "price_minor": 10_000, "currency": "EUR", "tax_bp": 0}
         seller.rpc("stock.add", sku="a", listing=listing, quantity_milli=9_000)
-        seller.rpc("license.grant", members=[ids["corner"]], data={"commission_bp": commission_bp})
+        seller.rpc("storefront.license.grant", members=[ids["corner"]], commission_bp=commission_bp)
     wait_for_relays(shops, 3)
     wait_for_sync(shops)
     for seller in (mill, dairy):
-        corner.rpc("section.put", front="corner", section="Breakfast", member=ids[seller.home.name], sku="a")
+        corner.rpc(
+            "storefront.item.add", storefront="corner", section="Breakfast", member=ids[seller.home.name], sku="a"
+        )
 
     page = await browser.new_page()
     page.set_default_timeout(20_000)

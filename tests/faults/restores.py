@@ -30,7 +30,7 @@ from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import LISTING
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.sales.orders import operations as order_operations
-from coopnode.sales.shipping import operations as shipping_operations
+from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from coopnode.storage import Transaction
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_for_sync, wait_until
 from tests.faults.suite import GuaranteeResult, SuiteBudget
@@ -308,9 +308,7 @@ def create_scenario(folder: Path, seed: str) -> Iterator[RestoreScenario]:
         scenario = RestoreScenario(net, post, RoomEnvironment(net, post), random.Random(seed))
         for name in NAMES:
             net.run_operation(name, rpc(AddListing), sku="flour", listing=FLOUR, quantity_milli=5_000_000)
-            net.run_operation(
-                name, shipping_operations.set_shipping_method, way="parcel", data={"fee_minor": 0, "currency": "EUR"}
-            )
+            net.run_operation(name, rpc(SetShippingMethod), name="parcel", fee_minor=0, currency="EUR")
         scenario.recovery_keys = {
             name: keystore.format_recovery_key(keystore.generate_keys(seeded_random_bytes(f"keys of {name}"))[1])
             for name in NAMES

@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import click
 
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
-from coopnode.common.errors import InvalidInputError
+from coopnode.common.money import format_minor, parse_price_input
+from coopnode.sales.shipping.rpc_schemas import (
+    ListPickupRoutes,
+    PickupRouteTermsView,
+    RemovePickupRoute,
+    SetPickupRoute,
+)
 
-THOUSAND = 1_000
+METERS_PER_KM = GRAMS_PER_KG = 1_000
 
 
 @click.group("pickup-route")
@@ -37,40 +41,36 @@ def pickup_route() -> None:
 @pass_state
 def set_pickup_route(
     state: CliContext,
-    /,
     name: str,
     *,
+    fee: str,
+    per_stop: str,
+    per_km: str,
     currency: str | None,
     within_km: float | None,
     max_kg: float | None,
     tax: float | None,
     as_json: bool,
-    **money: str,
 ) -> None:
     """Create or replace the pickup route NAME.
 
     It is offered to buyers when it costs less than separate deliveries.
     """
     from coopnode.common import config
-    from coopnode.common.errors import ParseError
-    from coopnode.common.money import parse_price
 
-    fields: dict[str, Any] = {"currency": (currency or config.load_config(state.data_dir.config).currency).upper()}
-    for field, text in money.items():
-        try:
-            fields[f"{field}_minor"] = parse_price(text, fields["currency"])
-        except ParseError as error:
-            raise InvalidInputError("{reason:sentence}", reason=error) from error
-    if within_km is not None:
-        fields["within_m"] = round(within_km * THOUSAND)
-    if max_kg is not None:
-        fields["max_weight_g"] = round(max_kg * THOUSAND)
-    if tax is not None:
-        fields["tax_bp"] = round(tax * 100)
-    response = state.call("pickup_route.set", name=name, data=fields)
-    output.legacy_print_published(
-        response, f"Saved pickup route '{name}'. It is offered to buyers when it saves them money.", as_json=as_json
+    currency = (currency or config.load_config(state.data_dir.config).currency).upper()
+    request = SetPickupRoute(
+        name=name,
+        fee_minor=parse_price_input(fee, currency),
+        currency=currency,
+        per_stop_minor=parse_price_input(per_stop, currency),
+        per_km_minor=parse_price_input(per_km, currency),
+        within_m=None if within_km is None else round(within_km * METERS_PER_KM),
+        max_weight_g=None if max_kg is None else round(max_kg * GRAMS_PER_KG),
+        tax_bp=None if tax is None else round(tax * 100),
     )
+    message = f"Saved pickup route '{name}'. It is offered to buyers when it saves them money."
+    output.print_published(state.execute(request), message, as_json=as_json)
 
 
 @pickup_route.command("list")
@@ -79,17 +79,17 @@ def set_pickup_route(
 @pass_state
 def list_pickup_routes(state: CliContext, *, as_json: bool) -> None:
     """List your pickup routes."""
-    response = state.call("pickup_route.list")
+    result = state.execute(ListPickupRoutes())
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
         return
-    if response["tours"]:
+    if result.pickup_routes:
         output.print_table(
-            ("name", ">per route", ">per stop", ">per km", "range", "load"), map(_format_row, response["tours"])
+            ("name", ">per route", ">per stop", ">per km", "range", "load"), map(_format_row, result.pickup_routes)
         )
     else:
         output.print_line("No pickup routes yet. Add one with `coopnode pickup-route set`.")
-    output.legacy_print_publishing_status(response)
+    output.print_publication_status(result.publication)
 
 
 @pickup_route.command("remove")
@@ -99,11 +99,11 @@ def list_pickup_routes(state: CliContext, *, as_json: bool) -> None:
 @pass_state
 def remove_pickup_route(state: CliContext, name: str, *, as_json: bool) -> None:
     """Remove a pickup route."""
-    response = state.call("pickup_route.remove", name=name)
-    output.legacy_print_published(response, f"Removed '{name}'.", as_json=as_json)
+    output.print_published(state.execute(RemovePickupRoute(name)), f"Removed '{name}'.", as_json=as_json)
 
 
-def _format_row(route: dict[str, Any]) -> tuple[str, ...]:
-    radius = "" if route["within_m"] is None else f"within {route['within_m'] / THOUSAND:g} km"
-    load = "" if route["max_weight_g"] is None else f"{route['max_weight_g'] / THOUSAND:g} kg"
-    return route["name"], route["fee"], route["per_stop"], route["per_km"], radius, load
+def _format_row(route: PickupRouteTermsView) -> tuple[str, ...]:
+    fees = (format_minor(fee, route.currency) for fee in (route.fee_minor, route.per_stop_minor, route.per_km_minor))
+    radius = "" if route.within_m is None else f"within {route.within_m / METERS_PER_KM:g} km"
+    load = "" if route.max_weight_g is None else f"{route.max_weight_g / GRAMS_PER_KG:g} kg"
+    return route.name, *fees, radius, load

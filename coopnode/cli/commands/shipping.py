@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import click
 
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.common.errors import InvalidInputError
+from coopnode.common.money import format_minor, parse_price_input
+from coopnode.sales.shipping.rpc_schemas import (
+    ListShippingMethods,
+    RemoveShippingMethod,
+    SetShippingMethod,
+    ShippingTermsView,
+)
 
 METERS_PER_KM = 1_000
 
@@ -36,36 +41,32 @@ def shipping() -> None:
 @pass_state
 def set_shipping_method(
     state: CliContext,
-    /,
     name: str,
     *,
+    fee: str,
+    free_from: str | None,
+    minimum: str | None,
     currency: str | None,
     within_km: float | None,
     countries: tuple[str, ...],
     days: str | None,
     as_json: bool,
-    **money: str | None,
 ) -> None:
     """Create or replace the shipping method NAME."""
     from coopnode.common import config
-    from coopnode.common.errors import ParseError
-    from coopnode.common.money import parse_price
 
-    fields: dict[str, Any] = {"currency": (currency or config.load_config(state.data_dir.config).currency).upper()}
-    for field, text in money.items():
-        if text is not None:
-            try:
-                fields[f"{field}_minor"] = parse_price(text, fields["currency"])
-            except ParseError as error:
-                raise InvalidInputError("{reason:sentence}", reason=error) from error
-    if within_km is not None:
-        fields["within_m"] = round(within_km * METERS_PER_KM)
-    if countries:
-        fields["countries"] = [country.upper() for country in countries]
-    if days is not None:
-        fields["days"] = _parse_days(days)
-    response = state.call("shipping.set", way=name, data=fields)
-    output.legacy_print_published(response, f"Saved shipping method '{name}'.", as_json=as_json)
+    currency = (currency or config.load_config(state.data_dir.config).currency).upper()
+    request = SetShippingMethod(
+        name=name,
+        fee_minor=parse_price_input(fee, currency),
+        currency=currency,
+        free_from_minor=None if free_from is None else parse_price_input(free_from, currency),
+        minimum_minor=None if minimum is None else parse_price_input(minimum, currency),
+        within_m=None if within_km is None else round(within_km * METERS_PER_KM),
+        countries=tuple(country.upper() for country in countries),
+        days=None if days is None else _parse_days(days),
+    )
+    output.print_published(state.execute(request), f"Saved shipping method '{name}'.", as_json=as_json)
 
 
 @shipping.command("list")
@@ -74,18 +75,18 @@ def set_shipping_method(
 @pass_state
 def list_shipping_methods(state: CliContext, *, as_json: bool) -> None:
     """List your shipping methods."""
-    response = state.call("shipping.list")
+    result = state.execute(ListShippingMethods())
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
         return
-    if response["ways"]:
+    if result.shipping_methods:
         output.print_table(
             ("method", ">fee", ">free from", ">minimum order", "destinations", "days"),
-            map(_format_row, response["ways"]),
+            map(_format_row, result.shipping_methods),
         )
     else:
         output.print_line("No shipping methods yet. Add one with `coopnode shipping set`.")
-    output.legacy_print_publishing_status(response)
+    output.print_publication_status(result.publication)
 
 
 @shipping.command("remove")
@@ -95,20 +96,25 @@ def list_shipping_methods(state: CliContext, *, as_json: bool) -> None:
 @pass_state
 def remove_shipping_method(state: CliContext, name: str, *, as_json: bool) -> None:
     """Remove a shipping method."""
-    response = state.call("shipping.remove", way=name)
-    output.legacy_print_published(response, f"Removed '{name}'.", as_json=as_json)
+    output.print_published(state.execute(RemoveShippingMethod(name)), f"Removed '{name}'.", as_json=as_json)
 
 
-def _format_row(method: dict[str, Any]) -> tuple[str, ...]:
-    area = ", ".join(method["countries"])
-    if method["within_m"] is not None:
-        area = f"within {method['within_m'] / METERS_PER_KM:g} km {area}".rstrip()
-    days = "" if method["days"] is None else "-".join(map(str, dict.fromkeys(method["days"])))
-    return method["name"], method["fee"], method["free_from"] or "", method["minimum"] or "", area, days
+def _format_row(method: ShippingTermsView) -> tuple[str, ...]:
+    area = ", ".join(method.countries)
+    if method.within_m is not None:
+        area = f"within {method.within_m / METERS_PER_KM:g} km {area}".rstrip()
+    return (
+        method.name,
+        format_minor(method.fee_minor, method.currency),
+        "" if method.free_from_minor is None else format_minor(method.free_from_minor, method.currency),
+        format_minor(method.minimum_minor, method.currency) if method.minimum_minor else "",
+        area,
+        "-".join(map(str, dict.fromkeys(method.days or ()))),
+    )
 
 
-def _parse_days(text: str) -> list[int]:
+def _parse_days(text: str) -> tuple[int, int]:
     min_days, _, max_days = text.partition("-")
     if not (min_days.isdigit() and (max_days or min_days).isdigit()):
         raise InvalidInputError("'{text}' is not a valid number of days: use 2 or 1-3.", text=text)
-    return [int(min_days), int(max_days or min_days)]
+    return int(min_days), int(max_days or min_days)

@@ -3,17 +3,39 @@
 from __future__ import annotations
 
 import time
-from typing import Any
 
 import click
 
+from coopnode.catalog.rpc_schemas import NamedMember
+from coopnode.catalog.schemas import ListingSchema
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.sales.storefronts.rpc_schemas import (
+    AddSectionItem,
+    CommissionSummary,
+    GetStorefront,
+    GrantLicense,
+    HiddenReason,
+    LicenseView,
+    ListCommissions,
+    ListLicenses,
+    ListStorefronts,
+    MarkCommissionsPaid,
+    RejectLicenseRequest,
+    RemoveSection,
+    RemoveSectionItem,
+    RemoveStorefront,
+    RequestLicense,
+    RevokeLicense,
+    SetSection,
+    SetStorefront,
+    StorefrontItemView,
+)
 
 HIDDEN_REASONS = {
-    "unlicensed": "not licensed by the seller",
-    "gone": "no longer offered",
-    "elsewhere": "not replicated on this node",
+    HiddenReason.UNLICENSED: "not licensed by the seller",
+    HiddenReason.DISCONTINUED: "no longer offered",
+    HiddenReason.NOT_REPLICATED: "not replicated on this node",
 }
 
 
@@ -56,16 +78,12 @@ def license_group() -> None:
 @json_option
 @with_examples("coopnode storefront set 'Corner' --text 'Everything for bakers' --color '#8a5a10'")
 @pass_state
-def open_storefront(
+def set_storefront(
     state: CliContext, name: str, text: str | None, color: str | None, key: str, *, as_json: bool
 ) -> None:
     """Create or update the storefront NAME."""
-    response = state.call("storefront.set", name=name, text=text, color=color, key=key)
-    if as_json:
-        output.print_json(response)
-    else:
-        output.print_line(f"'{name}' is available on your node at /shop/{response['key']}.")
-        output.legacy_print_publishing_status(response)
+    result = state.execute(SetStorefront(name, key, text=text, color=color))
+    output.print_published(result, f"'{name}' is available on your node at /shop/{result.key}.", as_json=as_json)
 
 
 @storefront.command("list")
@@ -74,134 +92,130 @@ def open_storefront(
 @pass_state
 def list_storefronts(state: CliContext, *, as_json: bool) -> None:
     """List your storefronts."""
-    response = state.call("storefront.list")
+    result = state.execute(ListStorefronts())
     if as_json:
-        output.print_json(response)
-    elif response["storefronts"]:
-        output.print_table(("storefront", "name"), [(entry["key"], entry["name"]) for entry in response["storefronts"]])
+        output.print_json(result)
+    elif result.storefronts:
+        output.print_table(("storefront", "name"), [(entry.key, entry.name) for entry in result.storefronts])
     else:
         output.print_line("No storefronts yet. Create one with `coopnode storefront set NAME`.")
 
 
 @storefront.command("show")
-@click.argument("front", metavar="STOREFRONT")
+@click.argument("key", metavar="STOREFRONT")
 @json_option
 @with_examples("coopnode storefront show corner")
 @pass_state
-def show_storefront(state: CliContext, front: str, *, as_json: bool) -> None:
+def show_storefront(state: CliContext, key: str, *, as_json: bool) -> None:
     """Show the items of STOREFRONT, including hidden ones."""
-    response = state.call("section.list", front=front)
+    result = state.execute(GetStorefront(key))
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
         return
-    for section in response["sections"]:
-        output.print_line(section["name"])
-        rows = [
-            (entry["title"], entry["member_name"], _format_price(entry), _format_commission(entry))
-            for entry in section["articles"]
-        ]
-        hidden = [
-            (entry["title"], entry["member_name"], "", HIDDEN_REASONS[entry["why"]]) for entry in section["missing"]
-        ]
+    for section in result.sections:
+        output.print_line(section.name)
+        rows = list(map(_format_item_row, section.items))
+        hidden = [(item.title, item.member_name, "", HIDDEN_REASONS[item.reason]) for item in section.hidden_items]
         if rows or hidden:
-            output.print_table(("product", "sold by", ">price", "commission"), rows + hidden)
+            output.print_table(("product", "sold by", ">price", "commission"), [*rows, *hidden])
         output.print_line()
-    if not response["sections"]:
-        output.print_line(f"No sections yet. Add one with `coopnode storefront section set {front} NAME`.")
+    if not result.sections:
+        output.print_line(f"No sections yet. Add one with `coopnode storefront section set {key} NAME`.")
 
 
 @storefront.command("remove")
-@click.argument("front", metavar="STOREFRONT")
+@click.argument("key", metavar="STOREFRONT")
 @json_option
 @with_examples("coopnode storefront remove corner")
 @pass_state
-def close_storefront(state: CliContext, front: str, *, as_json: bool) -> None:
-    """Close STOREFRONT. Your products are unaffected."""
-    _print_result(state.call("storefront.remove", key=front), f"'{front}' is closed.", as_json=as_json)
+def remove_storefront(state: CliContext, key: str, *, as_json: bool) -> None:
+    """Remove STOREFRONT. Your products are unaffected."""
+    output.print_published(state.execute(RemoveStorefront(key)), f"Removed '{key}'.", as_json=as_json)
 
 
 # Sections and items
 
 
 @section_group.command("set")
-@click.argument("front", metavar="STOREFRONT")
+@click.argument("key", metavar="STOREFRONT")
 @click.argument("name")
 @click.option("--text", help="Description of the section.")
 @click.option("--position", type=click.IntRange(0, 1_000_000), help="Sort position. Default: last.")
-@click.option("--together/--separate", default=None, help="Whether the items form a bundle that is bought together.")
-@click.option(
-    "--with", "goes_with", nargs=2, metavar="MEMBER SKU", help="Show the section as accessories for this product."
-)
-@click.option("--instead-of", nargs=2, metavar="MEMBER SKU", help="Show the section as alternatives to this product.")
+@click.option("--bundle/--no-bundle", "is_bundle", default=None, help="Whether the items are bought together.")
+@click.option("--accessory-for", nargs=2, metavar="MEMBER SKU", help="Show the items as accessories for this product.")
+@click.option("--alternative-to", nargs=2, metavar="MEMBER SKU", help="Show the items as alternatives to this product.")
 @json_option
-@with_examples("coopnode storefront section set corner 'For your first loaf' --text 'All that one needs' --together")
+@with_examples("coopnode storefront section set corner 'For your first loaf' --text 'Everything you need' --bundle")
 @pass_state
 def set_section(
     state: CliContext,
-    /,
-    front: str,
+    key: str,
     name: str,
     *,
-    goes_with: tuple[str, str] | None,
-    instead_of: tuple[str, str] | None,
+    text: str | None,
+    position: int | None,
+    is_bundle: bool | None,
+    accessory_for: tuple[str, str] | None,
+    alternative_to: tuple[str, str] | None,
     as_json: bool,
-    **options: Any,
 ) -> None:
     """Create or update the section NAME in STOREFRONT."""
-    relation = (
-        {"of": list(instead_of), "goes": "alternative"} if instead_of else {"of": list(goes_with)} if goes_with else {}
+    request = SetSection(
+        storefront=key,
+        name=name,
+        text=text,
+        position=position,
+        is_bundle=is_bundle,
+        related_listing=alternative_to or accessory_for,
+        relation="alternative" if alternative_to else "accessory",
     )
-    _print_result(
-        state.call("section.set", front=front, name=name, **options, **relation),
-        f"Saved section '{name}'.",
-        as_json=as_json,
-    )
+    output.print_published(state.execute(request), f"Saved section '{name}'.", as_json=as_json)
 
 
 @section_group.command("remove")
-@click.argument("front", metavar="STOREFRONT")
+@click.argument("key", metavar="STOREFRONT")
 @click.argument("section")
 @json_option
 @with_examples("coopnode storefront section remove corner 'For your first loaf'")
 @pass_state
-def remove_section(state: CliContext, front: str, section: str, *, as_json: bool) -> None:
+def remove_section(state: CliContext, key: str, section: str, *, as_json: bool) -> None:
     """Remove SECTION from STOREFRONT."""
-    _print_result(state.call("section.remove", front=front, section=section), f"Removed '{section}'.", as_json=as_json)
+    output.print_published(state.execute(RemoveSection(key, section)), f"Removed '{section}'.", as_json=as_json)
 
 
 @item_group.command("add")
-@click.argument("front", metavar="STOREFRONT")
+@click.argument("key", metavar="STOREFRONT")
 @click.argument("section")
 @click.argument("member")
 @click.argument("sku")
-@click.option("--text", default="", help="Your own description of the product.")
-@click.option(
-    "--quantity", "packs", type=click.IntRange(1, 100_000), default=1, show_default=True, help="Suggested quantity."
-)
+@click.option("--note", default="", help="Your own description of the product.")
+@click.option("--quantity", type=click.IntRange(1, 100_000), default=1, show_default=True, help="Suggested quantity.")
 @json_option
-@with_examples("coopnode storefront item add corner 'For your first loaf' 'The Mill' w1 --text 'Stone ground'")
+@with_examples("coopnode storefront item add corner 'For your first loaf' 'The Mill' w1 --note 'Stone ground'")
 @pass_state
-def add_item(state: CliContext, /, front: str, section: str, *, as_json: bool, **article: Any) -> None:
+def add_item(
+    state: CliContext, key: str, section: str, member: str, sku: str, *, note: str, quantity: int, as_json: bool
+) -> None:
     """Add the product SKU of MEMBER to a section.
 
     Other members' products require a license.
     """
-    response = state.call("section.put", front=front, section=section, **article)
-    _print_result(response, f"Added '{article['sku']}' to '{section}'.", as_json=as_json)
+    result = state.execute(AddSectionItem(key, section, member, sku, quantity, note))
+    output.print_published(result, f"Added '{sku}' to '{section}'.", as_json=as_json)
 
 
 @item_group.command("remove")
-@click.argument("front", metavar="STOREFRONT")
+@click.argument("key", metavar="STOREFRONT")
 @click.argument("section")
 @click.argument("member")
 @click.argument("sku")
 @json_option
 @with_examples("coopnode storefront item remove corner 'For your first loaf' 'The Mill' w1")
 @pass_state
-def remove_item(state: CliContext, front: str, section: str, member: str, sku: str, *, as_json: bool) -> None:
+def remove_item(state: CliContext, key: str, section: str, member: str, sku: str, *, as_json: bool) -> None:
     """Remove the product SKU of MEMBER from a section."""
-    response = state.call("section.take", front=front, section=section, member=member, sku=sku)
-    _print_result(response, f"Removed '{sku}' from '{section}'.", as_json=as_json)
+    result = state.execute(RemoveSectionItem(key, section, member, sku))
+    output.print_published(result, f"Removed '{sku}' from '{section}'.", as_json=as_json)
 
 
 # Licenses
@@ -209,28 +223,26 @@ def remove_item(state: CliContext, front: str, section: str, member: str, sku: s
 
 @license_group.command("request")
 @click.argument("member")
-@click.option(
-    "--storefront", "front", default="", help="The storefront that will show the products. Default: the first."
-)
+@click.option("--storefront", "key", default="", help="The storefront that will show the products. Default: the first.")
 @click.option("--text", default="", help="Message to the seller.")
 @json_option
 @with_examples("coopnode storefront license request 'Bolts and More' --text 'Your lamps, for my readers'")
 @pass_state
-def request_license(state: CliContext, member: str, front: str, text: str, *, as_json: bool) -> None:
+def request_license(state: CliContext, member: str, key: str, text: str, *, as_json: bool) -> None:
     """Request a license to show MEMBER's products."""
-    response = state.call("license.ask", member=member, front=front, text=text)
-    message = f"Request sent to {response['member_name']}. Check its status with `coopnode storefront license list`."
-    _print_result(response, message, as_json=as_json)
+    seller = state.execute(RequestLicense(member, key, text))
+    message = f"Request sent to {seller.member_name}. Check its status with `coopnode storefront license list`."
+    _print_result(seller, message, as_json=as_json)
 
 
 @license_group.command("grant")
 @click.argument("members", nargs=-1)
 @click.option("--commission", default="0", show_default=True, help="Commission as a percentage of the price.")
-@click.option("--category", help="Limit to this category, such as 'Food > Bread'.")
-@click.option("--tag", help="Limit to products with this tag.")
+@click.option("--category", default="", help="Limit to this category, such as 'Food > Bread'.")
+@click.option("--tag", default="", help="Limit to products with this tag.")
 @click.option("--sku", "skus", multiple=True, help="Limit to this product. Repeatable.")
 @click.option("--country", "countries", multiple=True, help="Limit to members in this country, such as CH.")
-@click.option("--for", "duration", metavar="TIME", help="Duration, such as 1y. Default: until revoked.")
+@click.option("--duration", metavar="TIME", help="Duration, such as 1y. Default: until revoked.")
 @click.option("--name", default="", help="Name of the license. Reusing a name replaces that license.")
 @json_option
 @with_examples(
@@ -240,15 +252,16 @@ def request_license(state: CliContext, member: str, front: str, text: str, *, as
 @pass_state
 def grant_license(
     state: CliContext,
-    /,
     members: tuple[str, ...],
     *,
     commission: str,
-    category: str | None,
+    category: str,
+    tag: str,
+    skus: tuple[str, ...],
+    countries: tuple[str, ...],
     duration: str | None,
     name: str,
     as_json: bool,
-    **only: Any,
 ) -> None:
     """License your products to the storefronts of MEMBERS.
 
@@ -256,14 +269,18 @@ def grant_license(
     """
     from coopnode.governance import parsing as governance_parsing
 
-    fields: dict[str, Any] = {"commission_bp": governance_parsing.parse_percentage(commission)}
-    if category:
-        fields["category"] = [part.strip() for part in category.split(">")]
-    fields |= {field: list(value) if isinstance(value, tuple) else value for field, value in only.items() if value}
-    if duration:
-        fields["until_ms"] = int(time.time() * 1_000) + governance_parsing.parse_duration(duration)
-    response = state.call("license.grant", name=name, members=list(members), data=fields)
-    _print_result(response, f"Granted the license '{response['name']}'.", as_json=as_json)
+    request = GrantLicense(
+        name=name,
+        members=members,
+        commission_bp=governance_parsing.parse_percentage(commission),
+        category=category,
+        tag=tag,
+        skus=skus,
+        countries=countries,
+        until_ms=int(time.time() * 1_000) + governance_parsing.parse_duration(duration) if duration else None,
+    )
+    result = state.execute(request)
+    output.print_published(result, f"Granted the license '{result.name}'.", as_json=as_json)
 
 
 @license_group.command("revoke")
@@ -276,18 +293,18 @@ def revoke_license(state: CliContext, name: str, *, as_json: bool) -> None:
 
     Commission is still due on existing quotes.
     """
-    _print_result(state.call("license.revoke", name=name), f"Revoked the license '{name}'.", as_json=as_json)
+    output.print_published(state.execute(RevokeLicense(name)), f"Revoked the license '{name}'.", as_json=as_json)
 
 
 @license_group.command("reject")
 @click.argument("member")
-@click.argument("why", metavar="REASON")
+@click.argument("reason")
 @json_option
 @with_examples("coopnode storefront license reject 'Corner Shop' 'We can hardly make enough for our own buyers'")
 @pass_state
-def decline_license_request(state: CliContext, member: str, why: str, *, as_json: bool) -> None:
-    """Decline MEMBER's license request with a REASON."""
-    _print_result(state.call("license.refuse", member=member, why=why), "Your response was sent.", as_json=as_json)
+def reject_license_request(state: CliContext, member: str, reason: str, *, as_json: bool) -> None:
+    """Reject MEMBER's license request with a REASON."""
+    _print_result(state.execute(RejectLicenseRequest(member, reason)), "Your response was sent.", as_json=as_json)
 
 
 @license_group.command("list")
@@ -296,19 +313,20 @@ def decline_license_request(state: CliContext, member: str, why: str, *, as_json
 @pass_state
 def list_licenses(state: CliContext, *, as_json: bool) -> None:
     """List granted licenses and pending requests."""
-    response = state.call("license.list")
+    result = state.execute(ListLicenses())
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
         return
-    if response["licenses"]:
-        output.print_table(("license", "for", ">commission", "only"), map(_format_license_row, response["licenses"]))
+    if result.licenses:
+        output.print_table(("license", "for", ">commission", "scope"), map(_format_license_row, result.licenses))
     else:
         output.print_line("No licenses granted. Grant one with `coopnode storefront license grant`.")
-    for entry in response["wishes"]:
-        output.print_line(f"{entry['member_name']} requests a license. {entry['text']}")
-    for entry in response["own_wishes"]:
-        status = {"refused": f"declined: {entry['answer']}", "open": "has not responded yet"}.get(entry["state"], "")
-        output.print_line(f"{entry['member_name']} {'lets you show its goods' if entry['licenses'] else status}")
+    for request in result.incoming_requests:
+        output.print_line(f"{request.member_name} requests a license. {request.text}")
+    for request in result.outgoing_requests:
+        labels = {"rejected": f"rejected your request: {request.rejection_reason}", "open": "has not responded yet"}
+        status = "has granted you a license" if request.licenses else labels.get(request.status, "")
+        output.print_line(f"{request.member_name} {status}")
 
 
 # Commissions
@@ -320,16 +338,16 @@ def list_licenses(state: CliContext, *, as_json: bool) -> None:
 @pass_state
 def show_commissions(state: CliContext, *, as_json: bool) -> None:
     """Show commissions earned and owed, by month and member."""
-    response = state.call("storefront.earned")
+    result = state.execute(ListCommissions())
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
         return
-    columns = ("month", "member", ">orders", ">pending", ">due", ">on statement", ">paid", ">open")
-    for name, title in (("earned", "Commission earned:"), ("owed", "Commission owed:")):
-        if response[name]:
+    columns = ("month", "member", ">orders", ">pending", ">due", ">on statement", ">paid", ">outstanding")
+    for summaries, title in ((result.earned, "Commission earned:"), (result.owed, "Commission owed:")):
+        if summaries:
             output.print_line(title)
-            output.print_table(columns, map(_format_commission_row, response[name]))
-    if not response["earned"] and not response["owed"]:
+            output.print_table(columns, map(_format_commission_row, summaries))
+    if not result.earned and not result.owed:
         output.print_line("No commissions yet.")
 
 
@@ -342,43 +360,34 @@ def show_commissions(state: CliContext, *, as_json: bool) -> None:
 def mark_commission_paid(state: CliContext, member: str, *, owed: bool, as_json: bool) -> None:
     """Record that MEMBER has paid all commission due."""
     _print_result(
-        state.call("storefront.paid", member=member, owed=owed), "Recorded. Nothing is outstanding.", as_json=as_json
+        state.execute(MarkCommissionsPaid(member, owed)), "Recorded. Nothing is outstanding.", as_json=as_json
     )
 
 
 # Output
 
 
-def _print_result(response: dict[str, Any], message: str, *, as_json: bool) -> None:
+def _print_result(result: NamedMember, message: str, *, as_json: bool) -> None:
     if as_json:
-        output.print_json(response)
-        return
-    output.print_line(message)
-    if "publishing" in response:
-        output.legacy_print_publishing_status(response)
+        output.print_json(result)
+    else:
+        output.print_line(message)
 
 
-def _format_price(entry: dict[str, Any]) -> str:
-    return "on request" if entry["price"] is None else str(entry["price"]["text"])
+def _format_item_row(item: StorefrontItemView[ListingSchema]) -> tuple[str, ...]:
+    listing = item.listing
+    price = "on request" if listing.price is None else listing.price.text
+    return listing.title, listing.member_name, price, f"{item.commission_bp / 100:g} %" if item.commission_bp else ""
 
 
-def _format_commission(entry: dict[str, Any]) -> str:
-    return f"{entry['commission_bp'] / 100:g} %" if entry["commission_bp"] else ""
+def _format_license_row(terms: LicenseView) -> tuple[str, ...]:
+    members = ", ".join(member.member_name for member in terms.members) or "all members"
+    scope = [" > ".join(terms.category), terms.tag, *terms.skus, *terms.countries]
+    if terms.until_ms is not None:
+        scope.append(f"until {output.format_time(terms.until_ms)}")
+    return terms.name, members, f"{terms.commission_bp / 100:g} %", ", ".join(filter(None, scope))
 
 
-def _format_license_row(entry: dict[str, Any]) -> tuple[str, ...]:
-    members = ", ".join(member["member_name"] for member in entry["members"]) or "all members"
-    scope = [" > ".join(entry["category"]), entry["tag"], *entry["skus"], *entry["countries"]]
-    if entry["until_ms"] is not None:
-        scope.append(f"until {output.format_time(entry['until_ms'])}")
-    return entry["name"], members, f"{entry['commission_bp'] / 100:g} %", ", ".join(filter(None, scope))
-
-
-def _format_commission_row(row: dict[str, Any]) -> tuple[str, ...]:
-    month = f"{row['month'] // 100}-{row['month'] % 100:02}"
-    return (
-        month,
-        row["member_name"],
-        row["orders"],
-        *(row[name]["text"] for name in ("coming", "due", "on_bill", "paid", "open")),
-    )
+def _format_commission_row(row: CommissionSummary) -> tuple[str, ...]:
+    amounts = (amount.text for amount in (row.pending, row.due, row.on_statement, row.paid, row.outstanding))
+    return f"{row.month // 100}-{row.month % 100:02}", row.member_name, str(row.order_count), *amounts

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import sys
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
 from coopnode.catalog.schemas import CoordinatesSchema
 from coopnode.common.errors import NodeError
 from coopnode.node.rpc_schemas import ProfileInput
+from coopnode.sales.shipping.rpc_schemas import SetPickupRoute, SetShippingMethod
 
 REPO_ROOT = Path(__file__).resolve().parents[3]
 
@@ -28,11 +28,8 @@ class DemoShop:
     address: str
     opening_hours: str
     """Opening hours in OpenStreetMap syntax."""
-    shipping_methods: dict[str, dict[str, Any]]
-    """Shipping terms by method name."""
+    shipping: tuple[SetShippingMethod | SetPickupRoute, ...]
     extra_stock_file: str | None = None
-    pickup_routes: dict[str, dict[str, Any]] = field(default_factory=dict)
-    """Pickup route terms by route name."""
 
     @property
     def profile(self) -> ProfileInput:
@@ -48,8 +45,8 @@ class DemoShop:
         )
 
 
-_PARCEL_SHIPPING = {"Parcel": {"fee_minor": 490, "free_from_minor": 6_000, "currency": "EUR", "days": [2, 3]}}
-_BIKE_SHIPPING = {"Cargo bike": {"fee_minor": 250, "currency": "EUR", "within_m": 5_000, "days": [1, 1]}}
+_PARCEL_SHIPPING = SetShippingMethod("Parcel", 490, "EUR", free_from_minor=6_000, days=(2, 3))
+_BIKE_SHIPPING = SetShippingMethod("Cargo bike", 250, "EUR", within_m=5_000, days=(1, 1))
 
 SHOPS = (
     DemoShop(
@@ -60,7 +57,7 @@ SHOPS = (
         (470_512_000, 83_059_000),
         "Mill Lane 4, Upper Valley",
         "Tu-Sa 06:30-13:00",
-        _BIKE_SHIPPING,
+        (_BIKE_SHIPPING,),
     ),
     DemoShop(
         "hardware",
@@ -70,7 +67,7 @@ SHOPS = (
         (470_448_000, 83_341_000),
         "Station Road 12, Valley Bridge",
         "Mo-Fr 08:00-18:00; Sa 08:00-16:00",
-        _PARCEL_SHIPPING,
+        (_PARCEL_SHIPPING,),
     ),
     DemoShop(
         "garden",
@@ -80,7 +77,7 @@ SHOPS = (
         (470_291_000, 82_874_000),
         "Nursery Path 1, Lower Valley",
         "Mo-Sa 09:00-18:00",
-        _PARCEL_SHIPPING | _BIKE_SHIPPING,
+        (_PARCEL_SHIPPING, _BIKE_SHIPPING),
         "woocommerce_sample_products.csv",
     ),
     DemoShop(
@@ -91,9 +88,8 @@ SHOPS = (
         (470_603_000, 83_512_000),
         "Bridge Street 3, Valley Bridge",
         "Tu-Fr 10:00-18:30; Sa 10:00-14:00",
-        _PARCEL_SHIPPING,
+        (_PARCEL_SHIPPING, SetPickupRoute("Cargo bike route", 100, "EUR", per_stop_minor=50, per_km_minor=20)),
         "shopify_apparel.csv",
-        {"Cargo bike tour": {"fee_minor": 100, "per_stop_minor": 50, "per_km_minor": 20, "currency": "EUR"}},
     ),
     DemoShop(
         "household",
@@ -103,7 +99,7 @@ SHOPS = (
         (470_377_000, 83_228_000),
         "Market Square 7, Lower Valley",
         "Mo-Sa 09:00-18:00",
-        {},
+        (),
     ),
 )
 

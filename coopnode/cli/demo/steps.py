@@ -34,6 +34,7 @@ from coopnode.governance.members.rpc_schemas import CreateCoop, CreateInvitation
 from coopnode.governance.rpc_schemas import CastBallot, CreateProposal, GetPolicyParameter, MedianEffect
 from coopnode.node.rpc_schemas import GetStatus, SetProfile
 from coopnode.sales.schemas import MoneyInput, OrderItemInput, SellerCartSchema
+from coopnode.sales.storefronts.rpc_schemas import AddSectionItem, GrantLicense, SetSection, SetStorefront
 from coopnode.shopping.rpc_schemas import PlanShoppingTrip
 from coopnode.shopping.schemas import ListOfferSchema
 
@@ -119,10 +120,8 @@ class DemoScenario:
         with self._timed_step("inventories imported"):
             for node in self.nodes:
                 node.execute(SetProfile(node.shop.profile))
-                for shipping_method, terms in node.shop.shipping_methods.items():
-                    node.call("shipping.set", way=shipping_method, data=terms)
-                for name, terms in node.shop.pickup_routes.items():
-                    node.call("pickup_route.set", name=name, data=terms)
+                for request in node.shop.shipping:
+                    node.execute(request)
                 for file in get_stock_files(node.shop):
                     client = node.get_client()
                     if client is None:
@@ -167,19 +166,18 @@ class DemoScenario:
         entry_node = next(node for node in self.nodes if node.shop.dir_name == ENTRY_SHOP)
         with self._timed_step("a storefront with products of three sellers"):
             for node in self.nodes:
-                node.call("license.grant", data={"commission_bp": COMMISSION_BP})
-            storefront = curator.call(
-                "storefront.set", name=STOREFRONT_NAME, text="All you need to come home after dark."
-            )["key"]
-            curator.call("section.set", front=storefront, name="On the road")
+                node.execute(GrantLicense(commission_bp=COMMISSION_BP))
+            storefront = curator.execute(
+                SetStorefront(STOREFRONT_NAME, text="All you need to come home after dark.")
+            ).key
+            section = curator.execute(SetSection(storefront, "On the road")).key
             listings = [
                 curator.get_required(f"/api/v1/listings?q={quote(item)}&limit=1")["listings"][0]
                 for item in STOREFRONT_QUERIES
             ]
-            section = {"front": storefront, "section": "On the road"}
             self._wait_for_replication()
             for item in listings:
-                curator.call("section.put", **section, member=item["member"], sku=item["sku"])
+                curator.execute(AddSectionItem(storefront, section, item["member"], item["sku"]))
             path = f"/api/v1/storefronts/{curator.member}/{storefront}"
             self._wait_until(
                 "storefront products on another node",
@@ -333,7 +331,7 @@ def _build_order(part: SellerCartSchema) -> SellerOrderInput:
 
 def _count_storefront_items(storefront: dict[str, Any] | None) -> int:
     """Count a storefront's products; 0 if the node does not have it yet."""
-    return sum(len(section["articles"]) for section in (storefront or {"sections": []})["sections"])
+    return sum(len(section["items"]) for section in (storefront or {"sections": []})["sections"])
 
 
 def _is_accepted(client: ApiClient, access_token: str, thread_id: str) -> bool:

@@ -112,7 +112,7 @@ def _build_license_notification(context: NodeContext, notice: NotificationRow, u
     membership = context.require_membership()
     summary = {
         licenses.REQUESTED: _("A member has asked to list your products in their storefront."),
-        licenses.DECLINED: _("A member has declined your request to list their products."),
+        licenses.REJECTED: _("A member has declined your request to list their products."),
     }[notice.event_kind]
     body = {
         "id": f"{notice.notification_id}.{notice.thread_id.hex()}",

@@ -30,7 +30,7 @@ class GroupBuyStatus(StrEnum):
     """Closed; a quote has been requested from the seller."""
     BOUGHT = "bought"
     """Purchased; every share has its price."""
-    CANCELLED = "canceled"
+    CANCELED = "canceled"
     """Nothing was bought and nothing is owed."""
 
 

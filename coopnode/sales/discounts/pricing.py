@@ -30,7 +30,7 @@ class MemberPrices:
     def __call__(self, listing: Json) -> Json:
         """Return the listing with the member's price and tiers, or unchanged if no discount applies.
 
-        If the base price is discounted, `list_price` is the public price and `why` names the discount.
+        If the base price is discounted, `list_price` is the public price and `discount_name` names the discount.
         """
         list_price = listing["price"]
         if list_price is None:
@@ -56,7 +56,9 @@ class MemberPrices:
             "price_tiers": _build_price_tiers(prices),
         }
         return (
-            discounted | {"list_price": list_price, "why": base_price.rule_name} if base_price.rule_name else discounted
+            discounted | {"list_price": list_price, "discount_name": base_price.rule_name}
+            if base_price.rule_name
+            else discounted
         )
 
     def _get_rules(self, member: str) -> tuple[Sequence[DiscountRule], DiscountBuyer | None]:

@@ -42,7 +42,7 @@ def request_share(mailbox: MessageBox, entry: GroupBuyEntry, pieces: int, custom
         raise InvalidInputError("The quantity must be at least 1.")
     if group_buy.max_pieces and group_buy.claimed_pieces + pieces > group_buy.max_pieces:
         raise InvalidInputError(
-            "Only {most} units are left in this group buy.", most=group_buy.max_pieces - group_buy.claimed_pieces
+            "Only {count} units are left in this group buy.", count=group_buy.max_pieces - group_buy.claimed_pieces
         )
     price_limit = PriceLimit(pieces * group_buy.max_piece_price_minor, group_buy.currency)
     items = [(entry.key, pieces)]
@@ -70,11 +70,7 @@ def check_can_withdraw(mailbox: MessageBox, order: OrderState) -> None:
     if not mailbox.context.require_membership().roster.can_sell(organizer):
         return  # an organizer who cannot sell cannot complete the group buy
     group_buy = queries.get_member_group_buy(mailbox.tx, organizer, key)
-    if (
-        group_buy is None
-        or group_buy.status is GroupBuyStatus.CANCELLED
-        or now_ms > group_buy.closes_ms + COMMITMENT_MS
-    ):
+    if group_buy is None or group_buy.status is GroupBuyStatus.CANCELED or now_ms > group_buy.closes_ms + COMMITMENT_MS:
         return
     if group_buy.status is not GroupBuyStatus.OPEN or now_ms > group_buy.closes_ms:
         raise InvalidInputError(

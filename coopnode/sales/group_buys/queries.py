@@ -47,10 +47,10 @@ def derive_checkout_id(organizer: bytes, key: str) -> bytes:
 
     Anyone can compute it. It is shorter than the hash of an access token, so no token can match it.
     """
-    return hashlib.sha256(b"coopnode/pool/v1\0" + organizer + key.encode()).digest()[:16]
+    return hashlib.sha256(b"coopnode/group-buy/v1\0" + organizer + key.encode()).digest()[:16]
 
 
-def derive_share_mark(thread_id: bytes) -> bytes:
+def derive_share_id(thread_id: bytes) -> bytes:
     """Return the pseudonym for a share in the group buy record. Only the share's parties can link it."""
     return hashlib.sha256(b"coopnode/share/v1\0" + thread_id).digest()[:8]
 

@@ -11,6 +11,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from coopnode.common.errors import InvalidInputError
+from coopnode.common.i18n import Message
 from coopnode.core import own_records
 from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.protocol.allocation import allocate_by_weight
@@ -33,6 +34,15 @@ from coopnode.protocol.orders.totals import compute_total
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.protocol.treasury import statements
 from coopnode.sales.group_buys import queries
+from coopnode.sales.group_buys.labels import (
+    CANCELLATION_MESSAGES,
+    CLOSED_MESSAGE,
+    FULL_MESSAGE,
+    INVALID_SHARE_MESSAGE,
+    NOT_A_MEMBER_MESSAGE,
+    PURCHASE_CANCELED_MESSAGE,
+    SHORTAGE_MESSAGE,
+)
 from coopnode.sales.orders import buyer
 from coopnode.sales.orders.buyer import PriceLimit
 from coopnode.sales.orders.loading import reduce_thread
@@ -49,33 +59,6 @@ SHARE_QUOTE_TTL_MS = 30 * 24 * 3600 * 1000
 RETENTION_MS = 90 * 24 * 3600 * 1000
 """How long a finished group buy stays visible."""
 
-CANCELLATION_MESSAGES = {
-    "below_minimum": "The group buy did not reach its minimum. Nothing was bought and you owe nothing.",
-    "terms_changed": (
-        "The goods are no longer available on the group buy's terms. Nothing was bought and you owe nothing."
-    ),
-    "rejected": "The supplier could not deliver. Nothing was bought and you owe nothing.",
-    "timed_out": "The supplier did not respond in time. Nothing was bought and you owe nothing.",
-    "not_selling": "The supplier or the organizer is no longer selling. Nothing was bought and you owe nothing.",
-    "by_organizer": "The organizer cancelled the group buy. You owe nothing.",
-}
-"""Messages by the cancellation reason in the record."""
-CLOSED_MESSAGE = "This group buy has closed."
-FULL_MESSAGE = "Not enough units are left in this group buy. Request fewer."
-INVALID_SHARE_MESSAGE = "Only members can join, and only for whole units of a single group buy."
-NOT_A_MEMBER_MESSAGE = "Only current members of the co-op can join a group buy."
-SHORTAGE_MESSAGE = "There was not enough stock for your share. You owe nothing."
-AUTOMATIC_MESSAGES = frozenset(
-    {
-        *CANCELLATION_MESSAGES.values(),
-        CLOSED_MESSAGE,
-        FULL_MESSAGE,
-        INVALID_SHARE_MESSAGE,
-        NOT_A_MEMBER_MESSAGE,
-        SHORTAGE_MESSAGE,
-    }
-)
-"""Messages that the node sends automatically and can reproduce."""
 _DESTINATION_FIELDS = frozenset({"country", "place"})
 _CUSTOMER_FIELDS = frozenset({"address", "country", "name", "phone", "place"})
 _PENDING_STATUSES = (OrderStatus.REQUESTED, OrderStatus.QUOTED, OrderStatus.ORDERED)
@@ -93,8 +76,11 @@ class _Share:
 def handle_share(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
     """Handle a share order as the organizer. Returns whether it needs no further handling."""
     key = queries.get_initial_request(order)[GROUP_BUY]
-    group_buy, mark = queries.get_own_group_buy(mailbox.tx, mailbox.context, key), queries.derive_share_mark(thread_id)
-    is_enrolled = group_buy is not None and mark in group_buy.shares
+    group_buy, share_id = (
+        queries.get_own_group_buy(mailbox.tx, mailbox.context, key),
+        queries.derive_share_id(thread_id),
+    )
+    is_enrolled = group_buy is not None and share_id in group_buy.shares
     if order.status is OrderStatus.ORDERED:
         number = allocate_number(mailbox.tx, ORDER_SERIES, mailbox.context.env.now_ms())
         _send_event(mailbox, thread_id, order, {"event": OrderEventKind.ACCEPT.value, "number": number})
@@ -104,12 +90,12 @@ def handle_share(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bo
             return True
         reason = _get_rejection_message(mailbox, order, group_buy)
         if reason or group_buy is None:
-            _reject_share(mailbox, thread_id, order, reason)
+            _reject_share(mailbox, thread_id, order, reason or CLOSED_MESSAGE)
             return True
         group_buy = replace(
             group_buy,
             claimed_pieces=group_buy.claimed_pieces + get_share_pieces(order),
-            shares=(*group_buy.shares, mark),
+            shares=(*group_buy.shares, share_id),
         )
         queries.publish_group_buy(mailbox, key, group_buy)
         advance_group_buy(mailbox, key, group_buy)
@@ -117,7 +103,7 @@ def handle_share(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bo
     if (
         is_enrolled and group_buy is not None and group_buy.status is GroupBuyStatus.OPEN
     ):  # the participant has withdrawn
-        remaining = tuple(share_mark for share_mark in group_buy.shares if share_mark != mark)
+        remaining = tuple(other_id for other_id in group_buy.shares if other_id != share_id)
         queries.publish_group_buy(
             mailbox,
             key,
@@ -140,22 +126,20 @@ def advance_group_buys(mailbox: MessageBox) -> None:
         return
     cutoff_ms = mailbox.context.env.now_ms() - RETENTION_MS
     for key, group_buy in queries.list_own_group_buys(mailbox.tx, mailbox.context).items():
-        if group_buy.status in (GroupBuyStatus.BOUGHT, GroupBuyStatus.CANCELLED) and group_buy.closes_ms < cutoff_ms:
+        if group_buy.status in (GroupBuyStatus.BOUGHT, GroupBuyStatus.CANCELED) and group_buy.closes_ms < cutoff_ms:
             queries.publish_group_buy(mailbox, key, None)
         else:
             advance_group_buy(mailbox, key, group_buy)
 
 
 def advance_group_buy(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> None:
-    """Take the action that a group buy's state requires."""
+    """Take the action that a group buy's status requires."""
     purchase = _find_bulk_order(mailbox, key)
     if group_buy.status is GroupBuyStatus.OPEN and _is_due_to_close(mailbox, key, group_buy):
         close_and_purchase(mailbox, key, group_buy)
     elif group_buy.status is GroupBuyStatus.BUYING:
         _track_bulk_order(mailbox, key, group_buy, purchase)
-    elif (
-        group_buy.status is GroupBuyStatus.BOUGHT and purchase is not None and purchase.status == OrderStatus.CANCELED
-    ):
+    elif group_buy.status is GroupBuyStatus.BOUGHT and purchase is not None and purchase.status == OrderStatus.CANCELED:
         cancel_group_buy(mailbox, key, group_buy, "rejected")
 
 
@@ -164,12 +148,16 @@ def close_and_purchase(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> No
     tx, context, roster = mailbox.tx, mailbox.context, mailbox.context.require_membership().roster
     tx.meta.set(_deadline_key(key), None)
     shares = _load_shares(mailbox, key, group_buy)
-    taken = group_buy.organizer_pieces + sum(share.pieces for share in shares)
-    marks = tuple(queries.derive_share_mark(share.thread_id) for share in shares)
+    claimed_pieces = group_buy.organizer_pieces + sum(share.pieces for share in shares)
+    share_ids = tuple(queries.derive_share_id(share.thread_id) for share in shares)
     group_buy = replace(
-        group_buy, status=GroupBuyStatus.BUYING, closes_ms=context.env.now_ms(), claimed_pieces=taken, shares=marks
+        group_buy,
+        status=GroupBuyStatus.BUYING,
+        closes_ms=context.env.now_ms(),
+        claimed_pieces=claimed_pieces,
+        shares=share_ids,
     )
-    quantity = group_buy.calculate_order_quantity(taken)
+    quantity = group_buy.calculate_order_quantity(claimed_pieces)
     if not quantity:
         cancel_group_buy(mailbox, key, group_buy, "below_minimum")
     elif not roster.can_sell(group_buy.seller) or not roster.can_sell(context.member_id):
@@ -189,7 +177,7 @@ def cancel_group_buy(mailbox: MessageBox, key: str, group_buy: GroupBuy, reason:
         key,
         replace(
             group_buy,
-            status=GroupBuyStatus.CANCELLED,
+            status=GroupBuyStatus.CANCELED,
             closes_ms=min(group_buy.closes_ms, mailbox.context.env.now_ms()),
             cancel_reason=reason,
         ),
@@ -197,7 +185,7 @@ def cancel_group_buy(mailbox: MessageBox, key: str, group_buy: GroupBuy, reason:
     purchase = _find_bulk_order(mailbox, key)
     if purchase is not None and purchase.status in (*_PENDING_STATUSES, OrderStatus.ACCEPTED):
         order = _load_order(mailbox, purchase.thread_id)
-        body = {"event": OrderEventKind.CANCEL.value, "reason": "The group buy for this order was cancelled."}
+        body = {"event": OrderEventKind.CANCEL.value, "reason": PURCHASE_CANCELED_MESSAGE.id}
         mailbox.send(events.ORDER_MESSAGE_KIND, body, thread_id=purchase.thread_id, to=[order.seller])
     for row in mailbox.tx.orders.list_group_buy_shares(queries.derive_checkout_id(mailbox.context.member_id, key)):
         if row.status in _PENDING_STATUSES:
@@ -207,7 +195,7 @@ def cancel_group_buy(mailbox: MessageBox, key: str, group_buy: GroupBuy, reason:
                 mailbox,
                 row.thread_id,
                 _load_order(mailbox, row.thread_id),
-                {"event": OrderEventKind.CANCEL.value, "reason": CANCELLATION_MESSAGES[reason]},
+                {"event": OrderEventKind.CANCEL.value, "reason": CANCELLATION_MESSAGES[reason].id},
             )
 
 
@@ -347,7 +335,7 @@ def _load_shares(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> list[_Sh
     """Return the enrolled shares in order of arrival, rejecting those of former members."""
     roster, shares = mailbox.context.require_membership().roster, []
     for row in mailbox.tx.orders.list_group_buy_shares(queries.derive_checkout_id(mailbox.context.member_id, key)):
-        if row.status != OrderStatus.REQUESTED or queries.derive_share_mark(row.thread_id) not in group_buy.shares:
+        if row.status != OrderStatus.REQUESTED or queries.derive_share_id(row.thread_id) not in group_buy.shares:
             continue
         order = _load_order(mailbox, row.thread_id)
         if roster.is_member(get_party_member_id(order.buyer)):
@@ -357,8 +345,8 @@ def _load_shares(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> list[_Sh
     return shares
 
 
-def _get_rejection_message(mailbox: MessageBox, order: OrderState, group_buy: GroupBuy | None) -> str:
-    """Return why a share cannot be accepted, or ""."""
+def _get_rejection_message(mailbox: MessageBox, order: OrderState, group_buy: GroupBuy | None) -> Message | None:
+    """Return why a share cannot be accepted, or None."""
     request = queries.get_initial_request(order)
     if order.buyer[-1] or len(request["items"]) != 1 or request["items"][0][0] != request[GROUP_BUY]:
         return INVALID_SHARE_MESSAGE
@@ -379,7 +367,7 @@ def _get_rejection_message(mailbox: MessageBox, order: OrderState, group_buy: Gr
         or len(group_buy.shares) >= MAX_GROUP_BUY_SHARES
     ):
         return FULL_MESSAGE
-    return ""
+    return None
 
 
 def get_share_pieces(order: OrderState) -> int:
@@ -401,7 +389,7 @@ def _is_due_to_close(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> bool
 
 def _deadline_key(key: str) -> str:
     """Return the `meta` key for when this node first saw the deadline pass."""
-    return f"pool_due/{key}"
+    return f"group_buy_deadline/{key}"
 
 
 def _find_bulk_order(mailbox: MessageBox, key: str) -> OrderRow | None:
@@ -416,8 +404,8 @@ def _load_order(mailbox: MessageBox, thread_id: bytes) -> OrderState:
     return order
 
 
-def _reject_share(mailbox: MessageBox, thread_id: bytes, order: OrderState, reason: str) -> None:
-    _send_event(mailbox, thread_id, order, {"event": OrderEventKind.REJECT.value, "reason": reason})
+def _reject_share(mailbox: MessageBox, thread_id: bytes, order: OrderState, reason: Message) -> None:
+    _send_event(mailbox, thread_id, order, {"event": OrderEventKind.REJECT.value, "reason": reason.id})
 
 
 def _send_event(mailbox: MessageBox, thread_id: bytes, order: OrderState, body: Mapping[str, Any]) -> None:

@@ -17,6 +17,7 @@ from coopnode.protocol.orders import events, transitions
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.cart import guest_retention
+from coopnode.sales.group_buys import labels as group_buy_labels
 from coopnode.sales.group_buys import queries as group_buy_queries
 from coopnode.sales.group_buys import service as group_buy_service
 from coopnode.sales.orders import buyer, commissions, notifications, reservations, seller, turnover
@@ -193,7 +194,7 @@ def should_resend(message: DirectMessage) -> bool:
     body = message.body
     return (
         body.get("event") != events.OrderEventKind.QUOTE
-        and body.get("reason") not in seller.AUTOMATIC_MESSAGES | group_buy_service.AUTOMATIC_MESSAGES
+        and body.get("reason") not in seller.AUTOMATIC_MESSAGES | group_buy_labels.AUTOMATIC_MESSAGES
     )
 
 

@@ -12,9 +12,9 @@ from coopnode.common import i18n
 from coopnode.common.money import format_money
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus
-from coopnode.protocol.orders.group_buys import GroupBuy, GroupBuyStatus
 from coopnode.protocol.orders.models import OrderEvent, OrderState, compute_quote_total
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.sales.group_buys.labels import AUTOMATIC_MESSAGES
 from coopnode.sales.orders.quotes import (
     LIMITED_STOCK,
     MINIMUM_QUANTITY,
@@ -140,7 +140,11 @@ def get_event_text(event: OrderEvent) -> str:
             "These items are reserved for another customer. Try again in 20 minutes."
         ),
     }
-    return "\n".join(translations.get(text, text) for text in texts if isinstance(text, str))
+    return "\n".join(
+        translations.get(text) or (_(text) if text in AUTOMATIC_MESSAGES else text)
+        for text in texts
+        if isinstance(text, str)
+    )
 
 
 def describe_rejection(reason: RejectionReason | None) -> str:
@@ -233,30 +237,6 @@ def format_notification(kind: str, side: str, *, number: str, name: str) -> str:
             OrderEventKind.COMMENT: _("{name} sent you a message about {order}.", name=name, order=order_label),
         }
     return labels[OrderEventKind(kind)]
-
-
-def describe_group_buy(group_buy: GroupBuy, supplier_name: str) -> str:
-    """Describe a group buy's progress."""
-    if group_buy.status is GroupBuyStatus.OPEN and group_buy.missing_pieces:
-        return ngettext(
-            "{number} more unit is needed to reach the minimum.",
-            "{number} more units are needed to reach the minimum.",
-            group_buy.missing_pieces,
-        )
-    if group_buy.status is GroupBuyStatus.CANCELLED:
-        labels = {
-            "below_minimum": _("The minimum was not reached. Nothing was bought."),
-            "terms_changed": _("The goods sold out or the price went up. Nothing was bought."),
-            "rejected": _("{name} could not deliver.", name=supplier_name),
-            "timed_out": _("{name} did not respond in time. Nothing was bought.", name=supplier_name),
-            "not_selling": _("{name} or the organizer is no longer selling.", name=supplier_name),
-        }
-        return labels.get(group_buy.cancel_reason, _("Cancelled by the organizer."))
-    return {
-        GroupBuyStatus.OPEN: _("Minimum reached. The order is placed when the group buy closes."),
-        GroupBuyStatus.BUYING: _("Closed and ordered from {name}.", name=supplier_name),
-        GroupBuyStatus.BOUGHT: _("Purchased. The organizer will tell you when your share is ready for pickup."),
-    }[group_buy.status]
 
 
 def format_line_quantities(order: OrderState, rows: Iterable[tuple[int, int]]) -> str:

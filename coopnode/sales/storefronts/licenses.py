@@ -6,19 +6,21 @@ needs a message.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable
 from itertools import count
-from typing import Any
 
-from coopnode.catalog import publication_status
+from msgspec.structs import asdict
+
+from coopnode.catalog.publication_status import get_publication_status
 from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.rpc_schemas import NamedMember, PublishResult
 from coopnode.common.errors import InvalidInputError, NotFoundError
-from coopnode.common.schemas import Json
 from coopnode.common.text import slugify
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
+from coopnode.core.own_records import omit_empty
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import LegacyOperation
+from coopnode.core.rpc import mutation, query
 from coopnode.p2p.messaging.handlers import MessageHandler
 from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.protocol.catalog import records
@@ -27,155 +29,143 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import DirectMessage
 from coopnode.protocol.orders import commissions
-from coopnode.protocol.orders.commissions import LICENSE
+from coopnode.protocol.orders.commissions import LICENSE, LicenseRule
 from coopnode.sales.cart.seller_terms import SellerTerms
 from coopnode.sales.orders import notifications as order_notifications
-from coopnode.sales.storefronts import operations
+from coopnode.sales.storefronts import operations, views
+from coopnode.sales.storefronts.rpc_schemas import (
+    GrantedLicense,
+    GrantLicense,
+    LicenseList,
+    LicenseRequestView,
+    LicenseView,
+    ListLicenses,
+    RejectLicenseRequest,
+    RequestLicense,
+    RevokeLicense,
+)
 from coopnode.sales.storefronts.sections import resolve_member
 from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel
 from coopnode.storage.tables.storefronts import LicenseRequestRow, LicenseRequestStatus
 
 _KEY_PREFIX = "license/"
+_DEFAULT_NAME = "all members"
+"""Identifies the unnamed license for all members. It is not stored, so that pages can translate it."""
 _MAX_NAMED_MEMBERS = 3
 """How many members are named in a generated license name."""
 LICENSE_NOTIFICATION_SIDE = "license"
 """Distinguishes license notifications from order notifications."""
-REQUESTED, DECLINED = "asked", "declined"
+REQUESTED, REJECTED = "requested", "rejected"
 """Notification events for the seller and the requester respectively."""
 
 
-def grant_license(
-    tx: Transaction, context: NodeContext, *, name: str = "", members: Sequence[str] = (), data: Json
-) -> tuple[Json, PostCommit]:
-    """License *members*, or everyone if empty, to display this member's listings.
-
-    *data* holds the record's other fields. Reusing a name replaces that license.
-    """
-    catalog = CatalogReader(tx, context)
-    member_ids = sorted({resolve_member(tx, context, member) for member in members})
+def grant_license(tx: Transaction, context: NodeContext, request: GrantLicense) -> tuple[GrantedLicense, PostCommit]:
+    """Publish a license, and mark the open requests of its licensees as granted."""
+    member_ids = sorted({resolve_member(tx, context, member) for member in request.members})
     if context.member_id in member_ids:
         raise InvalidInputError("You do not need a license for your own products.")
-    license_name = " ".join(name.split()) or _generate_name(tx, context, catalog, member_ids)
-    if not slugify(license_name):
+    name = " ".join(request.name.split()) or _generate_name(tx, context, CatalogReader(tx, context), member_ids)
+    if not slugify(name):
         raise InvalidInputError("The license name must contain letters or digits.")
-    if "until_ms" in data and data["until_ms"] < context.env.now_ms():
+    if request.until_ms is not None and request.until_ms < context.env.now_ms():
         raise InvalidInputError("The license end date is in the past. Choose a later date.")
-    value: dict[str, Any] = {"kind": LICENSE, "name": license_name, **data}
-    if member_ids:
-        value["members"] = member_ids
-    post_commit = own_records.publish_records(tx, context, [(POLICY, _make_key(license_name), value)])
-    for request in tx.storefronts.list_license_requests():
-        if (
-            request.seller == context.member_id
-            and request.status == LicenseRequestStatus.OPEN
-            and (request.curator in member_ids or not member_ids)
-        ):
-            tx.storefronts.set_license_request_status(request.seller, request.curator, LicenseRequestStatus.GRANTED)
-    return {"name": license_name, **publication_status.legacy_publication_status(tx, context)}, post_commit
+    record = {
+        **asdict(request),
+        "kind": LICENSE,
+        "name": None if name == _DEFAULT_NAME else name,
+        "members": member_ids,
+        "category": [segment.strip() for segment in request.category.split(">")] if request.category else None,
+    }
+    post_commit = own_records.publish_records(tx, context, [(POLICY, _make_key(name), omit_empty(record))])
+    for row in _list_incoming_requests(tx, context):
+        if row.curator in member_ids or not member_ids:
+            tx.storefronts.set_license_request_status(row.seller, row.curator, LicenseRequestStatus.GRANTED)
+    return GrantedLicense(get_publication_status(tx, context), name), post_commit
 
 
-def revoke_license(tx: Transaction, context: NodeContext, *, name: str) -> tuple[Json, PostCommit]:
-    """Revoke a license. Commissions on existing quotes remain due."""
-    key = _make_key(name)
+def revoke_license(tx: Transaction, context: NodeContext, request: RevokeLicense) -> tuple[PublishResult, PostCommit]:
+    """Delete a license."""
+    key = _make_key(request.name)
     if own_records.get_own_record(tx, context, POLICY, key) is None:
         raise NotFoundError("You have not granted a license with this name.")
     post_commit = own_records.publish_records(tx, context, [(POLICY, key, None)])
-    return publication_status.legacy_publication_status(tx, context), post_commit
+    return PublishResult(get_publication_status(tx, context)), post_commit
 
 
-def list_licenses(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
+def list_licenses(tx: Transaction, context: NodeContext, request: ListLicenses) -> LicenseList:
     """Return granted licenses, incoming requests and outgoing requests."""
-    catalog, own_member_id = CatalogReader(tx, context), context.member_id
-    granted = []
-    for key, row in own_records.get_own_records(tx, context, POLICY).items():
-        value = records.decode_record(POLICY, key, row)
-        if value["kind"] == LICENSE:
-            granted.append(_serialize_license(value, catalog))
-    requests = tx.storefronts.list_license_requests()
-    return {
-        "licenses": granted,
-        "wishes": [
-            _serialize_request(request, request.curator, catalog)
-            for request in requests
-            if request.seller == own_member_id and request.status == LicenseRequestStatus.OPEN
+    catalog = CatalogReader(tx, context)
+    policies = own_records.get_own_records(tx, context, POLICY)
+    rules = (records.decode_record(POLICY, key, value) for key, value in policies.items())
+    return LicenseList(
+        licenses=[_build_license_view(rule, catalog) for rule in rules if rule["kind"] == LICENSE],
+        incoming_requests=[
+            _build_request_view(row, row.curator, (), catalog) for row in _list_incoming_requests(tx, context)
         ],
-        "own_wishes": [
-            {
-                **_serialize_request(request, request.seller, catalog),
-                "state": request.status.value,
-                "licenses": [
-                    _serialize_license(value, catalog)
-                    for value in SellerTerms(tx, context, request.seller).list_licenses_for(own_member_id)
-                ],
-            }
-            for request in requests
-            if request.curator == own_member_id
+        outgoing_requests=[
+            _build_request_view(
+                row, row.seller, SellerTerms(tx, context, row.seller).list_licenses_for(row.curator), catalog
+            )
+            for row in _list_outgoing_requests(tx, context)
         ],
-    }, PostCommit()
+    )
 
 
-def request_license(
-    tx: Transaction, context: NodeContext, *, member: str, front: str = "", text: str = ""
-) -> tuple[Json, PostCommit]:
-    """Ask a member for a license for storefront *front*, which defaults to the first one."""
-    seller = resolve_member(tx, context, member)
+def request_license(tx: Transaction, context: NodeContext, request: RequestLicense) -> tuple[NamedMember, PostCommit]:
+    """Send a license request to a seller."""
+    seller = resolve_member(tx, context, request.member)
     if seller == context.member_id:
         raise InvalidInputError("You do not need a license for your own products.")
-    storefronts = operations.list_own_storefronts(tx, context)[0]["storefronts"]
-    key = front or next((storefront["key"] for storefront in storefronts), "")
+    storefronts = views.list_storefronts(tx, context, context.member_id)
+    key = request.storefront or next((storefront.key for storefront in storefronts), "")
     if not key:
         raise InvalidInputError(
             "Create a storefront first, so that the seller can see where their products will appear."
         )
     operations.require_own_storefront(tx, context, key)
     mailbox = MessageBox(tx, context)
-    previous = next(
-        (
-            request
-            for request in tx.storefronts.list_license_requests()
-            if (request.seller, request.curator) == (seller, context.member_id)
-        ),
-        None,
-    )
+    previous = next((row for row in _list_outgoing_requests(tx, context) if row.seller == seller), None)
     thread_id = context.env.random_bytes(messages.THREAD_ID_BYTES) if previous is None else previous.thread_id
-    body = {"storefront": key, **({"text": text.strip()} if text.strip() else {})}
+    body = omit_empty({"storefront": key, "text": request.text.strip()})
     try:
         mailbox.send(LICENSE, body, thread_id=thread_id, to=[messages.make_party_id(seller)])
     except ProtocolError as error:
         raise InvalidInputError(
             "Cannot request the license: {detail}.", detail=error.detail, code=error.reason.value
         ) from error
-    return {
-        "member": seller.hex(),
-        "member_name": CatalogReader(tx, context).get_member_name(seller),
-    }, mailbox.post_commit
+    return CatalogReader(tx, context).get_named_member(seller), mailbox.post_commit
 
 
-def decline_license_request(tx: Transaction, context: NodeContext, *, member: str, why: str) -> tuple[Json, PostCommit]:
-    """Decline a member's license request."""
-    curator = resolve_member(tx, context, member)
-    request = next(
-        (
-            candidate
-            for candidate in tx.storefronts.list_license_requests()
-            if (candidate.seller, candidate.curator) == (context.member_id, curator)
-        ),
-        None,
-    )
-    if request is None or request.status != LicenseRequestStatus.OPEN:
+def reject_license_request(
+    tx: Transaction, context: NodeContext, request: RejectLicenseRequest
+) -> tuple[NamedMember, PostCommit]:
+    """Reject a member's license request."""
+    curator, reason = resolve_member(tx, context, request.member), request.reason.strip()
+    thread_id = next((row.thread_id for row in _list_incoming_requests(tx, context) if row.curator == curator), None)
+    if thread_id is None:
         raise NotFoundError("This member has no open license request.")
-    if not why.strip():
+    if not reason:
         raise InvalidInputError("Enter a reason. It will be sent to the member.")
     mailbox = MessageBox(tx, context)
-    mailbox.send(LICENSE, {"reason": why.strip()}, thread_id=request.thread_id, to=[messages.make_party_id(curator)])
-    return {"member": curator.hex()}, mailbox.post_commit
+    mailbox.send(LICENSE, {"reason": reason}, thread_id=thread_id, to=[messages.make_party_id(curator)])
+    return CatalogReader(tx, context).get_named_member(curator), mailbox.post_commit
+
+
+def _list_incoming_requests(tx: Transaction, context: NodeContext) -> list[LicenseRequestRow]:
+    """Return the requests that this member has not answered yet."""
+    rows = tx.storefronts.list_license_requests()
+    return [row for row in rows if row.seller == context.member_id and row.status is LicenseRequestStatus.OPEN]
+
+
+def _list_outgoing_requests(tx: Transaction, context: NodeContext) -> list[LicenseRequestRow]:
+    return [row for row in tx.storefronts.list_license_requests() if row.curator == context.member_id]
 
 
 def _generate_name(tx: Transaction, context: NodeContext, catalog: CatalogReader, member_ids: list[bytes]) -> str:
     """Name a license after its licensees, avoiding names in use for other licensees."""
     names = (
-        ", ".join(catalog.get_member_name(member_id) for member_id in member_ids[:_MAX_NAMED_MEMBERS]) or "all members"
+        ", ".join(catalog.get_member_name(member_id) for member_id in member_ids[:_MAX_NAMED_MEMBERS]) or _DEFAULT_NAME
     )
     if not slugify(names):
         names = "members"
@@ -196,29 +186,33 @@ def _make_key(name: str) -> bytes:
     return f"{_KEY_PREFIX}{slugify(name)}".encode()
 
 
-def _serialize_license(value: Json, catalog: CatalogReader) -> Json:
-    return {
-        "name": value.get("name", ""),
-        "members": [
-            {"member": member_id.hex(), "member_name": catalog.get_member_name(member_id)}
-            for member_id in value.get("members", ())
-        ],
-        "commission_bp": value.get("commission_bp", 0),
-        **{name: value.get(name, []) for name in ("category", "skus", "countries")},
-        "tag": value.get("tag", ""),
-        "until_ms": value.get("until_ms"),
-    }
+def _build_license_view(rule: LicenseRule, catalog: CatalogReader) -> LicenseView:
+    return LicenseView(
+        name=rule.get("name", _DEFAULT_NAME),
+        is_unnamed="name" not in rule,
+        members=list(map(catalog.get_named_member, rule.get("members", ()))),
+        commission_bp=rule.get("commission_bp", 0),
+        category=rule.get("category", []),
+        tag=rule.get("tag", ""),
+        skus=rule.get("skus", []),
+        countries=rule.get("countries", []),
+        until_ms=rule.get("until_ms"),
+    )
 
 
-def _serialize_request(request: LicenseRequestRow, counterparty: bytes, catalog: CatalogReader) -> Json:
-    return {
-        "member": counterparty.hex(),
-        "member_name": catalog.get_member_name(counterparty),
-        "storefront": request.storefront,
-        "text": request.text,
-        "at_ms": request.at_ms,
-        "answer": request.rejection_text,
-    }
+def _build_request_view(
+    row: LicenseRequestRow, counterparty: bytes, rules: Iterable[LicenseRule], catalog: CatalogReader
+) -> LicenseRequestView:
+    return LicenseRequestView(
+        member=counterparty.hex(),
+        member_name=catalog.get_member_name(counterparty),
+        storefront=row.storefront,
+        text=row.text,
+        at_ms=row.at_ms,
+        status=row.status.value,
+        rejection_reason=row.rejection_reason,
+        licenses=[_build_license_view(rule, catalog) for rule in rules],
+    )
 
 
 # Message handling
@@ -246,7 +240,7 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     if not requests:
         return
     latest = requests[-1]
-    is_declined = bool(responses) and responses[-1].read_counts[0] >= len(requests)
+    is_rejected = bool(responses) and responses[-1].read_counts[0] >= len(requests)
     request = LicenseRequestRow(
         messages.get_party_member_id(seller),
         messages.get_party_member_id(curator),
@@ -254,16 +248,16 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
         latest.body["storefront"],
         latest.body.get("text", ""),
         latest.sent_at_ms,
-        LicenseRequestStatus.REJECTED if is_declined else LicenseRequestStatus.OPEN,
-        responses[-1].body["reason"] if is_declined else "",
+        LicenseRequestStatus.REJECTED if is_rejected else LicenseRequestStatus.OPEN,
+        responses[-1].body["reason"] if is_rejected else "",
     )
     if mailbox.tx.storefronts.save_license_request(request):
-        _notify(mailbox, request, responses[-1].sent_at_ms if is_declined else request.at_ms)
+        _notify(mailbox, request, responses[-1].sent_at_ms if is_rejected else request.at_ms)
 
 
 def _notify(mailbox: MessageBox, request: LicenseRequestRow, at_ms: int) -> None:
     """Notify the seller of a request, or the requester of a rejection. The admin page shows both anyway."""
-    event = REQUESTED if request.status is LicenseRequestStatus.OPEN else DECLINED
+    event = REQUESTED if request.status is LicenseRequestStatus.OPEN else REJECTED
     if mailbox.context.member_id == (request.seller if event == REQUESTED else request.curator):
         channels = order_notifications.get_notification_channels(
             mailbox.context.config, is_guest=False, has_email=False
@@ -278,9 +272,9 @@ HANDLERS = {LICENSE: MessageHandler(_validate_message, _handle_thread, lambda _:
 
 
 OPERATIONS = (
-    LegacyOperation("license.grant", grant_license),
-    LegacyOperation("license.revoke", revoke_license),
-    LegacyOperation("license.list", list_licenses, is_read_only=True),
-    LegacyOperation("license.ask", request_license),
-    LegacyOperation("license.refuse", decline_license_request),
+    mutation(GrantLicense, grant_license),
+    mutation(RevokeLicense, revoke_license),
+    query(ListLicenses, list_licenses),
+    mutation(RequestLicense, request_license),
+    mutation(RejectLicenseRequest, reject_license_request),
 )

@@ -3,56 +3,62 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
-from typing import Any
 
-from coopnode.catalog import publication_status
+from msgspec import convert
+
+from coopnode.catalog.publication_status import get_publication_status
+from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.rpc_schemas import PublishResult
+from coopnode.catalog.schemas import ListingSchema
 from coopnode.common.errors import InvalidInputError, NotFoundError
-from coopnode.common.schemas import Json
 from coopnode.common.text import slugify
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
+from coopnode.core.own_records import omit_empty
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import LegacyOperation
+from coopnode.core.rpc import mutation, query
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import SECTION, STOREFRONT
+from coopnode.sales.storefronts import views
+from coopnode.sales.storefronts.rpc_schemas import (
+    GetStorefront,
+    ListStorefronts,
+    RemoveStorefront,
+    SavedKey,
+    SetStorefront,
+    StorefrontView,
+)
+from coopnode.sales.storefronts.schemas import StorefrontListResponse
 from coopnode.storage import Transaction
 
 _HEX_COLOR = re.compile(r"#?([0-9a-fA-F]{6})")
 
 
-def set_storefront(
-    tx: Transaction,
-    context: NodeContext,
-    *,
-    name: str,
-    text: str | None = None,
-    key: str = "",
-    color: str | None = None,
-    logo: bytes | None = None,
-) -> tuple[Json, PostCommit]:
-    """Create a storefront or update the one with URL slug *key*, which defaults to the slugified name.
-
-    *color* is written as #12654a and *logo* is the SHA-256 of a stored image. None leaves a field unchanged; an empty
-    value clears it.
-    """
-    slug = key.strip() or slugify(name)
+def set_storefront(tx: Transaction, context: NodeContext, request: SetStorefront) -> tuple[SavedKey, PostCommit]:
+    """Create or update a storefront."""
+    slug = request.storefront.strip() or slugify(request.name)
     if not slug or slug != slugify(slug):
         raise InvalidInputError(
             "The storefront name must contain letters or digits, because its URL is derived from it."
         )
     existing = own_records.get_own_record(tx, context, STOREFRONT, slug.encode())
-    record: dict[str, Any] = {} if existing is None else records.decode_record(STOREFRONT, slug.encode(), existing)
-    branding = {"color": parse_color(color) if color else color, "logo": logo}
-    updates = {"name": name.strip(), "text": text and text.strip(), **branding}
+    record = {} if existing is None else records.decode_record(STOREFRONT, slug.encode(), existing)
+    updates = {
+        "name": request.name.strip(),
+        "text": request.text and request.text.strip(),
+        "color": request.color and parse_color(request.color),
+        "logo": request.logo,
+    }
     record |= {field: value for field, value in updates.items() if value is not None}
-    record = {field: value for field, value in record.items() if value not in ("", b"")}
-    post_commit = own_records.publish_records(tx, context, [(STOREFRONT, slug.encode(), record)])
-    return {"key": slug, **publication_status.legacy_publication_status(tx, context)}, post_commit
+    post_commit = own_records.publish_records(tx, context, [(STOREFRONT, slug.encode(), omit_empty(record))])
+    return SavedKey(get_publication_status(tx, context), slug), post_commit
 
 
-def remove_storefront(tx: Transaction, context: NodeContext, *, key: str) -> tuple[Json, PostCommit]:
+def remove_storefront(
+    tx: Transaction, context: NodeContext, request: RemoveStorefront
+) -> tuple[PublishResult, PostCommit]:
     """Delete a storefront and its sections. The listings are not affected."""
+    key = request.storefront
     require_own_storefront(tx, context, key)
     deletions = [
         (SECTION, section_key, None)
@@ -60,24 +66,22 @@ def remove_storefront(tx: Transaction, context: NodeContext, *, key: str) -> tup
         if section_key.startswith(f"{key}/".encode())
     ]
     post_commit = own_records.publish_records(tx, context, [(STOREFRONT, key.encode(), None), *deletions])
-    return publication_status.legacy_publication_status(tx, context), post_commit
+    return PublishResult(get_publication_status(tx, context)), post_commit
 
 
-def list_own_storefronts(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
+def list_storefronts(tx: Transaction, context: NodeContext, request: ListStorefronts) -> StorefrontListResponse:
     """List this member's storefronts."""
-    rows = own_records.get_own_records(tx, context, STOREFRONT).items()
-    return {
-        "storefronts": [
-            serialize_storefront(context.member_id, key, records.decode_record(STOREFRONT, key, value))
-            for key, value in rows
-        ]
-    }, PostCommit()
+    return StorefrontListResponse(storefronts=views.list_storefronts(tx, context, context.member_id))
 
 
-def serialize_storefront(member_id: bytes, key: bytes, record: Mapping[str, Any]) -> Json:
-    logo = {"logo": record["logo"].hex()} if "logo" in record else {}
-    fields = {name: record[name] for name in ("name", "text", "color") if name in record}
-    return {"member": member_id.hex(), "key": key.decode(errors="replace"), **fields, **logo}
+def get_storefront(tx: Transaction, context: NodeContext, request: GetStorefront) -> StorefrontView:
+    """Return a storefront's sections, including hidden items and why they are hidden."""
+    require_own_storefront(tx, context, request.storefront)
+    storefront = views.get_storefront(tx, context, context.member_id, request.storefront)
+    sections = views.resolve_sections(
+        tx, context, CatalogReader(tx, context), storefront, lambda listing: convert(listing, ListingSchema)
+    )
+    return StorefrontView(storefront, sections)
 
 
 def require_own_storefront(tx: Transaction, context: NodeContext, key: str) -> None:
@@ -95,7 +99,8 @@ def parse_color(text: str) -> int:
 
 
 OPERATIONS = (
-    LegacyOperation("storefront.set", set_storefront),
-    LegacyOperation("storefront.remove", remove_storefront),
-    LegacyOperation("storefront.list", list_own_storefronts, is_read_only=True),
+    mutation(SetStorefront, set_storefront),
+    mutation(RemoveStorefront, remove_storefront),
+    query(ListStorefronts, list_storefronts),
+    query(GetStorefront, get_storefront),
 )

@@ -29,8 +29,8 @@ class StorefrontItemSchema(ApiResponse, frozen=True, kw_only=True):
     """A storefront item with the seller's current price and stock."""
 
     listing: ListingSchema
-    packs: Annotated[int, describe_field("Quantity added to the cart at once.")]
-    words: Annotated[str, describe_field("The storefront's note on the item.")]
+    quantity: Annotated[int, describe_field("Quantity added to the cart at once.")]
+    note: Annotated[str, describe_field("The storefront's note on the item.")]
 
 
 class ListingRefSchema(ApiResponse, frozen=True, kw_only=True):
@@ -46,13 +46,13 @@ class StorefrontSectionSchema(ApiResponse, frozen=True, kw_only=True):
     key: str
     name: str
     text: str
-    together: Annotated[bool, describe_field("Whether the items are bought together as a bundle.")]
-    goes: Annotated[
+    is_bundle: Annotated[bool, describe_field("Whether the items are bought together as a bundle.")]
+    relation: Annotated[
         Literal["", "accessory", "alternative"],
-        describe_field("Relation to the listing `of`: accessories or alternatives. Empty if unrelated."),
+        describe_field("How the items relate to `related_listing`. Empty if there is none."),
     ]
-    of: ListingRefSchema | None
-    articles: tuple[StorefrontItemSchema, ...]
+    related_listing: ListingRefSchema | None
+    items: tuple[StorefrontItemSchema, ...]
 
 
 class StorefrontDetailResponse(StorefrontSchema, frozen=True, kw_only=True):

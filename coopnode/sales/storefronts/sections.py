@@ -6,137 +6,111 @@ Unlicensed listings cannot be added. Every node also hides them, so bypassing th
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Sequence
+from collections.abc import Mapping
 from typing import Any
 
-from coopnode.catalog import member_names, publication_status
+from coopnode.catalog import member_names
+from coopnode.catalog.publication_status import get_publication_status
 from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.common.schemas import Json
 from coopnode.common.text import slugify
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
+from coopnode.core.own_records import omit_empty
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import LegacyOperation
+from coopnode.core.rpc import mutation
 from coopnode.protocol.catalog.records import SECTION
 from coopnode.protocol.limits import MAX_KEY_BYTES
 from coopnode.sales.cart.seller_terms import SellerTerms
 from coopnode.sales.storefronts import operations, views
+from coopnode.sales.storefronts.rpc_schemas import (
+    AddSectionItem,
+    RemoveSection,
+    RemoveSectionItem,
+    SavedKey,
+    SetSection,
+)
 from coopnode.sales.storefronts.views import StorefrontSection
 from coopnode.storage import Transaction
 
 MAX_SECTION_ITEMS = 64
 UNLICENSED = "unlicensed"
-"""Problem code for a listing that the storefront has no license for."""
+"""Error code for a listing that the storefront has no license for."""
 _HASH_KEY_CHARS = 12
 
 
-def list_sections(tx: Transaction, context: NodeContext, *, front: str) -> tuple[Json, PostCommit]:
-    """Return a storefront's sections, including hidden items and why they are hidden."""
-    operations.require_own_storefront(tx, context, front)
-    sections = views.load_sections(tx, context, context.member_id, front)
-    return {
-        "front": views.get_storefront(tx, context, context.member_id, front),
-        "sections": views.serialize_sections(tx, context, CatalogReader(tx, context), context.member_id, sections),
-    }, PostCommit()
-
-
-def set_section(
-    tx: Transaction,
-    context: NodeContext,
-    *,
-    front: str,
-    name: str,
-    section: str = "",
-    text: str | None = None,
-    position: int | None = None,
-    together: bool | None = None,
-    goes: str = "",
-    of: Sequence[str] | None = None,
-) -> tuple[Json, PostCommit]:
-    """Create a section, or update the one named *section* or *name*.
-
-    *of* is a related listing as (member, SKU) and *goes* is the relation. None leaves a field unchanged; an empty text,
-    a negative position or an empty *of* clears it.
-    """
-    operations.require_own_storefront(tx, context, front)
-    if of and len(of) != 2:
+def set_section(tx: Transaction, context: NodeContext, request: SetSection) -> tuple[SavedKey, PostCommit]:
+    """Create or update a section."""
+    operations.require_own_storefront(tx, context, request.storefront)
+    related = request.related_listing
+    if related and len(related) != 2:
         raise InvalidInputError("Specify a product by member and SKU.")
-    if not slugify(name):
+    if not slugify(request.name):
         raise InvalidInputError("The section name must contain letters or digits.")
-    existing = _find_section(tx, context, front, section or name)
-    if section and existing is None:
+    existing = _find_section(tx, context, request.storefront, request.section or request.name)
+    if request.section and existing is None:
         raise NotFoundError("This storefront has no such section.")
-    record: dict[str, Any] = {} if existing is None else dict(existing.record)
-    related = [resolve_member(tx, context, of[0]), of[1]] if of else of
-    if related and related != record.get("related_listing"):
-        _require_listing(tx, context, *related)
+    record = {} if existing is None else dict(existing.record)
     updates = {
-        "name": " ".join(name.split()),
-        "text": text and text.strip(),
-        "position": position,
-        "is_bundle": together,
-        "related_listing": related,
-        "relation": None if of is None else of and (goes or "accessory"),
+        "name": " ".join(request.name.split()),
+        "text": request.text and request.text.strip(),
+        "position": "" if request.position == -1 else request.position,
+        "is_bundle": request.is_bundle,
     }
     record |= {field: value for field, value in updates.items() if value is not None}
-    record = {field: value for field, value in record.items() if value is not False and value not in ("", [], (), -1)}
-    key = _make_key(front, name) if existing is None else existing.key
-    return _save_section(tx, context, front, StorefrontSection(key, record))
+    if related:
+        seller, sku = resolve_member(tx, context, related[0]), related[1]
+        if [seller, sku] != record.get("related_listing"):
+            _require_listing(tx, context, seller, sku)
+        record |= {"related_listing": [seller, sku], "relation": request.relation or "accessory"}
+    elif related is not None:
+        record |= {"related_listing": None, "relation": None}
+    key = _make_key(request.storefront, request.name) if existing is None else existing.key
+    return _save_section(tx, context, request.storefront, key, record)
 
 
-def remove_section(tx: Transaction, context: NodeContext, *, front: str, section: str) -> tuple[Json, PostCommit]:
+def remove_section(tx: Transaction, context: NodeContext, request: RemoveSection) -> tuple[PublishResult, PostCommit]:
     """Delete a section from a storefront."""
-    key = require_section(tx, context, front, section).key
-    post_commit = own_records.publish_records(tx, context, [(SECTION, f"{front}/{key}".encode(), None)])
-    return publication_status.legacy_publication_status(tx, context), post_commit
+    key = _require_section(tx, context, request.storefront, request.section).key
+    post_commit = own_records.publish_records(tx, context, [(SECTION, f"{request.storefront}/{key}".encode(), None)])
+    return PublishResult(get_publication_status(tx, context)), post_commit
 
 
-def add_section_item(
-    tx: Transaction,
-    context: NodeContext,
-    *,
-    front: str,
-    section: str,
-    member: str,
-    sku: str,
-    packs: int = 1,
-    text: str = "",
-) -> tuple[Json, PostCommit]:
+def add_section_item(tx: Transaction, context: NodeContext, request: AddSectionItem) -> tuple[SavedKey, PostCommit]:
     """Add a listing to a section, or update its entry. Raises InvalidInputError if it is unlicensed."""
-    existing, seller = require_section(tx, context, front, section), resolve_member(tx, context, member)
-    listing, name = _require_listing(tx, context, seller, sku), CatalogReader(tx, context).get_member_name(seller)
-    if SellerTerms(tx, context, seller).get_commission_bp(context.member_id, sku, listing) is None:
+    section = _require_section(tx, context, request.storefront, request.section)
+    seller = resolve_member(tx, context, request.member)
+    listing = _require_listing(tx, context, seller, request.sku)
+    if SellerTerms(tx, context, seller).get_commission_bp(context.member_id, request.sku, listing) is None:
         raise InvalidInputError(
-            "{name} has not licensed this product to you. Request a license first.", name=name, code=UNLICENSED
+            "{name} has not licensed this product to you. Request a license first.",
+            name=CatalogReader(tx, context).get_member_name(seller),
+            code=UNLICENSED,
         )
-    row = [seller, sku, packs, text.strip()]
-    items = [row if item[:2] == row[:2] else item for item in existing.items]  # keep its position
+    row = [seller, request.sku, request.quantity, request.note.strip()]
+    items = [row if item[:2] == row[:2] else item for item in section.items]  # keep its position
     items += [] if row in items else [row]
     if len(items) > MAX_SECTION_ITEMS:
         raise InvalidInputError(
             "A section can hold at most {limit} products. Create another section.", limit=MAX_SECTION_ITEMS
         )
-    return _save_section(tx, context, front, StorefrontSection(existing.key, {**existing.record, "items": items}))
+    return _save_section(tx, context, request.storefront, section.key, {**section.record, "items": items})
 
 
 def remove_section_item(
-    tx: Transaction, context: NodeContext, *, front: str, section: str, member: str, sku: str
-) -> tuple[Json, PostCommit]:
+    tx: Transaction, context: NodeContext, request: RemoveSectionItem
+) -> tuple[SavedKey, PostCommit]:
     """Remove a listing from a section."""
-    existing = require_section(tx, context, front, section)
-    sellers = {item[0] for item in existing.items if item[1] == sku}
+    section = _require_section(tx, context, request.storefront, request.section)
     # The seller may have left the co-op, in which case lookup by name fails.
-    seller = next((candidate for candidate in sellers if candidate.hex() == member), None) or resolve_member(
-        tx, context, member
-    )
-    items = [item for item in existing.items if item[:2] != [seller, sku]]
-    if len(items) == len(existing.items):
+    sellers = {item[0].hex(): item[0] for item in section.items if item[1] == request.sku}
+    seller = sellers.get(request.member) or resolve_member(tx, context, request.member)
+    items = [item for item in section.items if item[:2] != [seller, request.sku]]
+    if len(items) == len(section.items):
         raise NotFoundError("This product is not in this section.")
-    record = {name: value for name, value in existing.record.items() if name != "items"}
-    return _save_section(
-        tx, context, front, StorefrontSection(existing.key, record | ({"items": items} if items else {}))
-    )
+    return _save_section(tx, context, request.storefront, section.key, {**section.record, "items": items})
 
 
 def resolve_member(tx: Transaction, context: NodeContext, text: str) -> bytes:
@@ -147,7 +121,7 @@ def resolve_member(tx: Transaction, context: NodeContext, text: str) -> bytes:
     )
 
 
-def require_section(tx: Transaction, context: NodeContext, storefront_key: str, section: str) -> StorefrontSection:
+def _require_section(tx: Transaction, context: NodeContext, storefront_key: str, section: str) -> StorefrontSection:
     """Return a section by name or key. Raises NotFoundError."""
     operations.require_own_storefront(tx, context, storefront_key)
     existing = _find_section(tx, context, storefront_key, section)
@@ -176,12 +150,11 @@ def _find_section(tx: Transaction, context: NodeContext, storefront_key: str, se
 
 
 def _save_section(
-    tx: Transaction, context: NodeContext, storefront_key: str, section: StorefrontSection
-) -> tuple[Json, PostCommit]:
-    post_commit = own_records.publish_records(
-        tx, context, [(SECTION, f"{storefront_key}/{section.key}".encode(), dict(section.record))]
-    )
-    return {"section": section.key, **publication_status.legacy_publication_status(tx, context)}, post_commit
+    tx: Transaction, context: NodeContext, storefront_key: str, section_key: str, record: Mapping[str, Any]
+) -> tuple[SavedKey, PostCommit]:
+    key = f"{storefront_key}/{section_key}".encode()
+    post_commit = own_records.publish_records(tx, context, [(SECTION, key, omit_empty(record))])
+    return SavedKey(get_publication_status(tx, context), section_key), post_commit
 
 
 def _make_key(storefront_key: str, name: str) -> str:
@@ -193,9 +166,8 @@ def _make_key(storefront_key: str, name: str) -> str:
 
 
 OPERATIONS = (
-    LegacyOperation("section.list", list_sections, is_read_only=True),
-    LegacyOperation("section.set", set_section),
-    LegacyOperation("section.remove", remove_section),
-    LegacyOperation("section.put", add_section_item),
-    LegacyOperation("section.take", remove_section_item),
+    mutation(SetSection, set_section),
+    mutation(RemoveSection, remove_section),
+    mutation(AddSectionItem, add_section_item),
+    mutation(RemoveSectionItem, remove_section_item),
 )

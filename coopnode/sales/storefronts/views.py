@@ -6,8 +6,9 @@ takes effect everywhere with the seller's next update.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
+from functools import cache
 from typing import Any
 
 from coopnode.catalog.queries import CatalogReader
@@ -21,13 +22,18 @@ from coopnode.protocol.catalog.records import SECTION, STOREFRONT
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_KEY_BYTES, STREAM_PUBLIC
 from coopnode.sales.cart.seller_terms import SellerTerms
-from coopnode.sales.storefronts.operations import serialize_storefront
+from coopnode.sales.storefronts.rpc_schemas import (
+    HiddenItemView,
+    HiddenReason,
+    ListingT,
+    StorefrontItemView,
+    StorefrontSectionView,
+)
+from coopnode.sales.storefronts.schemas import ListingRefSchema, StorefrontSchema
 from coopnode.storage import Transaction
 
 DEFAULT_POSITION = 10**6 + 1
 """Sorts sections without a position last."""
-DISCONTINUED, UNLICENSED, NOT_REPLICATED = "gone", "unlicensed", "elsewhere"
-"""Why an item is hidden: no longer offered, not licensed, or the seller's catalog is not on this node."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,13 +49,8 @@ class StorefrontSection:
         """Rows of (member, SKU, quantity, note)."""
         return list(self.record.get("items", ()))
 
-    @property
-    def related_listing(self) -> tuple[bytes, str] | None:
-        """The listing that the section relates to, if any."""
-        return tuple(self.record["related_listing"]) if "related_listing" in self.record else None
 
-
-def get_storefront(tx: Transaction, context: NodeContext, member_id: bytes, key: str) -> Json:
+def get_storefront(tx: Transaction, context: NodeContext, member_id: bytes, key: str) -> StorefrontSchema:
     """Return a member's storefront. Raises NotFoundError."""
     encoded_key = key.encode(errors="replace")
     record = (
@@ -59,15 +60,14 @@ def get_storefront(tx: Transaction, context: NodeContext, member_id: bytes, key:
     )
     if record is None or not context.require_membership().roster.can_sell(member_id):
         raise NotFoundError("Shop not found.")
-    return serialize_storefront(member_id, encoded_key, record)
+    return _to_schema(member_id, encoded_key, record)
 
 
-def list_storefronts(tx: Transaction, context: NodeContext, member_id: bytes) -> list[Json]:
+def list_storefronts(tx: Transaction, context: NodeContext, member_id: bytes) -> tuple[StorefrontSchema, ...]:
     """Return a member's storefronts."""
-    return [
-        serialize_storefront(member_id, key, record)
-        for key, record in _load_records(tx, context, member_id, STOREFRONT)
-    ]
+    return tuple(
+        _to_schema(member_id, key, record) for key, record in _load_records(tx, context, member_id, STOREFRONT)
+    )
 
 
 def load_sections(tx: Transaction, context: NodeContext, member_id: bytes, key: str) -> list[StorefrontSection]:
@@ -80,50 +80,55 @@ def load_sections(tx: Transaction, context: NodeContext, member_id: bytes, key: 
     return sorted(sections, key=lambda section: (section.record.get("position", DEFAULT_POSITION), section.key))
 
 
-def serialize_sections(
+def resolve_sections(
     tx: Transaction,
     context: NodeContext,
     catalog: CatalogReader,
-    member_id: bytes,
-    sections: Iterable[StorefrontSection],
-) -> list[Json]:
-    """Return sections with their visible items, and the hidden ones under `missing`."""
-    terms_by_seller: dict[bytes, SellerTerms] = {}
-    return [_serialize_section(tx, context, catalog, member_id, section, terms_by_seller) for section in sections]
+    storefront: StorefrontSchema,
+    convert_listing: Callable[[Json], ListingT],
+) -> list[StorefrontSectionView[ListingT]]:
+    """Return a storefront's sections with the sellers' current listings, passed through *convert_listing*."""
+    curator = bytes.fromhex(storefront.member)
+    get_terms = cache(lambda seller: SellerTerms(tx, context, seller))
+
+    def resolve(section: StorefrontSection) -> StorefrontSectionView[ListingT]:
+        items, hidden_items = [], []
+        for seller, sku, quantity, note in section.items:
+            listing = catalog.get_listing(seller, sku)
+            if listing is None:
+                title = sku
+                reason = HiddenReason.NOT_REPLICATED if catalog.is_remote(seller) else HiddenReason.DISCONTINUED
+            elif (commission_bp := get_terms(seller).get_commission_bp(curator, sku, listing)) is None:
+                title, reason = listing["title"], HiddenReason.UNLICENSED
+            else:
+                items.append(StorefrontItemView(convert_listing(listing), quantity, note, commission_bp))
+                continue
+            hidden_items.append(HiddenItemView(seller.hex(), catalog.get_member_name(seller), sku, title, reason))
+        related = section.record.get("related_listing")
+        return StorefrontSectionView(
+            key=section.key,
+            name=section.record["name"],
+            text=section.record.get("text", ""),
+            position=section.record.get("position"),
+            is_bundle=section.record.get("is_bundle", False),
+            relation=section.record.get("relation", ""),
+            related_listing=None if related is None else ListingRefSchema(member=related[0].hex(), sku=related[1]),
+            items=items,
+            hidden_items=hidden_items,
+        )
+
+    return list(map(resolve, load_sections(tx, context, curator, storefront.key)))
 
 
-def _serialize_section(
-    tx: Transaction,
-    context: NodeContext,
-    catalog: CatalogReader,
-    curator: bytes,
-    section: StorefrontSection,
-    terms_by_seller: dict[bytes, SellerTerms],
-) -> Json:
-    items, missing = [], []
-    for seller, sku, quantity, note in section.items:
-        listing = catalog.get_listing(seller, sku)
-        if seller not in terms_by_seller:
-            terms_by_seller[seller] = SellerTerms(tx, context, seller)
-        rate_bp = None if listing is None else terms_by_seller[seller].get_commission_bp(curator, sku, listing)
-        if listing is None or rate_bp is None:
-            reference = {"member": seller.hex(), "member_name": catalog.get_member_name(seller), "sku": sku}
-            reason = UNLICENSED if listing else NOT_REPLICATED if catalog.is_remote(seller) else DISCONTINUED
-            missing.append({**reference, "title": listing["title"] if listing else sku, "why": reason})
-        else:
-            items.append({**listing, "packs": quantity, "words": note, "commission_bp": rate_bp})
-    related = section.related_listing
-    return {
-        "key": section.key,
-        "name": section.record["name"],
-        "text": section.record.get("text", ""),
-        "position": section.record.get("position"),
-        "together": section.record.get("is_bundle", False),
-        "goes": section.record.get("relation", ""),
-        "of": None if related is None else {"member": related[0].hex(), "sku": related[1]},
-        "articles": items,
-        "missing": missing,
-    }
+def _to_schema(member_id: bytes, key: bytes, record: Mapping[str, Any]) -> StorefrontSchema:
+    return StorefrontSchema(
+        member=member_id.hex(),
+        key=key.decode(errors="replace"),
+        name=record["name"],
+        text=record.get("text", ""),
+        color=f"{record['color']:06x}" if "color" in record else "",
+        logo=record["logo"].hex() if "logo" in record else None,
+    )
 
 
 def _load_records(

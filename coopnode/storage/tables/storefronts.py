@@ -43,7 +43,7 @@ class LicenseRequestStatus(StrEnum):
 
     OPEN = "open"
     GRANTED = "granted"
-    REJECTED = "refused"
+    REJECTED = "rejected"
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,8 +57,7 @@ class LicenseRequestRow:
     text: str
     at_ms: int
     status: LicenseRequestStatus = LicenseRequestStatus.OPEN
-    rejection_text: str = ""
-    """The seller's explanation for a rejection."""
+    rejection_reason: str = ""
 
 
 class StorefrontTable:
@@ -123,14 +122,14 @@ class StorefrontTable:
             request.text,
             request.at_ms,
             request.status.value,
-            request.rejection_text,
+            request.rejection_reason,
         )
         cursor = self._db.execute(
             "INSERT INTO license_requests VALUES (?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT (seller, curator) DO UPDATE SET"
             " thread = excluded.thread, storefront = excluded.storefront, text = excluded.text,"
-            " at_ms = excluded.at_ms, status = excluded.status, response = excluded.response"
+            " at_ms = excluded.at_ms, status = excluded.status, rejection_reason = excluded.rejection_reason"
             " WHERE excluded.at_ms > license_requests.at_ms"
-            " OR (excluded.status = 'refused' AND license_requests.status = 'open')",
+            " OR (excluded.status = 'rejected' AND license_requests.status = 'open')",
             values,
         )
         return cursor.rowcount > 0

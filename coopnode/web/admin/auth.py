@@ -136,13 +136,13 @@ def get_flash_message(key: str) -> str:
     _ = i18n._
     return {
         "saved": _("Saved. The change is now visible to buyers."),
-        "discount": _("Saved. The discount is visible to members only."),
+        "discount_saved": _("Saved. The discount is visible to members only."),
         "journal_entry_recorded": _("Entry recorded. It is visible to all members."),
         "node_cost_saved": _("Saved. Only members can see this, next to the income."),
         "gone": _("Removed."),
         "list_saved": _("List saved."),
         "rfq_published": _("Published to all members."),
-        "told": _("Published to all members."),
+        "group_buy_created": _("Published to all members."),
         "removed": _("Product deleted."),
         "voted": _("Your ballot has been submitted."),
         "seconded": _("You seconded the proposal."),
@@ -156,14 +156,16 @@ def get_flash_message(key: str) -> str:
         "stepped": _("Done. The other party has been notified."),
         "erased": _("The name and address have been erased."),
         "text": _("Reply saved."),
-        "joined": _("You joined the group buy. You will be notified when the order is placed."),
-        "left": _("You left the group buy."),
-        "closed": _("Group buy closed."),
-        "licensed": _("License granted. They can now list your products."),
-        "asked": _("Request sent. Once the seller approves, you can add their products to your storefront."),
-        "answered": _("Your response has been sent."),
-        "paid": _("Marked as paid."),
-        "shown": _("Added to your storefront."),
+        "group_buy_joined": _("You joined the group buy. You will be notified when the order is placed."),
+        "group_buy_left": _("You left the group buy."),
+        "group_buy_closed": _("Group buy closed."),
+        "license_granted": _("License granted. They can now list your products."),
+        "license_requested": _(
+            "Request sent. Once the seller approves, you can add their products to your storefront."
+        ),
+        "response_sent": _("Your response has been sent."),
+        "commission_paid": _("Marked as paid."),
+        "storefront_item_added": _("Added to your storefront."),
         "feed_removed": _("Feed removed. Its products were kept."),
     }.get(key, "")
 

@@ -16,6 +16,8 @@ from coopnode.governance.views import GovernanceView
 from coopnode.node import operations as node_operations
 from coopnode.node.registry import require_operation
 from coopnode.node.rpc_schemas import GetStatus
+from coopnode.sales.storefronts.licenses import list_licenses
+from coopnode.sales.storefronts.rpc_schemas import ListLicenses
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth
 from coopnode.web.monitoring import peer_status
@@ -51,7 +53,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                     response.room is None and response.is_rfq_open
                     for response in rfq_responses.list_rfq_responses(tx, node.context, ListRfqResponses()).received
                 ),
-                "wishes": len(require_operation("license.list").run_legacy(tx, node.context)[0]["wishes"]),
+                "license_request_count": len(list_licenses(tx, node.context, ListLicenses()).incoming_requests),
             }
 
         return await admin.render_page(request, "admin/dashboard.html", build)

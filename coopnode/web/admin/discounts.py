@@ -6,19 +6,24 @@ from collections.abc import Iterator
 from datetime import UTC, datetime
 
 from aiohttp import web
+from msgspec.structs import asdict
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import translate_message
+from coopnode.common.money import format_amount
 from coopnode.common.schemas import Json
 from coopnode.protocol.catalog.discounts import CRITERION, MEMBERS
 from coopnode.protocol.governance import parameters
+from coopnode.sales.discounts.rpc_schemas import DiscountView, ListDiscounts, RemoveDiscount, SetDiscount
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 
 PATH = "/admin/discounts"
-TEXT_FIELDS = ("percent", "price", "currency", "category", "tag", "min_quantity", "until")
-_CRITERION_PREFIX = f"{CRITERION}:"
+FIELDS = (
+    *("name", "audience", "members", "percent", "price", "currency"),
+    *("category", "tag", "skus", "min_quantity", "until", "applies_to_tiers"),
+)
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -32,21 +37,16 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def render(
         request: web.Request, form: Form | None, error_message: str, status: int = 200
     ) -> web.StreamResponse:
-        result = await admin.run_operation("discount.list")
-        selected = next(
-            (discount for discount in result["discounts"] if discount["name"] == request.query.get("name")), None
-        )
-        values = dict(form) if form is not None else _to_form_values(selected, node.context.config.currency)
+        result = await node.execute(ListDiscounts())
+        selected = next((discount for discount in result.discounts if discount.name == request.query.get("name")), None)
+        values = form if form is not None else _to_form_values(selected, node.context.config.currency)
 
-        def build(_tables: Transaction, catalog: CatalogReader) -> Json:
-            me = node.context.member_id.hex()
+        def build(_tx: Transaction, catalog: CatalogReader) -> Json:
+            own_member = node.context.member_id.hex()
             return {
-                **result,
-                "one": {
-                    name: values.get(name, "")
-                    for name in ("name", "audience", "members", "skus", "applies_to_tiers", *TEXT_FIELDS)
-                },
-                "others": [member for member in catalog.list_members() if member["member"] != me],
+                **asdict(result),
+                "form": {name: values.get(name, "") for name in FIELDS},
+                "other_members": [member for member in catalog.list_members() if member["member"] != own_member],
                 "criteria": parameters.get_criteria(node.context.require_membership().roster.policy),
                 "error_message": error_message,
             }
@@ -55,25 +55,15 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def save_discount(request: web.Request, form: Form) -> web.StreamResponse:
         """Create or update a discount."""
-        audience, _, criterion = form.get("audience", MEMBERS).partition(":")
         try:
-            await admin.run_operation(
-                "discount.set",
-                name=form.get("name", ""),
-                audience=audience,
-                criterion=criterion,
-                members=form.get("members", "").split(),
-                skus=[sku.strip() for sku in form.get("skus", "").split(",") if sku.strip()],
-                applies_to_tiers="applies_to_tiers" in form,
-                **{name: form.get(name, "") for name in TEXT_FIELDS},
-            )
+            await node.execute(_parse_form(form))
         except NodeError as error:
             return await render(request, form, translate_message(error), 400)
-        return see_other(PATH, done="discount")
+        return see_other(PATH, done="discount_saved")
 
     async def remove_discount(_: web.Request, form: Form) -> web.StreamResponse:
         """Delete a discount."""
-        await admin.run_operation("discount.remove", name=form.get("name", ""))
+        await node.execute(RemoveDiscount(form.get("name", "")))
         return see_other(PATH, done="gone")
 
     yield admin.page_route(PATH, show_discounts)
@@ -81,25 +71,41 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield admin.form_route(f"{PATH}/remove", remove_discount)
 
 
-def _to_form_values(discount: Json | None, currency: str) -> Json:
+def _parse_form(form: Form) -> SetDiscount:
+    audience, _, criterion = form.get("audience", MEMBERS).partition(":")
+    return SetDiscount(
+        name=form.get("name", ""),
+        audience=audience,
+        criterion=criterion,
+        members=tuple(form.get("members", "").split()),
+        percent=form.get("percent", ""),
+        price=form.get("price", ""),
+        currency=form.get("currency", ""),
+        category=form.get("category", ""),
+        tag=form.get("tag", ""),
+        skus=tuple(sku.strip() for sku in form.get("skus", "").split(",") if sku.strip()),
+        min_quantity=form.get("min_quantity", ""),
+        applies_to_tiers="applies_to_tiers" in form,
+        until=form.get("until", ""),
+    )
+
+
+def _to_form_values(discount: DiscountView | None, currency: str) -> Form:
     """Return the form values for a discount."""
     if discount is None:
         return {"currency": currency, "audience": MEMBERS}
-    amount, _, price_currency = (discount["price"] or {"text": ""})["text"].partition(" ")
-    until_ms = discount["until_ms"]
+    price, until_ms = discount.unit_price, discount.until_ms
     return {
-        "name": discount["name"],
-        "audience": f"{_CRITERION_PREFIX}{discount['criterion']}"
-        if discount["audience"] == CRITERION
-        else discount["audience"],
-        "members": "\n".join(member["member"] for member in discount["members"]),
-        "percent": "" if discount["discount_bp"] is None else f"{discount['discount_bp'] / 100:g}",
-        "price": amount,
-        "currency": price_currency or currency,
-        "category": " > ".join(discount["category"] or ()),
-        "tag": discount["tag"] or "",
-        "skus": ", ".join(discount["skus"] or ()),
-        "min_quantity": str(discount["min_quantity"] or ""),
-        "applies_to_tiers": "1" if discount["applies_to_tiers"] else "",
+        "name": discount.name,
+        "audience": f"{CRITERION}:{discount.criterion}" if discount.audience == CRITERION else discount.audience,
+        "members": "\n".join(member.member for member in discount.members),
+        "percent": "" if discount.discount_bp is None else f"{discount.discount_bp / 100:g}",
+        "price": "" if price is None else format_amount(price.minor, price.currency),
+        "currency": currency if price is None else price.currency,
+        "category": " > ".join(discount.category),
+        "tag": discount.tag,
+        "skus": ", ".join(discount.skus),
+        "min_quantity": str(discount.min_quantity or ""),
+        "applies_to_tiers": "1" if discount.applies_to_tiers else "",
         "until": "" if until_ms is None else datetime.fromtimestamp(until_ms / 1_000, UTC).strftime("%Y-%m-%d"),
     }

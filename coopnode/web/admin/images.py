@@ -17,6 +17,10 @@ from coopnode.common.images import MAX_IMAGE_BYTES
 from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.inventory.rpc_schemas import AddListing, GetInventoryItem
+from coopnode.sales.storefronts.rpc_schemas import (
+    ListStorefronts,
+    SetStorefront,
+)
 from coopnode.storage.image_store import MB, ImageStore
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 from coopnode.web.middleware import csrf
@@ -49,11 +53,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def upload_logo(request: web.Request) -> web.StreamResponse:
         """Set a storefront's logo."""
         key, digest = await store_upload(request)
-        storefronts = (await admin.run_operation("storefront.list"))["storefronts"]
-        storefront = next((candidate for candidate in storefronts if candidate["key"] == key), None)
+        storefronts = (await admin.node.execute(ListStorefronts())).storefronts
+        storefront = next((candidate for candidate in storefronts if candidate.key == key), None)
         if storefront is None:
             raise NotFoundError("Storefront not found.")
-        await admin.run_operation("storefront.set", key=key, name=storefront["name"], logo=digest)
+        await admin.node.execute(SetStorefront(storefront.name, key, logo=digest))
         return see_other(f"/admin/storefronts/{key}", done="saved")
 
     async def store_upload(request: web.Request) -> tuple[str, bytes]:

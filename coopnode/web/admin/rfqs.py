@@ -61,7 +61,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 skus=form.get("skus", "").splitlines(),
             )
         )
-        return see_other("/rfqs", done="answered")
+        return see_other("/rfqs", done="response_sent")
 
     async def accept_responses(_unused: web.Request, form: Form) -> web.StreamResponse:
         """Open a goal room with the authors of the selected responses."""

@@ -285,7 +285,7 @@ STOREFRONTS = ApiEndpoint(
 )
 STOREFRONT = ApiEndpoint(
     "storefront",
-    "/api/v1/storefronts/{member}/{front}",
+    "/api/v1/storefronts/{member}/{key}",
     "Get a storefront with its sections and items.",
     storefront_schemas.StorefrontDetailResponse,
     can_return_404=True,

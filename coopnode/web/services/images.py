@@ -79,10 +79,10 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         storefront = await node.read(
             lambda tx: storefront_views.get_storefront(tx, node.context, member_id, storefront_key)
         )
-        if "logo" not in storefront:
+        if storefront.logo is None:
             raise NotFoundError(NOT_FOUND_MESSAGE)
-        max_age_s = YEAR_S if request.query.get("v") == storefront["logo"][:12] else HOUR_S
-        return _image_response(await get_resized(member_id, storefront["logo"], THUMBNAIL_SIZE_PX), max_age_s)
+        max_age_s = YEAR_S if request.query.get("v") == storefront.logo[:12] else HOUR_S
+        return _image_response(await get_resized(member_id, storefront.logo, THUMBNAIL_SIZE_PX), max_age_s)
 
     async def get_guide_image(request: web.Request) -> web.Response:
         """Return an image in a guide, by the name the guide uses for it."""

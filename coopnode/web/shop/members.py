@@ -73,8 +73,8 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
                 "help_minutes": testimonials.sum_help_minutes(published),
                 "membership": membership.roster.members[member_id],
                 "ways": shipping_terms.list_shipping_terms(tx, member_id),
-                "fronts": [
-                    {"name": storefront["name"], "path": get_storefront_path(member_id, storefront["key"])}
+                "storefronts": [
+                    {"name": storefront.name, "path": get_storefront_path(member_id, storefront.key)}
                     for storefront in storefront_views.list_storefronts(tx, node.context, member_id)
                 ],
                 **get_seller_showcase(get_search_service(), tx, catalog, member_id, SHOWCASE_SIZE),

@@ -24,8 +24,11 @@ from coopnode.common.schemas import Json
 from coopnode.core.rpc import parse_member_id
 from coopnode.node.runtime import NodeRuntime
 from coopnode.sales.cart.models import StorefrontReferral
-from coopnode.sales.orders.views import serialize_money
 from coopnode.sales.storefronts import views as storefront_views
+from coopnode.sales.storefronts.rpc_schemas import (
+    StorefrontItemView,
+    StorefrontSectionView,
+)
 from coopnode.storage import Transaction
 from coopnode.web.api import catalog
 from coopnode.web.rendering import colors
@@ -35,7 +38,9 @@ from coopnode.web.shop.catalog import format_products, get_category_counts
 
 LISTINGS_PER_PAGE = 24
 _HEX_COLOR = re.compile("[0-9a-f]{6}")
-_SEARCHED_FIELDS = ("title", "brand", "words", "member_name")
+_SEARCHED_FIELDS = ("title", "brand", "member_name")
+_Section = StorefrontSectionView[Json]
+_Item = StorefrontItemView[Json]
 
 
 def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.RouteDef]:
@@ -62,8 +67,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             storefront = storefront_views.get_storefront(tx, node.context, member_id, name)
-            sections = storefront_views.load_sections(tx, node.context, member_id, name)
-            curated = storefront_views.serialize_sections(tx, node.context, catalog, member_id, sections)
+            sections = storefront_views.resolve_sections(tx, node.context, catalog, storefront, dict)
             query = SearchQuery(
                 text,
                 category=tuple(category.split(CATEGORY_SEPARATOR)) if category else (),
@@ -74,29 +78,28 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
             )
             results = get_search_service().search(tx, query)
             curated_matches = (
-                _search_curated(curated, text, member_id.hex()) if text and not request.query.get("after") else []
+                _search_curated(sections, text, member_id.hex()) if text and not request.query.get("after") else []
             )
             return {
-                "front": storefront,
+                "storefront": storefront,
                 "path": path,
                 "via": str(StorefrontReferral(member_id, name)),
                 "asked_text": text,
                 "category": category,
-                "shelves": get_category_counts(
+                "categories": get_category_counts(
                     get_search_service().search(
                         tx, SearchQuery(seller=member_id, grouping=ProductGrouping.NONE, limit=1)
                     )
                 ),
-                "sections": []
-                if text or category
-                else [_add_bundle_total(section) for section in curated if not section["goes"]],
-                "beside": _get_related_sections(curated),
-                "found": curated_matches,
+                "sections": [] if text or category else [section for section in sections if not section.relation],
+                "bundle_totals": {section.key: _get_bundle_totals(section) for section in sections},
+                "related_sections": _get_related_sections(sections),
+                "matching_items": curated_matches,
                 "products": format_products(catalog, results),
                 "total": results.total + len(curated_matches),
                 "cursor": results.cursor,
                 "seller": catalog.get_member(member_id),
-                "ways": shipping_terms.list_shipping_terms(tx, member_id),
+                "shipping_methods": shipping_terms.list_shipping_terms(tx, member_id),
             }
 
         return await render_page(node, catalog_cache, request, "shop/storefront.html", build, cacheable=True)
@@ -122,38 +125,36 @@ async def _serve_theme_css(request: web.Request) -> web.Response:
     return web.Response(text=colors.build_theme_css(int(text, 16)), content_type="text/css", headers=headers)
 
 
-def _add_bundle_total(section: Json) -> Json:
-    """Add a bundle's total price as `whole`, which is None unless all its items are available."""
-    sums: Counter[str] = Counter()
-    for listing in section["articles"]:
-        if listing["price"]:
-            sums[listing["price"]["currency"]] += get_gross_price_minor(listing) * listing["packs"]
-    is_complete_bundle = section["together"] and not section["missing"] and all(map(_is_available, section["articles"]))
-    return section | {
-        "whole": [serialize_money(minor, currency) for currency, minor in sums.items()] if is_complete_bundle else None
-    }
+def _get_bundle_totals(section: _Section) -> dict[str, int]:
+    """Return a bundle's total in minor units by currency; empty unless all its items are available."""
+    totals: Counter[str] = Counter()
+    if section.is_bundle and not section.hidden_items and all(_is_available(item.listing) for item in section.items):
+        for item in section.items:
+            totals[item.listing["price"]["currency"]] += get_gross_price_minor(item.listing) * item.quantity
+    return totals
 
 
 def _is_available(listing: Json) -> bool:
     return bool(listing["price"]) and (not listing["stock"] or listing["stock"][0]["available"])
 
 
-def _get_related_sections(curated: Sequence[Json]) -> dict[tuple[str, str], list[Json]]:
+def _get_related_sections(sections: Sequence[_Section]) -> dict[tuple[str, str], list[_Section]]:
     """Return the accessory and alternative sections by the (member, SKU) they belong to."""
-    related: dict[tuple[str, str], list[Json]] = {}
-    for section in curated:
-        if section["of"] is not None and section["articles"]:
-            related.setdefault((section["of"]["member"], section["of"]["sku"]), []).append(section)
+    related: dict[tuple[str, str], list[_Section]] = {}
+    for section in sections:
+        if section.related_listing is not None and section.items:
+            related.setdefault((section.related_listing.member, section.related_listing.sku), []).append(section)
     return related
 
 
-def _search_curated(curated: Sequence[Json], text: str, storefront_member: str) -> list[Json]:
-    """Return other sellers' listings that contain every search term. The index covers the member's own."""
+def _search_curated(sections: Sequence[_Section], text: str, storefront_member: str) -> list[_Item]:
+    """Return other sellers' items that contain every search term. The index covers the member's own."""
     search_terms = text.casefold().split()
-    matches: dict[tuple[str, str], Json] = {}
-    for section in curated:
-        for listing in section["articles"]:
-            haystack = " ".join(str(listing.get(name, "")) for name in _SEARCHED_FIELDS).casefold()
-            if listing["member"] != storefront_member and all(word in haystack for word in search_terms):
-                matches.setdefault((listing["member"], listing["sku"]), listing)
+    matches: dict[tuple[str, str], _Item] = {}
+    for section in sections:
+        for item in section.items:
+            listing = item.listing
+            haystack = " ".join([item.note, *(listing.get(name, "") for name in _SEARCHED_FIELDS)]).casefold()
+            if listing["member"] != storefront_member and all(term in haystack for term in search_terms):
+                matches.setdefault((listing["member"], listing["sku"]), item)
     return list(matches.values())

@@ -14,15 +14,15 @@ from tests.unit.sales.group_buy_environment import GroupBuyEnvironment
 
 
 @pytest.fixture
-def group(tmp_path: Path) -> Iterator[GroupBuyEnvironment]:
-    group = group_buy_environment.create_environment(tmp_path)
-    yield group
-    group.net.close()
+def environment(tmp_path: Path) -> Iterator[GroupBuyEnvironment]:
+    environment = group_buy_environment.create_environment(tmp_path)
+    yield environment
+    environment.net.close()
 
 
-def test_member_joins_and_leaves(group: GroupBuyEnvironment) -> None:
-    group_buy = group.open_group_buy(may_leave=True, text="Cold pressed.")
-    cora = open_offline_cli(group, "cora")
+def test_member_joins_and_leaves(environment: GroupBuyEnvironment) -> None:
+    group_buy = environment.create_group_buy(allows_withdrawal=True, text="Cold pressed.")
+    cora = open_offline_cli(environment, "cora")
     assert cora.invoke("group-buy", "join", "olive", "6").stdout == (
         "Your share: 6 pieces, at most 5.30 EUR each. This is binding.\n"
     )
@@ -35,16 +35,16 @@ def test_member_joins_and_leaves(group: GroupBuyEnvironment) -> None:
     assert "Only the organizer" in cora.run_failing("group-buy", "close", "olive")
 
 
-def test_organizer_opens_inspects_and_closes(group: GroupBuyEnvironment, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(seller, "require_synced", lambda core: None)
-    group.open_group_buy()
-    group.join("olive", cora=24)
-    bert = open_offline_cli(group, "bert")
+def test_organizer_opens_inspects_and_closes(environment: GroupBuyEnvironment, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(seller, "require_synced", lambda context: None)
+    environment.create_group_buy()
+    environment.join("olive", cora=24)
+    bert = open_offline_cli(environment, "bert")
     assert "cora" in bert.invoke("group-buy", "show", "olive").stdout
     output = bert.invoke(
-        "group-buy", "open", "anna", "oil", "--title", "Oil", "--pieces", "12", "--price", "5.50"
+        "group-buy", "create", "anna", "oil", "--title", "Oil", "--pieces-per-unit", "12", "--max-price", "5.50"
     ).stdout
     assert "Maximum price per piece: 5.50 EUR. 12 more units are needed" in output
     assert bert.invoke("group-buy", "close", "olive").stdout == "Closed and ordered from anna.\n"
     assert "is already closed" in bert.run_failing("group-buy", "close", "olive")
-    assert "Cancelled by the organizer" in bert.invoke("group-buy", "close", "oil", "--cancel").stdout
+    assert "Canceled by the organizer" in bert.invoke("group-buy", "cancel", "oil").stdout

@@ -32,22 +32,23 @@ def test_shipping_methods_are_added_updated_and_removed(member: NodeCli) -> None
     )
     assert member.invoke("shipping", "set", "Cargo  bike", *terms).exit_code == 0
     assert member.invoke("shipping", "set", "parcel", "--fee", "0", "--currency", "CHF", "--days", "2").exit_code == 0
-    (bike, parcel) = member.run_json("shipping", "list")["ways"]
+    (bike, parcel) = member.run_json("shipping", "list")["shipping_methods"]
     assert bike == {
         "name": "Cargo bike",
         "fee_minor": 590,
-        "fee": "5.90 EUR",
-        "free_from": "60.00 EUR",
-        "minimum": "15.00 EUR",
+        "free_from_minor": 6_000,
+        "minimum_minor": 1_500,
         "currency": "EUR",
         "within_m": 8_500,
         "countries": ["DE"],
         "days": [1, 3],
     }
-    assert (parcel["fee"], parcel["days"]) == ("0.00 CHF", [2, 2])
-    assert "within 8.5 km DE" in member.invoke("shipping", "list").stdout
+    assert (parcel["fee_minor"], parcel["currency"], parcel["days"]) == (0, "CHF", [2, 2])
+    table = member.invoke("shipping", "list").stdout
+    for text in ("5.90 EUR", "60.00 EUR", "15.00 EUR", "0.00 CHF", "within 8.5 km DE"):
+        assert text in table
     assert member.invoke("shipping", "set", "cargo bike", "--fee", "4").exit_code == 0
-    assert [method["fee"] for method in member.run_json("shipping", "list")["ways"]] == ["4.00 EUR", "0.00 CHF"]
+    assert [method["fee_minor"] for method in member.run_json("shipping", "list")["shipping_methods"]] == [400, 0]
     assert member.invoke("shipping", "remove", "Parcel").exit_code == 0
     assert "Shipping method 'Parcel' does not exist" in member.run_failing("shipping", "remove", "Parcel")
 

@@ -17,17 +17,20 @@ def test_storefront_is_created_filled_and_closed(tmp_path: Path) -> None:
     assert "No sections yet" in member.invoke("storefront", "show", "mill-lane").stdout
     assert member.invoke("stock", "import", member.write_file(VALID_CSV)).exit_code == 0
     section = ("mill-lane", "For bakers")
-    assert member.invoke("storefront", "section", "set", *section, "--text", "Begin here", "--together").exit_code == 0
+    assert member.invoke("storefront", "section", "set", *section, "--text", "Begin here", "--bundle").exit_code == 0
     assert (
         member.invoke(
-            "storefront", "item", "add", *section, "Mill", "A1", "--text", "Fine", "--quantity", "2"
+            "storefront", "item", "add", *section, "Mill", "A1", "--note", "Fine", "--quantity", "2"
         ).exit_code
         == 0
     )
     assert "has no product with SKU 'w2'" in member.run_failing("storefront", "item", "add", *section, "Mill", "w2")
-    assert member.invoke("storefront", "section", "set", "mill-lane", "Beside", "--with", "Mill", "A1").exit_code == 0
+    assert (
+        member.invoke("storefront", "section", "set", "mill-lane", "Beside", "--accessory-for", "Mill", "A1").exit_code
+        == 0
+    )
     sections = member.run_json("storefront", "show", "mill-lane")["sections"]
-    assert [(entry["name"], entry["goes"]) for entry in sections] == [("Beside", "accessory"), ("For bakers", "")]
+    assert [(entry["name"], entry["relation"]) for entry in sections] == [("Beside", "accessory"), ("For bakers", "")]
     assert "For bakers" in member.invoke("storefront", "show", "mill-lane").stdout
     assert member.invoke("storefront", "item", "remove", *section, "Mill", "A1").exit_code == 0
     assert member.invoke("storefront", "section", "remove", *section).exit_code == 0
@@ -39,7 +42,7 @@ def test_storefront_is_created_filled_and_closed(tmp_path: Path) -> None:
 def test_licenses_are_granted_and_revoked(tmp_path: Path) -> None:
     member = NodeCli(tmp_path).init_node()
     assert "No licenses granted" in member.invoke("storefront", "license", "list").stdout
-    terms = ("--commission", "7.5", "--category", "Food > Bread", "--sku", "w1", "--country", "CH", "--for", "1y")
+    terms = ("--commission", "7.5", "--category", "Food > Bread", "--sku", "w1", "--country", "CH", "--duration", "1y")
     assert (
         "Granted the license 'Bakers'"
         in member.invoke("storefront", "license", "grant", *terms, "--name", "Bakers").stdout

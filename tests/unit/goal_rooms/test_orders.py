@@ -15,7 +15,7 @@ from coopnode.sales.cart import checkout
 from coopnode.sales.cart.checkout import SellerOrderDraft
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders.buyer import PriceLimit
-from coopnode.sales.shipping import operations as shipping_operations
+from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from coopnode.shopping import models as shopping_models
 from tests.support.rpc import rpc
 from tests.unit.goal_rooms.room_environment import RoomEnvironment, create_environment
@@ -35,9 +35,7 @@ def room_env(tmp_path: Path) -> Iterator[RoomEnvironment]:
 
 def set_up_seller(room_env: RoomEnvironment, name: str) -> None:
     room_env.net.run_operation(name, rpc(AddListing), sku="panel", listing=PANEL, quantity_milli=50_000)
-    room_env.net.run_operation(
-        name, shipping_operations.set_shipping_method, way="parcel", data={"fee_minor": 0, "currency": "EUR"}
-    )
+    room_env.net.run_operation(name, rpc(SetShippingMethod), name="parcel", fee_minor=0, currency="EUR")
 
 
 def place_order(room_env: RoomEnvironment, name: str = "bakery") -> str:

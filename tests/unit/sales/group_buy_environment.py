@@ -8,9 +8,9 @@ from typing import Any
 
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.node.rpc_schemas import SetProfile
-from coopnode.sales.group_buys import operations as group_buy_operations
+from coopnode.sales.group_buys.rpc_schemas import CloseGroupBuy, CreateGroupBuy, GetGroupBuy, JoinGroupBuy
 from coopnode.sales.orders import operations as order_operations
-from coopnode.sales.shipping import operations as shipping_operations
+from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
@@ -33,22 +33,28 @@ class GroupBuyEnvironment:
     net: InMemoryCoop
     post: FakeTransport
 
-    def do(self, name: str, action: Any, /, **fields: Any) -> Any:
+    def execute(self, name: str, action: Any, /, **fields: Any) -> Any:
         return self.post.execute(name, action, **fields)
 
-    def open_group_buy(self, **fields: Any) -> str:
+    def create_group_buy(self, **fields: Any) -> str:
         """Have bert open a group buy for two cases, split into bottles, and return its name."""
-        arguments = {"member": "anna", "sku": "oil", "title": "Olive oil, bottle", "least": 2, "pieces": 12} | fields
-        return str(self.do("bert", group_buy_operations.open_group_buy, **arguments)["pool"])
+        arguments = {
+            "member": "anna",
+            "sku": "oil",
+            "title": "Olive oil, bottle",
+            "min_quantity": 2,
+            "pieces_per_unit": 12,
+        } | fields
+        return str(self.execute("bert", rpc(CreateGroupBuy), **arguments)["group_buy"]["key"])
 
-    def join(self, pool: str, **pieces: int) -> None:
+    def join(self, group_buy: str, **pieces: int) -> None:
         for name, quantity in pieces.items():
-            self.do(name, group_buy_operations.join_group_buy, pool=pool, pieces=quantity)
+            self.execute(name, rpc(JoinGroupBuy), group_buy=group_buy, pieces=quantity)
 
-    def view_group_buy(self, name: str, pool: str) -> Any:
-        return self.net.run_operation(name, group_buy_operations.show_group_buy, pool=pool)
+    def view_group_buy(self, name: str, group_buy: str) -> Any:
+        return self.net.run_operation(name, rpc(GetGroupBuy), group_buy=group_buy)
 
-    def get_share_order(self, name: str, pool: str) -> Any:
+    def get_share_order(self, name: str, group_buy: str) -> Any:
         """Return the order for a member's most recent share."""
         rows = self.net.run_operation(name, order_operations.list_orders, side="buyer", limit=5)["orders"]
         return self.net.run_operation(name, order_operations.show_order, order=rows[0]["thread"], side="buyer")
@@ -60,20 +66,18 @@ class GroupBuyEnvironment:
             self.post.run_maintenance()
             self.post.deliver_all()
 
-    def close_group_buy(self, pool: str) -> None:
-        self.do("bert", group_buy_operations.close_group_buy, pool=pool)
+    def close_group_buy(self, group_buy: str) -> None:
+        self.execute("bert", rpc(CloseGroupBuy), group_buy=group_buy)
 
 
-def create_environment(folder: Path, *extra_members: str) -> GroupBuyEnvironment:
+def create_environment(directory: Path, *extra_members: str) -> GroupBuyEnvironment:
     """Create the co-op and stock anna's oil."""
-    net = InMemoryCoop(folder)
+    net = InMemoryCoop(directory)
     net.create_coop("anna", "bert", "cora", "dora", *extra_members)
     post = FakeTransport(net)
     post.publish_contacts()
     net.run_operation("anna", rpc(AddListing), sku="oil", listing=OIL, quantity_milli=9_000)
-    net.run_operation(
-        "anna", shipping_operations.set_shipping_method, way="parcel", data={"fee_minor": 500, "currency": "EUR"}
-    )
+    net.run_operation("anna", rpc(SetShippingMethod), name="parcel", fee_minor=500, currency="EUR")
     for name in ("bert", "cora", "dora"):
         net.run_operation(
             name,

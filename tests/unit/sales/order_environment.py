@@ -8,7 +8,7 @@ from typing import Any
 
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.sales.orders import operations as order_operations
-from coopnode.sales.shipping import operations as shipping_operations
+from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
@@ -58,7 +58,5 @@ def create_environment(folder: Path, *, auto_accept: bool = True) -> OrderEnviro
         core.config = replace(core.config, auto_accept_orders=False)
     for sku, listing in (("flour", FLOUR), ("salt", SALT)):
         net.run_operation("anna", rpc(AddListing), sku=sku, listing=listing, quantity_milli=50_000)
-    net.run_operation(
-        "anna", shipping_operations.set_shipping_method, way="parcel", data={"fee_minor": 0, "currency": "EUR"}
-    )
+    net.run_operation("anna", rpc(SetShippingMethod), name="parcel", fee_minor=0, currency="EUR")
     return OrderEnvironment(net, post)

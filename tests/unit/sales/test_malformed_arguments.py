@@ -53,8 +53,8 @@ INVOICE_SETTING_NAMES = (
 )
 VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
     "shipping.list": {},
-    "shipping.remove": {"way": "parcel"},
-    "shipping.set": {"way": "parcel", "data": {"fee_minor": 1, "currency": "EUR"}},
+    "shipping.remove": {"name": "parcel"},
+    "shipping.set": {"name": "parcel", "fee_minor": 1, "currency": "EUR", "countries": ["CH"], "days": [1, 2]},
     "discount.list": {},
     "discount.remove": {"name": "a"},
     "discount.set": {"name": "a", "members": [], "skus": ["a"], "applies_to_tiers": False, "percent": "5", "until": ""},
@@ -77,29 +77,27 @@ VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
     "order.table": {"side": "seller", "show": "all", "text": "", "limit": 5, "offset": 0},
     "invoice_settings.set": {"data": dict.fromkeys(INVOICE_SETTING_NAMES, "")},
     "invoice_settings.show": {},
-    "group_buy.close": {"pool": "a", "off": False},
-    "group_buy.join": {"pool": "a", "pieces": 1},
-    "group_buy.leave": {"pool": "a"},
-    "group_buy.list": {},
-    "group_buy.open": {
+    "group_buy.cancel": {"group_buy": "a"},
+    "group_buy.close": {"group_buy": "a"},
+    "group_buy.create": {
         "member": "anna",
         "sku": "flour",
         "days": 14,
-        "least": 1,
-        "pieces": 1,
-        "most": 0,
-        "price_each": "",
+        "min_quantity": 1,
+        "pieces_per_unit": 1,
+        "max_pieces": 0,
+        "max_piece_price": "",
     },
-    "group_buy.show": {"pool": "a"},
+    "group_buy.join": {"group_buy": "a", "pieces": 1},
+    "group_buy.leave": {"group_buy": "a"},
+    "group_buy.list": {},
+    "group_buy.show": {"group_buy": "a"},
     "reply.keep": {"name": "a", "text": "b"},
     "reply.list": {},
     "reply.remove": {"name": "a"},
     "pickup_route.list": {},
     "pickup_route.remove": {"name": "van"},
-    "pickup_route.set": {
-        "name": "van",
-        "data": {"fee_minor": 1, "currency": "EUR", "within_m": 5, "countries": ["CH"]},
-    },
+    "pickup_route.set": {"name": "van", "fee_minor": 1, "currency": "EUR", "within_m": 5, "countries": ["CH"]},
 }
 """Well-formed arguments for each operation. An empty "order" is filled in by the test."""
 
@@ -166,7 +164,7 @@ def test_every_operation_is_covered() -> None:
 def test_malformed_arguments_give_a_clear_error(
     order_env: OrderEnvironment, orders: tuple[str, str], operation: str
 ) -> None:
-    name = "bert" if operation in ("order.buy", "group_buy.open") else "anna"
+    name = "bert" if operation in ("order.buy", "group_buy.create") else "anna"
     valid = VALID_ARGUMENTS[operation] | ({"order": orders[1]} if "order" in VALID_ARGUMENTS[operation] else {})
     messages = [try_operation(order_env, name, operation, item) for item in mutate_arguments(valid)]
     assert any("Invalid request" in item for item in messages)

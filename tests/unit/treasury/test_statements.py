@@ -14,7 +14,7 @@ from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.sales.invoices import operations as invoice_operations
 from coopnode.sales.orders import buyer
 from coopnode.sales.orders import operations as order_operations
-from coopnode.sales.storefronts import earnings, licenses
+from coopnode.sales.storefronts.rpc_schemas import GrantLicense, ListCommissions, MarkCommissionsPaid
 from coopnode.storage import Transaction
 from coopnode.treasury.rpc_schemas import (
     ExportJournal,
@@ -103,7 +103,9 @@ def test_centrally_billed_order_cannot_be_paid_separately(transport: FakeTranspo
     details = net.run_operation("bert", order_operations.show_order, order=order)
     assert (details["on_statement"], details["bill_month"]) == (True, 202701)
     with pytest.raises(InvalidInputError, match="Do not pay it separately"):
-        transport.execute("bert", order_operations.submit_order_event, order=order, side="buyer", action="report_payment")
+        transport.execute(
+            "bert", order_operations.submit_order_event, order=order, side="buyer", action="report_payment"
+        )
     (invoice,) = transport.execute(
         "anna", order_operations.submit_order_event, order=order, side="seller", action="invoice"
     )["bills"]
@@ -205,7 +207,7 @@ def test_partial_payment_requires_member_and_month(transport: FakeTransport, kin
 def test_storefront_commission_appears_on_both_statements(transport: FakeTransport, by_guest: bool) -> None:
     """Anna's flour is sold through bert's storefront, to cara or to a guest on bert's node."""
     net, bert = transport.net, transport.net["bert"].member_id
-    transport.execute("anna", licenses.grant_license, data={"commission_bp": 1_000})
+    transport.execute("anna", rpc(GrantLicense), commission_bp=1_000)
     via = {"referrer": {"member": bert, "storefront": "corner"}}
 
     def place_order(tx: Transaction, context: NodeContext) -> tuple[Any, PostCommit]:
@@ -224,8 +226,8 @@ def test_storefront_commission_appears_on_both_statements(transport: FakeTranspo
     balances_by_member = get_balances(transport)
     assert balances_by_member == {"anna": bought - 200 - 40, "bert": 200, **({} if by_guest else {"cara": -bought})}
     assert not net.run_operation("cara", rpc(GetStatement), period=MONTH)["discrepancies"]
-    (owed,) = net.run_operation("anna", earnings.list_commissions)["owed"]
+    (owed,) = net.run_operation("anna", rpc(ListCommissions))["owed"]
     assert (owed["due"]["minor"], owed["on_bill"]["minor"], owed["open"]["minor"]) == (200, 200, 0)
     with pytest.raises(NotFoundError, match="No commission is due"):
-        net.run_operation("anna", earnings.mark_commissions_paid, member="bert", owed=True)
+        net.run_operation("anna", rpc(MarkCommissionsPaid), member="bert", owed=True)
     assert net.run_operation("cara", rpc(GetTreasuryReport))["discrepancies"] == []

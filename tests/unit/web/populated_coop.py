@@ -14,8 +14,7 @@ from coopnode.node.rpc_schemas import SetProfile
 from coopnode.sales.cart import checkout
 from coopnode.sales.cart.checkout import SellerOrderDraft
 from coopnode.sales.orders.buyer import PriceLimit
-from coopnode.sales.storefronts import operations as storefront_operations
-from coopnode.sales.storefronts import sections
+from coopnode.sales.storefronts.rpc_schemas import AddSectionItem, SetSection, SetStorefront
 from coopnode.web.api.endpoints import ApiEndpoint
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
@@ -110,12 +109,10 @@ async def populated_coop(net: InMemoryCoop) -> AsyncIterator[PopulatedCoop]:
                 sign_testimonial(net, "bert", "anna", metrics=[["Screws", "kg", "1", "2", None]], minutes=90)
             )
         )
+        await node.perform(rpc(SetStorefront), name="Corner", text="Well made", color="#123456", logo=bytes(32))
+        await node.perform(rpc(SetSection), storefront="corner", name="Tools", text="For life")
         await node.perform(
-            storefront_operations.set_storefront, name="Corner", text="Well made", color="#123456", logo=bytes(32)
-        )
-        await node.perform(sections.set_section, front="corner", name="Tools", text="For life")
-        await node.perform(
-            sections.add_section_item, front="corner", section="Tools", member="anna", sku="H-1", text="Heavy"
+            rpc(AddSectionItem), storefront="corner", section="Tools", member="anna", sku="H-1", note="Heavy"
         )
         share = SellerOrderDraft(node.node.context.member_id, (("H-1", 2),), PriceLimit(10_000, "EUR"))
         await node.perform(

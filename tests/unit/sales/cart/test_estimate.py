@@ -14,7 +14,7 @@ from coopnode.node.rpc_schemas import SetProfile
 from coopnode.sales.cart import checkout, estimate
 from coopnode.sales.cart.checkout import SellerOrderDraft
 from coopnode.sales.cart.models import CartItem, ShoppingCart
-from coopnode.sales.shipping import operations as shipping_operations
+from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from coopnode.storage import Transaction
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
@@ -42,7 +42,7 @@ def post(tmp_path: Path) -> Iterator[FakeTransport]:
     add_product(net, "anna", "flour", 250, 10, tax_bp=700, price_tiers=[[6, 200]])
     add_product(net, "anna", "yeast", 90, 0)
     add_product(net, "anna", "rolls", 45, 50, min_quantity=5)
-    net.run_operation("anna", shipping_operations.set_shipping_method, way="Parcel", data=SHIPPING_TERMS)
+    net.run_operation("anna", rpc(SetShippingMethod), name="Parcel", **SHIPPING_TERMS)
     add_product(net, "bert", "lamp", 578, 3)
     add_product(net, "bert", "candle", 120, currency="CHF")
     yield transport
@@ -120,9 +120,11 @@ def test_quote_matches_estimate(post: FakeTransport) -> None:
     net = post.net
     net.run_operation(
         "anna",
-        shipping_operations.set_shipping_method,
-        way="Cargo bike",
-        data={"fee_minor": 250, "currency": "EUR", "within_m": 5_000},
+        rpc(SetShippingMethod),
+        name="Cargo bike",
+        fee_minor=250,
+        currency="EUR",
+        within_m=5_000,
     )
     net.run_operation("anna", rpc(SetProfile), profile={"name": "Anna", "place": LOCATION})
     cart, where = make_cart(net, ("anna", "flour", 7), ("anna", "rolls", 5)), {"place": LOCATION}

@@ -15,8 +15,8 @@ from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.protocol.catalog.discounts import DISCOUNT, MAX_DISCOUNT_RULES
 from coopnode.sales.cart import estimate
 from coopnode.sales.cart.models import CartItem, ShoppingCart
-from coopnode.sales.discounts import operations as discount_operations
 from coopnode.sales.discounts.pricing import MemberPrices
+from coopnode.sales.discounts.rpc_schemas import ListDiscounts, RemoveDiscount, SetDiscount
 from coopnode.storage import Transaction
 from tests.support.rpc import rpc
 from tests.unit.sales.order_environment import OrderEnvironment, create_environment
@@ -29,36 +29,40 @@ def order_env(tmp_path: Path) -> Iterator[OrderEnvironment]:
     environment.net.close()
 
 
-def set_discount(market: OrderEnvironment, seller: str = "anna", **fields: Any) -> None:
-    market.net.run_operation(seller, discount_operations.set_discount, **{"name": "friends", "percent": "10", **fields})
+def set_discount(environment: OrderEnvironment, seller: str = "anna", **fields: Any) -> None:
+    environment.net.run_operation(seller, rpc(SetDiscount), **{"name": "friends", "percent": "10", **fields})
 
 
-def get_member_price(market: OrderEnvironment, tiers: list[list[int]] | None = None) -> dict[str, Any]:
+def get_member_price(environment: OrderEnvironment, tiers: list[list[int]] | None = None) -> dict[str, Any]:
     """Return the price of anna's flour as bert sees it."""
-    anna, core = market.net["anna"].member_id.hex(), market.net["bert"].context
+    anna, context = environment.net["anna"].member_id.hex(), environment.net["bert"].context
     listing = {"member": anna, "sku": "flour", "price": {"minor": 250, "currency": "EUR"}, "price_tiers": tiers or []}
-    return core.database.read(lambda tables: MemberPrices(tables, core)(listing))
+    return context.database.read(lambda tx: MemberPrices(tx, context)(listing))
 
 
-def estimate_unit_prices(market: OrderEnvironment, quantity: int) -> dict[bool, str]:
+def estimate_unit_prices(environment: OrderEnvironment, quantity: int) -> dict[bool, str]:
     """Return the estimated unit price in bert's cart, keyed by whether the buyer is a member."""
-    core, cart = (
-        market.net["bert"].context,
-        ShoppingCart().add_items([CartItem(market.net["anna"].member_id, "flour", quantity)]),
+    context, cart = (
+        environment.net["bert"].context,
+        ShoppingCart().add_items([CartItem(environment.net["anna"].member_id, "flour", quantity)]),
     )
 
-    def get_unit_price(tables: Transaction, *, for_member: bool) -> str:
-        (part,) = estimate.estimate_cart(tables, core, cart, {}, for_member=for_member)
-        return str(estimate.serialize_estimate(part, CatalogReader(tables, core))["lines"][0]["each"]["text"])
+    def get_unit_price(tx: Transaction, *, for_member: bool) -> str:
+        (part,) = estimate.estimate_cart(tx, context, cart, {}, for_member=for_member)
+        return str(estimate.serialize_estimate(part, CatalogReader(tx, context))["lines"][0]["each"]["text"])
 
-    return {for_member: core.database.read(get_unit_price, for_member=for_member) for for_member in (True, False)}
+    return {for_member: context.database.read(get_unit_price, for_member=for_member) for for_member in (True, False)}
 
 
 def test_displayed_price_matches_quote(order_env: OrderEnvironment) -> None:
     set_discount(order_env)
     set_discount(order_env, name="many", percent="20", min_quantity="10")
     price = get_member_price(order_env)
-    assert (price["price"]["text"], price["why"], price["price_tiers"]) == ("2.25 EUR", "friends", [[10, 200]])
+    assert (price["price"]["text"], price["discount_name"], price["price_tiers"]) == (
+        "2.25 EUR",
+        "friends",
+        [[10, 200]],
+    )
     for quantity, unit_price in ((1, "2.25 EUR"), (10, "2.00 EUR")):
         assert estimate_unit_prices(order_env, quantity) == {True: unit_price, False: "2.50 EUR"}
         line = order_env.view_order("bert", order_env.buy(("flour", quantity)))["lines"][0]
@@ -67,19 +71,19 @@ def test_displayed_price_matches_quote(order_env: OrderEnvironment) -> None:
 
 def test_reciprocal_discount_is_capped_at_what_the_buyer_offers(order_env: OrderEnvironment) -> None:
     set_discount(order_env, audience="mutual")
-    assert "why" not in get_member_price(order_env)
+    assert "discount_name" not in get_member_price(order_env)
     set_discount(order_env, "bert", percent="4")
     assert get_member_price(order_env)["price"]["text"] == "2.40 EUR"
-    (offered,) = order_env.net.run_operation("bert", discount_operations.list_discounts)["offered"]
-    assert (offered["member_name"], offered["discount_bp"]) == ("anna", 400)
+    (offered,) = order_env.net.run_operation("bert", rpc(ListDiscounts))["available"]
+    assert (offered["seller"]["member_name"], offered["discount_bp"]) == ("anna", 400)
 
 
 def test_former_member_gets_no_discount(order_env: OrderEnvironment, monkeypatch: pytest.MonkeyPatch) -> None:
     set_discount(order_env)
-    bert, core = order_env.net["bert"].member_id, order_env.net["anna"].context
-    roster = type(core.require_membership().roster)
+    bert, context = order_env.net["bert"].member_id, order_env.net["anna"].context
+    roster = type(context.require_membership().roster)
     monkeypatch.setattr(roster, "is_member", lambda _, member_id: member_id != bert)
-    assert "why" not in get_member_price(order_env)
+    assert "discount_name" not in get_member_price(order_env)
 
 
 @pytest.mark.parametrize(
@@ -114,18 +118,18 @@ def test_number_of_discounts_is_limited(order_env: OrderEnvironment) -> None:
     rows = [(DISCOUNT, f"{number:04}".encode(), {**rule, "skus": ["salt"]}) for number in range(MAX_DISCOUNT_RULES)]
     excess = (DISCOUNT, b"9999", rule)
     order_env.net.run_operation(
-        "anna", lambda tables, core: (None, own_records.publish_records(tables, core, [*rows, excess]))
+        "anna", lambda tx, context: (None, own_records.publish_records(tx, context, [*rows, excess]))
     )
-    assert "why" not in get_member_price(order_env), "the rule beyond the limit is ignored"
+    assert "discount_name" not in get_member_price(order_env), "the rule beyond the limit is ignored"
     with pytest.raises(InvalidInputError, match="Remove one first"):
         set_discount(order_env)
 
 
 def test_removing_unknown_discount_fails(order_env: OrderEnvironment) -> None:
     set_discount(order_env)
-    order_env.net.run_operation("anna", discount_operations.remove_discount, name="Friends")
+    order_env.net.run_operation("anna", rpc(RemoveDiscount), name="Friends")
     with pytest.raises(NodeError, match="no discount named"):
-        order_env.net.run_operation("anna", discount_operations.remove_discount, name="friends")
+        order_env.net.run_operation("anna", rpc(RemoveDiscount), name="friends")
 
 
 def test_discounted_yen_price_has_no_decimals(order_env: OrderEnvironment) -> None:

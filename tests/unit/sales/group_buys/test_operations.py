@@ -11,7 +11,7 @@ import pytest
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.governance.members.rpc_schemas import LeaveCoop
 from coopnode.node.rpc_schemas import SetProfile
-from coopnode.sales.group_buys import operations as group_buy_operations
+from coopnode.sales.group_buys.rpc_schemas import CloseGroupBuy, LeaveGroupBuy, ListGroupBuys
 from coopnode.sales.orders import operations as order_operations
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time
@@ -27,11 +27,16 @@ def group_buy_env(tmp_path: Path) -> Iterator[GroupBuyEnvironment]:
 
 
 def test_cost_of_two_cases_is_split_exactly(group_buy_env: GroupBuyEnvironment) -> None:
-    group_buy = group_buy_env.open_group_buy(own=5)
+    group_buy = group_buy_env.create_group_buy(organizer_pieces=5)
     group_buy_env.join(group_buy, cora=10, dora=9)
     details = group_buy_env.view_group_buy("cora", group_buy)
-    assert (details["state"], details["taken"], details["missing"], details["members"]) == ("open", 24, 0, 2)
-    assert (details["share"]["is_in"], details["share"]["status"]) == (True, "requested"), (
+    assert (details["status"], details["claimed_pieces"], details["missing_pieces"], details["participant_count"]) == (
+        "open",
+        24,
+        0,
+        2,
+    )
+    assert (details["own_share"]["is_enrolled"], details["own_share"]["status"]) == (True, "requested"), (
         "shares are not quoted before closing"
     )
     assert group_buy_env.net.run_operation("anna", order_operations.list_orders)["total"] == 0, (
@@ -39,7 +44,7 @@ def test_cost_of_two_cases_is_split_exactly(group_buy_env: GroupBuyEnvironment) 
     )
     group_buy_env.close_group_buy(group_buy)
 
-    assert group_buy_env.view_group_buy("dora", group_buy)["state"] == "bought"
+    assert group_buy_env.view_group_buy("dora", group_buy)["status"] == "bought"
     (bought,) = group_buy_env.net.run_operation("anna", order_operations.list_orders)["orders"]
     assert (bought["status"], bought["total"]["minor"]) == ("accepted", 2 * 6_100 + 500)
     shares = group_buy_env.view_group_buy("bert", group_buy)["shares"]
@@ -59,9 +64,9 @@ def test_cost_of_two_cases_is_split_exactly(group_buy_env: GroupBuyEnvironment) 
 
 
 def test_shares_are_reduced_to_full_cases(group_buy_env: GroupBuyEnvironment) -> None:
-    group_buy = group_buy_env.open_group_buy()
+    group_buy = group_buy_env.create_group_buy()
     group_buy_env.join(group_buy, cora=15, dora=15)
-    assert group_buy_env.view_group_buy("cora", group_buy)["missing"] == 0
+    assert group_buy_env.view_group_buy("cora", group_buy)["missing_pieces"] == 0
     group_buy_env.close_group_buy(group_buy)
     assert [
         sum(item["quantity"] for item in group_buy_env.get_share_order(name, group_buy)["lines"])
@@ -70,80 +75,86 @@ def test_shares_are_reduced_to_full_cases(group_buy_env: GroupBuyEnvironment) ->
 
 
 def test_organizer_can_fill_the_last_case(group_buy_env: GroupBuyEnvironment) -> None:
-    group_buy = group_buy_env.open_group_buy(spare=6)
+    group_buy = group_buy_env.create_group_buy(max_extra_pieces=6)
     group_buy_env.join(group_buy, cora=15, dora=15)
     group_buy_env.close_group_buy(group_buy)
     assert [
         sum(item["quantity"] for item in group_buy_env.get_share_order(name, group_buy)["lines"])
         for name in ("cora", "dora")
     ] == [15, 15]
-    assert group_buy_env.view_group_buy("cora", group_buy)["taken"] == 36
+    assert group_buy_env.view_group_buy("cora", group_buy)["claimed_pieces"] == 36
 
 
 def test_group_buy_closes_at_deadline_or_when_full(group_buy_env: GroupBuyEnvironment) -> None:
-    by_time, by_number = group_buy_env.open_group_buy(days=2), group_buy_env.open_group_buy(most=24, title="Oil")
+    by_time, by_number = (
+        group_buy_env.create_group_buy(days=2),
+        group_buy_env.create_group_buy(max_pieces=24, title="Oil"),
+    )
     group_buy_env.join(by_time, cora=24)
     group_buy_env.join(by_number, cora=20)
     with pytest.raises(InvalidInputError, match="Only 4 units are left"):
         group_buy_env.join(by_number, dora=5)
     group_buy_env.join(by_number, dora=4)
-    assert group_buy_env.view_group_buy("dora", by_number)["state"] == "bought"
+    assert group_buy_env.view_group_buy("dora", by_number)["status"] == "bought"
     group_buy_env.advance_time(2 * 24 * 60 - 5)
-    assert group_buy_env.view_group_buy("cora", by_time)["state"] == "open"
+    assert group_buy_env.view_group_buy("cora", by_time)["status"] == "open"
     group_buy_env.advance_time(6)
-    assert group_buy_env.view_group_buy("cora", by_time)["state"] == "open", (
+    assert group_buy_env.view_group_buy("cora", by_time)["status"] == "open", (
         "requests sent before the deadline may still be in transit"
     )
     with pytest.raises(InvalidInputError, match="has closed"):
         group_buy_env.join(by_time, dora=1)
     group_buy_env.advance_time(group_buy_environment.GRACE_MINUTES)
-    assert group_buy_env.view_group_buy("cora", by_time)["state"] == "bought"
+    assert group_buy_env.view_group_buy("cora", by_time)["status"] == "bought"
 
 
 def test_leaving_requires_permission_and_an_open_group_buy(group_buy_env: GroupBuyEnvironment) -> None:
-    binding, non_binding = group_buy_env.open_group_buy(), group_buy_env.open_group_buy(may_leave=True, title="Oil")
+    binding, non_binding = (
+        group_buy_env.create_group_buy(),
+        group_buy_env.create_group_buy(allows_withdrawal=True, title="Oil"),
+    )
     group_buy_env.join(binding, cora=24)
     group_buy_env.join(non_binding, cora=20, dora=24)
     with pytest.raises(InvalidInputError, match="cannot leave this group buy"):
-        group_buy_env.do("cora", group_buy_operations.leave_group_buy, pool=binding)
-    share = group_buy_env.view_group_buy("cora", binding)["share"]["order"]
+        group_buy_env.execute("cora", rpc(LeaveGroupBuy), group_buy=binding)
+    share = group_buy_env.view_group_buy("cora", binding)["own_share"]["order"]
     with pytest.raises(InvalidInputError, match="cannot leave this group buy"):
-        group_buy_env.do("cora", order_operations.submit_order_event, order=share, side="buyer", action="cancel")
-    group_buy_env.do("cora", group_buy_operations.leave_group_buy, pool=non_binding)
+        group_buy_env.execute("cora", order_operations.submit_order_event, order=share, side="buyer", action="cancel")
+    group_buy_env.execute("cora", rpc(LeaveGroupBuy), group_buy=non_binding)
     details = group_buy_env.view_group_buy("cora", non_binding)
-    assert (details["taken"], details["members"], details["share"]) == (24, 1, None)
+    assert (details["claimed_pieces"], details["participant_count"], details["own_share"]) == (24, 1, None)
     group_buy_env.join(non_binding, cora=2)
     with pytest.raises(InvalidInputError, match="already joined this group buy"):
         group_buy_env.join(non_binding, cora=2)
-    group_buy_env.do("cora", group_buy_operations.leave_group_buy, pool=non_binding)
+    group_buy_env.execute("cora", rpc(LeaveGroupBuy), group_buy=non_binding)
     group_buy_env.close_group_buy(non_binding)
     with pytest.raises(InvalidInputError, match="has already been bought"):
-        group_buy_env.do("dora", group_buy_operations.leave_group_buy, pool=non_binding)
+        group_buy_env.execute("dora", rpc(LeaveGroupBuy), group_buy=non_binding)
     with pytest.raises(NotFoundError, match="no share"):
-        group_buy_env.do("cora", group_buy_operations.leave_group_buy, pool=non_binding)
+        group_buy_env.execute("cora", rpc(LeaveGroupBuy), group_buy=non_binding)
 
 
 def test_participant_can_leave_after_two_weeks_without_result(group_buy_env: GroupBuyEnvironment) -> None:
-    group_buy = group_buy_env.open_group_buy(days=1)
+    group_buy = group_buy_env.create_group_buy(days=1)
     group_buy_env.join(group_buy, cora=24)
     group_buy_env.net.offline.add("bert")
     group_buy_env.net.clock.tick(15 * 24 * 60 - 60)
     with pytest.raises(InvalidInputError, match="are being ordered"):
-        group_buy_env.do("cora", group_buy_operations.leave_group_buy, pool=group_buy)
+        group_buy_env.execute("cora", rpc(LeaveGroupBuy), group_buy=group_buy)
     group_buy_env.net.clock.tick(120)
-    group_buy_env.do("cora", group_buy_operations.leave_group_buy, pool=group_buy)
-    assert group_buy_env.view_group_buy("cora", group_buy)["share"] is None
+    group_buy_env.execute("cora", rpc(LeaveGroupBuy), group_buy=group_buy)
+    assert group_buy_env.view_group_buy("cora", group_buy)["own_share"] is None
 
 
 def test_participant_can_leave_if_organizer_left_the_coop(group_buy_env: GroupBuyEnvironment) -> None:
-    group_buy = group_buy_env.open_group_buy()
+    group_buy = group_buy_env.create_group_buy()
     group_buy_env.join(group_buy, cora=24)
     with pytest.raises(InvalidInputError, match="cannot leave this group buy"):
-        group_buy_env.do("cora", group_buy_operations.leave_group_buy, pool=group_buy)
+        group_buy_env.execute("cora", rpc(LeaveGroupBuy), group_buy=group_buy)
     group_buy_env.net.run_operation("bert", rpc(LeaveCoop), reason="I retire")
     advance_time(group_buy_env.net, 2)
-    assert group_buy_env.net.run_operation("cora", group_buy_operations.list_group_buys)["pools"] == []
-    group_buy_env.do("cora", group_buy_operations.leave_group_buy, pool=group_buy)
+    assert group_buy_env.net.run_operation("cora", rpc(ListGroupBuys))["group_buys"] == []
+    group_buy_env.execute("cora", rpc(LeaveGroupBuy), group_buy=group_buy)
     assert group_buy_env.get_share_order("cora", group_buy)["status"] == "canceled"
 
 
@@ -153,11 +164,11 @@ def test_participant_can_leave_if_organizer_left_the_coop(group_buy_env: GroupBu
         ({"member": "bert"}, "your own product"),
         ({"sku": "water"}, "no product 'water'"),
         ({"days": 0}, "open for 1 to"),
-        ({"least": 0}, "between 1 and 1000000"),
-        ({"least": 10**6}, "between 1 and 1000000"),
-        ({"spare": -1}, "between 1 and 1000000"),
-        ({"most": 23}, "maximum quantity is below the minimum"),
-        ({"price_each": "cheap"}, "cheap"),
+        ({"min_quantity": 0}, "between 1 and 1000000"),
+        ({"min_quantity": 10**6}, "between 1 and 1000000"),
+        ({"max_extra_pieces": -1}, "between 1 and 1000000"),
+        ({"max_pieces": 23}, "maximum quantity is below the minimum"),
+        ({"max_piece_price": "cheap"}, "cheap"),
         ({"title": "x" * 600}, "Cannot publish"),
     ],
 )
@@ -165,26 +176,26 @@ def test_invalid_group_buy_is_rejected(
     group_buy_env: GroupBuyEnvironment, fields: dict[str, Any], message: str
 ) -> None:
     with pytest.raises((InvalidInputError, NotFoundError), match=message):
-        group_buy_env.open_group_buy(**fields)
+        group_buy_env.create_group_buy(**fields)
 
 
 def test_organizer_needs_a_delivery_address(group_buy_env: GroupBuyEnvironment) -> None:
-    group_buy_env.do("bert", rpc(SetProfile), profile={"name": "bert"})
+    group_buy_env.execute("bert", rpc(SetProfile), profile={"name": "bert"})
     with pytest.raises(InvalidInputError, match="Add a delivery address"):
-        group_buy_env.open_group_buy()
+        group_buy_env.create_group_buy()
 
 
 def test_group_buy_is_found_by_name_prefix(group_buy_env: GroupBuyEnvironment) -> None:
-    group_buy = group_buy_env.open_group_buy()
+    group_buy = group_buy_env.create_group_buy()
     assert group_buy.startswith("olive-oil-bottle-")
-    assert group_buy_env.view_group_buy("cora", "olive")["pool"] == group_buy
-    group_buy_env.open_group_buy()
+    assert group_buy_env.view_group_buy("cora", "olive")["key"] == group_buy
+    group_buy_env.create_group_buy()
     with pytest.raises(InvalidInputError, match="Several group buys"):
         group_buy_env.view_group_buy("cora", "olive")
     with pytest.raises(NotFoundError, match="Group buy 'water' does not exist"):
         group_buy_env.view_group_buy("cora", "water")
-    assert len(group_buy_env.net.run_operation("dora", group_buy_operations.list_group_buys)["pools"]) == 2
+    assert len(group_buy_env.net.run_operation("dora", rpc(ListGroupBuys))["group_buys"]) == 2
     with pytest.raises(InvalidInputError, match="still needed: 24"):
         group_buy_env.close_group_buy(group_buy)
     with pytest.raises(InvalidInputError, match="Only the organizer"):
-        group_buy_env.do("cora", group_buy_operations.close_group_buy, pool=group_buy)
+        group_buy_env.execute("cora", rpc(CloseGroupBuy), group_buy=group_buy)

@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from coopnode.common.i18n import use_locale
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.governance.members.rpc_schemas import LeaveCoop
@@ -18,8 +19,9 @@ from coopnode.protocol.governance.state import DORMANT
 from coopnode.protocol.messaging import messages as messages_module
 from coopnode.protocol.orders import group_buys
 from coopnode.protocol.treasury import sales
-from coopnode.sales.group_buys import operations as group_buy_operations
+from coopnode.sales.group_buys import labels
 from coopnode.sales.group_buys import service as group_buy_service
+from coopnode.sales.group_buys.rpc_schemas import CancelGroupBuy
 from coopnode.sales.orders import buyer
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders.buyer import PriceLimit
@@ -42,36 +44,36 @@ def group_buy_env(tmp_path: Path) -> Iterator[GroupBuyEnvironment]:
     environment.net.close()
 
 
-def get_share_outcome(group: GroupBuyEnvironment, name: str, group_buy: str) -> tuple[str, str]:
+def get_share_outcome(environment: GroupBuyEnvironment, name: str, group_buy: str) -> tuple[str, str]:
     """Return the status of a member's share and the text of its last event."""
-    order = group.get_share_order(name, group_buy)
+    order = environment.get_share_order(name, group_buy)
     return order["status"], order["history"][-1]["text"]
 
 
-def get_supplier_statuses(group: GroupBuyEnvironment) -> list[str]:
+def get_supplier_statuses(environment: GroupBuyEnvironment) -> list[str]:
     """Return the statuses of anna's orders."""
-    return [item["status"] for item in group.net.run_operation("anna", order_operations.list_orders)["orders"]]
+    return [item["status"] for item in environment.net.run_operation("anna", order_operations.list_orders)["orders"]]
 
 
-def test_group_buy_below_minimum_is_cancelled_at_no_cost(group_buy_env: GroupBuyEnvironment) -> None:
-    group_buy = group_buy_env.open_group_buy(days=1)
+def test_group_buy_below_minimum_is_canceled_at_no_cost(group_buy_env: GroupBuyEnvironment) -> None:
+    group_buy = group_buy_env.create_group_buy(days=1)
     group_buy_env.join(group_buy, cora=12, dora=11)
-    assert group_buy_env.view_group_buy("cora", group_buy)["missing"] == 1
+    assert group_buy_env.view_group_buy("cora", group_buy)["missing_pieces"] == 1
     group_buy_env.advance_time(DAY_MINUTES)
     group_buy_env.advance_time(group_buy_environment.GRACE_MINUTES)
     assert (
-        group_buy_env.view_group_buy("cora", group_buy)["state"],
-        group_buy_env.view_group_buy("cora", group_buy)["why"],
+        group_buy_env.view_group_buy("cora", group_buy)["status"],
+        group_buy_env.view_group_buy("cora", group_buy)["cancel_reason"],
     ) == ("canceled", "below_minimum")
     assert get_share_outcome(group_buy_env, "cora", group_buy) == (
         "rejected",
-        group_buy_service.CANCELLATION_MESSAGES["below_minimum"],
+        labels.CANCELLATION_MESSAGES["below_minimum"].id,
     )
     assert get_supplier_statuses(group_buy_env) == []
 
 
 def test_member_who_left_before_closing_is_excluded(group_buy_env: GroupBuyEnvironment) -> None:
-    group_buy = group_buy_env.open_group_buy()
+    group_buy = group_buy_env.create_group_buy()
     group_buy_env.join(group_buy, cora=12, dora=24)
     group_buy_env.net.run_operation("cora", rpc(LeaveCoop), reason="I retire")
     advance_time(group_buy_env.net, 2)
@@ -85,7 +87,7 @@ def test_member_who_left_before_closing_is_excluded(group_buy_env: GroupBuyEnvir
 
 
 def test_organizer_absorbs_share_of_member_who_left_after_closing(group_buy_env: GroupBuyEnvironment) -> None:
-    group_buy = group_buy_env.open_group_buy()
+    group_buy = group_buy_env.create_group_buy()
     group_buy_env.join(group_buy, cora=10, dora=14)
     group_buy_env.net.offline.add("anna")
     group_buy_env.close_group_buy(group_buy)
@@ -106,7 +108,7 @@ def test_organizer_absorbs_share_of_member_who_left_after_closing(group_buy_env:
 def test_dormant_member_keeps_their_share(group_buy_env: GroupBuyEnvironment) -> None:
     votes = dict.fromkeys(("anna", "bert", "cora", "dora"), "yes")
     run_poll(group_buy_env.net, votes, effect={"kind": "set_parameter", "name": "dormant_ms", "value": DAY_MS})
-    group_buy = group_buy_env.open_group_buy()
+    group_buy = group_buy_env.create_group_buy()
     group_buy_env.join(group_buy, cora=24)
     del votes["cora"]
     run_poll(group_buy_env.net, votes)
@@ -118,27 +120,27 @@ def test_dormant_member_keeps_their_share(group_buy_env: GroupBuyEnvironment) ->
 
 
 def test_huge_price_does_not_crash_the_node(group_buy_env: GroupBuyEnvironment) -> None:
-    group_buy = group_buy_env.open_group_buy(price_each="9999999999999.99", least=1, own=10)
+    group_buy = group_buy_env.create_group_buy(max_piece_price="9999999999999.99", min_quantity=1, organizer_pieces=10)
     group_buy_env.join(group_buy, cora=500_000)
-    assert group_buy_env.view_group_buy("cora", group_buy)["share"]["is_in"]
+    assert group_buy_env.view_group_buy("cora", group_buy)["own_share"]["is_enrolled"]
     group_buy_env.close_group_buy(group_buy)
-    assert group_buy_env.view_group_buy("cora", group_buy)["state"] == "canceled"
+    assert group_buy_env.view_group_buy("cora", group_buy)["status"] == "canceled"
 
 
 def test_offline_supplier_cancels_the_group_buy_after_a_week(group_buy_env: GroupBuyEnvironment) -> None:
-    group_buy = group_buy_env.open_group_buy()
+    group_buy = group_buy_env.create_group_buy()
     group_buy_env.join(group_buy, cora=24)
     group_buy_env.net.offline.add("anna")
     group_buy_env.close_group_buy(group_buy)
     group_buy_env.advance_time(6 * DAY_MINUTES)
     assert (
-        group_buy_env.view_group_buy("cora", group_buy)["state"],
+        group_buy_env.view_group_buy("cora", group_buy)["status"],
         group_buy_env.get_share_order("cora", group_buy)["status"],
     ) == ("buying", "requested")
     group_buy_env.advance_time(2 * DAY_MINUTES)
     assert get_share_outcome(group_buy_env, "cora", group_buy) == (
         "rejected",
-        group_buy_service.CANCELLATION_MESSAGES["timed_out"],
+        labels.CANCELLATION_MESSAGES["timed_out"].id,
     )
     group_buy_env.net.offline.clear()
     group_buy_env.post.retry_now("bert")
@@ -147,7 +149,7 @@ def test_offline_supplier_cancels_the_group_buy_after_a_week(group_buy_env: Grou
 
 
 def test_supplier_returning_in_time_accepts_the_order(group_buy_env: GroupBuyEnvironment) -> None:
-    group_buy = group_buy_env.open_group_buy()
+    group_buy = group_buy_env.create_group_buy()
     group_buy_env.join(group_buy, cora=24)
     group_buy_env.net.offline.add("anna")
     group_buy_env.close_group_buy(group_buy)
@@ -165,7 +167,7 @@ def test_supplier_returning_in_time_accepts_the_order(group_buy_env: GroupBuyEnv
 def test_price_drop_is_passed_on_and_price_rise_cancels(
     group_buy_env: GroupBuyEnvironment, price_minor: int, status: str
 ) -> None:
-    group_buy = group_buy_env.open_group_buy(price_each="5.30")  # 24 bottles for 127.20.
+    group_buy = group_buy_env.create_group_buy(max_piece_price="5.30")  # 24 bottles for 127.20.
     group_buy_env.join(group_buy, cora=24)
     listing = OIL | {"price_minor": price_minor + 100, "price_tiers": [[2, price_minor]]}
     group_buy_env.net.run_operation("anna", rpc(AddListing), sku="oil", listing=listing, quantity_milli=9_000)
@@ -175,67 +177,75 @@ def test_price_drop_is_passed_on_and_price_rise_cancels(
     if status == "accepted":
         assert order["sum"]["total"]["minor"] == 2 * price_minor + 500
     else:
-        assert order["history"][-1]["text"] == group_buy_service.CANCELLATION_MESSAGES["terms_changed"]
+        assert order["history"][-1]["text"] == labels.CANCELLATION_MESSAGES["terms_changed"].id
         assert get_supplier_statuses(group_buy_env) == ["canceled"]
 
 
 def test_sold_out_product_cancels_the_group_buy(group_buy_env: GroupBuyEnvironment) -> None:
-    group_buy = group_buy_env.open_group_buy()
+    group_buy = group_buy_env.create_group_buy()
     group_buy_env.join(group_buy, cora=24)
     group_buy_env.net.run_operation("anna", rpc(SetStock), sku="oil", quantity_milli=1_000)
     group_buy_env.close_group_buy(group_buy)
     assert get_share_outcome(group_buy_env, "cora", group_buy) == (
         "rejected",
-        group_buy_service.CANCELLATION_MESSAGES["terms_changed"],
+        labels.CANCELLATION_MESSAGES["terms_changed"].id,
     )
 
 
-def test_shares_are_cancelled_when_the_supplier_cancels(group_buy_env: GroupBuyEnvironment) -> None:
-    group_buy = group_buy_env.open_group_buy()
+def test_shares_are_canceled_when_the_supplier_cancels(group_buy_env: GroupBuyEnvironment) -> None:
+    group_buy = group_buy_env.create_group_buy()
     group_buy_env.join(group_buy, cora=24)
     group_buy_env.close_group_buy(group_buy)
     (order,) = group_buy_env.net.run_operation("anna", order_operations.list_orders)["orders"]
-    group_buy_env.do("anna", order_operations.submit_order_event, order=order["thread"], side="seller", action="cancel")
+    group_buy_env.execute(
+        "anna", order_operations.submit_order_event, order=order["thread"], side="seller", action="cancel"
+    )
     assert get_share_outcome(group_buy_env, "cora", group_buy) == (
         "canceled",
-        group_buy_service.CANCELLATION_MESSAGES["rejected"],
+        labels.CANCELLATION_MESSAGES["rejected"].id,
     )
 
 
 def test_organizer_can_cancel(group_buy_env: GroupBuyEnvironment) -> None:
-    group_buy = group_buy_env.open_group_buy()
+    group_buy = group_buy_env.create_group_buy()
     group_buy_env.join(group_buy, cora=24)
-    group_buy_env.do("bert", group_buy_operations.close_group_buy, pool=group_buy, off=True)
+    group_buy_env.execute("bert", rpc(CancelGroupBuy), group_buy=group_buy)
     assert get_share_outcome(group_buy_env, "cora", group_buy) == (
         "rejected",
-        group_buy_service.CANCELLATION_MESSAGES["by_organizer"],
+        labels.CANCELLATION_MESSAGES["by_organizer"].id,
     )
+
+
+def test_automatic_rejection_is_translated(group_buy_env: GroupBuyEnvironment) -> None:
+    with use_locale("de"):
+        rejected = request_raw_share(group_buy_env, "cora", "other", ("other", 1))
+        assert rejected["history"][-1]["text"] == labels.CLOSED_MESSAGE.translate() != labels.CLOSED_MESSAGE.id
 
 
 # Recovery from backups
 
 
-def back_up_organizer(group: GroupBuyEnvironment) -> None:
-    group.net.back_up("bert", "backup")
-    group.net.start("bert")
-    group.net.connect("bert")
+def back_up_organizer(environment: GroupBuyEnvironment) -> None:
+    environment.net.back_up("bert", "backup")
+    environment.net.start("bert")
+    environment.net.connect("bert")
 
 
-def restore_organizer(group: GroupBuyEnvironment) -> None:
-    group.post.run_maintenance()
-    group.net.connect("bert")
-    group.net.stop("bert")
-    group.net.restore("bert", "backup")
-    group.net.start("bert")
-    group.net.connect("bert")
+def restore_organizer(environment: GroupBuyEnvironment) -> None:
+    environment.post.run_maintenance()
+    environment.net.connect("bert")
+    environment.net.stop("bert")
+    environment.net.restore("bert", "backup")
+    environment.net.start("bert")
+    environment.net.connect("bert")
     for _ in range(3):
-        group.post.publish_contacts()
-        group.post.deliver_all()
-        group.advance_time(1)
+        environment.post.publish_contacts()
+        environment.post.deliver_all()
+        environment.advance_time(1)
 
 
 def test_restored_organizer_does_not_order_twice(group_buy_env: GroupBuyEnvironment) -> None:
-    group_buy = group_buy_env.open_group_buy(own=4)
+    group_buy = group_buy_env.create_group_buy(organizer_pieces=4)
     group_buy_env.join(group_buy, cora=10)
     back_up_organizer(group_buy_env)
     group_buy_env.join(group_buy, dora=10)
@@ -244,7 +254,7 @@ def test_restored_organizer_does_not_order_twice(group_buy_env: GroupBuyEnvironm
     restore_organizer(group_buy_env)
     group_buy_env.advance_time(20 * DAY_MINUTES)
     assert get_supplier_statuses(group_buy_env) == ["accepted"]
-    assert group_buy_env.view_group_buy("bert", group_buy)["state"] == "bought"
+    assert group_buy_env.view_group_buy("bert", group_buy)["status"] == "bought"
     assert [(item["pieces"], item["status"]) for item in group_buy_env.view_group_buy("bert", group_buy)["shares"]] == [
         (10, "accepted"),
         (10, "accepted"),
@@ -253,19 +263,19 @@ def test_restored_organizer_does_not_order_twice(group_buy_env: GroupBuyEnvironm
 
 
 def test_restore_while_supplier_is_offline_sends_no_second_request(group_buy_env: GroupBuyEnvironment) -> None:
-    group_buy = group_buy_env.open_group_buy()
+    group_buy = group_buy_env.create_group_buy()
     group_buy_env.join(group_buy, cora=24)
     back_up_organizer(group_buy_env)
     group_buy_env.net.offline.add("anna")
     group_buy_env.close_group_buy(group_buy)
     restore_organizer(group_buy_env)
-    assert group_buy_env.view_group_buy("cora", group_buy)["state"] == "buying"
+    assert group_buy_env.view_group_buy("cora", group_buy)["status"] == "buying"
     group_buy_env.net.offline.clear()
     group_buy_env.net.connect("bert")
     group_buy_env.advance_time(8 * DAY_MINUTES)
     assert (get_supplier_statuses(group_buy_env), get_share_outcome(group_buy_env, "cora", group_buy)) == (
         [],
-        ("rejected", group_buy_service.CANCELLATION_MESSAGES["timed_out"]),
+        ("rejected", labels.CANCELLATION_MESSAGES["timed_out"].id),
     )
 
 
@@ -273,50 +283,50 @@ def test_restore_while_supplier_is_offline_sends_no_second_request(group_buy_env
 
 
 def request_raw_share(
-    group: GroupBuyEnvironment, name: str, group_buy: str, *items: tuple[str, int], seat: int = 0
+    environment: GroupBuyEnvironment, name: str, group_buy: str, *items: tuple[str, int], seat: int = 0
 ) -> Any:
     """Request a share without the joining node's validation."""
-    bert = group.net["bert"].member_id
+    bert = environment.net["bert"].member_id
 
-    def write(tables: Transaction, core: NodeContext) -> tuple[bytes, PostCommit]:
-        box = MessageBox(tables, core)
+    def write(tx: Transaction, context: NodeContext) -> tuple[bytes, PostCommit]:
+        mailbox = MessageBox(tx, context)
         agreed = PriceLimit(10_000, "EUR")
         return buyer.request_quote(
-            box, bert, items, {"group_buy": group_buy}, {}, bytes(16), seat=seat, price_limit=agreed
-        ), box.post_commit
+            mailbox, bert, items, {"group_buy": group_buy}, {}, bytes(16), seat=seat, price_limit=agreed
+        ), mailbox.post_commit
 
-    thread_id = group.do(name, write)
-    return group.net.run_operation("bert", order_operations.show_order, order=thread_id.hex())
+    thread_id = environment.execute(name, write)
+    return environment.net.run_operation("bert", order_operations.show_order, order=thread_id.hex())
 
 
 def test_invalid_share_request_is_rejected(group_buy_env: GroupBuyEnvironment) -> None:
-    group_buy = group_buy_env.open_group_buy(most=30)
+    group_buy = group_buy_env.create_group_buy(max_pieces=30)
     for details, reason in (
         (
             request_raw_share(group_buy_env, "cora", group_buy, (group_buy, 1), seat=1),
-            group_buy_service.INVALID_SHARE_MESSAGE,
+            labels.INVALID_SHARE_MESSAGE.id,
         ),
         (
             request_raw_share(group_buy_env, "cora", group_buy, (group_buy, 1), ("oil", 1)),
-            group_buy_service.INVALID_SHARE_MESSAGE,
+            labels.INVALID_SHARE_MESSAGE.id,
         ),
-        (request_raw_share(group_buy_env, "cora", group_buy, ("oil", 1)), group_buy_service.INVALID_SHARE_MESSAGE),
-        (request_raw_share(group_buy_env, "cora", "other", ("other", 1)), group_buy_service.CLOSED_MESSAGE),
-        (request_raw_share(group_buy_env, "cora", group_buy, (group_buy, 31)), group_buy_service.FULL_MESSAGE),
+        (request_raw_share(group_buy_env, "cora", group_buy, ("oil", 1)), labels.INVALID_SHARE_MESSAGE.id),
+        (request_raw_share(group_buy_env, "cora", "other", ("other", 1)), labels.CLOSED_MESSAGE.id),
+        (request_raw_share(group_buy_env, "cora", group_buy, (group_buy, 31)), labels.FULL_MESSAGE.id),
     ):
         assert (details["status"], details["history"][-1]["text"]) == ("rejected", reason)
     group_buy_env.join(group_buy, dora=24)
     group_buy_env.close_group_buy(group_buy)
     late = request_raw_share(group_buy_env, "cora", group_buy, (group_buy, 1))
-    assert (late["status"], late["history"][-1]["text"]) == ("rejected", group_buy_service.CLOSED_MESSAGE)
-    assert group_buy_env.view_group_buy("cora", group_buy)["taken"] == 24
+    assert (late["status"], late["history"][-1]["text"]) == ("rejected", labels.CLOSED_MESSAGE.id)
+    assert group_buy_env.view_group_buy("cora", group_buy)["claimed_pieces"] == 24
 
 
 @pytest.mark.parametrize("is_checked", [True, False])
 def test_organizer_cannot_charge_more_than_agreed(
     group_buy_env: GroupBuyEnvironment, monkeypatch: pytest.MonkeyPatch, is_checked: bool
 ) -> None:
-    group_buy = group_buy_env.open_group_buy()
+    group_buy = group_buy_env.create_group_buy()
     group_buy_env.join(group_buy, cora=24)
     monkeypatch.setattr(
         group_buy_service, "split_amount", lambda pieces, amount: group_buys.split_amount(pieces, 2 * amount)
@@ -328,18 +338,20 @@ def test_organizer_cannot_charge_more_than_agreed(
 
 
 def test_coop_fee_is_paid_once_by_the_supplier(group_buy_env: GroupBuyEnvironment) -> None:
-    group_buy = group_buy_env.open_group_buy()
+    group_buy = group_buy_env.create_group_buy()
     group_buy_env.join(group_buy, cora=24)
     group_buy_env.close_group_buy(group_buy)
     supplier_order, shares = (
         group_buy_env.net.run_operation(name, order_operations.list_orders)["orders"][0]["thread"]
         for name in ("anna", "bert")
     )
-    group_buy_env.do(
+    group_buy_env.execute(
         "anna", order_operations.submit_order_event, order=supplier_order, side="seller", action="shipment"
     )
-    group_buy_env.do("bert", order_operations.submit_order_event, order=supplier_order, side="buyer", action="receive")
-    group_buy_env.do(
+    group_buy_env.execute(
+        "bert", order_operations.submit_order_event, order=supplier_order, side="buyer", action="receive"
+    )
+    group_buy_env.execute(
         "bert",
         order_operations.submit_order_event,
         order=shares,
@@ -347,11 +359,11 @@ def test_coop_fee_is_paid_once_by_the_supplier(group_buy_env: GroupBuyEnvironmen
         action="shipment",
         data={"status": "ready"},
     )
-    group_buy_env.do("cora", order_operations.submit_order_event, order=shares, side="buyer", action="receive")
+    group_buy_env.execute("cora", order_operations.submit_order_event, order=shares, side="buyer", action="receive")
 
     def get_fees(thread_id: str) -> list[int]:
-        core = group_buy_env.net["bert"].context
-        thread = core.database.read(lambda tables: MessageBox(tables, core).load_thread(bytes.fromhex(thread_id)))
+        context = group_buy_env.net["bert"].context
+        thread = context.database.read(lambda tx: MessageBox(tx, context).load_thread(bytes.fromhex(thread_id)))
         assert thread.first_message is not None
         messages = messages_module.merge_messages(
             thread.by_author[thread.first_message.recipients[0]], thread.by_author[thread.first_message.author]
@@ -364,19 +376,21 @@ def test_coop_fee_is_paid_once_by_the_supplier(group_buy_env: GroupBuyEnvironmen
 
 def test_accounts_separate_group_purchase_from_shares(group_buy_env: GroupBuyEnvironment) -> None:
     set_policy(group_buy_env.net, "fee_bp", 100)
-    group_buy = group_buy_env.open_group_buy()
+    group_buy = group_buy_env.create_group_buy()
     group_buy_env.join(group_buy, cora=14, dora=10)
     group_buy_env.close_group_buy(group_buy)
     supplier_order = group_buy_env.net.run_operation("anna", order_operations.list_orders)["orders"][0]["thread"]
     shares = [
         item["thread"] for item in group_buy_env.net.run_operation("bert", order_operations.list_orders)["orders"]
     ]
-    group_buy_env.do(
+    group_buy_env.execute(
         "anna", order_operations.submit_order_event, order=supplier_order, side="seller", action="shipment"
     )
-    group_buy_env.do("bert", order_operations.submit_order_event, order=supplier_order, side="buyer", action="receive")
+    group_buy_env.execute(
+        "bert", order_operations.submit_order_event, order=supplier_order, side="buyer", action="receive"
+    )
     for thread_id in shares:
-        group_buy_env.do(
+        group_buy_env.execute(
             "bert",
             order_operations.submit_order_event,
             order=thread_id,
@@ -384,7 +398,9 @@ def test_accounts_separate_group_purchase_from_shares(group_buy_env: GroupBuyEnv
             action="shipment",
             data={"status": "ready"},
         )
-        group_buy_env.do("bert", order_operations.submit_order_event, order=thread_id, side="seller", action="complete")
+        group_buy_env.execute(
+            "bert", order_operations.submit_order_event, order=thread_id, side="seller", action="complete"
+        )
     publish_all_accounts(group_buy_env.post)
     (euros,) = group_buy_env.net.run_operation("dora", rpc(GetTreasuryReport))["currencies"]
     assert {item["member_name"]: item["fee"]["minor"] for item in euros["members"]} == {
@@ -393,9 +409,9 @@ def test_accounts_separate_group_purchase_from_shares(group_buy_env: GroupBuyEnv
         "cora": 0,
         "dora": 0,
     }
-    core = group_buy_env.net["bert"].context
-    settled = core.database.read(
-        lambda tables: LedgerSnapshot(tables, core.require_membership()).reconcile(AccountingPeriod(0, 999_912))
+    context = group_buy_env.net["bert"].context
+    settled = context.database.read(
+        lambda tx: LedgerSnapshot(tx, context.require_membership()).reconcile(AccountingPeriod(0, 999_912))
     )
-    organizer = settled.totals[core.member_id, "EUR"]
+    organizer = settled.totals[context.member_id, "EUR"]
     assert (organizer.shares_fee_minor, organizer.group_buy_fee_minor) == (113, 114)

@@ -15,8 +15,8 @@ from coopnode.sales.cart import checkout, estimate
 from coopnode.sales.cart.checkout import SellerOrderDraft
 from coopnode.sales.cart.models import CartItem, ShoppingCart
 from coopnode.sales.orders.buyer import PriceLimit
-from coopnode.sales.shipping import consolidation, pickup_operations
-from coopnode.sales.shipping import operations as shipping_operations
+from coopnode.sales.shipping import consolidation
+from coopnode.sales.shipping.rpc_schemas import SetPickupRoute, SetShippingMethod
 from coopnode.storage import Transaction
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
@@ -40,8 +40,8 @@ def post(tmp_path: Path) -> Iterator[FakeTransport]:
     for name in ("anna", "bert"):
         listing = {"title": f"Flour of {name}", "price_minor": 250, "currency": "EUR", "weight_g": 1_000}
         net.run_operation(name, rpc(AddListing), sku="flour", listing=listing, quantity_milli=10_000)
-        net.run_operation(name, shipping_operations.set_shipping_method, way="Parcel", data=SHIPPING_TERMS)
-    net.run_operation("hub", pickup_operations.set_pickup_route, name="cargo bike", data=BIKE)
+        net.run_operation(name, rpc(SetShippingMethod), name="Parcel", **SHIPPING_TERMS)
+    net.run_operation("hub", rpc(SetPickupRoute), name="cargo bike", **BIKE)
     yield transport
     net.close()
 

@@ -7,14 +7,18 @@ from pathlib import Path
 from typing import Any
 
 from coopnode.catalog.queries import CatalogReader
-from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
+from coopnode.common.errors import NotFoundError
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.sales.orders import operations as order_operations
-from coopnode.sales.shipping import operations as shipping_operations
-from coopnode.sales.storefronts import licenses, sections
-from coopnode.sales.storefronts import operations as storefront_operations
+from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from coopnode.sales.storefronts import views as storefront_views
+from coopnode.sales.storefronts.rpc_schemas import (
+    AddSectionItem,
+    GrantLicense,
+    RevokeLicense,
+    SetSection,
+    SetStorefront,
+)
 from coopnode.storage import Transaction
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
@@ -36,23 +40,18 @@ class StorefrontEnvironment:
 
     def grant_license(self, seller: str = "anna", **options: Any) -> None:
         """Have a seller license their products, by default to everyone."""
-        terms = {"commission_bp": 1_000, **options.pop("data", {})}
-
-        def grant(tables: Transaction, core: NodeContext) -> tuple[Any, PostCommit]:
-            return licenses.grant_license(tables, core, data=terms, **options)
-
-        self.post.execute(seller, grant)
+        self.post.execute(seller, rpc(GrantLicense), **{"commission_bp": 1_000, **options})
 
     def revoke_license(self, license_name: str) -> None:
         """Have anna revoke a license."""
-        self.post.execute("anna", lambda tables, core: licenses.revoke_license(tables, core, name=license_name))
+        self.post.execute("anna", rpc(RevokeLicense), name=license_name)
 
     def add_item(self, sku: str, seller: str = "anna", **options: Any) -> None:
         """Have bert add a product to his storefront."""
         self.post.execute(
             "bert",
-            sections.add_section_item,
-            front=STOREFRONT_KEY,
+            rpc(AddSectionItem),
+            storefront=STOREFRONT_KEY,
             section=SECTION_NAME,
             member=self.get_member_id(seller),
             sku=sku,
@@ -63,13 +62,18 @@ class StorefrontEnvironment:
         """Return the SKUs by section that bert's storefront shows on the given node."""
         shop = self.net[viewer]
 
-        def read(tables: Transaction) -> dict[str, list[str]]:
-            operator_id = self.net["bert"].member_id
-            all_sections = storefront_views.load_sections(tables, shop.context, operator_id, STOREFRONT_KEY)
-            visible = storefront_views.serialize_sections(
-                tables, shop.context, CatalogReader(tables, shop.context), operator_id, all_sections
+        def read(tx: Transaction) -> dict[str, list[str]]:
+            try:
+                storefront = storefront_views.get_storefront(
+                    tx, shop.context, self.net["bert"].member_id, STOREFRONT_KEY
+                )
+            except NotFoundError:
+                assert not storefront_views.load_sections(tx, shop.context, self.net["bert"].member_id, STOREFRONT_KEY)
+                return {}
+            sections = storefront_views.resolve_sections(
+                tx, shop.context, CatalogReader(tx, shop.context), storefront, dict
             )
-            return {section["name"]: [product["sku"] for product in section["articles"]] for section in visible}
+            return {section.name: [item.listing["sku"] for item in section.items] for section in sections}
 
         return shop.context.database.read(read)
 
@@ -96,25 +100,26 @@ class StorefrontEnvironment:
         self.post.execute("anna", order_operations.submit_order_event, order=order, action="complete", data={})
 
 
-def create_environment(folder: Path) -> StorefrontEnvironment:
+def create_environment(directory: Path) -> StorefrontEnvironment:
     """Create the co-op, stock anna's products and open bert's storefront."""
-    net = InMemoryCoop(folder)
+    net = InMemoryCoop(directory)
     net.create_coop("anna", "bert", "cleo")
     post = FakeTransport(net)
     post.publish_contacts()
     for sku, listing in (("flour", FLOUR | {"category": ["Food", "Flour"]}), ("salt", SALT)):
         net.run_operation("anna", rpc(AddListing), sku=sku, listing=listing, quantity_milli=50_000)
+    net.run_operation("anna", rpc(SetShippingMethod), name="parcel", fee_minor=500, currency="EUR")
     net.run_operation(
-        "anna", shipping_operations.set_shipping_method, way="parcel", data={"fee_minor": 500, "currency": "EUR"}
+        "bert",
+        rpc(SetStorefront),
+        name="Corner",
+        text="For bakers.",
     )
     net.run_operation(
         "bert",
-        lambda tables, core: storefront_operations.set_storefront(tables, core, name="Corner", text="For bakers."),
-    )
-    net.run_operation(
-        "bert",
-        lambda tables, core: sections.set_section(
-            tables, core, front=STOREFRONT_KEY, name=SECTION_NAME, text="We bake."
-        ),
+        rpc(SetSection),
+        storefront=STOREFRONT_KEY,
+        name=SECTION_NAME,
+        text="We bake.",
     )
     return StorefrontEnvironment(net, post)

@@ -23,8 +23,23 @@ from coopnode.protocol.orders.commissions import COMMISSION
 from coopnode.sales.cart.seller_terms import SellerTerms
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders.seller import QUOTE_TTL_MS
-from coopnode.sales.storefronts import earnings, licenses, sections
-from coopnode.sales.storefronts import operations as storefront_operations
+from coopnode.sales.storefronts import sections
+from coopnode.sales.storefronts.rpc_schemas import (
+    GetStorefront,
+    GrantLicense,
+    ListCommissions,
+    ListLicenses,
+    ListStorefronts,
+    MarkCommissionsPaid,
+    RejectLicenseRequest,
+    RemoveSection,
+    RemoveSectionItem,
+    RemoveStorefront,
+    RequestLicense,
+    RevokeLicense,
+    SetSection,
+    SetStorefront,
+)
 from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel
 from tests.support.rpc import rpc
@@ -43,11 +58,11 @@ def storefront_env(tmp_path: Path) -> Iterator[StorefrontEnvironment]:
 
 
 def get_commissions(
-    street: StorefrontEnvironment, name: str = "bert", direction: str = "earned"
+    environment: StorefrontEnvironment, name: str = "bert", direction: str = "earned"
 ) -> list[tuple[str, int, int]]:
     """Return (member, pending, due) for each commission that a member earns or owes."""
-    rows = street.net.run_operation(name, earnings.list_commissions)[direction]
-    return [(row["member_name"], row["coming"]["minor"], row["due"]["minor"]) for row in rows]
+    rows = environment.net.run_operation(name, rpc(ListCommissions))[direction]
+    return [(row["member_name"], row["pending"]["minor"], row["due"]["minor"]) for row in rows]
 
 
 # Licenses
@@ -76,28 +91,28 @@ def test_other_nodes_hide_an_unlicensed_product(
 
 def test_license_expires_and_past_end_date_is_rejected(storefront_env: StorefrontEnvironment) -> None:
     until_ms = storefront_env.net.clock.now_us // 1_000 + 60_000
-    storefront_env.grant_license(data={"until_ms": until_ms})
+    storefront_env.grant_license(until_ms=until_ms)
     storefront_env.add_item("flour")
     storefront_env.net.clock.tick(2)
     assert storefront_env.get_visible_skus("cleo") == {SECTION_NAME: []}
     with pytest.raises(InvalidInputError, match="is in the past"):
-        storefront_env.grant_license(data={"until_ms": until_ms})
+        storefront_env.grant_license(until_ms=until_ms)
 
 
 def test_open_ended_license_is_granted_while_the_clock_advances(
     storefront_env: StorefrontEnvironment, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    world, clock = storefront_env.net["anna"].context.env, storefront_env.net.clock
+    env, clock = storefront_env.net["anna"].context.env, storefront_env.net.clock
 
     def advancing_clock() -> int:
         clock.now_us += 1_000
         return clock.now_us // 1_000
 
-    monkeypatch.setattr(storefront_env.net["anna"].context, "env", replace(world, now_ms=advancing_clock))
+    monkeypatch.setattr(storefront_env.net["anna"].context, "env", replace(env, now_ms=advancing_clock))
     storefront_env.grant_license()
-    assert [
-        item["until_ms"] for item in storefront_env.net.run_operation("anna", licenses.list_licenses)["licenses"]
-    ] == [None]
+    assert [item["until_ms"] for item in storefront_env.net.run_operation("anna", rpc(ListLicenses))["licenses"]] == [
+        None
+    ]
 
 
 def test_unnamed_license_does_not_replace_another_members_license(
@@ -106,23 +121,21 @@ def test_unnamed_license_does_not_replace_another_members_license(
     monkeypatch.setattr(CatalogReader, "get_member_name", lambda *_: "Corner")
     for name in ("bert", "cleo", "cleo"):
         storefront_env.grant_license(members=[storefront_env.get_member_id(name)])
-    assert [item["name"] for item in storefront_env.net.run_operation("anna", licenses.list_licenses)["licenses"]] == [
+    assert [item["name"] for item in storefront_env.net.run_operation("anna", rpc(ListLicenses))["licenses"]] == [
         "Corner",
         "Corner 2",
     ]
     with pytest.raises(InvalidInputError, match="letters or digits"):
-        storefront_env.post.execute(
-            "anna", lambda tables, core: licenses.grant_license(tables, core, name="!?", data={})
-        )
+        storefront_env.post.execute("anna", rpc(GrantLicense), name="!?")
 
 
 @pytest.mark.parametrize(
     "scope",
     [
-        {"data": {"category": ["Tools"]}},
-        {"data": {"tag": "organic"}},
-        {"data": {"skus": ["salt"]}},
-        {"data": {"countries": ["FR"]}},
+        {"category": "Tools"},
+        {"tag": "organic"},
+        {"skus": ["salt"]},
+        {"countries": ["FR"]},
         {"members": ["cleo"]},
     ],
 )
@@ -140,8 +153,8 @@ def test_revoking_a_license_hides_products_on_every_node(storefront_env: Storefr
     storefront_env.add_item("flour")
     storefront_env.revoke_license("For all")
     assert storefront_env.get_visible_skus() == storefront_env.get_visible_skus("cleo") == {SECTION_NAME: []}
-    (section,) = storefront_env.net.run_operation("bert", sections.list_sections, front=STOREFRONT_KEY)["sections"]
-    assert [(item["title"], item["why"]) for item in section["missing"]] == [("Flour 1 kg", "unlicensed")]
+    (section,) = storefront_env.net.run_operation("bert", rpc(GetStorefront), storefront=STOREFRONT_KEY)["sections"]
+    assert [(item["title"], item["reason"]) for item in section["hidden_items"]] == [("Flour 1 kg", "unlicensed")]
 
 
 def test_licenses_are_not_transitive(storefront_env: StorefrontEnvironment) -> None:
@@ -166,30 +179,30 @@ def test_own_products_need_no_license_and_earn_no_commission(storefront_env: Sto
 
 
 def test_license_is_requested_and_granted(storefront_env: StorefrontEnvironment) -> None:
-    storefront_env.post.execute("bert", licenses.request_license, member="anna", text="For my bakers")
-    (request,) = storefront_env.net.run_operation("anna", licenses.list_licenses)["wishes"]
+    storefront_env.post.execute("bert", rpc(RequestLicense), member="anna", text="For my bakers")
+    (request,) = storefront_env.net.run_operation("anna", rpc(ListLicenses))["incoming_requests"]
     assert (request["member_name"], request["storefront"], request["text"]) == ("bert", STOREFRONT_KEY, "For my bakers")
     storefront_env.grant_license(members=["bert"])
-    assert storefront_env.net.run_operation("anna", licenses.list_licenses)["wishes"] == []
-    (own_request,) = storefront_env.net.run_operation("bert", licenses.list_licenses)["own_wishes"]
+    assert storefront_env.net.run_operation("anna", rpc(ListLicenses))["incoming_requests"] == []
+    (own_request,) = storefront_env.net.run_operation("bert", rpc(ListLicenses))["outgoing_requests"]
     assert [item["commission_bp"] for item in own_request["licenses"]] == [1_000]
     storefront_env.add_item("flour")
 
 
 def test_declined_request_shows_its_reason_and_can_be_repeated(storefront_env: StorefrontEnvironment) -> None:
-    storefront_env.post.execute("bert", licenses.request_license, member="anna")
+    storefront_env.post.execute("bert", rpc(RequestLicense), member="anna")
     with pytest.raises(InvalidInputError, match="Enter a reason"):
-        storefront_env.post.execute("anna", licenses.decline_license_request, member="bert", why=" ")
-    storefront_env.post.execute("anna", licenses.decline_license_request, member="bert", why="We are short of flour")
-    (request,) = storefront_env.net.run_operation("bert", licenses.list_licenses)["own_wishes"]
-    assert (request["state"], request["answer"]) == ("refused", "We are short of flour")
+        storefront_env.post.execute("anna", rpc(RejectLicenseRequest), member="bert", reason=" ")
+    storefront_env.post.execute("anna", rpc(RejectLicenseRequest), member="bert", reason="We are short of flour")
+    (request,) = storefront_env.net.run_operation("bert", rpc(ListLicenses))["outgoing_requests"]
+    assert (request["status"], request["rejection_reason"]) == ("rejected", "We are short of flour")
     with pytest.raises(NotFoundError):
-        storefront_env.post.execute("anna", licenses.decline_license_request, member="bert", why="Again")
+        storefront_env.post.execute("anna", rpc(RejectLicenseRequest), member="bert", reason="Again")
     storefront_env.net.clock.tick()
-    storefront_env.post.execute("bert", licenses.request_license, member="anna", text="Now?")
-    assert [item["text"] for item in storefront_env.net.run_operation("anna", licenses.list_licenses)["wishes"]] == [
-        "Now?"
-    ]
+    storefront_env.post.execute("bert", rpc(RequestLicense), member="anna", text="Now?")
+    assert [
+        item["text"] for item in storefront_env.net.run_operation("anna", rpc(ListLicenses))["incoming_requests"]
+    ] == ["Now?"]
 
 
 # Orders
@@ -254,17 +267,17 @@ def test_storefront_shows_sellers_current_price_and_stock(storefront_env: Storef
     storefront_env.net.run_operation(
         "anna", rpc(AddListing), sku="flour", listing=FLOUR | {"price_minor": 300}, quantity_milli=0
     )
-    (section,) = storefront_env.net.run_operation("bert", sections.list_sections, front=STOREFRONT_KEY)["sections"]
-    (product,) = section["articles"]
-    assert (product["price"]["minor"], product["stock"][0]["available"]) == (300, False)
+    (section,) = storefront_env.net.run_operation("bert", rpc(GetStorefront), storefront=STOREFRONT_KEY)["sections"]
+    (item,) = section["items"]
+    assert (item["listing"]["price"]["minor"], item["listing"]["stock"][0]["available"]) == (300, False)
     order = storefront_env.place_order("cleo")
     assert storefront_env.net.run_operation("cleo", order_operations.show_order, order=order)["status"] == "rejected"
     assert get_commissions(storefront_env) == []
 
 
 def test_only_the_highest_matching_commission_applies(storefront_env: StorefrontEnvironment) -> None:
-    storefront_env.grant_license(name="All", data={"commission_bp": 300})
-    storefront_env.grant_license(name="Flour", data={"commission_bp": 2_000, "category": ["Food"]})
+    storefront_env.grant_license(name="All", commission_bp=300)
+    storefront_env.grant_license(name="Flour", commission_bp=2_000, category="Food")
     storefront_env.place_order("cleo", ("flour", 4), ("salt", 10))
     # 20 % of 9.35 net, plus 3 % of 8.40 net (10.00 including 19 % tax).
     assert get_commissions(storefront_env) == [("anna", 187 + 25, 0)]
@@ -273,18 +286,18 @@ def test_only_the_highest_matching_commission_applies(storefront_env: Storefront
 def test_each_side_records_commission_payments_separately(storefront_env: StorefrontEnvironment) -> None:
     storefront_env.grant_license()
     with pytest.raises(NotFoundError, match="No commission is due"):
-        storefront_env.post.execute("bert", earnings.mark_commissions_paid, member="anna")
+        storefront_env.post.execute("bert", rpc(MarkCommissionsPaid), member="anna")
     storefront_env.fulfill_order(storefront_env.place_order("cleo"))
-    assert storefront_env.post.execute("bert", earnings.mark_commissions_paid, member="anna")["orders"] == 1
+    assert storefront_env.post.execute("bert", rpc(MarkCommissionsPaid), member="anna")["order_count"] == 1
     assert [
-        row["open"]["minor"] for row in storefront_env.net.run_operation("bert", earnings.list_commissions)["earned"]
+        row["outstanding"]["minor"] for row in storefront_env.net.run_operation("bert", rpc(ListCommissions))["earned"]
     ] == [0]
     assert [
-        row["open"]["minor"] for row in storefront_env.net.run_operation("anna", earnings.list_commissions)["owed"]
+        row["outstanding"]["minor"] for row in storefront_env.net.run_operation("anna", rpc(ListCommissions))["owed"]
     ] == [94]
-    storefront_env.post.execute("anna", earnings.mark_commissions_paid, member="bert", owed=True)
+    storefront_env.post.execute("anna", rpc(MarkCommissionsPaid), member="bert", owed=True)
     assert [
-        row["open"]["minor"] for row in storefront_env.net.run_operation("anna", earnings.list_commissions)["owed"]
+        row["outstanding"]["minor"] for row in storefront_env.net.run_operation("anna", rpc(ListCommissions))["owed"]
     ] == [0]
 
 
@@ -293,87 +306,81 @@ def test_each_side_records_commission_payments_separately(storefront_env: Storef
 
 def test_sections_keep_their_order_and_products(storefront_env: StorefrontEnvironment) -> None:
     storefront_env.grant_license()
-    storefront_env.add_item("flour", text="Stone ground")
-    storefront_env.add_item("salt", packs=2)
-    storefront_env.add_item("flour", text="Ground by stone")
-    do = storefront_env.net.run_operation
+    storefront_env.add_item("flour", note="Stone ground")
+    storefront_env.add_item("salt", quantity=2)
+    storefront_env.add_item("flour", note="Ground by stone")
+    run_operation = storefront_env.net.run_operation
 
     def set_section(**fields: Any) -> None:
-        do("bert", lambda tables, core: sections.set_section(tables, core, front=STOREFRONT_KEY, **fields))
+        run_operation("bert", rpc(SetSection), storefront=STOREFRONT_KEY, **fields)
 
     set_section(name="First of all", position=0)
-    set_section(section=SECTION_NAME, name="Bread", text="Daily", position=2, together=True)
+    set_section(section=SECTION_NAME, name="Bread", text="Daily", position=2, is_bundle=True)
     assert storefront_env.get_visible_skus("cleo") == {"First of all": [], "Bread": ["flour", "salt"]}
-    section = do("bert", sections.list_sections, front=STOREFRONT_KEY)["sections"][1]
-    assert [(item["words"], item["packs"]) for item in section["articles"]] == [("Ground by stone", 1), ("", 2)]
+    section = run_operation("bert", rpc(GetStorefront), storefront=STOREFRONT_KEY)["sections"][1]
+    assert [(item["note"], item["quantity"]) for item in section["items"]] == [("Ground by stone", 1), ("", 2)]
     set_section(name="Bread", position=-1)
-    assert section["together"]
-    changed = do("bert", sections.list_sections, front=STOREFRONT_KEY)["sections"][1]
-    assert (changed["text"], changed["together"], changed["position"]) == ("Daily", True, None), (
+    assert section["is_bundle"]
+    changed = run_operation("bert", rpc(GetStorefront), storefront=STOREFRONT_KEY)["sections"][1]
+    assert (changed["text"], changed["is_bundle"], changed["position"]) == ("Daily", True, None), (
         "other fields are unchanged"
     )
-    do("bert", sections.remove_section_item, front=STOREFRONT_KEY, section="bread", member="anna", sku="flour")
+    run_operation(
+        "bert", rpc(RemoveSectionItem), storefront=STOREFRONT_KEY, section="bread", member="anna", sku="flour"
+    )
     assert storefront_env.get_visible_skus()["Bread"] == ["salt"]
-    do("bert", sections.remove_section, front=STOREFRONT_KEY, section="Bread")
+    run_operation("bert", rpc(RemoveSection), storefront=STOREFRONT_KEY, section="Bread")
     assert storefront_env.get_visible_skus() == {"First of all": []}
-    do("bert", storefront_operations.remove_storefront, key=STOREFRONT_KEY)
+    run_operation("bert", rpc(RemoveStorefront), storefront=STOREFRONT_KEY)
     assert storefront_env.get_visible_skus("cleo") == {}, "removing a storefront removes its sections"
 
 
 @pytest.mark.parametrize(
     ("operation", "fields", "message"),
     [
-        (sections.set_section, {"front": "none", "name": "Bread"}, "Storefront not found"),
-        (sections.set_section, {"front": STOREFRONT_KEY, "name": "!"}, "letters or digits"),
-        (sections.set_section, {"front": STOREFRONT_KEY, "name": "Bread", "section": "Cake"}, "no such section"),
-        (sections.remove_section, {"front": STOREFRONT_KEY, "section": "Cake"}, "no such section"),
+        (rpc(SetSection), {"storefront": "none", "name": "Bread"}, "Storefront not found"),
+        (rpc(SetSection), {"storefront": STOREFRONT_KEY, "name": "!"}, "letters or digits"),
+        (rpc(SetSection), {"storefront": STOREFRONT_KEY, "name": "Bread", "section": "Cake"}, "no such section"),
+        (rpc(RemoveSection), {"storefront": STOREFRONT_KEY, "section": "Cake"}, "no such section"),
         (
-            sections.remove_section_item,
-            {"front": STOREFRONT_KEY, "section": SECTION_NAME, "member": "anna", "sku": "flour"},
+            rpc(RemoveSectionItem),
+            {"storefront": STOREFRONT_KEY, "section": SECTION_NAME, "member": "anna", "sku": "flour"},
             "is not in this section",
         ),
-        (licenses.grant_license, {"members": ["bert"], "data": {}}, "your own products"),
-        (licenses.revoke_license, {"name": "x"}, "not granted a license with this name"),
-        (licenses.request_license, {"member": "bert"}, "your own products"),
-        (storefront_operations.set_storefront, {"name": "Corner", "color": "green"}, "six hex digits"),
+        (rpc(GrantLicense), {"members": ["bert"]}, "your own products"),
+        (rpc(RevokeLicense), {"name": "x"}, "not granted a license with this name"),
+        (rpc(RequestLicense), {"member": "bert"}, "your own products"),
+        (rpc(SetStorefront), {"name": "Corner", "color": "green"}, "six hex digits"),
     ],
 )
 def test_invalid_storefront_operations_are_rejected(
     storefront_env: StorefrontEnvironment, operation: Any, fields: Any, message: str
 ) -> None:
     with pytest.raises((InvalidInputError, NotFoundError), match=message):
-        storefront_env.net.run_operation("bert", lambda tables, core: operation(tables, core, **fields))
+        storefront_env.net.run_operation("bert", operation, **fields)
 
 
 def test_storefront_color_is_kept_until_cleared(storefront_env: StorefrontEnvironment) -> None:
     def set_color(**fields: Any) -> Any:
-        storefront_env.net.run_operation(
-            "bert", lambda tables, core: storefront_operations.set_storefront(tables, core, name="Corner", **fields)
-        )
-        (storefront,) = storefront_env.net.run_operation("bert", storefront_operations.list_own_storefronts)[
-            "storefronts"
-        ]
-        return storefront.get("color")
+        storefront_env.net.run_operation("bert", rpc(SetStorefront), name="Corner", **fields)
+        (storefront,) = storefront_env.net.run_operation("bert", rpc(ListStorefronts))["storefronts"]
+        return storefront["color"]
 
-    assert [set_color(color="#12654a"), set_color(text="New"), set_color(color="")] == [0x12654A, 0x12654A, None]
-    assert set_color(color="#000000") == 0, "black must not be treated as unset"
+    assert [set_color(color="#12654a"), set_color(text="New"), set_color(color="")] == ["12654a", "12654a", ""]
+    assert set_color(color="#000000") == "000000", "black must not be treated as unset"
 
 
 def test_long_section_name_is_truncated_and_section_size_is_limited(
     storefront_env: StorefrontEnvironment, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     storefront_env.grant_license()
-    storefront_env.net.run_operation(
-        "bert", lambda tables, core: storefront_operations.set_storefront(tables, core, name="x" * 64)
-    )
-    arguments: dict[str, Any] = {"front": "x" * 64, "name": "All that one needs for the very first loaf of bread"}
-    result = storefront_env.net.run_operation(
-        "bert", lambda tables, core: sections.set_section(tables, core, **arguments)
-    )
-    assert len(result["section"]) == 12
+    storefront_env.net.run_operation("bert", rpc(SetStorefront), name="x" * 64)
+    arguments: dict[str, Any] = {"storefront": "x" * 64, "name": "All that one needs for the very first loaf of bread"}
+    result = storefront_env.net.run_operation("bert", rpc(SetSection), **arguments)
+    assert len(result["key"]) == 12
     monkeypatch.setattr(sections, "MAX_SECTION_ITEMS", 1)
     storefront_env.add_item("flour")
-    storefront_env.add_item("flour", text="The same again")
+    storefront_env.add_item("flour", note="The same again")
     with pytest.raises(InvalidInputError, match="can hold at most 1"):
         storefront_env.add_item("salt")
 
@@ -382,17 +389,17 @@ def test_long_section_name_is_truncated_and_section_size_is_limited(
 
 
 def send_raw_message(
-    street: StorefrontEnvironment, name: str, kind: str, to: str, thread_id: bytes, **body: Any
+    environment: StorefrontEnvironment, name: str, kind: str, to: str, thread_id: bytes, **body: Any
 ) -> None:
     """Send a message that a well-behaved node would not send."""
-    party = messages.make_party_id(street.net[to].member_id)
+    party = messages.make_party_id(environment.net[to].member_id)
 
-    def write(tables: Transaction, core: NodeContext) -> tuple[None, PostCommit]:
-        box = MessageBox(tables, core)
-        box.send(kind, body, thread_id=thread_id, to=[party])
-        return None, box.post_commit
+    def write(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
+        mailbox = MessageBox(tx, context)
+        mailbox.send(kind, body, thread_id=thread_id, to=[party])
+        return None, mailbox.post_commit
 
-    street.post.execute(name, write)
+    environment.post.execute(name, write)
 
 
 def test_commission_message_must_use_the_derived_thread_id(storefront_env: StorefrontEnvironment) -> None:
@@ -452,29 +459,30 @@ def test_offline_storefront_receives_commissions_later(storefront_env: Storefron
 
 def test_license_requests_and_declines_trigger_notifications(storefront_env: StorefrontEnvironment) -> None:
     for name in ("anna", "bert"):
-        core = storefront_env.net[name].context
-        core.config = replace(core.config, smtp_server="mail.example", email="me@example.org")
+        context = storefront_env.net[name].context
+        context.config = replace(context.config, smtp_server="mail.example", email="me@example.org")
 
     def get_notified_events(name: str, channel: DeliveryChannel = DeliveryChannel.EMAIL) -> list[str]:
-        core = storefront_env.net[name].context
+        context = storefront_env.net[name].context
         return [
-            item.body["step"] for item in core.database.read(orders.get_due_notifications, core, "https://x", channel)
+            item.body["step"]
+            for item in context.database.read(orders.get_due_notifications, context, "https://x", channel)
         ]
 
-    storefront_env.post.execute("bert", licenses.request_license, member="anna", text="Your flour?")
+    storefront_env.post.execute("bert", rpc(RequestLicense), member="anna", text="Your flour?")
     assert (
         get_notified_events("anna"),
         get_notified_events("bert"),
         get_notified_events("anna", DeliveryChannel.WEBHOOK),
-    ) == (["asked"], [], [])
+    ) == (["requested"], [], [])
     storefront_env.net.clock.tick()
-    storefront_env.post.execute("anna", licenses.decline_license_request, member="bert", why="Not now")
+    storefront_env.post.execute("anna", rpc(RejectLicenseRequest), member="bert", reason="Not now")
     storefront_env.net.clock.tick()
-    storefront_env.post.execute("bert", licenses.request_license, member="anna", text="Now?")
-    assert (get_notified_events("anna"), get_notified_events("bert")) == (["asked"], ["declined"]), (
+    storefront_env.post.execute("bert", rpc(RequestLicense), member="anna", text="Now?")
+    assert (get_notified_events("anna"), get_notified_events("bert")) == (["requested"], ["rejected"]), (
         "two requests produce one notification"
     )
     storefront_env.grant_license(name="All")
-    assert storefront_env.net.run_operation("anna", licenses.list_licenses)["wishes"] == [], (
+    assert storefront_env.net.run_operation("anna", rpc(ListLicenses))["incoming_requests"] == [], (
         "a license for everyone resolves all requests"
     )

@@ -342,7 +342,7 @@ async def test_editing_the_title_preserves_tax_fields(
 
 
 async def test_shipping_methods_and_opening_hours_are_public(node: RunningNode, member: AdminSession) -> None:
-    shipping_method = {"name": "Cargo bike", "fee": "4.50", "free_from": "40", "within_km": "7,5", "days_most": "2"}
+    shipping_method = {"name": "Cargo bike", "fee": "4.50", "free_from": "40", "within_km": "7,5", "max_days": "2"}
     invalid = parse_page(await member.post_form("/admin/shipping", **shipping_method | {"fee": ""}), 400)
     assert "Enter the shipping rate" in invalid.text
     assert "Cargo bike" in invalid.attribute_values("input", "value")
@@ -352,7 +352,7 @@ async def test_shipping_methods_and_opening_hours_are_public(node: RunningNode, 
     )
     assert (
         "as a whole number"
-        in parse_page(await member.post_form("/admin/shipping", **shipping_method | {"days_most": "soon"}), 400).text
+        in parse_page(await member.post_form("/admin/shipping", **shipping_method | {"max_days": "soon"}), 400).text
     )
     assert (await member.post_form("/admin/shipping", **shipping_method)).status == 303
     assert {"4.50", "40.00", "7.5"} <= set(
@@ -676,7 +676,7 @@ async def test_member_creates_a_storefront(node: RunningNode, member: AdminSessi
         listing_record("h", "Hammer", price_minor=500, currency="EUR", category=["Tools"]),
         listing_record("s", "Soap", price_minor=300, currency="EUR", category=["Household"]),
     )
-    opened = await member.post_form("/admin/storefront", front_name="Anna's Corner", front_text="Since 1950.")
+    opened = await member.post_form("/admin/storefront", name="Anna's Corner", text="Since 1950.")
     path = opened.headers["Location"]
     assert path == "/shop/anna-s-corner"
     await node.wait_for_index()
@@ -686,6 +686,6 @@ async def test_member_creates_a_storefront(node: RunningNode, member: AdminSessi
     assert "/votes" not in page.attribute_values("a", "href"), "a storefront has no co-op navigation"
     assert "Soap" not in parse_page(await node.get(f"{path}?category=Tools")).text
     assert "1 result for “soap”" in parse_page(await node.get(f"{path}?q=soap")).text
-    assert "letters or digits" in parse_page(await member.post_form("/admin/storefront", front_name="!"), 400).text
-    assert (await member.post_form("/admin/storefront/remove", front_key="anna-s-corner")).status == 303
+    assert "letters or digits" in parse_page(await member.post_form("/admin/storefront", name="!"), 400).text
+    assert (await member.post_form("/admin/storefront/remove", storefront="anna-s-corner")).status == 303
     assert "Shop not found" in parse_page(await node.get(path), 404).text

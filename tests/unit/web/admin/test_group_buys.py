@@ -9,7 +9,7 @@ import pytest
 
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.node.rpc_schemas import SetProfile
-from coopnode.sales.group_buys import operations as group_buy_operations
+from coopnode.sales.group_buys.rpc_schemas import CreateGroupBuy, ListGroupBuys
 from coopnode.sales.orders import operations as order_operations
 from tests.support.rpc import rpc
 from tests.unit.sales import group_buy_environment
@@ -31,11 +31,11 @@ def coop(tmp_path: Path) -> Iterator[LocalCoop]:
         shop.run_operation(rpc(SetProfile), profile={"name": shop.core.config.name, "address": "Quay 1"})
     local_coop.sync()
     corner.run_operation(
-        group_buy_operations.open_group_buy,
+        rpc(CreateGroupBuy),
         member="The Mill",
         sku="oil",
         title="Bottle",
-        pieces=12,
+        pieces_per_unit=12,
         text="Cold pressed.",
     )
     local_coop.sync()
@@ -64,36 +64,39 @@ async def test_member_joins_a_group_buy(node: RunningNode, member: AdminSession)
         "Cold pressed.",
     ):
         assert expected in text
-    (group_buy,) = (await node.perform(group_buy_operations.list_group_buys))["pools"]
+    (group_buy,) = (await node.perform(rpc(ListGroupBuys)))["group_buys"]
     assert (
         "a whole number"
-        in parse_page(await member.post_form(f"{PATH}/join", pool=group_buy["pool"], pieces="six"), 400).text
+        in parse_page(await member.post_form(f"{PATH}/join", group_buy=group_buy["key"], pieces="six"), 400).text
     )
     assert (
         "must be at least 1"
-        in parse_page(await member.post_form(f"{PATH}/join", pool=group_buy["pool"], pieces="0"), 400).text
+        in parse_page(await member.post_form(f"{PATH}/join", group_buy=group_buy["key"], pieces="0"), 400).text
     )
-    assert (await member.post_form(f"{PATH}/join", pool=group_buy["pool"], pieces="6")).status == 303
-    assert "Your share: 6 units" in parse_page(await member.get(f"{PATH}?done=joined")).text
+    assert (await member.post_form(f"{PATH}/join", group_buy=group_buy["key"], pieces="6")).status == 303
+    assert "Your share: 6 units" in parse_page(await member.get(f"{PATH}?done=group_buy_joined")).text
     assert (
         "cannot leave this group buy"
-        in parse_page(await member.post_form(f"{PATH}/leave", pool=group_buy["pool"]), 400).text
+        in parse_page(await member.post_form(f"{PATH}/leave", group_buy=group_buy["key"]), 400).text
     )
-    assert "Only the organizer" in parse_page(await member.post_form(f"{PATH}/close", pool=group_buy["pool"]), 400).text
+    assert (
+        "Only the organizer"
+        in parse_page(await member.post_form(f"{PATH}/close", group_buy=group_buy["key"]), 400).text
+    )
     assert (await node.perform(order_operations.list_orders, side="buyer"))["total"] == 1
 
 
 async def test_organizer_sees_participants(tmp_path: Path) -> None:
-    group = group_buy_environment.create_environment(tmp_path)
-    group_buy = group.open_group_buy()
-    group.join(group_buy, cora=6)
-    bert = group.net.members.pop("bert")
+    environment = group_buy_environment.create_environment(tmp_path)
+    group_buy = environment.create_group_buy()
+    environment.join(group_buy, cora=6)
+    bert = environment.net.members.pop("bert")
     async with running_node(MemberNode(bert.context, bert.lock)) as node:
         organizer = await log_in_admin(node)
         assert "View participants" in parse_page(await organizer.get(PATH)).text
-        assert "cora : 6 units · joined" in parse_page(await organizer.get(f"{PATH}?pool={group_buy}")).text
+        assert "cora : 6 units · joined" in parse_page(await organizer.get(f"{PATH}?group_buy={group_buy}")).text
     bert.lock.release()
-    group.net.close()
+    environment.net.close()
 
 
 async def test_member_organizes_and_cancels_a_group_buy(
@@ -103,15 +106,13 @@ async def test_member_organizes_and_cancels_a_group_buy(
     assert "/admin/group-buys?member=" in (await member.get(f"/listing/{mill}/oil")).text
     page = parse_page(await member.get(f"{PATH}?member={mill}&sku=oil"))
     assert "oil" in page.attribute_values("input", "value")
-    fields = {"member": mill, "sku": "oil", "title": "Small bottle", "pieces": "24", "may_leave": "1"}
+    fields = {"member": mill, "sku": "oil", "title": "Small bottle", "pieces_per_unit": "24", "allows_withdrawal": "1"}
     invalid = parse_page(await member.post_form(PATH, **fields | {"sku": "water"}), 400)
     assert "no product 'water'" in invalid.text
     assert "Small bottle" in invalid.attribute_values("input", "value"), "the input is preserved"
     assert (await member.post_form(PATH, **fields)).status == 303
-    (mine,) = [
-        entry for entry in (await node.perform(group_buy_operations.list_group_buys))["pools"] if entry["is_mine"]
-    ]
-    assert (mine["max_each"]["minor"], mine["may_leave"]) == (250, True)
+    (mine,) = [entry for entry in (await node.perform(rpc(ListGroupBuys)))["group_buys"] if entry["is_organizer"]]
+    assert (mine["max_piece_price"]["minor"], mine["allows_withdrawal"]) == (250, True)
     assert "View participants" not in parse_page(await member.get(PATH)).text, "there are no participants"
-    assert (await member.post_form(f"{PATH}/close", pool=mine["pool"], off="1")).status == 303
-    assert "Cancelled by the organizer." in parse_page(await member.get(PATH)).text
+    assert (await member.post_form(f"{PATH}/cancel", group_buy=mine["key"])).status == 303
+    assert "Canceled by the organizer." in parse_page(await member.get(PATH)).text

@@ -62,7 +62,7 @@ async def test_member_responds_and_requests_help(bakery: RunningNode) -> None:
     assert "Request this help" in page.text
     fields = {str(single["name"]): str(single["value"]) for tag, single in page.tags if single.get("type") == "hidden"}
     form = {"member": "Mill", "rfq": "someone", "kind": "help", "text": "On Monday"}
-    assert (await member.post_form("/admin/rfqs/respond", **form)).headers["Location"] == "/rfqs?done=answered"
+    assert (await member.post_form("/admin/rfqs/respond", **form)).headers["Location"] == "/rfqs?done=response_sent"
     assert "On Monday" in parse_page(await member.get("/admin/rfqs")).text
     field = await member.post_form("/admin/rfqs/send", members=fields["members"], title=fields["title"], goal="A till")
     assert field.headers["Location"].startswith("/admin/rooms/")

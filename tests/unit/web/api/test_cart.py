@@ -13,10 +13,11 @@ from coopnode.sales.cart import checkout as cart_checkout
 from coopnode.sales.cart.checkout import SellerOrderDraft
 from coopnode.sales.orders import buyer
 from coopnode.sales.orders import operations as order_operations
-from coopnode.sales.shipping import operations as shipping_operations
+from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from coopnode.storage import Transaction
 from coopnode.web.middleware import sessions
 from coopnode.web.services import checkout
+from tests.support.rpc import rpc
 from tests.unit.shopping.builders import create_default_coop
 from tests.unit.web.guest_browser import member_ids
 from tests.unit.web.harness import RunningNode, running_node
@@ -104,9 +105,7 @@ async def test_duplicate_confirmation_orders_once(shop: RunningNode) -> None:
 
 
 async def test_shipping_requires_an_address(shop: RunningNode) -> None:
-    await shop.perform(
-        shipping_operations.set_shipping_method, way="parcel", data={"fee_minor": 100, "currency": "EUR"}
-    )
+    await shop.perform(rpc(SetShippingMethod), name="parcel", fee_minor=100, currency="EUR")
     members, max_total = await member_ids(shop), {"minor": 1_000, "currency": "EUR"}
     (pickup_order,) = (await post_json(shop, "checkout", checkout_body(members[MILL], "w1", 1, most=max_total)))[
         "orders"

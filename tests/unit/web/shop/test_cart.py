@@ -11,8 +11,7 @@ import pytest
 from coopnode.catalog.queries import CatalogReader
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.sales.orders import operations as order_operations
-from coopnode.sales.shipping import operations as shipping_operations
-from coopnode.sales.shipping import pickup_operations
+from coopnode.sales.shipping.rpc_schemas import SetPickupRoute, SetShippingMethod
 from coopnode.web.middleware import csrf, sessions
 from coopnode.web.services import checkout
 from tests.support.rpc import rpc
@@ -85,9 +84,11 @@ async def test_unavailable_items_show_alternative_sellers(shop: RunningNode) -> 
 
 async def test_shipping_methods_depend_on_buyer_location(shop: RunningNode) -> None:
     await shop.perform(
-        shipping_operations.set_shipping_method,
-        way="Cargo bike",
-        data={"fee_minor": 250, "currency": "EUR", "within_m": 5_000},
+        rpc(SetShippingMethod),
+        name="Cargo bike",
+        fee_minor=250,
+        currency="EUR",
+        within_m=5_000,
     )
     await shop.wait_for_index()
     guest, members = GuestBrowser(shop), await member_ids(shop)
@@ -147,9 +148,7 @@ async def test_price_increase_requires_buyer_confirmation(shop: RunningNode) -> 
     ("field", "expected"), [("name", "Enter your name"), ("address", "Enter your shipping address")]
 )
 async def test_missing_field_shows_error_and_keeps_input(shop: RunningNode, field: str, expected: str) -> None:
-    await shop.perform(
-        shipping_operations.set_shipping_method, way="Parcel", data={"fee_minor": 490, "currency": "EUR"}
-    )
+    await shop.perform(rpc(SetShippingMethod), name="Parcel", fee_minor=490, currency="EUR")
     guest, members = GuestBrowser(shop), await member_ids(shop)
     await guest.add_to_cart((members[MILL], "w1", 2))
     page = parse_page(await guest.check_out(**{field: " "}), 400)
@@ -246,13 +245,13 @@ async def test_consolidated_delivery_is_offered_when_cheaper(tmp_path: Path, mon
     coop = create_default_coop(tmp_path)
     mill, _, corner = coop.shops
     for seller in (mill, corner):
-        seller.run_operation(
-            shipping_operations.set_shipping_method, way="Parcel", data={"fee_minor": 690, "currency": "EUR"}
-        )
+        seller.run_operation(rpc(SetShippingMethod), name="Parcel", fee_minor=690, currency="EUR")
     mill.run_operation(
-        pickup_operations.set_pickup_route,
+        rpc(SetPickupRoute),
         name="bike",
-        data={"fee_minor": 200, "per_stop_minor": 50, "currency": "EUR"},
+        fee_minor=200,
+        per_stop_minor=50,
+        currency="EUR",
     )
     coop.sync()
     async with running_node(mill) as shop:

@@ -10,11 +10,12 @@ from typing import Any
 import pytest
 
 from coopnode.catalog.queries import CatalogReader
-from coopnode.sales.discounts import operations as discount_operations
 from coopnode.sales.discounts.pricing import MemberPrices
-from coopnode.sales.shipping import operations as shipping_operations
+from coopnode.sales.discounts.rpc_schemas import SetDiscount
+from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from coopnode.web.middleware import response_cache
 from coopnode.web.rendering import templates
+from tests.support.rpc import rpc
 from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
 from tests.unit.web.harness import HttpResponse, LocalCoop, RunningNode, listing_record, running_node, stock_record
 from tests.unit.web.shop.test_catalog import parse_page
@@ -34,8 +35,8 @@ def coop(tmp_path: Path) -> Iterator[LocalCoop]:
             stock_record("flour", quantity_milli=9_000, updated_at_ms=1),
         ]
     )
-    anna.run_operation(shipping_operations.set_shipping_method, way="parcel", data={"fee_minor": 0, "currency": "EUR"})
-    anna.run_operation(discount_operations.set_discount, name=DISCOUNT_NAME, percent="10")
+    anna.run_operation(rpc(SetShippingMethod), name="parcel", fee_minor=0, currency="EUR")
+    anna.run_operation(rpc(SetDiscount), name=DISCOUNT_NAME, percent="10")
     local_coop.sync()
     yield local_coop
     local_coop.close()

@@ -12,11 +12,18 @@ import pytest
 from PIL import Image
 
 from coopnode.sales.orders import operations as order_operations
-from coopnode.sales.storefronts import earnings, licenses, sections
-from coopnode.sales.storefronts import operations as storefront_operations
+from coopnode.sales.storefronts.rpc_schemas import (
+    AddSectionItem,
+    GrantLicense,
+    ListCommissions,
+    RevokeLicense,
+    SetSection,
+    SetStorefront,
+)
 from coopnode.storage.tables.storefronts import LicenseRequestRow
 from coopnode.web.rendering import colors
 from coopnode.web.services import checkout
+from tests.support.rpc import rpc
 from tests.unit.shopping.builders import create_default_coop
 from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
 from tests.unit.web.guest_browser import GuestBrowser, hidden_fields, member_ids
@@ -32,17 +39,17 @@ def coop(tmp_path: Path) -> LocalCoop:
     coop = create_default_coop(tmp_path)
     mill, _, corner = coop.shops
     for shop in (mill, corner):
-        shop.run_operation(licenses.grant_license, data={"commission_bp": 1_000})
+        shop.run_operation(rpc(GrantLicense), commission_bp=1_000)
     coop.sync()
-    corner.run_operation(
-        storefront_operations.set_storefront, name="Good things", text="Found for you.", color="#ffee00"
-    )
-    corner.run_operation(sections.set_section, front="good-things", name="Baking", text="Begin here.", together=True)
+    corner.run_operation(rpc(SetStorefront), name="Good things", text="Found for you.", color="#ffee00")
+    corner.run_operation(rpc(SetSection), storefront="good-things", name="Baking", text="Begin here.", is_bundle=True)
     for sku, quantity in (("w1", 2), ("w500", 1)):
-        fields = {"front": "good-things", "section": "Baking", "member": MILL, "sku": sku, "packs": quantity}
-        corner.run_operation(sections.add_section_item, **fields, text="Stone ground")
-    corner.run_operation(sections.set_section, front="good-things", name="Beside", of=[MILL, "w1"], goes="alternative")
-    corner.run_operation(sections.add_section_item, front="good-things", section="Beside", member=MILL, sku="w500")
+        fields = {"storefront": "good-things", "section": "Baking", "member": MILL, "sku": sku, "quantity": quantity}
+        corner.run_operation(rpc(AddSectionItem), **fields, note="Stone ground")
+    corner.run_operation(
+        rpc(SetSection), storefront="good-things", name="Beside", related_listing=[MILL, "w1"], relation="alternative"
+    )
+    corner.run_operation(rpc(AddSectionItem), storefront="good-things", section="Beside", member=MILL, sku="w500")
     coop.sync()
     return coop
 
@@ -69,6 +76,7 @@ async def test_any_node_serves_a_storefront_with_live_prices(mill: RunningNode) 
         assert expected in page.text
     assert "Alternatives: " in page.text
     assert "Add 2 to cart" in page.text
+    assert "Add all to cart" in page.text
     assert "/theme/ffee00.css" in page.attribute_values("link", "href")
     assert "/votes" not in page.attribute_values("a", "href"), "a storefront has no co-op navigation"
     assert "1 result for “stone 1 kg”" in parse_page(await mill.get(f"{path}?q=stone+1+kg")).text
@@ -82,7 +90,7 @@ async def test_any_node_serves_a_storefront_with_live_prices(mill: RunningNode) 
 async def test_revoked_license_removes_products_immediately(mill: RunningNode) -> None:
     path = f"/shop/{(await member_ids(mill))[CORNER]}/good-things"
     assert "Wheat flour" in (await mill.get(path)).text
-    await mill.perform(licenses.revoke_license, name="all members")
+    await mill.perform(rpc(RevokeLicense), name="all members")
     assert "Wheat flour" not in (await mill.get(path)).text
 
 
@@ -98,8 +106,8 @@ async def test_storefront_sale_earns_commission(mill: RunningNode) -> None:
     assert (await guest.check_out()).status == 303
     (order,) = (await mill.perform(order_operations.list_orders, side="seller"))["orders"]
     assert order["status"] == "accepted"
-    (row,) = (await mill.perform(earnings.list_commissions))["owed"]
-    assert (row["member_name"], row["coming"]["minor"] > 0) == (CORNER, True)
+    (row,) = (await mill.perform(rpc(ListCommissions)))["owed"]
+    assert (row["member_name"], row["pending"]["minor"] > 0) == (CORNER, True)
 
 
 @pytest.mark.parametrize("via", ["", "x", "00:corner", f"{'0' * 40}:", f"{'0' * 40}:{'x' * 97}", f"{'0' * 40}:a\x07"])
@@ -112,36 +120,36 @@ async def test_invalid_referrer_does_not_block_the_cart(mill: RunningNode, via: 
 
 async def test_member_curates_a_storefront(mill: RunningNode, member: AdminSession) -> None:
     corner = (await member_ids(mill))[CORNER]
-    opened = await member.post_form("/admin/storefront", front_name="Mill Lane", front_text="Our street.")
+    opened = await member.post_form("/admin/storefront", name="Mill Lane", text="Our street.")
     assert opened.headers["Location"] == "/shop/mill-lane"
-    form = parse_page(await member.get(f"/admin/storefronts/goods?member={corner}&sku=tin"))
+    form = parse_page(await member.get(f"/admin/storefronts/items?member={corner}&sku=tin"))
     assert "You earn 10 % of the price" in form.text
     item_form = {
         "member": corner,
         "sku": "tin",
-        "place": "mill-lane/",
-        "new": "Neighbours",
-        "text": "So good",
-        "packs": "3",
+        "target": "mill-lane/",
+        "new_section": "Neighbors",
+        "note": "So good",
+        "quantity": "3",
     }
-    assert (await member.post_form("/admin/storefronts/goods", **item_form)).headers[
+    assert (await member.post_form("/admin/storefronts/items", **item_form)).headers[
         "Location"
-    ] == "/admin/storefronts/mill-lane?done=shown"
+    ] == "/admin/storefronts/mill-lane?done=storefront_item_added"
     assert "So good" in parse_page(await mill.get("/shop/mill-lane")).text
     assert (
         "whole number"
-        in parse_page(await member.post_form("/admin/storefronts/goods", **item_form | {"packs": "some"}), 400).text
+        in parse_page(await member.post_form("/admin/storefronts/items", **item_form | {"quantity": "some"}), 400).text
     )
     edit_path = "/admin/storefronts/mill-lane"
-    fields = {"section": "neighbours", "name": "Next door", "position": "1"}
+    fields = {"section": "neighbors", "name": "Next door", "position": "1"}
     assert (await member.post_form(edit_path, **fields)).status == 303
     assert "Next door" in parse_page(await member.get(edit_path)).text
     assert "whole number" in parse_page(await member.post_form(edit_path, **fields | {"position": "first"}), 400).text
-    assert (await member.post_form(edit_path, section="neighbours", take=f"{corner}:tin")).status == 303
+    assert (await member.post_form(edit_path, section="neighbors", remove_item=f"{corner}:tin")).status == 303
     assert "So good" not in parse_page(await mill.get("/shop/mill-lane")).text
-    assert (await member.post_form(edit_path, section="neighbours", remove="1")).status == 303
-    colored = {"front_key": "mill-lane", "front_name": "Mill Lane", "front_color": "#123456"}
-    assert (await member.post_form("/admin/storefront", **colored, front_tinted="1")).status == 303
+    assert (await member.post_form(edit_path, section="neighbors", remove="1")).status == 303
+    colored = {"storefront": "mill-lane", "name": "Mill Lane", "color": "#123456"}
+    assert (await member.post_form("/admin/storefront", **colored, use_color="1")).status == 303
     assert "/theme/123456.css" in (await mill.get("/shop/mill-lane")).text
     assert (await member.post_form("/admin/storefront", **colored)).status == 303
     assert "/theme/" not in (await mill.get("/shop/mill-lane")).text
@@ -152,17 +160,17 @@ async def test_storefront_api(mill: RunningNode) -> None:
     (storefront,) = (await mill.json(f"/api/v1/storefronts/{member[CORNER]}"))["storefronts"]
     assert (storefront["key"], storefront["color"]) == ("good-things", "ffee00")
     detail = await mill.json(f"/api/v1/storefronts/{member[CORNER]}/good-things")
-    assert [(section["name"], section["goes"]) for section in detail["sections"]] == [
+    assert [(section["name"], section["relation"]) for section in detail["sections"]] == [
         ("Baking", ""),
         ("Beside", "alternative"),
     ]
-    item = detail["sections"][0]["articles"][0]
-    assert (item["listing"]["sku"], item["packs"], item["words"]) == ("w1", 2, "Stone ground")
+    item = detail["sections"][0]["items"][0]
+    assert (item["listing"]["sku"], item["quantity"], item["note"]) == ("w1", 2, "Stone ground")
     assert (await mill.get(f"/api/v1/storefronts/{member[CORNER]}/none")).status == 404
 
 
 async def test_storefront_logo_upload_and_removal(mill: RunningNode, member: AdminSession) -> None:
-    await member.post_form("/admin/storefront", front_name="Mill Lane", front_text="Ours")
+    await member.post_form("/admin/storefront", name="Mill Lane", text="Ours")
     png = BytesIO()
     Image.new("RGB", (400, 100), "red").save(png, "PNG")
     form = aiohttp.FormData({"form": member.form, "sku": "mill-lane"})
@@ -174,7 +182,7 @@ async def test_storefront_logo_upload_and_removal(mill: RunningNode, member: Adm
     (address,) = {src for src in page.attribute_values("img", "src") if "/logo?" in src}
     async with mill.client.get(mill.url + address) as response:
         assert (response.status, response.content_type) == (200, "image/webp")
-    plain = {"front_key": "mill-lane", "front_name": "Mill Lane", "front_plain": "1"}
+    plain = {"storefront": "mill-lane", "name": "Mill Lane", "remove_logo": "1"}
     assert (await member.post_form("/admin/storefront", **plain)).status == 303
     assert (await mill.get(address)).status == 404
 
@@ -182,24 +190,25 @@ async def test_storefront_logo_upload_and_removal(mill: RunningNode, member: Adm
 async def test_seller_sees_license_requests(mill: RunningNode, member: AdminSession) -> None:
     corner = bytes.fromhex((await member_ids(mill))[CORNER])
     request = LicenseRequestRow(mill.node.context.member_id, corner, bytes(16), "good-things", "Yours?", 1)
-    await mill.node.write(lambda tables: tables.storefronts.save_license_request(request))
+    await mill.node.write(lambda tx: tx.storefronts.save_license_request(request))
     assert "1 member wants to list your products" in parse_page(await member.get("/admin")).text
     assert "Yours?" in parse_page(await member.get("/admin/storefronts")).text
+    assert "All members" in parse_page(await member.get("/admin/storefronts")).text, "the unnamed license has a label"
     assert (await member.post_form("/admin/storefronts/license", members=CORNER, commission="5")).status == 303
     assert "wants to list your products" not in parse_page(await member.get("/admin")).text
 
 
 async def test_member_requests_a_license(mill: RunningNode, member: AdminSession) -> None:
     hardware = (await member_ids(mill))[HARDWARE]
-    path = f"/admin/storefronts/goods?member={hardware}&sku=soap"
+    path = f"/admin/storefronts/items?member={hardware}&sku=soap"
     assert "You need a license from" in parse_page(await member.get(path)).text
     request_form = {"member": hardware, "sku": "soap", "text": "For our readers"}
     assert (
         "Create a storefront first"
-        in parse_page(await member.post_form("/admin/storefronts/license/ask", **request_form), 400).text
+        in parse_page(await member.post_form("/admin/storefronts/license/request", **request_form), 400).text
     )
-    await member.post_form("/admin/storefront", front_name="Mill Lane")
-    assert (await member.post_form("/admin/storefronts/license/ask", **request_form)).status == 303
+    await member.post_form("/admin/storefront", name="Mill Lane")
+    assert (await member.post_form("/admin/storefronts/license/request", **request_form)).status == 303
     assert "Your license request was sent to Bolts and More" in parse_page(await member.get(path)).text
     assert "awaiting response" in parse_page(await member.get("/admin/storefronts")).text
 

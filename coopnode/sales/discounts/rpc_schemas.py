@@ -1,0 +1,69 @@
+"""Requests and results of the RPC operations on member discounts."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from coopnode.catalog.rpc_schemas import NamedMember, PublishResult
+from coopnode.catalog.schemas import PriceSchema
+from coopnode.common.rpc import RpcRequest
+
+
+class DiscountView(Struct):
+    """A member discount. It has either `discount_bp` or a fixed `unit_price`."""
+
+    name: str
+    seller: NamedMember
+    audience: str
+    criterion: str
+    members: list[NamedMember]
+    discount_bp: int | None
+    unit_price: PriceSchema | None
+    category: list[str]
+    tag: str
+    skus: list[str]
+    min_quantity: int | None
+    applies_to_tiers: bool
+    until_ms: int | None
+    is_expired: bool
+
+
+class DiscountList(PublishResult):
+    """The discounts that this member gives and receives."""
+
+    discounts: list[DiscountView]
+    available: list[DiscountView]
+    """Other members' discounts that apply to this member."""
+
+
+class ListDiscounts(RpcRequest[DiscountList], tag="discount.list"):
+    """List the discounts that this member gives and receives."""
+
+
+class SetDiscount(RpcRequest[PublishResult], tag="discount.set"):
+    """Create or replace a discount. Amounts and dates are given as the user typed them."""
+
+    name: str
+    audience: str = "members"
+    """One of the audiences in `protocol.catalog.discounts`."""
+    criterion: str = ""
+    members: tuple[str, ...] = ()
+    """Hex member IDs."""
+    percent: str = ""
+    price: str = ""
+    """A fixed unit price, instead of `percent`."""
+    currency: str = ""
+    category: str = ""
+    """A category path, such as "Food > Bread"."""
+    tag: str = ""
+    skus: tuple[str, ...] = ()
+    min_quantity: str = ""
+    applies_to_tiers: bool = False
+    until: str = ""
+    """The last valid day, such as "2026-12-31"."""
+
+
+class RemoveDiscount(RpcRequest[PublishResult], tag="discount.remove"):
+    """Remove a discount."""
+
+    name: str

@@ -1,0 +1,104 @@
+"""Requests and results of the RPC operations on shipping methods and pickup routes."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from coopnode.catalog.rpc_schemas import PublishResult
+from coopnode.common.rpc import RpcRequest
+
+
+class ShippingTermsView(Struct):
+    """The rate and coverage of one of this member's shipping methods."""
+
+    name: str
+    fee_minor: int
+    currency: str
+    free_from_minor: int | None
+    minimum_minor: int
+    within_m: int | None
+    countries: tuple[str, ...]
+    days: tuple[int, int] | None
+
+
+class ShippingMethodList(PublishResult):
+    """The member's shipping methods."""
+
+    shipping_methods: list[ShippingTermsView]
+
+
+class ListShippingMethods(RpcRequest[ShippingMethodList], tag="shipping.list"):
+    """List this member's shipping methods."""
+
+
+class SetShippingMethod(RpcRequest[PublishResult], tag="shipping.set"):
+    """Create or replace a shipping method."""
+
+    name: str
+    fee_minor: int
+    currency: str
+    free_from_minor: int | None = None
+    """Order value from which shipping is free."""
+    minimum_minor: int | None = None
+    """Minimum order value."""
+    within_m: int | None = None
+    """Delivery radius."""
+    countries: tuple[str, ...] = ()
+    """ISO 3166-1 codes; empty for the member's own country."""
+    days: tuple[int, int] | None = None
+    """Minimum and maximum delivery time."""
+
+
+class RemoveShippingMethod(RpcRequest[PublishResult], tag="shipping.remove"):
+    """Remove a shipping method."""
+
+    name: str
+
+
+class PickupRouteTermsView(Struct):
+    """The fees and limits of one of this member's pickup routes."""
+
+    name: str
+    fee_minor: int
+    currency: str
+    per_stop_minor: int
+    per_km_minor: int
+    within_m: int | None
+    max_weight_g: int | None
+
+
+class PickupRouteList(PublishResult):
+    """The member's pickup routes."""
+
+    pickup_routes: list[PickupRouteTermsView]
+
+
+class ListPickupRoutes(RpcRequest[PickupRouteList], tag="pickup_route.list"):
+    """List this member's pickup routes."""
+
+
+class SetPickupRoute(RpcRequest[PublishResult], tag="pickup_route.set"):
+    """Create or replace a pickup route."""
+
+    name: str
+    fee_minor: int
+    """Base fee per route."""
+    currency: str
+    per_stop_minor: int = 0
+    per_km_minor: int = 0
+    within_m: int | None = None
+    """Maximum distance of the sellers and the buyer from this member."""
+    max_weight_g: int | None = None
+    """Maximum load."""
+    tax_bp: int | None = None
+    """Tax rate included in the fees."""
+    countries: tuple[str, ...] = ()
+    """ISO 3166-1 codes; empty for any country."""
+    days: tuple[int, int] | None = None
+    """Minimum and maximum delivery time."""
+
+
+class RemovePickupRoute(RpcRequest[PublishResult], tag="pickup_route.remove"):
+    """Remove a pickup route."""
+
+    name: str
