@@ -13,6 +13,7 @@ from functools import cached_property
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
+from coopnode.common.i18n import Message
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.governance.state import CoopState
 
@@ -80,10 +81,14 @@ def resolve_member(text: str, members: Iterable[tuple[bytes, str]], list_command
             list_command=list_command,
         )
     names = dict(candidates)
-    listing = ", ".join(
+    choices = ", ".join(
         f"{names[member_id]} ({member_id.hex()[:SHORT_ID_LENGTH]})" for member_id in matches[:MAX_LISTED_MATCHES]
     )
-    more = "" if len(matches) <= MAX_LISTED_MATCHES else f" and {len(matches) - MAX_LISTED_MATCHES} more"
+    more = (
+        ""
+        if len(matches) <= MAX_LISTED_MATCHES
+        else Message(" and {count} more", count=len(matches) - MAX_LISTED_MATCHES)
+    )
     raise InvalidInputError(
-        "'{text}' matches {names}{more}. Enter more of the name, or the ID.", text=text, names=listing, more=more
+        "'{text}' matches {names}{more}. Enter more of the name, or the ID.", text=text, names=choices, more=more
     )

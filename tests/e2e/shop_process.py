@@ -202,8 +202,9 @@ def create_coop_with_cli(shops: list[ShopProcess]) -> None:
         wait_until(lambda shop=shop: shop.get_status()["is_member"], f"{shop.home.name} to be admitted")  # type: ignore[misc]
     for shop in shops:
         wait_until(
-            lambda shop=shop: shop.get_status()["publication"]["state"] == "ready", f"{shop.home.name} to be ready"
-        )  # type: ignore[misc]
+            lambda shop=shop: shop.get_status()["publication"]["state"] == "ready",  # type: ignore[misc]
+            f"{shop.home.name} to be ready",
+        )
 
 
 def start_all(shops: list[ShopProcess]) -> None:
@@ -223,8 +224,9 @@ def create_coop(shops: list[ShopProcess]) -> None:
         list(pool.map(lambda shop: shop.rpc("coop.join", invitation=invitation), others))
     for shop in shops:
         wait_until(
-            lambda shop=shop: shop.rpc("status")["publication"]["state"] == "ready", f"{shop.home.name} to be ready"
-        )  # type: ignore[misc]
+            lambda shop=shop: shop.rpc("status")["publication"]["state"] == "ready",  # type: ignore[misc]
+            f"{shop.home.name} to be ready",
+        )
 
 
 def wait_for_sync(shops: list[ShopProcess]) -> None:

@@ -53,8 +53,9 @@ def test_migrated_node_keeps_its_peers(start_shop: Callable[[str], ShopProcess],
         old.start()  # Started by mistake.
         for twin in (old, new):
             wait_until(
-                lambda twin=twin: twin.get_status()["publication"]["state"] == "halted", "both duplicates to halt"
-            )  # type: ignore[misc]
+                lambda twin=twin: twin.get_status()["publication"]["state"] == "halted",  # type: ignore[misc]
+                "both duplicates to halt",
+            )
         stderr = old.try_cli("status").stderr
         assert "another node" in stderr
         assert "run `coopnode takeover` on the other" in stderr

@@ -7,7 +7,6 @@ address.
 from __future__ import annotations
 
 import hashlib
-import re
 from dataclasses import dataclass
 from email.message import EmailMessage
 from email.utils import formataddr, formatdate
@@ -39,6 +38,8 @@ class OutgoingNotification:
     notification_id: str
     body: Json
     """The webhook payload. Its `text` field is the human-readable message."""
+    subject: str
+    """The email subject."""
     recipient: str = ""
     """The recipient's email address; empty for the operator."""
 
@@ -134,7 +135,7 @@ class EmailChannel:
         message = EmailMessage()
         message["From"] = formataddr((" ".join(context.config.name.split()), context.config.email))
         message["To"] = notification.recipient or context.config.email
-        message["Subject"] = re.split(r"\s+https?://|\n", text, maxsplit=1)[0]
+        message["Subject"] = " ".join(notification.subject.split())
         message["Date"] = formatdate(context.env.now_ms() / 1_000)
         # Stable across retries so that recipients can deduplicate.
         digest = hashlib.sha256(context.member_id + notification.notification_id.encode()).hexdigest()[:32]

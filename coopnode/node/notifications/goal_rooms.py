@@ -52,10 +52,11 @@ def build_notification(
     elif not tx.goal_rooms.has_room(notice.thread_id):
         return None
     notification_id = f"{notice.notification_id}.{notice.thread_id.hex()}"
+    summary = describe_update(notice.event_kind)
     body = {
         "id": notification_id,
         "kind": "room",
-        "text": f"{describe_update(notice.event_kind)}\n\n{link_label} {page_url}",
+        "text": f"{summary}\n\n{link_label} {page_url}",
         "coop": membership.roster.name,
         "coop_id": membership.coop_id.hex(),
         "member": context.member_id.hex(),
@@ -63,7 +64,7 @@ def build_notification(
         "event": notice.event_kind,
         "at_ms": notice.at_ms,
     }
-    return OutgoingNotification(notification_id, body, recipient)
+    return OutgoingNotification(notification_id, body, summary, recipient)
 
 
 def _build_rfq_notification(
@@ -86,7 +87,7 @@ def _build_rfq_notification(
         "event": notice.event_kind,
         "at_ms": notice.at_ms,
     }
-    return OutgoingNotification(notification_id, body)
+    return OutgoingNotification(notification_id, body, summary)
 
 
 def describe_update(kind: str) -> str:

@@ -101,10 +101,10 @@ def _build_order_notification(
         "order": notice.thread_id.hex(),
         "number": order_row.number,
         "side": notice.side,
-        "step": notice.event_kind,
+        "event": notice.event_kind,
         "at_ms": notice.at_ms,
     }
-    return OutgoingNotification(notification_id, body, recipient)
+    return OutgoingNotification(notification_id, body, summary, recipient)
 
 
 def _build_license_notification(context: NodeContext, notice: NotificationRow, url: str) -> OutgoingNotification:
@@ -121,10 +121,10 @@ def _build_license_notification(context: NodeContext, notice: NotificationRow, u
         "coop": membership.roster.name,
         "coop_id": membership.coop_id.hex(),
         "member": context.member_id.hex(),
-        "step": notice.event_kind,
+        "event": notice.event_kind,
         "at_ms": notice.at_ms,
     }
-    return OutgoingNotification(str(body["id"]), body, "")
+    return OutgoingNotification(str(body["id"]), body, summary)
 
 
 def _build_opt_in_request(
@@ -143,7 +143,10 @@ def _build_opt_in_request(
         )
     notification_id = f"{notice.notification_id}.{notice.thread_id.hex()}"
     return OutgoingNotification(
-        notification_id, {"id": notification_id, "kind": "email_opt_in", "text": "\n\n".join(lines)}, recipient
+        notification_id,
+        {"id": notification_id, "kind": "email_opt_in", "text": "\n\n".join(lines)},
+        lines[0],
+        recipient,
     )
 
 

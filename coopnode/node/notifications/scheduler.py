@@ -14,7 +14,7 @@ from dataclasses import dataclass
 import aiohttp
 
 from coopnode.common import i18n
-from coopnode.common.i18n import format_datetime
+from coopnode.common.i18n import _, format_datetime
 from coopnode.core.context import NodeContext
 from coopnode.governance.alerts import get_alerts, get_term_end_warning
 from coopnode.governance.views import GovernanceView
@@ -33,7 +33,7 @@ from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel
 
 log = logging.getLogger(__name__)
-SENT_META_KEYS = {DeliveryChannel.WEBHOOK: "reminded", DeliveryChannel.EMAIL: "reminded by e-mail"}
+SENT_META_KEYS = {DeliveryChannel.WEBHOOK: "sent_webhook_reminders", DeliveryChannel.EMAIL: "sent_email_reminders"}
 """Keys in `meta` that hold the IDs of reminders already sent for open polls."""
 VOTES_POLL_INTERVAL_S, ORDERS_POLL_INTERVAL_S = 60.0, 5.0
 FIRST_RETRY_MS, MAX_RETRY_MS = 60_000, 3_600_000
@@ -67,11 +67,16 @@ def get_due_reminders(
             kind, notification_id = "poll_closing", f"{poll.id}.{poll.closes_ms}"
         if notification_id in sent:
             continue
-        deadline, vote_url = format_datetime(poll.closes_ms), f"{url}/votes/{poll.id}"
+        subject = _(
+            "{coop}: voting on “{title}” is open until {deadline}.",
+            coop=membership.roster.name,
+            title=poll.title,
+            deadline=format_datetime(poll.closes_ms),
+        )
         body = {
             "id": notification_id,
             "kind": kind,
-            "text": f"{membership.roster.name}: voting on “{poll.title}” is open until {deadline}. {vote_url}",
+            "text": f"{subject} {url}/votes/{poll.id}",
             "coop": membership.roster.name,
             "coop_id": membership.coop_id.hex(),
             "member": context.member_id.hex(),
@@ -81,38 +86,25 @@ def get_due_reminders(
             "opens_ms": poll.opens_ms,
             "closes_ms": poll.closes_ms,
         }
-        notifications.append(OutgoingNotification(notification_id, body))
+        notifications.append(OutgoingNotification(notification_id, body, subject))
     return notifications
 
 
 def _build_alerts(tx: Transaction, context: NodeContext, url: str) -> Iterator[OutgoingNotification]:
     """Yield alerts for key recovery requests against this member and for the end of the tellers' term."""
     membership = context.require_membership()
-    text, until_ms = get_term_end_warning(membership.roster, context.env.now_ms()), membership.roster.elected_until_ms
-    if text is not None:
-        notification_id = f"{until_ms}.tellers"
-        common = {
-            "coop": membership.roster.name,
-            "coop_id": membership.coop_id.hex(),
-            "member": context.member_id.hex(),
-        }
-        yield OutgoingNotification(
-            notification_id,
-            {"id": notification_id, "kind": "term_ending", "text": f"{common['coop']}: {text}", **common},
-        )
+    state = membership.roster
+    common = {"coop": state.name, "coop_id": membership.coop_id.hex(), "member": context.member_id.hex()}
+    if warning := get_term_end_warning(state, context.env.now_ms()):
+        notification_id, subject = f"{state.elected_until_ms}.tellers", f"{state.name}: {warning}"
+        body = {"id": notification_id, "kind": "term_ending", "text": subject, **common}
+        yield OutgoingNotification(notification_id, body, subject)
     for alert in get_alerts(tx, context):
         if alert.proposal is not None:
-            notification_id = f"{alert.proposal}.alert"
-            body = {
-                "id": notification_id,
-                "kind": "alert",
-                "text": f"{membership.roster.name}: {alert.text} {url}/votes/{alert.proposal}",
-                "coop": membership.roster.name,
-                "coop_id": membership.coop_id.hex(),
-                "member": context.member_id.hex(),
-                "proposal": alert.proposal,
-            }
-            yield OutgoingNotification(notification_id, body)
+            notification_id, subject = f"{alert.proposal}.alert", f"{state.name}: {alert.text}"
+            text = f"{subject} {url}/votes/{alert.proposal}"
+            body = {"id": notification_id, "kind": "alert", "text": text, **common, "proposal": alert.proposal}
+            yield OutgoingNotification(notification_id, body, subject)
 
 
 def mark_reminder_sent(
@@ -126,7 +118,7 @@ def mark_reminder_sent(
 
 def _is_current(tx: Transaction, state: CoopState, notification_id: str) -> bool:
     """Return whether a reminder's subject is still active or pending."""
-    subject, _, kind = notification_id.partition(".")
+    subject, _dot, kind = notification_id.partition(".")
     if kind == "tellers":
         return subject == str(state.elected_until_ms)
     return bytes.fromhex(subject) in state.polls or tx.gossip_items.contains(bytes.fromhex(subject))
@@ -141,7 +133,7 @@ ORDER_SOURCE = NotificationSource(orders.get_due_notifications, orders.mark_sent
 
 
 async def run_notification_scheduler(node: NodeRuntime, poll_interval_s: float | None = None) -> None:
-    """Send due notifications on all configured channels until cancelled. Returns at once if there are none."""
+    """Send due notifications on all configured channels until canceled. Returns at once if there are none."""
     jar = aiohttp.DummyCookieJar()
     # Separate tasks, so a slow server does not delay other channels.
     async with aiohttp.ClientSession(cookie_jar=jar) as client, asyncio.TaskGroup() as group:
@@ -164,7 +156,7 @@ async def _run_channel(
 
 
 def _is_cancelling() -> bool:
-    """Return whether this task was cancelled. Before Python 3.12, aiosmtplib can swallow a cancellation."""
+    """Return whether this task was canceled. Before Python 3.12, aiosmtplib can swallow a cancellation."""
     task = asyncio.current_task()
     return task is not None and task.cancelling() > 0
 
@@ -199,15 +191,13 @@ async def send_test_notification(node: NodeRuntime) -> list[ChannelTestResult]:
     context, results = node.context, []
     membership = context.require_membership()
     with i18n.use_locale(context.config.language):
-        text = i18n._(
-            "{name}: this is a test. You will be notified of votes and orders this way.", name=context.config.name
-        )
+        text = _("{name}: this is a test. You will be notified of votes and orders this way.", name=context.config.name)
     body = {"kind": "test", "text": text, "coop": membership.roster.name, "member": context.member_id.hex()}
     async with aiohttp.ClientSession(cookie_jar=aiohttp.DummyCookieJar()) as client:
         for channel in get_configured_channels(context, client):
             notification_id = f"{context.env.now_ms()}.test"
             try:
-                await channel.send(OutgoingNotification(notification_id, {"id": notification_id, **body}))
+                await channel.send(OutgoingNotification(notification_id, {"id": notification_id, **body}, text))
                 failure = ""
             except NotificationDeliveryError as error:
                 failure = str(error)

@@ -34,9 +34,9 @@ MAX_URL_BYTES = 16_384
 """Large enough for the longest allowed search in any script."""
 SERVER_NAME = "coopnode"
 HTTP_PROBLEMS = {
-    404: ("not_found", "Page not found."),
-    405: ("method_not_allowed", "Method not allowed. See the Allow header for the supported methods."),
-    413: ("too_large", f"The request body must not exceed {MAX_BODY_BYTES} bytes."),
+    404: ("not_found", Message("Page not found.")),
+    405: ("method_not_allowed", Message("Method not allowed. See the Allow header for the supported methods.")),
+    413: ("too_large", Message("The request body must not exceed {limit} bytes.", limit=MAX_BODY_BYTES)),
 }
 RETRY_AFTER_S = 5
 """Retry-After value for 503 responses."""
@@ -105,7 +105,7 @@ def create_rate_limit_middleware(node: NodeRuntime) -> Middleware:
                     request.transport.pause_reading()  # never read pipelined requests
                 await asyncio.sleep(REJECTION_DELAY_S)
             response: web.StreamResponse = error_response(
-                request, 429, "too_many_requests", "Too many requests. Wait a moment and try again."
+                request, 429, "too_many_requests", Message("Too many requests. Wait a moment and try again.")
             )
             if quota.is_persistent:
                 response.force_close()
@@ -141,7 +141,7 @@ async def error_middleware(request: web.Request, handler: Handler) -> web.Stream
     except web.HTTPException as error:
         if error.status < 400:
             raise
-        default_problem = (error.reason.lower().replace(" ", "_"), f"{error.reason}.")
+        default_problem = (error.reason.lower().replace(" ", "_"), Message("{reason}.", reason=error.reason))
         status, (code, detail) = error.status, HTTP_PROBLEMS.get(error.status, default_problem)
         if "Allow" in error.headers:
             headers["Allow"] = error.headers["Allow"]

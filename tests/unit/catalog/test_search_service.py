@@ -30,16 +30,16 @@ def anna(net: InMemoryCoop) -> NodeContext:
     return net["anna"].context
 
 
-def publish(core: NodeContext, *rows: Row) -> PostCommit:
-    def put(tables: Transaction) -> PostCommit:
+def publish(context: NodeContext, *rows: Row) -> PostCommit:
+    def put(tx: Transaction) -> PostCommit:
         encoded = [
             (name, key, None if value is None else records.encode_record(name, key, value)) for name, key, value in rows
         ]
-        tables.pending_edits.add(encoded)
-        news: PostCommit = core.publish(tables)
-        return news
+        tx.pending_edits.add(encoded)
+        post_commit: PostCommit = context.publish(tx)
+        return post_commit
 
-    return core.write(put)
+    return context.write(put)
 
 
 def listing(sku: str, title: str) -> Row:
@@ -60,9 +60,9 @@ def search_indexer(anna: NodeContext) -> Iterator[SearchIndexer]:
     started.index.close()
 
 
-def run_search(core: NodeContext, follower: SearchIndexer, text: str = "", **options: Any) -> SearchResults:
-    service = SearchService(follower, core)
-    return core.database.read(service.search, SearchQuery(text, **options))
+def run_search(context: NodeContext, follower: SearchIndexer, text: str = "", **options: Any) -> SearchResults:
+    service = SearchService(follower, context)
+    return context.database.read(service.search, SearchQuery(text, **options))
 
 
 def test_stock_and_locations_are_loaded_at_startup(anna: NodeContext, search_indexer: SearchIndexer) -> None:

@@ -60,8 +60,8 @@ class NetworkCliRunner(NodeCli):
 def create_cli_runners(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch, *names: str) -> list[NetworkCliRunner]:
     """Create a co-op and return a CLI runner for each member."""
 
-    def connect(folder: DataDirectory, passphrase: Callable[[], str | None]) -> InMemoryRpcClient:
-        return InMemoryRpcClient(net, folder.path.name)
+    def connect(directory: DataDirectory, passphrase: Callable[[], str | None]) -> InMemoryRpcClient:
+        return InMemoryRpcClient(net, directory.path.name)
 
     monkeypatch.setattr(context, "connect", connect)
     net.create_coop(*names)

@@ -44,8 +44,8 @@ def create_backup(
     net.clock.tick()
     data_dir = net.get_data_dir(name)
     with backup.backup_lock(data_dir):
-        core = net[name].context
-        manifest = core.database.read(snapshot_database, core, SnapshotDatabase())
+        context = net[name].context
+        manifest = context.database.read(snapshot_database, context, SnapshotDatabase())
         return backup.write_backup(
             data_dir, manifest, destination or net.path, make_environment(net.clock, "backup"), passphrase
         )
@@ -108,8 +108,8 @@ def test_corrupt_or_truncated_backup_leaves_node_unchanged(
 def test_corrupt_database_page_is_detected(pair: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
     copy = snapshot.create_snapshot
 
-    def copy_and_corrupt(tables: Any, path: Path) -> None:
-        copy(tables, path)
+    def copy_and_corrupt(tx: Any, path: Path) -> None:
+        copy(tx, path)
         data = bytearray(path.read_bytes())
         data[4096 * 3 : 4096 * 4] = bytes(4096)
         path.write_bytes(data)
@@ -185,8 +185,8 @@ def test_restore_keeps_images_added_after_backup(pair: InMemoryCoop) -> None:
     later.write_bytes(b"later")
     pair.stop("anna")
     before = restore_backup(pair, file).previous_path
-    store = ImageStore(pair.get_data_dir("anna").images)
-    assert (store.get_own_image(IMAGE_DIGEST), store.get_own_image("0b" * 32)) == (b"image", b"later")
+    database = ImageStore(pair.get_data_dir("anna").images)
+    assert (database.get_own_image(IMAGE_DIGEST), database.get_own_image("0b" * 32)) == (b"image", b"later")
     assert before is not None
     assert ImageStore(before / "images").get_own_image("0b" * 32) == b"later"
 

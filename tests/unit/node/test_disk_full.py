@@ -23,33 +23,33 @@ def retry_immediately(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(disk_full, "RETRY_INTERVAL_S", 0)
 
 
-def simulate_full_disk(store: Database) -> None:
+def simulate_full_disk(database: Database) -> None:
     """Stop the database from growing."""
-    store.read(lambda tables: None)
-    pages = store._writer.connection.execute("PRAGMA page_count").fetchone()[0]
-    store._writer.connection.execute(f"PRAGMA max_page_count = {pages}")
+    database.read(lambda tx: None)
+    pages = database._writer.connection.execute("PRAGMA page_count").fetchone()[0]
+    database._writer.connection.execute(f"PRAGMA max_page_count = {pages}")
 
 
-def free_disk(store: Database) -> None:
-    store._writer.connection.execute("PRAGMA max_page_count = 1000000")
+def free_disk(database: Database) -> None:
+    database._writer.connection.execute("PRAGMA max_page_count = 1000000")
 
 
-def write_large_value(tables: Transaction) -> None:
-    tables.meta.set("much", bytes(100_000))
+def write_large_value(tx: Transaction) -> None:
+    tx.meta.set("much", bytes(100_000))
 
 
 @pytest.mark.on_file
 def test_full_disk_raises_alert_and_reads_continue(net: InMemoryCoop) -> None:
     net.create_coop("anna")
-    core = net["anna"].context
-    simulate_full_disk(core.database)
+    context = net["anna"].context
+    simulate_full_disk(context.database)
     with pytest.raises(StorageUnavailableError, match=r"^The disk is full\. Free up space in .* and try again"):
-        core.database.write(write_large_value)
-    (alert,) = core.database.read(get_alerts, core)
+        context.database.write(write_large_value)
+    (alert,) = context.database.read(get_alerts, context)
     assert "The disk is full or failing" in alert.text
-    free_disk(core.database)
-    core.database.write(write_large_value)
-    assert core.database.read(get_alerts, core) == []
+    free_disk(context.database)
+    context.database.write(write_large_value)
+    assert context.database.read(get_alerts, context) == []
 
 
 @pytest.mark.parametrize(
@@ -57,16 +57,16 @@ def test_full_disk_raises_alert_and_reads_continue(net: InMemoryCoop) -> None:
     [(errno.ENOSPC, "The disk is full"), (errno.EROFS, "Cannot write to"), (errno.EIO, "Disk I/O error")],
 )
 def test_os_errors_in_transaction_become_disk_errors(tmp_path: Path, code: int, message: str) -> None:
-    store = open_database(tmp_path / "node.db")
+    database = open_database(tmp_path / "node.db")
 
-    def raise_os_error(tables: Transaction) -> None:
+    def raise_os_error(tx: Transaction) -> None:
         raise OSError(code, "no")
 
     with pytest.raises(StorageUnavailableError, match=message):
-        store.write(raise_os_error)
+        database.write(raise_os_error)
     with pytest.raises(FileNotFoundError):
-        store.write(lambda _: Path(tmp_path / "none").read_bytes())  # other OS errors pass through
-    store.close()
+        database.write(lambda _: Path(tmp_path / "none").read_bytes())  # other OS errors pass through
+    database.close()
 
 
 async def test_task_is_retried_after_disk_error() -> None:
@@ -85,14 +85,14 @@ async def test_task_is_retried_after_disk_error() -> None:
 
 @pytest.mark.on_file
 async def test_node_catches_up_with_peers_after_disk_recovers(tmp_path: Path) -> None:
-    store, caught_up = open_database(tmp_path / "node.db"), asyncio.Event()
+    database, caught_up = open_database(tmp_path / "node.db"), asyncio.Event()
 
     class FakePeers:
         def get_connections(self) -> dict[bytes, str]:
             return {b"bert": "link"}
 
         def schedule_catch_up(self, connection: str) -> None:
-            assert not store.write_error
+            assert not database.write_error
             caught_up.set()
 
     tries = []
@@ -100,19 +100,19 @@ async def test_node_catches_up_with_peers_after_disk_recovers(tmp_path: Path) ->
     async def try_write(function: object) -> None:
         tries.append(1)
         if len(tries) == 3:
-            free_disk(store)
-        store.write(write_large_value)
+            free_disk(database)
+        database.write(write_large_value)
 
-    monitor = asyncio.create_task(disk_full.monitor_disk(store, try_write, FakePeers()))
+    monitor = asyncio.create_task(disk_full.monitor_disk(database, try_write, FakePeers()))
     await asyncio.sleep(0)
     assert not tries, "a healthy disk is not probed"
-    simulate_full_disk(store)
+    simulate_full_disk(database)
     with pytest.raises(StorageUnavailableError):
-        store.write(write_large_value)
+        database.write(write_large_value)
     await caught_up.wait()
     monitor.cancel()
     assert len(tries) == 3
-    store.close()
+    database.close()
 
 
 async def test_ingest_callers_get_results_if_post_commit_fails(

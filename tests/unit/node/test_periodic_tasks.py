@@ -22,8 +22,8 @@ class StopLoopError(Exception):
 class FakeTaskHost:
     """The part of a node that the periodic tasks use."""
 
-    def __init__(self, core: NodeContext) -> None:
-        self.context = core
+    def __init__(self, context: NodeContext) -> None:
+        self.context = context
         self.action_count = 0
 
     async def write_without_sync(self, function: Any) -> int:
@@ -53,9 +53,9 @@ async def test_totals_are_stored_in_background(transport: FakeTransport, monkeyp
     assert host.action_count == 1
     membership = host.context.require_membership()
 
-    def count_stored(tables: Any) -> tuple[int, int]:
-        return len(tables.treasury_totals.get_roots()), len(
-            LedgerSnapshot(tables, membership).reconcile(AccountingPeriod(0, 999_912)).totals
+    def count_stored(tx: Any) -> tuple[int, int]:
+        return len(tx.treasury_totals.get_roots()), len(
+            LedgerSnapshot(tx, membership).reconcile(AccountingPeriod(0, 999_912)).totals
         )
 
     assert host.context.database.read(count_stored) == (3, 3)

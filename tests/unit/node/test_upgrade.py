@@ -132,8 +132,8 @@ def test_version_change_resets_peer_cursors(data_dir: DataDirectory, monkeypatch
     def start_and_check_cursor() -> bool:
         """Open the node as at startup and return whether it has a cursor for the peer."""
         opened, lock = context.open_context(data_dir, Environment(), None)
-        has_cursor = opened.database.read(lambda tables: tables.peers.get_cursor(peer)) is not None
-        opened.database.write(lambda tables: tables.peers.set_cursor(peer, bytes(8), 7))
+        has_cursor = opened.database.read(lambda tx: tx.peers.get_cursor(peer)) is not None
+        opened.database.write(lambda tx: tx.peers.set_cursor(peer, bytes(8), 7))
         opened.database.close()
         lock.release()
         return has_cursor

@@ -72,9 +72,9 @@ class MemberNode:
     def publish_records(self, rows: Iterable[Record]) -> None:
         """Publish encoded records without validating them."""
 
-        def publish(tables: Transaction) -> None:
-            tables.pending_edits.add(list(rows))
-            self.core.publish(tables)
+        def publish(tx: Transaction) -> None:
+            tx.pending_edits.add(list(rows))
+            self.core.publish(tx)
 
         self.core.write(publish)
 
@@ -108,13 +108,13 @@ class LocalCoop:
 
     def add_node(self, name: str, *, port: int = 8420) -> MemberNode:
         """Create a node that has not joined a co-op."""
-        folder = DataDirectory(self.path / f"shop{len(self.shops)}")
-        folder.create()
+        directory = DataDirectory(self.path / f"shop{len(self.shops)}")
+        directory.create()
         world = self.clock.environment()
         keys, _ = keystore.generate_keys(world.random_bytes)
-        keystore.save_keys(folder.keys, keys, None, world.random_bytes)
-        config.save_config(folder.config, NodeConfig(name=name, discovery=False, port=port))
-        shop = MemberNode(*open_context(folder, world, None))
+        keystore.save_keys(directory.keys, keys, None, world.random_bytes)
+        config.save_config(directory.config, NodeConfig(name=name, discovery=False, port=port))
+        shop = MemberNode(*open_context(directory, world, None))
         self.shops.append(shop)
         return shop
 
@@ -132,7 +132,7 @@ class LocalCoop:
 
     def _join(self, shop: MemberNode, first: MemberNode, text: str) -> None:
         invited = invitation.parse_invitation(text)
-        bundle = first.core.database.read(lambda tables: tables.blocks.get_genesis())
+        bundle = first.core.database.read(lambda tx: tx.blocks.get_genesis())
         assert bundle is not None
         shop.core.write(shop.core.import_genesis, bundle, invited.coop_id)
         self._copy_blocks(first, shop)
@@ -161,7 +161,7 @@ class LocalCoop:
                 for target in self.shops:
                     if source is not target and source.core.membership and target.core.membership:
                         self._copy_blocks(source, target)
-                        items = source.core.database.read(lambda tables: tables.gossip_items.list_after(0, 100_000))
+                        items = source.core.database.read(lambda tx: tx.gossip_items.list_after(0, 100_000))
                         target.core.write(target.core.ingest_items, [(item.kind, item.data) for item in items])
                         target.core.write(
                             target.core.publisher.record_peer_synced, source.core.member_id, target.core.membership
@@ -174,8 +174,8 @@ class LocalCoop:
     @staticmethod
     def _copy_blocks(source: MemberNode, target: MemberNode) -> None:
         slot = target.core.require_membership().roster.slot
-        blocks = source.core.database.read(lambda tables: tables.blocks.list_after(slot, 1000))
-        log = source.core.database.read(lambda tables: tables.gossip_items.list_by_kind(ItemKind.IDENTITY))
+        blocks = source.core.database.read(lambda tx: tx.blocks.list_after(slot, 1000))
+        log = source.core.database.read(lambda tx: tx.gossip_items.list_by_kind(ItemKind.IDENTITY))
         _, error = target.core.write(target.core.import_blocks, blocks, [item.data for item in log])
         assert error is None
 
@@ -184,9 +184,9 @@ class LocalCoop:
             shop.close()
 
 
-def _override(tables: Transaction, core: NodeContext) -> None:
-    core.publisher.force_ready(tables, core.membership)
-    core.process_pending(tables)
+def _override(tx: Transaction, context: NodeContext) -> None:
+    context.publisher.force_ready(tx, context.membership)
+    context.process_pending(tx)
 
 
 def copy_streams(author: NodeContext, reader: NodeContext) -> None:
@@ -196,29 +196,29 @@ def copy_streams(author: NodeContext, reader: NodeContext) -> None:
 
 
 def _copy_stream(author: NodeContext, reader: NodeContext, stream: StreamId) -> None:
-    source_state = author.database.read(lambda tables: tables.catalogs.get_stream(stream))
+    source_state = author.database.read(lambda tx: tx.catalogs.get_stream(stream))
     if source_state is None or source_state.head is None:
         return
     head = source_state.head
 
-    def apply(tables: Transaction) -> None:
-        state = tables.catalogs.get_or_create_stream(stream)
+    def apply(tx: Transaction) -> None:
+        state = tx.catalogs.get_or_create_stream(stream)
         if state.head == head:
             return
         ops: dict[str, dict[bytes, bytes | None]] = {}
         for name in source_state.collections:
-            local_records = dict(tables.catalogs.iter_records(stream, name))
+            local_records = dict(tx.catalogs.iter_records(stream, name))
             remote_records = author.database.read(_records, stream, name)
             ops[name] = {key: None for key in local_records if key not in remote_records} | dict(remote_records)
-        state, _ = tables.catalogs.apply_deltas(state, ops)
+        state, _ = tx.catalogs.apply_deltas(state, ops)
         assert state.root == catalog_head.decode_head(head).state_root
-        tables.catalogs.set_head(state, head)
+        tx.catalogs.set_head(state, head)
 
     reader.database.write(apply)
 
 
-def _records(tables: Transaction, stream: StreamId, collection: str) -> dict[bytes, bytes]:
-    return dict(tables.catalogs.iter_records(stream, collection))
+def _records(tx: Transaction, stream: StreamId, collection: str) -> dict[bytes, bytes]:
+    return dict(tx.catalogs.iter_records(stream, collection))
 
 
 @dataclass
@@ -246,21 +246,21 @@ class RunningNode:
 
     async def perform(self, operation: Callable[..., tuple[Any, PostCommit]], **arguments: Any) -> Any:
         """Run an RPC operation in the running node."""
-        return await self.node.run_action(lambda tables: operation(tables, self.node.context, **arguments))
+        return await self.node.run_action(lambda tx: operation(tx, self.node.context, **arguments))
 
     async def publish(self, *rows: Record) -> None:
         """Publish encoded records and wait until they are searchable."""
 
-        def publish_rows(tables: Transaction) -> tuple[None, PostCommit]:
-            tables.pending_edits.add(list(rows))
-            return None, self.node.context.publish(tables)
+        def publish_rows(tx: Transaction) -> tuple[None, PostCommit]:
+            tx.pending_edits.add(list(rows))
+            return None, self.node.context.publish(tx)
 
         await self.node.run_action(publish_rows)
         await self.wait_for_index()
 
     async def wait_for_index(self) -> None:
         """Wait until the search index has caught up with the database."""
-        last = await self.node.read(lambda tables: tables.catalogs.get_last_change_seq())
+        last = await self.node.read(lambda tx: tx.catalogs.get_last_change_seq())
         await wait_until(lambda: self.node.indexer.searchable_seq >= last)
 
 

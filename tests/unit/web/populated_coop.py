@@ -63,12 +63,14 @@ class PopulatedCoop:
 
     def path_for(self, operation: ApiEndpoint[Any]) -> str:
         """Return a path for this endpoint that refers to existing data."""
-        core = self.node.node.context
-        member = core.member_id.hex()
+        context = self.node.node.context
+        member = context.member_id.hex()
         name = {"proof": "ordinary"}.get(operation.name, "fee_bp")
         path_params = {
             "member": member,
-            "key": core.database.read(testimonials.list_published_testimonials, core, core.member_id)[0].key.decode(),
+            "key": context.database.read(testimonials.list_published_testimonials, context, context.member_id)[
+                0
+            ].key.decode(),
             "sku": "H-1",
             "id": self.poll,
             "poll": self.closed_poll,
@@ -88,7 +90,7 @@ async def populated_coop(net: InMemoryCoop) -> AsyncIterator[PopulatedCoop]:
     """Run one node of a four-member co-op filled with sample data."""
     net.create_coop(*MEMBER_NAMES)
     for name in MEMBER_NAMES:
-        net.run_operation(name, lambda tables, core: (None, core.publish_contact(tables, [])))
+        net.run_operation(name, lambda tx, context: (None, context.publish_contact(tx, [])))
     decided = run_poll(net, {"anna": 40, "bert": 60, "carl": 80}, title="Fee", effect=FEE_EFFECT, method="number")
     run_poll(net, {"anna": "no"}, title="Lost")
     hidden = open_poll(net, title="Hidden", hidden=True)

@@ -20,36 +20,36 @@ from tests.unit.web.harness import LocalCoop, listing_record, stock_record
 def test_poller_reports_changes_since_last_poll(tmp_path: Path) -> None:
     coop = LocalCoop(tmp_path)
     (anna,) = coop.create("Anna")
-    store, poller = anna.core.database, ChangePoller()
+    database, poller = anna.core.database, ChangePoller()
     anna.publish_records([listing_record("a", "Claw hammer")])
-    store.read(poller.mark_all_seen)
-    assert store.read(poller.poll) == []
+    database.read(poller.mark_all_seen)
+    assert database.read(poller.poll) == []
 
     anna.publish_records([listing_record("b", "Saw"), stock_record("b", updated_at_ms=1, quantity_milli=1_000)])
     removals: Any = (LISTING, make_listing_key("a"), None)
     anna.publish_records([removals, listing_record("b", "Hand saw")])
-    ((stream, changed, seq),) = store.read(poller.poll)
+    ((stream, changed, seq),) = database.read(poller.poll)
     assert (stream.member_id, seq) == (
         anna.core.member_id,
-        store.read(lambda tables: tables.catalogs.get_last_change_seq()),
+        database.read(lambda tx: tx.catalogs.get_last_change_seq()),
     )
     assert (changed[LISTING].removed, list(changed[LISTING].put)) == ([make_listing_key("a")], [make_listing_key("b")])
     assert list(changed[STOCK].put) == [make_stock_key("b")]
-    assert store.read(poller.poll) == []
+    assert database.read(poller.poll) == []
 
-    def drop_deltas(tables: Transaction) -> None:
-        stream_state = tables.catalogs.get_stream(stream)
+    def drop_deltas(tx: Transaction) -> None:
+        stream_state = tx.catalogs.get_stream(stream)
         assert stream_state is not None
-        tables.catalogs.delete_deltas(stream_state)
+        tx.catalogs.delete_deltas(stream_state)
 
     anna.publish_records([listing_record("c", "File")])
-    store.write(drop_deltas)
-    ((_, changed, _),) = store.read(poller.poll)
+    database.write(drop_deltas)
+    ((_, changed, _),) = database.read(poller.poll)
     assert changed[LISTING].rewritten == [""], "the chunk was rewritten"
     assert {name for name, change in changed.items() if change.is_reset} == {STOCK, PROFILE}
 
-    store.write(lambda tables: tables.catalogs.clear_head(stream))
-    ((_, changed, _),) = store.read(poller.poll)
+    database.write(lambda tx: tx.catalogs.clear_head(stream))
+    ((_, changed, _),) = database.read(poller.poll)
     assert changed[LISTING].is_reset
     coop.close()
 
@@ -57,7 +57,7 @@ def test_poller_reports_changes_since_last_poll(tmp_path: Path) -> None:
 def test_large_import_is_indexed_incrementally(tmp_path: Path) -> None:
     coop = LocalCoop(tmp_path)
     (anna,) = coop.create("Anna")
-    store, poller = anna.core.database, ChangePoller()
+    database, poller = anna.core.database, ChangePoller()
     titles: dict[int, str] = {}
 
     def publish_titles(changes: dict[int, str]) -> None:
@@ -69,13 +69,13 @@ def test_large_import_is_indexed_incrementally(tmp_path: Path) -> None:
         )
 
     publish_titles(dict.fromkeys(range(3_000), "Hammer"))
-    search_indexer = SearchIndexer(tmp_path / "index", store)
+    search_indexer = SearchIndexer(tmp_path / "index", database)
     search_indexer.catch_up_sync()
-    store.read(poller.mark_all_seen)
+    database.read(poller.mark_all_seen)
 
     def update_index() -> CollectionChanges:
         """Update the index without rebuilding it."""
-        ((stream, changed, seq),) = store.read(poller.poll)
+        ((stream, changed, seq),) = database.read(poller.poll)
         with patch.object(search_indexer.index, "remove_member", side_effect=AssertionError):
             search_indexer._apply_listing_change(stream, changed[LISTING], seq)
         assert search_indexer.searchable_seq < seq, "progress must not advance before the commit"
@@ -89,15 +89,17 @@ def test_large_import_is_indexed_incrementally(tmp_path: Path) -> None:
     assert update_index().rewritten
     publish_titles(dict.fromkeys(range(1_000, 3_000, 50), "Saw"))
     publish_titles(dict.fromkeys(range(1_001, 3_000, 50), ""))
-    store.write(_drop_all_deltas)
+    database.write(_drop_all_deltas)
     changed = update_index()
     assert (len(changed.put), changed.rewritten) == (40, [])
 
     publish_titles({3_000: "Hammer"})
-    ((stream, news, seq),) = store.read(poller.poll)
-    search_indexer._apply_listing_change(stream, news[LISTING], seq)  # Deleted again before it becomes searchable.
+    ((stream, post_commit, seq),) = database.read(poller.poll)
+    search_indexer._apply_listing_change(
+        stream, post_commit[LISTING], seq
+    )  # Deleted again before it becomes searchable.
     publish_titles(dict.fromkeys(range(2_000), "Saw") | {3_000: ""})
-    store.write(_drop_all_deltas)
+    database.write(_drop_all_deltas)
     assert update_index().rewritten
     publish_titles(dict.fromkeys(range(3_000), "Chisel"))
     changed = update_index()
@@ -106,23 +108,23 @@ def test_large_import_is_indexed_incrementally(tmp_path: Path) -> None:
     coop.close()
 
 
-def _drop_all_deltas(tables: Transaction) -> None:
-    for stream_state in tables.catalogs.list_streams():
-        tables.catalogs.delete_deltas(stream_state)
+def _drop_all_deltas(tx: Transaction) -> None:
+    for stream_state in tx.catalogs.list_streams():
+        tx.catalogs.delete_deltas(stream_state)
 
 
 def test_failed_poll_does_not_advance_position(tmp_path: Path) -> None:
     coop = LocalCoop(tmp_path)
     (anna,) = coop.create("Anna")
-    store, poller = anna.core.database, ChangePoller()
+    database, poller = anna.core.database, ChangePoller()
     anna.publish_records([listing_record("a", "Claw hammer")])
-    store.read(poller.mark_all_seen)
+    database.read(poller.mark_all_seen)
     anna.publish_records([listing_record("b", "Saw")])
     with (
         patch.object(CatalogTable, "get_delta_chain", side_effect=StorageUnavailableError("away")),
         pytest.raises(StorageUnavailableError),
     ):
-        store.read(poller.poll)
-    ((_, changed, _),) = store.read(poller.poll)
+        database.read(poller.poll)
+    ((_, changed, _),) = database.read(poller.poll)
     assert list(changed[LISTING].put) == [make_listing_key("b")]
     coop.close()

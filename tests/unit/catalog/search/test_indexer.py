@@ -38,7 +38,7 @@ def store(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Database]
 
 
 def apply_change(
-    tables: Transaction, stream: StreamId, added: Iterable[int], removed: Iterable[int] = ()
+    tx: Transaction, stream: StreamId, added: Iterable[int], removed: Iterable[int] = ()
 ) -> tuple[StreamId, Any, int]:
     """Apply a change and return the arguments to pass to the indexer."""
     is_present = dict.fromkeys(removed, False) | dict.fromkeys(added, True)
@@ -46,9 +46,9 @@ def apply_change(
         LISTING: {b"%d" % number: HAMMER if is_present[number] else None for number in is_present},
         STOCK: {make_stock_key(str(number)): IN_STOCK if is_present[number] else None for number in is_present},
     }
-    stream_state, changed = tables.catalogs.apply_deltas(tables.catalogs.get_or_create_stream(stream), deltas)
-    tables.catalogs.set_head(stream_state, b"head")
-    return stream, changed, tables.catalogs.get_last_change_seq()
+    stream_state, changed = tx.catalogs.apply_deltas(tx.catalogs.get_or_create_stream(stream), deltas)
+    tx.catalogs.set_head(stream_state, b"head")
+    return stream, changed, tx.catalogs.get_last_change_seq()
 
 
 class InterceptingWriter:

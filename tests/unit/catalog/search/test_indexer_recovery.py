@@ -35,13 +35,13 @@ def anna(net: InMemoryCoop) -> NodeContext:
     return net["anna"].context
 
 
-def publish_rows(core: NodeContext, rows: dict[bytes, bytes | None], collection: str = LISTING) -> PostCommit:
-    def publish(tables: Transaction) -> PostCommit:
-        tables.pending_edits.add([(collection, key, value) for key, value in rows.items()])
-        news: PostCommit = core.publish(tables)
-        return news
+def publish_rows(context: NodeContext, rows: dict[bytes, bytes | None], collection: str = LISTING) -> PostCommit:
+    def publish(tx: Transaction) -> PostCommit:
+        tx.pending_edits.add([(collection, key, value) for key, value in rows.items()])
+        post_commit: PostCommit = context.publish(tx)
+        return post_commit
 
-    return core.write(publish)
+    return context.write(publish)
 
 
 def encode_title(text: str) -> bytes:
@@ -52,9 +52,9 @@ def search_skus(search_indexer: SearchIndexer, text: str) -> list[str]:
     return sorted(hit.sku for hit in search_indexer.search(text, 50, 0).hits)
 
 
-def open_indexer(core: NodeContext) -> SearchIndexer:
+def open_indexer(context: NodeContext) -> SearchIndexer:
     """Open an indexer and catch up, as at node startup."""
-    search_indexer = SearchIndexer(core.data_dir.index, core.database)
+    search_indexer = SearchIndexer(context.data_dir.index, context.database)
     search_indexer.catch_up_sync()
     return search_indexer
 
@@ -85,7 +85,7 @@ def test_index_ahead_of_restored_database_is_rolled_back(anna: NodeContext, ahea
     publish_rows(anna, {b"c": encode_title("rye flour")})
     reopened = open_indexer(anna)
     assert search_skus(reopened, "flour") == ["a", "c"]
-    assert reopened.searchable_seq == anna.database.read(lambda tables: tables.catalogs.get_last_change_seq())
+    assert reopened.searchable_seq == anna.database.read(lambda tx: tx.catalogs.get_last_change_seq())
     reopened.index.close()
 
 
@@ -197,8 +197,8 @@ async def test_stock_updates_do_not_commit_index_until_idle(anna: NodeContext, m
             await asyncio.sleep(0.01)
         raise AssertionError("timed out")
 
-    def feed(news: PostCommit) -> int:
-        (published,) = news.published
+    def feed(post_commit: PostCommit) -> int:
+        (published,) = post_commit.published
         search_indexer.submit_change(published.head.stream, published.changed, published.change_seq)
         return published.change_seq
 

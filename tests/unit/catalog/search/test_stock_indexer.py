@@ -25,9 +25,9 @@ from tests.unit.web.harness import LocalCoop, stock_record, wait_until
 class StockHarness:
     """A member with every second listing in stock."""
 
-    def __init__(self, folder: Path, coop: LocalCoop) -> None:
+    def __init__(self, directory: Path, coop: LocalCoop) -> None:
         (self._anna,) = coop.create("Anna")
-        self.store, self.folder = self._anna.core.database, folder / "stock"
+        self.store, self.folder = self._anna.core.database, directory / "stock"
         self.stream = StreamId(self._anna.core.member_id, STREAM_PUBLIC)
         self.snapshot_path = self.folder / self.stream.member_id.hex()
         self.in_stock: set[int] = set()
@@ -57,10 +57,10 @@ class StockHarness:
         assert all(bitmap.is_in_stock(hash_listing(self.stream.member_id, b"%d" % sku)) for sku in self.in_stock)
         return sweep.called
 
-    def drop_deltas(self, tables: Transaction) -> None:
-        stream_state = tables.catalogs.get_stream(self.stream)
+    def drop_deltas(self, tx: Transaction) -> None:
+        stream_state = tx.catalogs.get_stream(self.stream)
         assert stream_state is not None
-        tables.catalogs.delete_deltas(stream_state)
+        tx.catalogs.delete_deltas(stream_state)
 
 
 @pytest.fixture
@@ -103,7 +103,7 @@ def test_no_snapshot_is_written_while_change_is_pending(shop: StockHarness) -> N
     shop.publish_quantities({0: 5})
     run_steps(indexer.save_steps())
     assert not shop.snapshot_path.exists()
-    seq = shop.store.read(lambda tables: tables.catalogs.get_last_change_seq())
+    seq = shop.store.read(lambda tx: tx.catalogs.get_last_change_seq())
     indexer.apply_change(shop.stream, CollectionChanges(is_reset=True), profile_changed=False, seq=seq)
     run_steps(indexer.save_steps())
     assert not shop.rescans_at_startup()
@@ -111,7 +111,7 @@ def test_no_snapshot_is_written_while_change_is_pending(shop: StockHarness) -> N
 
 def test_no_snapshot_is_written_after_failed_scan(shop: StockHarness) -> None:
     indexer = shop.start_indexer()
-    seq = shop.store.read(lambda tables: tables.catalogs.get_last_change_seq())
+    seq = shop.store.read(lambda tx: tx.catalogs.get_last_change_seq())
     with patch.object(CatalogTable, "scan", side_effect=OSError), pytest.raises(OSError):
         indexer.apply_change(shop.stream, CollectionChanges(is_reset=True), profile_changed=False, seq=seq)
     run_steps(indexer.save_steps())
@@ -120,7 +120,7 @@ def test_no_snapshot_is_written_after_failed_scan(shop: StockHarness) -> None:
 
 def test_snapshot_of_deleted_catalog_is_removed(shop: StockHarness) -> None:
     run_steps(shop.start_indexer().save_steps())
-    shop.store.write(lambda tables: tables.catalogs.clear_head(shop.stream))
+    shop.store.write(lambda tx: tx.catalogs.clear_head(shop.stream))
     indexer = shop.start_indexer()
     run_steps(indexer.save_steps())
     assert (len(indexer.stock), shop.snapshot_path.exists()) == (0, False)
@@ -138,7 +138,7 @@ async def test_indexer_writes_snapshots_on_stop(shop: StockHarness, tmp_path: Pa
     await search_indexer.start(InterceptingWriter())
     await wait_until(shop.snapshot_path.exists)
     shop.publish_quantities({0: 5})
-    seq = shop.store.read(lambda tables: tables.catalogs.get_last_change_seq())
+    seq = shop.store.read(lambda tx: tx.catalogs.get_last_change_seq())
     search_indexer.submit_change(shop.stream, {STOCK: CollectionChanges(is_reset=True)}, seq)
     await search_indexer.stop()
     shop.store.write(shop.drop_deltas)

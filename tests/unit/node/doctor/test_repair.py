@@ -89,11 +89,11 @@ def test_own_catalog_is_recovered_without_peers(tmp_path: Path) -> None:
     net.publish_listings("anna", {"a": "Apples", "b": "Bread"})
     before = net["anna"].version
     net.stop("anna")
-    folder = net.get_data_dir("anna")
-    run_sql(folder, "UPDATE chunks SET hash = x'00'")
-    report = diagnose(folder, net.clock)
+    directory = net.get_data_dir("anna")
+    run_sql(directory, "UPDATE chunks SET hash = x'00'")
+    report = diagnose(directory, net.clock)
     assert "Your own catalog is affected" in " ".join(item.message for item in report.results)
-    repair_data_directory(folder, report, make_environment(net.clock, "doctor"))
+    repair_data_directory(directory, report, make_environment(net.clock, "doctor"))
     net.clock.tick()
     net.start("anna")
     net.run_checks("anna")
@@ -144,11 +144,11 @@ def test_repair_without_keys_or_disk_space_changes_nothing(
 
 def test_unreadable_database_is_recreated(scenario: CoopSnapshot, tmp_path: Path) -> None:
     copy = tmp_path / "copy"
-    folder = scenario.copy(copy)
-    folder.database.write_bytes(Rng(1).randbytes(50_000))
-    report = diagnose(folder, scenario.clock)
+    directory = scenario.copy(copy)
+    directory.database.write_bytes(Rng(1).randbytes(50_000))
+    report = diagnose(directory, scenario.clock)
     assert "is unreadable" in " ".join(item.message for item in report.results)
-    actions = repair_data_directory(folder, report, make_environment(scenario.clock, "doctor")).messages
+    actions = repair_data_directory(directory, report, make_environment(scenario.clock, "doctor")).messages
     assert "a new database was created" in actions[0]
     assert "coopnode coop join INVITATION" in " ".join(actions)
     market = scenario.start_nodes(copy)

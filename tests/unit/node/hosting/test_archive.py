@@ -53,7 +53,7 @@ def test_import_restores_data_without_sessions(exported: tuple[DataDirectory, Pa
     assert file.stat().st_mode & 0o077 == 0
     context, lock = open_context(new, ENV, None)
     try:
-        assert context.database.read(lambda tables: tables.sessions.list_all()) == []
+        assert context.database.read(lambda tx: tx.sessions.list_all()) == []
         before = context.database.read(context.publisher.get_own_head)
         context.write(context.process_pending)
         after = context.database.read(context.publisher.get_own_head)

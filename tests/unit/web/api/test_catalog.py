@@ -152,7 +152,7 @@ async def test_other_members_listings_report_their_age(coop: LocalCoop) -> None:
 async def test_unreplicated_member_counts_as_incomplete(coop: LocalCoop) -> None:
     anna, bert = coop.create("Anna", "Bert")
     head = StreamId(bert.core.member_id, STREAM_PUBLIC)
-    anna.core.write(lambda tables: tables.catalogs.clear_head(head))
+    anna.core.write(lambda tx: tx.catalogs.clear_head(head))
     async with running_node(anna) as node:
         body = await node.json("/api/v1/listings")
         members = await node.json("/api/v1/members")
@@ -288,23 +288,23 @@ async def test_member_list_and_detail(solo_node: RunningNode) -> None:
 
 async def test_status_describes_node_without_host_details(solo_node: RunningNode) -> None:
     status = await solo_node.json("/api/v1/status")
-    core = solo_node.node.context
+    context = solo_node.node.context
     assert status == {
         "version": coopnode.__version__,
         "name": "Anna's Tools",
-        "member": core.member_id.hex(),
+        "member": context.member_id.hex(),
         "is_member": True,
         "coop": "North",
-        "coop_id": core.require_membership().coop_id.hex(),
+        "coop_id": context.require_membership().coop_id.hex(),
         "block": 0,
-        "frontier": (await solo_node.node.read(lambda tables: tables.gossip_items.get_frontier())).hex(),
+        "frontier": (await solo_node.node.read(lambda tx: tx.gossip_items.get_frontier())).hex(),
         "coverage": {"members": 1, "complete": 1, "stale": 0, "replica": "full", "not_replicated": 0},
         "replica": "full",
         "searchable": True,
         "throttled": [],
         "banned": [],
     }
-    assert str(core.data_dir.path) not in json.dumps(status)
+    assert str(context.data_dir.path) not in json.dumps(status)
 
 
 async def test_status_lists_blocked_peers_and_changes_etag(solo_node: RunningNode) -> None:
@@ -403,7 +403,7 @@ async def test_invalid_sku_is_not_found(solo_node: RunningNode, sku: str) -> Non
 
 
 async def test_other_statement_id_is_not_a_proposal(solo_node: RunningNode) -> None:
-    items = await solo_node.node.read(lambda tables: tables.gossip_items.list_by_kind(ItemKind.STATEMENT))
+    items = await solo_node.node.read(lambda tx: tx.gossip_items.list_by_kind(ItemKind.STATEMENT))
     assert_problem(await solo_node.get(f"/api/v1/proposals/{items[0].item_id.hex()}"), 404, "not_found")
 
 
@@ -590,7 +590,7 @@ async def test_every_field_and_problem_type_is_documented(solo_node: RunningNode
 async def wait_until_open(node: RunningNode, poll: str) -> None:
     """Let the only member finalize the block that opens a poll."""
     for _ in range(5):
-        await node.node.run_action(lambda tables: (None, node.node.context.process_pending(tables)))
+        await node.node.run_action(lambda tx: (None, node.node.context.process_pending(tx)))
     assert (await node.json(f"/api/v1/proposals/{poll}"))["state"] == "open"
 
 

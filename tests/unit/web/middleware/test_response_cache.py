@@ -34,9 +34,9 @@ def searches(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     texts: list[str] = []
     original = SearchService.search
 
-    def answer(self: SearchService, tables: object, query: object) -> object:
+    def answer(self: SearchService, tx: object, query: object) -> object:
         texts.append(query.text)  # type: ignore[attr-defined]
-        return original(self, tables, query)  # type: ignore[arg-type]
+        return original(self, tx, query)  # type: ignore[arg-type]
 
     monkeypatch.setattr(SearchService, "search", answer)
     return texts

@@ -40,8 +40,8 @@ class FakeSupervisor(TenantSupervisor):
     """A supervisor with one tenant, whose node runs in this process."""
 
     def set_tenant(self, node: RunningNode, max_disk_mb: int = 1_000) -> None:
-        core = node.node.context
-        self.seller = HostedTenant("mill", core.data_dir, core.member_id.hex(), max_disk_mb=max_disk_mb)
+        context = node.node.context
+        self.seller = HostedTenant("mill", context.data_dir, context.member_id.hex(), max_disk_mb=max_disk_mb)
         self.url = node.url
 
     def configure_tenant(self, node: RunningNode, host: RunningNode) -> None:

@@ -64,13 +64,13 @@ async def test_readiness_lists_failure_reasons(node: RunningNode, monkeypatch: p
 
 async def test_write_failure_names_disk_or_database(node: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
     """With PostgreSQL, the node's own disk is not the cause."""
-    core = node.node.context
-    monkeypatch.setattr(core.database, "write_error", "The PostgreSQL database of this node does not answer.")
-    for store, named, other in (("", "disk", "database"), ("postgresql://coopnode@/hub", "database", "disk")):
-        core.config = replace(core.config, database_url=store)
-        (alarm,) = await node.node.read(get_alerts, core)
+    context = node.node.context
+    monkeypatch.setattr(context.database, "write_error", "The PostgreSQL database of this node does not answer.")
+    for database, named, other in (("", "disk", "database"), ("postgresql://coopnode@/hub", "database", "disk")):
+        context.config = replace(context.config, database_url=database)
+        (alert,) = await node.node.read(get_alerts, context)
         (reason,) = await ReadinessChecker(node.node).get_unready_reasons()
-        for text in (alarm.text, reason):
+        for text in (alert.text, reason):
             assert named in text
             assert other not in text
 

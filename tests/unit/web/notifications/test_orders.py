@@ -84,8 +84,8 @@ def market(tmp_path: Path) -> Iterator[OrderEnvironment]:
 
 
 def configure(market: OrderEnvironment, name: str, **settings: Any) -> None:
-    core = market.net[name].context
-    core.config = replace(core.config, **settings)
+    context = market.net[name].context
+    context.config = replace(context.config, **settings)
 
 
 def mail_settings(office: FakeSmtpServer) -> dict[str, Any]:
@@ -121,7 +121,7 @@ async def test_seller_is_notified_once_per_channel(
         await let_scheduler_run(node)
     assert len(inbox.received) == len(smtp.received) == 1
     body, email_message = inbox.received[0][0], smtp.received[0]
-    assert (body["kind"], body["step"], body["order"], body["number"]) == ("order", "place_order", order, "2027-00001")
+    assert (body["kind"], body["event"], body["order"], body["number"]) == ("order", "place_order", order, "2027-00001")
     assert (email_message["Subject"], email_message["To"]) == ("You have a new order: 2027-00001.", "anna@mill.example")
     assert f"/admin/orders/{order}" in email_message.get_content()
     assert smtp.logins == [PASSWORD.encode()]
@@ -245,10 +245,8 @@ def test_opt_in_emails_are_limited_per_address_and_day(market: OrderEnvironment,
         market.post.execute(
             "bert", checkout.check_out, access_token=link, drafts=[share], customer={"email": email}, destination={}
         )
-        core = market.net["bert"].context
-        return core.database.read(
-            lambda tables: tables.notifications.get_email_consent(checkout.hash_access_token(link))
-        )
+        context = market.net["bert"].context
+        return context.database.read(lambda tx: tx.notifications.get_email_consent(checkout.hash_access_token(link)))
 
     states = [order(number, email) for number, email in enumerate(["a@b.example", "A+x@b.example", "a@b.example"])]
     assert states == [GuestEmailConsent.PENDING] * 3

@@ -64,8 +64,8 @@ async def inbox() -> AsyncIterator[WebhookInbox]:
 @asynccontextmanager
 async def running_reminders(net: InMemoryCoop, url: str) -> AsyncIterator[RunningNode]:
     """Run Anna's node and its notification scheduler with this webhook URL."""
-    core = net["anna"].context
-    core.config = replace(core.config, webhook_url=url)
+    context = net["anna"].context
+    context.config = replace(context.config, webhook_url=url)
     async with serve_member(net) as node:
         task = asyncio.create_task(scheduler.run_notification_scheduler(node.node, poll_interval_s=0.01))
         try:
@@ -95,33 +95,30 @@ async def test_reminders_are_sent_at_open_and_a_day_before_close(
         four_members.clock.tick(minutes=48.1 * HOUR_MINUTES)
         await wait_until(lambda: len(inbox.received) == 2)
         await let_scheduler_run(node)
-    assert inbox.kinds() == ["opened", "closes_soon"]
+    assert inbox.kinds() == ["poll_opened", "poll_closing"]
     first, body, signature = inbox.received[0]
     assert (first["proposal"], first["title"], first["coop"]) == (poll, "Set the fee", "North")
     assert f"/votes/{poll}" in first["text"]
-    core = four_members["anna"].context
-    key = core.keys.identity.current.key
+    context = four_members["anna"].context
+    key = context.keys.identity.current.key
     signing.verify_object(
-        SignedObject(bytes.fromhex(signature), body), "reminder", core.require_membership().coop_id, key
+        SignedObject(bytes.fromhex(signature), body), "reminder", context.require_membership().coop_id, key
     )
 
 
 async def test_delivered_reminder_is_not_resent_after_restart(four_members: InMemoryCoop, inbox: WebhookInbox) -> None:
     open_poll(four_members, title="Fee", window_ms=3 * 24 * 3_600_000)
-    store = four_members["anna"].context.database
+    database = four_members["anna"].context.database
     async with running_reminders(four_members, inbox.url):
         # A node that stops before recording the delivery may legitimately send it again.
         await wait_until(
-            lambda: (
-                store.read(lambda tables: tables.meta.get(scheduler.SENT_META_KEYS[DeliveryChannel.WEBHOOK]))
-                is not None
-            )
+            lambda: database.read(lambda tx: tx.meta.get(scheduler.SENT_META_KEYS[DeliveryChannel.WEBHOOK])) is not None
         )
     four_members["anna"].lock.release()
     four_members.start("anna")
     async with running_reminders(four_members, inbox.url) as node:
         await let_scheduler_run(node)
-    assert inbox.kinds() == ["opened"]
+    assert inbox.kinds() == ["poll_opened"]
 
 
 async def test_failed_reminder_is_retried_with_backoff(four_members: InMemoryCoop, inbox: WebhookInbox) -> None:

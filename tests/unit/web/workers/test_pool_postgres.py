@@ -21,8 +21,8 @@ async def test_worker_reads_from_postgresql(tmp_path: Path, monkeypatch: pytest.
     coop = LocalCoop(tmp_path)
     (anna,) = coop.create("Anna")
     anna.publish_records([listing_record("a", "Claw hammer"), stock_record("a", updated_at_ms=1, quantity_milli=1_000)])
-    folder = anna.core.data_dir
-    config.update_setting(folder.config, "database_url", postgres.get_server().url(folder.database))
+    directory = anna.core.data_dir
+    config.update_setting(directory.config, "database_url", postgres.get_server().url(directory.database))
     anna.core.config = replace(anna.core.config, workers=1)
     async with running_node(anna) as node:
         await wait_until(lambda: node.workers.ready_count == 1)
@@ -31,5 +31,5 @@ async def test_worker_reads_from_postgresql(tmp_path: Path, monkeypatch: pytest.
         await node.perform(rpc(SetStock), sku="a", quantity_milli=0)
         while (await node.json("/api/v1/products?in_stock=1"))["total"]:
             pass
-    assert not folder.database.exists()
+    assert not directory.database.exists()
     coop.close()

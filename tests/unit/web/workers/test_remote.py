@@ -75,9 +75,7 @@ async def test_worker_reads_database_and_proxies_the_rest(tmp_path: Path, anna: 
     async with AsyncExitStack() as stack:
         client = await stack.enter_async_context(aiohttp.ClientSession())
         async with running_node(anna) as node:
-            await wait_until(
-                lambda: bool(anna.core.database.read(lambda tables: tables.meta.get(WORKER_INFO_META_KEY)))
-            )
+            await wait_until(lambda: bool(anna.core.database.read(lambda tx: tx.meta.get(WORKER_INFO_META_KEY))))
             url = await stack.enter_async_context(running_worker(tmp_path / "far", store))
 
             async def count_products(query: str) -> int:
@@ -113,18 +111,18 @@ async def test_worker_reads_database_and_proxies_the_rest(tmp_path: Path, anna: 
 
 async def test_worker_reports_startup_errors(tmp_path: Path, anna: MemberNode) -> None:
     store = anna.core.config.database_url
-    folder = DataDirectory(tmp_path)
+    directory = DataDirectory(tmp_path)
 
     def startup_error(address: str) -> str:
         with pytest.raises((NodeError, StorageError)) as caught:
-            RemoteWorker(folder, NodeConfig(database_url=address), "")
+            RemoteWorker(directory, NodeConfig(database_url=address), "")
         return str(caught.value)
 
     assert "This PostgreSQL database contains no node" in startup_error(postgres.get_server().url(tmp_path / "empty"))
     assert "has not published its worker settings to this database" in startup_error(store)
     assert "is not responding" in startup_error("postgresql://coopnode@127.0.0.1:9/hub")
     newer = "INSERT INTO _sqlite_migrations (migration_set, name, applied_at) VALUES ('coopnode', 'm999', '2099')"
-    anna.core.database.write(lambda tables: tables.connection.execute(newer))
+    anna.core.database.write(lambda tx: tx.connection.execute(newer))
     assert "uses a newer version of coopnode than this one" in startup_error(store)
 
 
@@ -132,7 +130,7 @@ async def test_worker_enforces_connection_limits(
     tmp_path: Path, anna: MemberNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async with running_node(anna):
-        await wait_until(lambda: bool(anna.core.database.read(lambda tables: tables.meta.get(WORKER_INFO_META_KEY))))
+        await wait_until(lambda: bool(anna.core.database.read(lambda tx: tx.meta.get(WORKER_INFO_META_KEY))))
     monkeypatch.setattr(connection_limits, "SWEEP_INTERVAL_S", 0.01)
     monkeypatch.setattr(connection_limits.ConnectionLimiter.__init__, "__defaults__", (1, 1))
     async with running_worker(tmp_path / "far", anna.core.config.database_url) as url, asyncio.timeout(20):
