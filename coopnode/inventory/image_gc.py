@@ -1,8 +1,8 @@
 """Garbage collection of the member's images that have been unreferenced for a month.
 
-Referenced images have their modification time refreshed, so an old time means long unreferenced. The grace period lets
-a database restored from a backup of the last month find all its images. Nothing is collected until the node knows its
-latest published state.
+Images in use have their modification time refreshed, so an old time means that an image has long been unused. The grace
+period lets a database restored from a backup of the last month find all its images. Nothing is deleted until the node
+has confirmed that it has its own latest catalog.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ TOUCH_AFTER_DAYS = 10
 """The age at which a referenced image's modification time is refreshed."""
 RETENTION_DAYS = 30 + TOUCH_AFTER_DAYS
 _HASH_PREFIX = b"\xc4\x20"
-"""The encoding prefix of a 32-byte string (protocol/spec/encoding.md)."""
+"""The bytes that precede a 32-byte value, such as an image hash, in an encoded record (protocol/spec/encoding.md)."""
 _HASHES = re.compile(_HASH_PREFIX + rb"(?=(.{32}))", re.S)
 
 
@@ -40,11 +40,11 @@ class ImageGcHost(Protocol):
         """The node's context."""
 
     async def read(self, function: Callable[[Transaction], int]) -> int:
-        """Run `function` in a read snapshot."""
+        """Run `function` in a read-only database transaction."""
 
 
 async def run_image_gc(host: ImageGcHost) -> None:
-    """Collect images once a day, starting soon after startup. Never returns."""
+    """Delete unused images once a day, starting soon after startup. Never returns."""
     context, wait_s = host.context, INITIAL_DELAY_S
     image_store = ImageStore(context.data_dir.images)
     while True:
@@ -65,7 +65,7 @@ async def run_image_gc(host: ImageGcHost) -> None:
 
 
 def iter_records_with_hashes(tx: Transaction, member_id: bytes) -> Iterator[tuple[str, bytes, bytes]]:
-    """Yield (collection, key, value) of own published, pending and draft records that may reference an image."""
+    """Yield (collection, key, value) of this member's records, published or not, that may contain an image hash."""
     for stream_state in tx.catalogs.list_streams():
         if stream_state.stream.member_id == member_id:
             for collection in stream_state.local_summaries:
@@ -78,7 +78,7 @@ def iter_records_with_hashes(tx: Transaction, member_id: bytes) -> Iterator[tupl
 
 
 def collect_unused_images(tx: Transaction, image_store: ImageStore, member_id: bytes, now_s: float) -> int:
-    """Refresh referenced images, delete expired ones and return how many were deleted."""
+    """Update the modification time of images in use, delete long-unused ones and return how many were deleted."""
     candidates = {
         stored_image.path.name: stored_image
         for stored_image in image_store.iter_own_images()

@@ -121,7 +121,7 @@ def get_listing_price(listing: Json) -> PriceSchema | None:
 
 
 def _find_stock_keys(tx: Transaction, context: NodeContext, key: bytes) -> list[bytes]:
-    """Return the keys of a listing's stock records at all locations, published or pending."""
+    """Return the keys of a listing's stock records at all locations, including unpublished ones."""
     published = (
         stock_key for stock_key, _ in tx.catalogs.iter_records(StreamId(context.member_id, STREAM_PUBLIC), STOCK)
     )

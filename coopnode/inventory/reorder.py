@@ -1,4 +1,4 @@
-"""Reorder points for the member's own products.
+"""Reorder rules: the stock level (reorder point) at which to buy more of a product, and how much.
 
 The rules are private to this node. Products that are low on stock become an ordinary shopping list.
 """

@@ -57,7 +57,7 @@ class StockChanged(ListingChanged):
 
 
 class BarcodeSuggestion(Struct):
-    """What other members publish about a product."""
+    """Listing fields suggested for a barcode, taken from other members' listings of that product."""
 
     gtin: str
     listing: Json
@@ -112,7 +112,7 @@ class LookUpBarcode(RpcRequest[BarcodeSuggestion], tag="stock.lookup"):
 # Imports and exports
 
 ListingChangeKind = Literal["new", "changed", "missing"]
-"""A listing is "missing" if it is published but not in the file."""
+"""How an import affects a listing. "missing" means that it is published but not in the imported file."""
 
 
 class ListingChange(Struct, omit_defaults=True):
@@ -137,12 +137,12 @@ class ImportPreview(Struct):
     unchanged: int
     missing: int
     unknown_skus: int
-    """Stock records that would be skipped for lack of a listing."""
+    """The number of stock records that would be skipped because no listing has their SKU."""
     differences: list[ListingChange]
 
 
 class ImportProgress(Struct):
-    """The number of draft records that a step of an import wrote."""
+    """The number of records that one step of an import staged."""
 
     records: int
 
@@ -152,7 +152,7 @@ class ImportPublished(PublishResult):
 
     published_records: int
     unknown_skus: int
-    """Stock records that were skipped for lack of a listing."""
+    """The number of stock records that were skipped because no listing has their SKU."""
 
 
 class ExportedFile(Struct):
@@ -164,11 +164,11 @@ class ExportedFile(Struct):
 
 
 class BeginImport(RpcRequest[ImportProgress], tag="import.begin"):
-    """Start an import with an empty draft, discarding any unfinished one."""
+    """Start staging a new import, discarding any unfinished one."""
 
 
 class AddImportRows(RpcRequest[ImportProgress], tag="import.add_rows"):
-    """Validate records and add them to the draft."""
+    """Validate records and add them to the staged import."""
 
     is_long_running = True
     rows: Sequence[tuple[str, bytes, bytes | None]]
@@ -176,20 +176,20 @@ class AddImportRows(RpcRequest[ImportProgress], tag="import.add_rows"):
 
 
 class KeepUneditedRecords(RpcRequest[ImportProgress], tag="import.keep_unedited"):
-    """Keep the published records wherever the draft equals this node's own export in a lossy format."""
+    """Undo the staged import's changes to products that were exported in a lossy format and re-imported unedited."""
 
     is_long_running = True
     format_name: str
 
 
 class PreviewImport(RpcRequest[ImportPreview], tag="import.preview"):
-    """Compare the draft with the published catalog."""
+    """Compare the staged import with the published catalog."""
 
     is_long_running = True
 
 
 class FinishImport(RpcRequest[ImportPublished], tag="import.finish"):
-    """Publish the draft atomically."""
+    """Publish the staged import atomically."""
 
     is_long_running = True
 

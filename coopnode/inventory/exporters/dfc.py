@@ -24,13 +24,13 @@ CURRENCIES = {
     "AUD": "dfc-m:AustralianDollar",
     "CAD": "dfc-m:CanadianDollar",
 }
-"""The currencies in the DFC vocabulary. Others use the EU's currency authority list."""
+"""The currencies that the Data Food Consortium vocabulary defines. Others use the EU's currency authority list."""
 EU_CURRENCY_IRI = "http://publications.europa.eu/resource/authority/currency/"
 _ENCODER = msgspec.json.Encoder(decimal_format="number")
 
 
 def write_catalog(listings: Iterable[ImportedListing], seller_info: ExportSeller) -> Iterator[str]:
-    """Yield the document in chunks."""
+    """Yield the listings as a Data Food Consortium JSON-LD document, in text chunks."""
     seller = f"{seller_info.url.rstrip('/')}/members/{seller_info.member}"
     enterprise = {"@id": seller, "@type": "dfc-b:Enterprise", "dfc-b:name": seller_info.name}
     yield f'{{"@context":"{CONTEXT}","@graph":[\n{_encode_node(enterprise)}'

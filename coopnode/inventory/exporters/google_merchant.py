@@ -15,7 +15,7 @@ from coopnode.inventory.exporters.models import ExportSeller
 from coopnode.inventory.importers.html_to_text import truncate_utf8
 from coopnode.inventory.importers.models import ImportedListing
 
-MAX_TITLE_CHARS, MAX_DESCRIPTION_CHARS, MAX_ID = 150, 5_000, 50
+MAX_TITLE_CHARS, MAX_DESCRIPTION_CHARS, MAX_ID_BYTES = 150, 5_000, 50
 """Google rejects products with longer values."""
 MAX_ADDITIONAL_IMAGES = 10
 NAMESPACE = "http://base.google.com/ns/1.0"
@@ -70,7 +70,7 @@ def _build_item(product: ImportedListing, seller: ExportSeller) -> dict[str, tup
     image_urls: list[str] = listing.get("image_urls", [])
     has_identifier = "gtin" in listing or ("mpn" in listing and "brand" in listing)
     return {
-        "id": (truncate_utf8(product.sku, MAX_ID),),
+        "id": (truncate_utf8(product.sku, MAX_ID_BYTES),),
         "title": (_truncate(listing["title"], MAX_TITLE_CHARS),),
         "description": (_truncate(listing.get("text") or listing["title"], MAX_DESCRIPTION_CHARS),),
         "link": (listing.get("url") or seller.listing_url(product.sku),),
@@ -83,14 +83,14 @@ def _build_item(product: ImportedListing, seller: ExportSeller) -> dict[str, tup
         "mpn": (listing.get("mpn", ""),),
         "identifier_exists": ("" if has_identifier else "no",),
         "product_type": (" > ".join(listing.get("category", ())),),
-        "item_group_id": (truncate_utf8(listing.get("variant_of", ""), MAX_ID),),
+        "item_group_id": (truncate_utf8(listing.get("variant_of", ""), MAX_ID_BYTES),),
         "shipping_weight": (f"{listing['weight_g']} g" if listing.get("weight_g") else "",),
         "unit_pricing_measure": (_format_measure(listing.get("pack_milli"), listing.get("unit", "")),),
     }
 
 
 def is_in_stock(product: ImportedListing) -> bool:
-    """Return whether the product is available. Products without stock records are."""
+    """Return whether the product is available. A product without stock records counts as available."""
     return not product.stock or any(level.available or level.quantity_milli for level in product.stock)
 
 

@@ -22,7 +22,7 @@ from coopnode.inventory.importers.models import ImportedListing, ImportedStockLe
 
 ROWS_PER_CHUNK = 500
 BOM = "\ufeff"
-"""Without it, Excel decodes UTF-8 with the system's legacy code page."""
+"""The byte order mark. Without it, Excel decodes UTF-8 with the system's legacy code page."""
 
 
 def write_catalog(products: Iterable[ImportedListing], _seller: ExportSeller) -> Iterator[str]:
@@ -54,7 +54,7 @@ def _format_stock(stock: ImportedStockLevel) -> tuple[str, str, str]:
 
 
 def _format_unambiguous(milli: int) -> str:
-    """Format thousandths so that the point cannot be read as a thousands separator: 1.234 becomes 1.2340."""
+    """Format a quantity given in thousandths, avoiding three decimals: "1.2340", since "1.234" may be read as 1234."""
     text = format_milli(milli)
     return f"{text}0" if len(text.partition(".")[2]) == 3 else text
 

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 
 def export_inventory(tx: Transaction, context: NodeContext, request: ExportInventory) -> ExportedFile:
-    """Write all own listings to a file, replacing it atomically."""
+    """Write all of this member's listings to a file, replacing it atomically."""
     from coopnode.inventory.exporters import registry  # imported lazily to keep startup fast
 
     target = Path(request.file)
@@ -47,7 +47,7 @@ def export_inventory(tx: Transaction, context: NodeContext, request: ExportInven
 
 
 class InventorySnapshot:
-    """The member's listings in SKU order, held encoded and decoded during iteration."""
+    """The member's listings in SKU order. They stay encoded in memory and are decoded during iteration."""
 
     def __init__(self, tx: Transaction, context: NodeContext) -> None:
         stream = StreamId(context.member_id, STREAM_PUBLIC)

@@ -22,7 +22,7 @@ PIECE_UNIT = "C62"
 
 
 def write_catalog(products: Iterable[ImportedListing], seller: ExportSeller) -> Iterator[str]:
-    """Yield the document in chunks. Raises InvalidInputError if there are no listings: the schema requires one."""
+    """Yield the UBL catalog XML in chunks. Raises InvalidInputError without listings: the schema requires one."""
     remaining = iter(products)
     first = next(remaining, None)
     if first is None:

@@ -1,7 +1,7 @@
-"""Compare a feed's draft with the catalog, run the safety checks and publish in one transaction.
+"""Compare a feed's draft (its staged, unpublished records) with the catalog, run the safety checks and publish.
 
 A feed changes or removes only the records that it imported. If a file has bad rows, nothing is removed, because those
-rows may be existing listings; a shop API identifies the affected products.
+rows may be existing listings. With a shop API, only the unparsable products are protected from removal.
 """
 
 from __future__ import annotations
@@ -34,12 +34,12 @@ from coopnode.storage.trie.draft_diff import RecordDiff, diff_draft
 RemovedKeys = list[tuple[str, bytes]]
 """(collection, key) of records that are no longer in the source."""
 _PRICE_KEY = b"price_minor"
-"""Occurs in the encoding of every priced listing. Searching for it is faster than decoding."""
+"""A byte string in every encoded listing that has a price. Searching for it is faster than decoding."""
 
 
 @dataclass(frozen=True, slots=True)
 class FeedPlan:
-    """What a run would do, including the impact that the seller may have to confirm."""
+    """The changes that one sync of a feed would make, including those that the seller may have to confirm."""
 
     run: FeedRunResult
     impact: FeedImpact
@@ -47,7 +47,7 @@ class FeedPlan:
 
     @property
     def can_publish(self) -> bool:
-        """Whether the draft may be published."""
+        """Whether the changes may be published: this is not a dry run, and they need no confirmation."""
         return self.run.status in (FeedRunStatus.PUBLISHED, FeedRunStatus.UNCHANGED)
 
 
@@ -61,7 +61,7 @@ def plan_feed_run(
     accepted: FeedImpact | None,
     dry_run: bool,
 ) -> FeedPlan:
-    """Compare the draft with the published catalog. Read-only, so it can run on a reader thread."""
+    """Compare a feed's staged records with the published catalog and run the safety checks. Writes nothing."""
     report = source.report
     is_incremental = source.shop_sync is not None and source.shop_sync.is_incremental
     removed = [] if feed.missing_policy is MissingProductPolicy.KEEP else _find_removed(tx, feed, source)
@@ -107,7 +107,7 @@ def plan_feed_run(
 def apply_feed_plan(
     tx: Transaction, context: NodeContext, feed: FeedConfig, source: FetchResult, removed: RemovedKeys
 ) -> PostCommit:
-    """Publish the draft and apply the feed's policy to the `removed` records."""
+    """Publish a feed's staged records. The `removed` ones are deleted or marked sold out, as the feed is configured."""
     if tx.feeds.get(feed.name) is None:
         raise NotFoundError("The feed was removed during the run. Nothing was changed.")
     tx.feeds.release_records(feed.name, removed)
@@ -119,7 +119,7 @@ def apply_feed_plan(
 
 
 def _find_removed(tx: Transaction, feed: FeedConfig, source: FetchResult) -> RemovedKeys:
-    """Return the records that are definitely no longer in the source."""
+    """Return the keys of previously imported records that are definitely no longer in the feed's source."""
     shop = source.shop_sync
     if shop is None:
         return [] if source.report.invalid else tx.feeds.list_missing_from_draft(feed.name)
@@ -141,7 +141,10 @@ def _find_removed(tx: Transaction, feed: FeedConfig, source: FetchResult) -> Rem
 
 
 def _has_reassigned_skus(tx: Transaction, feed: FeedConfig, source: FetchResult) -> bool:
-    """Return whether a changed product took the SKU of one that was not synced, which calls for a full sync."""
+    """Return whether an incremental sync saw a product take the SKU of one that it did not fetch.
+
+    A full sync is then needed.
+    """
     assert source.shop_sync is not None
     for sku, remote_id in source.shop_sync.remote_ids.items():
         origin = tx.feeds.get_origin(sku)
@@ -168,7 +171,7 @@ def _check_bad_rows(report: ImportReport) -> Message | None:
 def _compare_draft(
     tx: Transaction, context: NodeContext, removed: list[bytes], removed_locations: list[bytes]
 ) -> tuple[import_operations.ImportDiff, FeedImpact]:
-    """Compute the preview and the impact in one pass over the draft.
+    """Compare the staged records with the catalog; return the differences and the counts for the safety checks.
 
     `removed_locations` are removed stock keys of listings that still exist.
     """

@@ -1,4 +1,4 @@
-"""Cursors for incremental shop sync.
+"""Cursors that record how far an external web shop has been synced, so that the next sync fetches only changes.
 
 All times come from the shop's clock, so clock skew does not matter. A connector reads the time of the latest change
 before it reads products, so concurrent changes are picked up by the next run.
@@ -14,7 +14,7 @@ from email.utils import parsedate_to_datetime
 from coopnode.inventory.feeds.requests import FeedResponse
 
 OVERLAP_S = 10 * 60
-"""How far back to re-read. A change is timestamped before it is stored and indexed."""
+"""How far before the last seen change a sync starts, because shops timestamp a change before it becomes visible."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,17 +33,17 @@ class SyncCursor:
         return json.dumps(asdict(self))
 
     def is_unchanged(self, current: SyncCursor) -> bool:
-        """Return whether nothing can have changed between this cursor and `current`."""
+        """Return whether the shop is certain to be unchanged between this cursor and the newer cursor `current`."""
         is_past_overlap = self.read_s - self.newest_s > OVERLAP_S
         return is_past_overlap and (self.newest_s, self.count) == (current.newest_s, current.count)
 
     def has_deletions(self, current: SyncCursor, added: int) -> bool:
-        """Infer from the product counts whether any were deleted, since deletions leave no timestamp."""
+        """Infer from the shop's product counts whether products were deleted, since deletions leave no timestamp."""
         return current.count < self.count + added
 
     @property
     def from_s(self) -> int:
-        """The time from which to read changes."""
+        """The Unix time from which the next sync must fetch changes."""
         return self.newest_s - OVERLAP_S
 
 
@@ -53,7 +53,7 @@ def parse_cursor(text: str) -> SyncCursor | None:
 
 
 def build_cursor(newest_s: int, count: int, response: FeedResponse) -> SyncCursor:
-    """Build a cursor, clamping a change time in the future to the response's Date header."""
+    """Build a sync cursor. If `newest_s` is later than the response's Date header, that date is used instead."""
     read_s = _response_time_s(response)
     cursor = SyncCursor(newest_s, count, read_s)
     return replace(cursor, newest_s=min(newest_s, read_s)) if read_s else cursor

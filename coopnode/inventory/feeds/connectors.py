@@ -1,4 +1,7 @@
-"""The shop connector interface and its factory. Connectors are sans-I/O generators."""
+"""The interface and factory for connectors, the API clients for external systems such as Shopify.
+
+Connectors do no I/O: they are generators that yield HTTP requests and receive the responses.
+"""
 
 from __future__ import annotations
 

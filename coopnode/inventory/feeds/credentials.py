@@ -45,7 +45,7 @@ def encrypt_secrets(context: NodeContext, feed: FeedConfig, secrets: FeedSecrets
 
 
 def decrypt_secrets(context: NodeContext, feed: FeedConfig, ciphertext: bytes | None) -> FeedSecrets:
-    """Decrypt a feed's secrets. Raises FeedSourceError if the node's keys have all been replaced."""
+    """Decrypt a feed's credentials. Raises FeedSourceError if the node no longer has the key that encrypted them."""
     if ciphertext is None:
         return FeedSecrets()
     try:

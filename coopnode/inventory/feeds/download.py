@@ -26,7 +26,7 @@ from coopnode.inventory.feeds.shop_product_validator import ShopProductValidator
 from coopnode.inventory.importers.pipeline import MAX_REPORTED_BAD_ROWS, ImportReport
 
 FULL_SYNC_INTERVAL_MS = 25 * 60 * 60 * 1_000
-"""A daily full sync detects silent deletions.
+"""Time between full syncs of a shop, which detect deletions that incremental syncs miss.
 
 The interval is an hour longer than `STOCK_REFRESH_MS`, so that each full sync refreshes all quantities.
 """
@@ -38,13 +38,13 @@ class FileStillChangingError(NodeError):
 
 @dataclass(frozen=True, slots=True)
 class FetchResult:
-    """A fetched source, ready to import. `report` counts the products dropped while fetching."""
+    """A feed's data as a local file, ready to import. `report` counts the products dropped while fetching."""
 
     file: Path
     format_name: str
     report: ImportReport
     checkpoint: str = ""
-    """Identifies this version of the source; empty if the source provides nothing suitable."""
+    """A version marker, used to skip unchanged data next time; empty if the source provides none."""
     shop_sync: ShopSyncInfo | None = None
     """Details of a shop API sync, or None for files."""
 
@@ -54,11 +54,11 @@ class ShopSyncInfo:
     """What a sync read from a shop's API."""
 
     remote_ids: Mapping[str, str]
-    """SKU -> the shop's ID."""
+    """SKU -> the product's ID in the external shop."""
     product_ids: Container[str]
     """The IDs of all products that were returned."""
     errors: Mapping[str, Message]
-    """Remote ID -> why it could not be parsed."""
+    """Product ID in the external shop -> why the product could not be parsed."""
     is_complete: bool
     """False if pagination may have missed products."""
     is_incremental: bool
@@ -69,11 +69,11 @@ class FeedCheckpoint(msgspec.Struct, frozen=True):
     """Incremental sync state, kept until the next full sync. Field names are persisted as JSON keys."""
 
     cursor: str
-    """The connector's cursor."""
+    """The serialized position from which the next sync fetches changes."""
     full_sync_ms: int
     """The time of the last full sync."""
     errors: Mapping[str, Message]
-    """Remote ID -> why it could not be parsed."""
+    """Product ID in the external shop -> why the product could not be parsed."""
 
     def to_text(self) -> str:
         """Serialize the checkpoint, or return "" if the next run must be a full sync."""
@@ -124,7 +124,7 @@ async def _sync_shop(
     now_ms: int,
     currency: str,
 ) -> FetchResult:
-    """Read a shop, incrementally if a checkpoint is given. Raises FullSyncRequiredError."""
+    """Fetch a web shop's products, or only the changes since a checkpoint. Raises FullSyncRequiredError."""
     file, report = directory / "shop.ndjson", ImportReport()
     validator = ShopProductValidator(report, {} if checkpoint is None else checkpoint.errors)
 
@@ -154,7 +154,7 @@ def check_unchanged(config: FeedConfig, fetched: FetchResult) -> None:
 
 
 async def ignore_batch(_: ProductBatch) -> None:
-    """Discard a batch. The callback for connectors that yield no products."""
+    """Do nothing. Used as the product batch callback for shop API calls that return no products."""
 
 
 def _append(file: Path, text: str) -> None:

@@ -33,10 +33,10 @@ MAX_FILE_BYTES = 2048 * MIB
 MAX_STEPS = 100_000
 MAX_REDIRECTS = 5
 RESPONSE_TIMEOUT_S = 120.0
-"""A small shop on shared hosting can be slow to return 100 products."""
+"""Total time allowed for an API request. A small shop on shared hosting can be slow to return 100 products."""
 CONNECT_TIMEOUT_S = 15.0
 READ_TIMEOUT_S = 60.0
-"""A download may take any time as long as data keeps arriving."""
+"""The longest wait for more data. A download may take any time as long as data keeps arriving."""
 _CHUNK_BYTES = 256 * 1024
 _REDIRECTS = frozenset({301, 302, 303, 307, 308})
 
@@ -54,7 +54,7 @@ class FeedHttpClient:
         self._env = env or Environment()
         self._max_file_bytes = max_file_bytes
         self._sessions: dict[frozenset[AddressKind], aiohttp.ClientSession] = {}
-        """Keyed by the kinds of address that the session may reach."""
+        """HTTP sessions, keyed by the kinds of IP address (such as public or private) that they may reach."""
 
     async def close(self) -> None:
         """Close all sessions."""
@@ -64,7 +64,7 @@ class FeedHttpClient:
     async def run_connector(
         self, steps: ConnectorSteps, on_batch: Callable[[ProductBatch], Awaitable[None]], *, allow_private: bool = True
     ) -> str:
-        """Drive a connector to completion and return its result. Raises FeedSourceError.
+        """Execute the HTTP requests that a connector generator yields and return its result. Raises FeedSourceError.
 
         With `allow_private`, it may reach loopback and private addresses.
         """
@@ -128,7 +128,7 @@ class FeedHttpClient:
         _check_size(path.stat().st_size, self._max_file_bytes or MAX_FILE_BYTES)
 
     def _get_session(self, kinds: frozenset[AddressKind]) -> aiohttp.ClientSession:
-        """Return the session that connects only to addresses of these kinds."""
+        """Return the HTTP session that connects only to these kinds of IP address, such as public or private."""
         if kinds not in self._sessions:
             self._sessions[kinds] = (
                 aiohttp.ClientSession(cookie_jar=aiohttp.DummyCookieJar())

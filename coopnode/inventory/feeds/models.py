@@ -30,10 +30,10 @@ class FeedKind(StrEnum):
 
 LOCAL_KINDS = frozenset({FeedKind.FILE, FeedKind.DIRECTORY})
 FILE_KINDS = LOCAL_KINDS | {FeedKind.URL}
-"""Kinds that provide a file and do not support sales write-back."""
+"""Feed kinds whose source is a file rather than an API, so sales cannot be reported back to it."""
 DEFAULT_INTERVAL_S = dict.fromkeys(LOCAL_KINDS, 5) | dict.fromkeys(set(FeedKind) - LOCAL_KINDS, 15 * MINUTE_S)
 MIN_INTERVAL_S = dict.fromkeys(LOCAL_KINDS, 1) | dict.fromkeys(set(FeedKind) - LOCAL_KINDS, MINUTE_S)
-"""Polling a local file is cheap; polling a shop is not."""
+"""The shortest polling interval for each feed kind. Polling a local file is cheap; polling a shop is not."""
 
 
 class MissingProductPolicy(StrEnum):
@@ -55,7 +55,7 @@ class FeedConfig(msgspec.Struct, frozen=True):
     missing_policy: MissingProductPolicy = MissingProductPolicy.REMOVE
     format_name: str = "auto"
     currency: str = ""
-    """The currency of prices without one. If empty, the node's configured currency."""
+    """The currency for prices that do not specify one. If empty, the node's configured currency."""
     database: str = ""
     """The database name, if an Odoo server has several."""
     allow_private: bool = True

@@ -131,9 +131,9 @@ class OdooConnector:
         self._taxes = {record["id"]: record for record in response.json()} if response.status == HTTPStatus.OK else {}
 
     def _fetch_cursor(self, *, has_stock: bool) -> Generator[ConnectorStep, FeedResponse | None, SyncCursor | None]:
-        """Return the time of the latest product or stock change, or None if the credentials may not read it.
+        """Return a cursor with the time of the latest product or stock change, or None if the API key may not read it.
 
-        A stock change updates the dates of quants and moves, not that of the product.
+        A stock change updates the dates of Odoo's `stock.quant` and `stock.move` records, not that of the product.
         """
         newest_s, response = 0, FeedResponse(200)
         for model in _TRACKED_MODELS if has_stock else _TRACKED_MODELS[:1]:

@@ -1,4 +1,4 @@
-"""Operations to manage feeds. Running a feed is the scheduler's job and needs a running node."""
+"""RPC operations to add, list, pause and remove inventory feeds. The feeds are run by `FeedScheduler`."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ from coopnode.storage.tables.feed_sales import FeedSaleRow
 from coopnode.storage.tables.feeds import FeedRow
 
 MAX_FEEDS = 50
-"""Per node."""
+"""The maximum number of feeds on one node."""
 
 
 def add_feed(tx: Transaction, context: NodeContext, request: AddFeed) -> tuple[FeedView, PostCommit]:
@@ -79,7 +79,7 @@ def list_feeds(tx: Transaction, context: NodeContext, request: ListFeeds) -> Fee
 
 
 def get_feed_log(tx: Transaction, context: NodeContext, request: GetFeedLog) -> FeedLog:
-    """Return a feed with its recent runs and sales write-backs, newest first."""
+    """Return a feed with its recent runs and the sales reported back to its source, newest first."""
     return FeedLog(
         **asdict(_build_feed_view(tx, require_feed(tx, request.name))),
         runs=[parse_log_entry(entry) for entry in tx.feeds.list_runs(request.name, request.limit)],
@@ -113,7 +113,7 @@ def remove_feed(tx: Transaction, context: NodeContext, request: RemoveFeed) -> t
 
 
 def build_sale_view(sale: FeedSaleRow) -> FeedSaleView:
-    """Return a sale with the status of its write-back."""
+    """Return a sale with the status of its stock update in the feed's source system."""
     return FeedSaleView(
         sku=sale.sku,
         location=sale.location,

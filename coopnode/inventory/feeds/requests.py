@@ -24,7 +24,7 @@ log = logging.getLogger(__name__)
 MAX_ATTEMPTS = 6
 INITIAL_BACKOFF_S = 2.0
 MAX_BACKOFF_S = 300.0
-"""If a shop asks for a longer delay, the request waits for the next run."""
+"""The longest wait before a retry. If a shop asks for more, the request is left to the feed's next run."""
 NO_RESPONSE = 0
 """The pseudo-status for a connection failure or timeout."""
 _RETRYABLE_STATUSES = frozenset({NO_RESPONSE, 408, 425, 429, 500, 502, 503, 504})
@@ -92,17 +92,17 @@ class FeedResponse:
 
 @dataclass(frozen=True, slots=True)
 class FeedDelay:
-    """An instruction to wait."""
+    """Yielded by a connector to make the HTTP client wait before the next request."""
 
     seconds: float
 
 
 @dataclass(frozen=True, slots=True)
 class ProductBatch:
-    """Intermediate results from a connector."""
+    """A batch of products that a connector has fetched from a shop, yielded before it fetches more."""
 
     results: Mapping[str, RowResult] = field(default_factory=dict)
-    """Parsed products by remote ID. A variant's ID starts with its product's: "12/34"."""
+    """Parsed products by their ID in the shop. A variant's ID starts with its product's: "12/34"."""
     is_complete: bool = True
     """False if concurrent changes in the shop may have caused products to be missed."""
     note: Message | None = None

@@ -31,7 +31,7 @@ class FeedList(Struct):
 
 
 class FeedSaleView(Struct):
-    """A sale and the status of its write-back to the source system."""
+    """A sale and the status of its stock update in the feed's source system."""
 
     sku: str
     location: str
@@ -41,7 +41,7 @@ class FeedSaleView(Struct):
     status: str
     """A `FeedSaleStatus` value: "pending", "reported" or "abandoned"."""
     remaining_stock: str | None
-    """The quantity in the source system afterwards, or None if it is unknown or not tracked."""
+    """The stock in the source system after the sale, or None if it is unknown or not tracked."""
     error_message: Message | None
 
 
@@ -116,7 +116,7 @@ class RunFeed(RpcRequest[FeedRunResult], tag="feed.run"):
 
 
 class AcceptFeedChanges(RpcRequest[FeedRunResult], tag="feed.accept"):
-    """Run a feed, confirming the changes that its last run held back. Needs a running node."""
+    """Run a feed and approve the changes that the safety checks blocked in its last run. Needs a running node."""
 
     is_long_running = True
     name: str

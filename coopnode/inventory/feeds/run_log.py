@@ -53,7 +53,7 @@ class FeedRunResult(msgspec.Struct, frozen=True):
     skipped: int = 0
     is_incremental: bool = False
     foreign_records: int = 0
-    """Records skipped because another feed owns them."""
+    """The number of records skipped because another feed imported them."""
     error_message: Message | None = None
     """The error or warning shown to the seller."""
     bad_rows: list[Message] = []

@@ -1,4 +1,4 @@
-"""Safety checks that hold a feed run for the seller's confirmation.
+"""Safety checks that block a feed's suspicious changes, such as mass deletions, until the seller confirms them.
 
 Real stock changes gradually, whereas a broken export changes everything at once. A confirmation covers changes up to
 the confirmed size, for the next run only.
@@ -11,14 +11,14 @@ from dataclasses import dataclass
 from coopnode.common.i18n import Message
 
 MIN_AFFECTED = 3
-"""Fewer affected listings are not suspicious, unless they are all there is."""
+"""A change to fewer listings than this is not suspicious, unless it affects all of them."""
 MIN_SOLD_OUT = 10
-"""A small shop, such as a bakery, can sell out completely between two runs."""
+"""Everything selling out at once is suspicious only with this many stock levels; a small bakery does so daily."""
 
 
 @dataclass(frozen=True, slots=True)
 class FeedImpact:
-    """What a run would change, as counts of listings. Field names are persisted as JSON keys."""
+    """What one sync of a feed would change, as counts of listings. Field names are persisted as JSON keys."""
 
     before: int = 0
     """Listings that the feed has imported so far."""
@@ -28,22 +28,22 @@ class FeedImpact:
     priced: int = 0
     """Listings with a price both before and after."""
     price_drops: int = 0
-    """Of those, prices that fell to a tenth or less."""
+    """Listings whose price fell to a tenth or less."""
     price_rises: int = 0
-    """Of those, prices that rose tenfold or more."""
+    """Listings whose price rose tenfold or more."""
     stocked: int = 0
     """Stock levels (per listing and location) that were not zero."""
     sold_out: int = 0
-    """Of those, levels that are now zero or missing."""
+    """Stock levels that were not zero and are now zero or missing."""
 
     def is_within(self, accepted: FeedImpact) -> bool:
-        """Return whether this impact does not exceed the one that the seller accepted."""
+        """Return whether no count of removals, price jumps or sellouts exceeds what the seller has confirmed."""
         risk_fields = ("removed", "price_drops", "price_rises", "sold_out")
         return all(getattr(self, name) <= getattr(accepted, name) for name in risk_fields)
 
 
 def check_impact(impact: FeedImpact, accepted: FeedImpact | None = None) -> Message | None:
-    """Return why the run needs confirmation, or None if it is safe."""
+    """Return why a feed's changes need the seller's confirmation, or None if they are safe."""
     if accepted is not None and impact.is_within(accepted):
         return None
     if impact.before and not impact.read:

@@ -1,7 +1,7 @@
-"""Write sales back to the systems that manage the stock.
+"""Sales write-back: deduct sales made here from the stock in a feed's source system, such as a Shopify shop.
 
-Sales are queued in the database and delivered in the background, sequentially for each feed. Delivery is at least once,
-so connectors use the sale's idempotency key to apply each change only once.
+Sales are queued in the database and sent in the background, sequentially for each feed. A sale may be sent more than
+once, so connectors use its idempotency key to apply each change only once.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.feeds import connectors, credentials, models
 from coopnode.inventory.feeds.http_client import FeedHttpClient
 from coopnode.inventory.feeds.models import FILE_KINDS
-from coopnode.inventory.feeds.ports import FeedHost
+from coopnode.inventory.feeds.node_interface import FeedHost
 from coopnode.inventory.feeds.requests import ProductBatch, SourceUnavailableError, with_retries
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import STOCK
@@ -31,12 +31,12 @@ from coopnode.storage.tables.feed_sales import FeedSaleRow, FeedSaleStatus
 log = logging.getLogger(__name__)
 INITIAL_BACKOFF_MS = 60_000
 MAX_BACKOFF_MS = 60 * 60_000
-"""Kept short, because the shop may oversell until it learns of the sale."""
+"""The longest retry delay. Kept short, because the external shop may oversell until it learns of the sale."""
 GIVE_UP_AFTER_MS = 30 * 24 * 60 * 60_000
 
 
 class SalesWriteback:
-    """Delivers a node's queued sales to its feeds' source systems."""
+    """Sends queued sales to the external systems that manage the stock, so that they reduce it."""
 
     def __init__(self, host: FeedHost, client: FeedHttpClient) -> None:
         self._host = host
@@ -46,7 +46,7 @@ class SalesWriteback:
         self._updated = asyncio.Condition()
 
     async def poll(self) -> float | None:
-        """Start due deliveries. Return the seconds until the next poll, or None if nothing is queued."""
+        """Start sending the sales that are due. Return the seconds until the next poll, or None if none are queued."""
         now_ms = self._host.context.env.now_ms()
         waits_s = []
         for name, next_ms in (await self._host.read(lambda tx: tx.feed_sales.get_next_attempts())).items():
@@ -61,17 +61,17 @@ class SalesWriteback:
         return min(waits_s, default=None)
 
     async def wait_idle(self) -> None:
-        """Wait until no delivery is in progress."""
+        """Wait until no sale is being sent."""
         while self._tasks:
             await asyncio.gather(*self._tasks.values(), return_exceptions=True)
 
     def stop(self) -> None:
-        """Cancel all deliveries. Queued sales are resumed at the next start."""
+        """Stop sending. Queued sales are resumed at the next start."""
         for task in self._tasks.values():
             task.cancel()
 
     async def wait_for_attempt(self, reference: str, timeout_s: float) -> FeedSaleRow | None:
-        """Return a sale after its first delivery attempt or after the timeout."""
+        """Wait for the first attempt to send a sale, or for the timeout, and return the sale's state."""
         sale = await self._host.read(lambda tx: tx.feed_sales.get(reference))
         try:
             async with asyncio.timeout(timeout_s), self._updated:
@@ -85,7 +85,7 @@ class SalesWriteback:
     # Delivery
 
     async def _deliver_due(self, name: str) -> None:
-        """Deliver all due sales of a feed."""
+        """Send all of a feed's due sales to its source system."""
         while True:
             now_ms = self._host.context.env.now_ms()
             sale = await self._host.read(lambda tx, now_ms=now_ms: tx.feed_sales.get_next_due(name, now_ms))  # type: ignore[misc]
@@ -109,7 +109,7 @@ class SalesWriteback:
             await self._save_result(result)
 
     async def _deliver(self, sale: FeedSaleRow) -> FeedSaleRow:
-        """Deliver one sale and return its updated state. Raises NodeError."""
+        """Send one sale to the feed's source system and return its updated state. Raises NodeError."""
         context = self._host.context
         row = await self._host.read(lambda tx: tx.feeds.get(sale.feed))
         origin = await self._host.read(lambda tx: tx.feeds.get_origin(sale.sku))
@@ -163,9 +163,9 @@ def get_idempotency_key(reference: str) -> str:
 
 
 def deduct_pending_sales(tx: Transaction, name: str, since_ms: int) -> None:
-    """Deduct from the draft the sales that the source may not have known of at `since_ms`.
+    """Reduce a feed's staged stock quantities by the sales that its source may not have known of at `since_ms`.
 
-    This prevents overselling between a sale and its write-back. If the source did know, stock is understated until the
+    This prevents overselling until a sale reaches the source. If the source did know, stock is understated until the
     next run.
     """
     sold: defaultdict[bytes, int] = defaultdict(int)

@@ -23,8 +23,8 @@ from coopnode.inventory.feeds.apply import FeedPlan, apply_feed_plan, plan_feed_
 from coopnode.inventory.feeds.download import FetchResult, FileStillChangingError, check_unchanged, fetch_source
 from coopnode.inventory.feeds.http_client import FeedHttpClient
 from coopnode.inventory.feeds.models import FILE_KINDS, LOCAL_KINDS, FeedConfig
+from coopnode.inventory.feeds.node_interface import FeedHost
 from coopnode.inventory.feeds.operations import build_sale_view, get_last_run, require_feed
-from coopnode.inventory.feeds.ports import FeedHost
 from coopnode.inventory.feeds.rpc_schemas import FeedSaleView, ReportFeedSale
 from coopnode.inventory.feeds.run_log import FeedRunResult, FeedRunStatus, FeedTrigger
 from coopnode.inventory.feeds.safety_checks import FeedImpact
@@ -41,7 +41,7 @@ log = logging.getLogger(__name__)
 MAX_POLL_INTERVAL_S = 60.0
 MAX_BACKOFF_S = 6 * 60 * 60
 WEBHOOK_THROTTLE_S = 10
-"""Coalesces bursts, such as one webhook for each product of a bulk edit."""
+"""Minimum time between webhook-triggered runs of a feed. Coalesces bursts, such as those of a bulk edit."""
 SALE_REPORT_TIMEOUT_S = 20.0
 """How long the CLI waits for an external shop to confirm a sale. The node keeps trying afterwards."""
 
@@ -61,11 +61,11 @@ class FeedScheduler:
         self._runs: dict[str, asyncio.Task[None]] = {}
         """Background runs in progress."""
         self._file_polls: dict[str, tuple[int, str]] = {}
-        """Per local feed: the next poll time and the last fingerprint."""
+        """For each feed that reads local files: the next poll time and the file's last fingerprint."""
         self._last_webhook_run_ms: dict[str, int] = {}
         """When each feed was last run because of a webhook."""
         self._requested_runs: dict[str, tuple[FeedTrigger, bool]] = {}
-        """Per feed: the trigger of a requested run, and whether it accepts the held changes."""
+        """Feed name -> what requested a run, and whether the seller has confirmed the blocked changes."""
 
     # Scheduling
 
@@ -92,7 +92,7 @@ class FeedScheduler:
             await self._client.close()
 
     async def wait_idle(self) -> None:
-        """Wait until no run or sales write-back is in progress."""
+        """Wait until no feed is syncing and no sale is being sent to a feed's source."""
         while self._runs:
             await asyncio.gather(*self._runs.values(), return_exceptions=True)
         await self.sales.wait_idle()
@@ -104,7 +104,7 @@ class FeedScheduler:
         self._wake.set()
 
     async def poll(self) -> float:
-        """Start due feed runs and sales write-backs. Return the seconds until the next poll."""
+        """Start the feeds that are due and send queued sales. Return the seconds until the next poll."""
         wait_s = min(MAX_POLL_INTERVAL_S, await self.sales.poll() or MAX_POLL_INTERVAL_S)
         for row in await self._host.read(lambda tx: tx.feeds.list_all()):
             if row.name in self._runs:
@@ -173,7 +173,7 @@ class FeedScheduler:
         return is_queued
 
     async def report_sale(self, request: ReportFeedSale) -> FeedSaleView:
-        """Queue a sale made elsewhere and wait briefly for the first delivery attempt. Raises NotFoundError."""
+        """Queue a sale for a feed's source system and wait briefly for the first attempt. Raises NotFoundError."""
         name, sku = request.name, request.sku
         origin = await self._host.read(lambda tx: tx.feeds.get_origin(sku))
         if origin is None or origin[0] != name:
@@ -191,7 +191,7 @@ class FeedScheduler:
     ) -> FeedRunResult:
         """Fetch a feed's source, publish the changes and return the log entry. Raises NotFoundError.
 
-        A dry run changes nothing, not even the log. `accept` confirms the changes that the last run held back.
+        A dry run changes nothing, not even the log. `accept` confirms the changes that the safety checks last blocked.
         """
         async with self._feed_locks[name]:
             row = await self._host.read(lambda tx: require_feed(tx, name))
@@ -257,7 +257,7 @@ class FeedScheduler:
         accepted: FeedImpact | None,
         dry_run: bool,
     ) -> FeedPlan:
-        """Stage the fetched file as a draft, then publish or discard it."""
+        """Import the fetched file into a staging area, then publish or discard the changes."""
         context, report = self._host.context, fetched.report
         await self._clear_draft()
         try:

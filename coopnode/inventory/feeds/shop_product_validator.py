@@ -1,4 +1,4 @@
-"""Validate and count products from a shop API, as for the rows of a file.
+"""Validate the products fetched from a web shop's API, and count the invalid and skipped ones.
 
 An invalid product is logged and skipped without affecting the others.
 """
@@ -15,7 +15,7 @@ from coopnode.protocol.errors import ProtocolError
 
 
 class ShopProductValidator:
-    """Validates the products of one run."""
+    """Validates the products fetched in one sync of a web shop."""
 
     def __init__(self, report: ImportReport, previous_errors: Mapping[str, Message]) -> None:
         """Carry over `previous_errors`, which still apply to products that an incremental sync does not return."""
@@ -23,9 +23,9 @@ class ShopProductValidator:
         self._product_by_sku: dict[str, int] = {}
         self._previous_errors = previous_errors
         self.remote_ids: dict[str, str] = {}
-        """SKU -> the shop's ID."""
+        """SKU -> the product's ID in the external shop."""
         self.errors: dict[str, Message] = {}
-        """Remote ID -> why the product could not be parsed."""
+        """Product ID in the external shop -> why the product could not be parsed."""
         self.product_ids: set[str] = set()
         """The IDs of all products that the shop returned."""
         self.is_complete = True
@@ -48,7 +48,7 @@ class ShopProductValidator:
                 yield result
 
     def finish(self) -> None:
-        """Count previous errors for products that were not returned in this run."""
+        """Add the previous sync's errors to the report for products that this sync did not fetch again."""
         for remote_id, cause in self._previous_errors.items():
             if get_product_id(remote_id) not in self.product_ids:
                 self._add_error(remote_id, cause)
@@ -80,5 +80,5 @@ def _describe_error(product_id: int, cause: Message | str) -> Message:
 
 
 def get_product_id(remote_id: str) -> str:
-    """Return the product part of a variant's remote ID."""
+    """Return the product part of a shop's variant ID: "12" for "12/34"."""
     return remote_id.partition("/")[0]

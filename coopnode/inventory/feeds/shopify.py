@@ -41,7 +41,7 @@ API_VERSION = "2026-10"
 PAGE_SIZE = 40
 """Variants per query. Halved if the shop rejects the query as too expensive."""
 CHANGED_PAGE_SIZE = 100
-"""Products whose variants are requested together."""
+"""The number of changed products whose variants are requested together."""
 MAX_ATTEMPTS = 10
 _SHOP_QUERY = """query {
   shop { currencyCode taxesIncluded } location { id } productsCount(limit: null) { count }
@@ -230,7 +230,10 @@ class ShopifyConnector:
     def _query(
         self, token: str, query: str, variables: Json, *, allow_cost_exceeded: bool = False
     ) -> Generator[ConnectorStep, FeedResponse | None, Json]:
-        """Run a GraphQL query, waiting when throttled. With `allow_cost_exceeded`, a too costly one returns {}."""
+        """Run a GraphQL query, waiting when throttled.
+
+        With `allow_cost_exceeded`, return {} instead of raising if the query exceeds Shopify's cost limit.
+        """
         return (yield from self._query_with_response(token, query, variables, allow_cost_exceeded=allow_cost_exceeded))[
             0
         ]
@@ -290,7 +293,7 @@ class ShopifyConnector:
 
 
 def _to_export_row(variant: Json) -> TableRow:
-    """Map a variant to the columns of the CSV export."""
+    """Convert a variant from the API to a row of Shopify's CSV export, so that the CSV importer can parse it."""
     product, item = variant["product"], variant["inventoryItem"]
     weight = ((item.get("measurement") or {}).get("weight")) or {"unit": "GRAMS", "value": 0}
     cells = {

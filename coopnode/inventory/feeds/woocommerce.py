@@ -40,7 +40,7 @@ from coopnode.p2p.address_policy import AddressKind, classify_url
 from coopnode.protocol.orders.totals import BP_SCALE
 
 PAGE_SIZE = 100
-"""The API's maximum."""
+"""Results per page; the API's maximum."""
 MAX_ATTRIBUTES = 50
 SALE_META_KEY = "_coopnode_sale"
 """The product metadata key that stores the last sale applied to its stock."""
@@ -191,7 +191,7 @@ class WooCommerceConnector:
             yield ProductBatch((yield from self._parse_products(parser, changed)))
 
     def _build_parser(self, default_currency: str) -> Generator[ConnectorStep, FeedResponse | None, _ProductParser]:
-        """Fetch the shop's currency, weight unit, categories and taxes."""
+        """Build a product parser with the shop's currency, weight unit, categories and taxes."""
         currency = (
             self._currency or (yield from self._fetch_setting("data/currencies/current", "code")) or default_currency
         )
@@ -333,7 +333,7 @@ class _TaxSettings:
 
 
 def _select_rates(rates: list[Json], region: str) -> dict[str, int]:
-    """Return the rates that apply throughout the shop's country or state, such as "DE" or "US:CA"."""
+    """Return the tax rates that apply throughout the shop's country or state, such as "DE" or "US:CA"."""
     country, _, state = region.partition(":")
     rates_by_class: dict[str, set[int]] = {}
     for item in rates:
@@ -351,7 +351,7 @@ def _select_rates(rates: list[Json], region: str) -> dict[str, int]:
 
 
 def _build_category_paths(categories: list[Json]) -> dict[int, str]:
-    """Return each category's full path, as in the export: "Food > Flour"."""
+    """Return each category's full path, as in WooCommerce's CSV export: "Food > Flour"."""
     by_id = {category["id"]: category for category in categories}
 
     def iter_ancestors(number: int) -> Iterator[str]:
@@ -366,7 +366,7 @@ def _build_category_paths(categories: list[Json]) -> dict[int, str]:
 
 
 def _to_export_row(product: Json, weight_unit: str, paths: dict[int, str]) -> TableRow:
-    """Map a product or variation to the columns of the CSV export."""
+    """Convert a product or variation from the API to a row of WooCommerce's CSV export."""
     is_variation = product["type"] == "variation"
     manage_stock = product.get("manage_stock")
     images = product.get("images") or ([product["image"]] if product.get("image") else [])
@@ -405,5 +405,5 @@ def _to_export_row(product: Json, weight_unit: str, paths: dict[int, str]) -> Ta
 
 
 def _escape_name(name: str) -> str:
-    """Escape a name for a comma-separated list, as the export does. WordPress stores names as HTML."""
+    """Escape a name for a comma-separated list, as WooCommerce's CSV export does. WordPress stores names as HTML."""
     return unescape(name).replace(",", "\\,")

@@ -23,14 +23,14 @@ from coopnode.inventory.importers.tables import TableSource, UnreadableFileError
 
 GZIP_MAGIC = b"\x1f\x8b"
 ZIP_MAGIC = (b"PK\x03\x04", b"PK\x05\x06")
-"""The second signature is that of an empty archive."""
+"""The bytes that a ZIP file starts with. The second signature is that of an empty archive."""
 MAX_UNPACKED_BYTES = 512 * 1024 * 1024
 MAX_FILES = 10
 _BLOCK_BYTES = 1 << 20
 _STREAMABLE_COMPRESSION = (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED)
-"""For bzip2 and LZMA, zipfile decompresses all input at once, and a kilobyte can expand to a gigabyte."""
+"""The accepted compression methods. zipfile cannot stream bzip2 or LZMA, where a kilobyte can expand to a gigabyte."""
 _MAX_NAME_CHARS = 60
-"""File systems allow 255 bytes."""
+"""The maximum length of an extracted file's name. File systems allow 255 bytes."""
 _DOCUMENT_PREFIXES = {
     "word/": Message("is a text document, not a product list. Copy its table into a spreadsheet"),
     "ppt/": Message("is a presentation, not a product list"),

@@ -1,4 +1,4 @@
-"""Suggest a column mapping for an unrecognized table.
+"""Suggest which listing field (title, price and so on) each column of an unrecognized table holds.
 
 Suggestions come with a reason and take effect only after the user confirms them. The header and the cell contents are
 scored independently; cells that contradict the header override it. Each field goes to the best-scoring column.
@@ -22,9 +22,9 @@ from coopnode.inventory.importers.tables import TableHeader, TableRow, TableSour
 from coopnode.protocol.catalog.records import is_valid_gtin
 
 IGNORED = ""
-"""The field of a skipped column."""
+"""The mapping target for a column that is not imported."""
 ATTRIBUTE_FIELD = "attribute"
-"""The field of a column that becomes an attribute named after the column."""
+"""The mapping target for a column that becomes a product attribute named after the column."""
 FIELD_LABELS: dict[str, str] = {
     "sku": "SKU",
     "title": "Product name",
@@ -119,7 +119,7 @@ class ColumnSuggestion:
 ColumnMapping = Mapping[str, str]
 """Lowercase column name -> field. Columns that are not listed are skipped."""
 MappingLookup = Callable[[frozenset[str]], ColumnMapping | None]
-"""Returns the saved mapping for a header, or None."""
+"""A function that returns the saved column mapping for a set of column names, or None."""
 
 
 def suggest_mapping(table: TableSource, mapping: ColumnMapping | None = None) -> list[ColumnSuggestion]:
@@ -144,7 +144,7 @@ def suggest_mapping(table: TableSource, mapping: ColumnMapping | None = None) ->
 
 
 def validate_mapping(mapping: ColumnMapping) -> None:
-    """Raise ParseError if a field is unknown or mapped twice, or a mapping that is not stock-only has no title."""
+    """Raise ParseError if a field is unknown or mapped twice, or the title is missing (except in stock-only tables)."""
     fields = [field for field in mapping.values() if field not in (IGNORED, ATTRIBUTE_FIELD)]
     for field in fields:
         if field not in FIELD_LABELS:

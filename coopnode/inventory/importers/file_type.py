@@ -18,11 +18,11 @@ from coopnode.inventory.importers.tables import HeaderPredicate, TableSource, Un
 from coopnode.inventory.importers.xml_reader import XmlSource, open_xml
 
 ImportSource = TableSource | XmlSource | JsonSource | NdjsonSource | ArchiveSource
-"""Each source has a `path`, and `names` from which the format is detected."""
+"""An opened import file. Each has a `path`, and `names` (columns, elements or keys) that identify its format."""
 
 _HEAD_BYTES = 65_536
 _SPREADSHEET_MAGIC = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
-"""ZIP (xlsx, ods) and OLE2 (xls)."""
+"""The leading bytes of spreadsheet files: ZIP (xlsx, ods) and OLE2 (xls)."""
 _UNSUPPORTED_MAGIC: tuple[tuple[bytes, Message], ...] = (
     (b"%PDF", Message("is a PDF document, not a product list")),
     (b"SQLite format 3", Message("is a database, not a product list")),

@@ -28,7 +28,7 @@ MAX_BYTES = 64 * 1024 * 1024
 MAX_SKIPPED_CELLS = 1_000
 """The most cells that an `ss:Index` attribute may skip."""
 MAX_COLUMNS = 16_384
-"""Excel's limit. Without one, every 20 bytes of input could expand to 1000 cells."""
+"""Excel's column limit. Without a limit, every 20 bytes of input could expand to 1000 cells."""
 _SIGNATURE = re.compile(rb"<(?:html|table)\b|urn:schemas-microsoft-com:office:spreadsheet", re.IGNORECASE)
 _SIGNATURE_BYTES = 2_048
 _ROW = re.compile(r"<(?:tr|(?:ss:)?Row)\b[^<>]*>", re.IGNORECASE)

@@ -25,7 +25,7 @@ _TITLE_TAG = re.compile(
 )
 _ENTITY = re.compile(r"&(?:#\d{1,7}|#x[0-9a-f]{1,6}|[a-z]{2,12}\d{0,2});", re.IGNORECASE)
 _OVERSIZED_CHAR_REF = re.compile(r"&#[0-9]{20,};?")
-"""The standard library parser fails on character references with thousands of digits."""
+"""Matches overlong character references. The standard library parser fails on those with thousands of digits."""
 _TAG_OR_ENTITY = re.compile(r"<[A-Za-z/!?]|&")
 
 

@@ -130,7 +130,7 @@ class SourceRow(Protocol):
     """A table row or an XML element that has not been parsed yet."""
 
     def to_bad_row(self, cause: Message) -> BadRow:
-        """Report this row as invalid."""
+        """Return a `BadRow` that reports this row as invalid."""
 
 
 SourceRowT = TypeVar("SourceRowT", bound=SourceRow)
@@ -161,5 +161,5 @@ def _encode_stock_records(
 
 
 def describe_row_position(row: int, line: int | None) -> Message:
-    """Return how a report refers to a row."""
+    """Format a row's position in the file for the import report."""
     return Message("row {row}", row=row) if line is None else Message("row {row} (line {line})", row=row, line=line)

@@ -1,4 +1,4 @@
-"""Import operations: stage records as a draft, compare them with the catalog and publish atomically.
+"""Import operations: stage records as an unpublished draft, compare them with the catalog and publish atomically.
 
 Only changed records are published. An unchanged quantity is republished once it is a day old, so that buyers see that
 it is current.
@@ -160,7 +160,7 @@ class ImportDiff:
             example.quantity, example.quantity_before = after, before
 
     def iter_examples(self) -> Iterator[ListingChange]:
-        """Yield the examples by kind and SKU."""
+        """Yield the example changes, sorted by kind of change and SKU."""
         for examples in self._examples.values():
             for sku in sorted(examples)[: self._max_examples]:
                 yield examples[sku]
@@ -210,7 +210,7 @@ def _format_quantity(key: bytes, value: bytes | None) -> str | None:
 
 
 def _is_up_to_date(collection: str, pair: RecordDiff, now_ms: int) -> bool:
-    """Return whether the published record is equal and, for stock, recent enough."""
+    """Return whether an imported record needs no publishing: it is unchanged and, for stock, was published recently."""
     if pair.published is None or pair.drafted is None or collection != STOCK:
         return pair.published == pair.drafted
     before, after = (

@@ -24,7 +24,7 @@ BATCH_RECORDS = 2_000
 BATCH_BYTES = 4 * 1024 * 1024
 MAX_REPORTED_BAD_ROWS = 100
 MAX_SAVED_MAPPINGS = 200
-"""When there are more, the oldest are discarded."""
+"""The number of column mappings that are remembered. Beyond it, the oldest are discarded."""
 SIDECAR_SUFFIX = ".columns.toml"
 """The suffix of a sidecar file with the column mapping for the file next to it."""
 EncodedRecord = tuple[str, bytes, bytes]
@@ -84,7 +84,7 @@ def _iter_valid_records(
 
 
 def detect_lossy_format(file: Path, format_name: str = "auto", lookup_mapping: MappingLookup = lambda _: None) -> str:
-    """Return the file's format if it could be one of our own lossy exports, otherwise ""."""
+    """Return the file's format name if coopnode exports that format with loss of data, otherwise ""."""
     from coopnode.inventory.importers.reader import detect_format_name
 
     with file.open("rb") as stream:
@@ -109,11 +109,11 @@ def batch_records(records: Iterable[EncodedRecord]) -> Iterator[list[EncodedReco
 
 
 class ImportInProgressError(NodeError):
-    """Another import holds the draft."""
+    """Another import is running; a node can stage only one at a time."""
 
 
 def acquire_import_lock(data_dir: DataDirectory) -> DirectoryLock:
-    """Take the import lock. A node has a single draft, so imports cannot run concurrently."""
+    """Take the lock that prevents concurrent imports. Raises ImportInProgressError if it is held."""
     try:
         return DirectoryLock(data_dir.path / "import.lock")
     except NodeError as error:
@@ -126,9 +126,9 @@ def acquire_import_lock(data_dir: DataDirectory) -> DirectoryLock:
 
 
 def load_column_mappings(data_dir: DataDirectory, file: Path | None = None) -> MappingLookup:
-    """Return a lookup of column mappings: the sidecar of `file` first, then saved mappings.
+    """Return a function that finds a table's column mapping, first in a TOML file next to `file`, then in saved ones.
 
-    Raises InvalidInputError if the sidecar is invalid.
+    Raises InvalidInputError if that TOML file is invalid.
     """
     sidecar = {} if file is None else _read_sidecar(file.with_name(file.name + SIDECAR_SUFFIX))
     saved = {frozenset(saved_mapping): saved_mapping for saved_mapping in _read_saved_mappings(data_dir)}

@@ -1,7 +1,7 @@
-"""Convert wholesale pricing (price per 100, volume tiers) to a unit of sale with exact prices.
+"""Convert wholesale pricing (price per 100, volume tiers) to a pack size with exact prices.
 
-Prices are never rounded. If a single piece has no exact price in minor units, the unit of sale becomes 10, 100 or 1000
-pieces.
+Prices are never rounded. If a single piece has no exact price in minor units (cents), the product is sold in packs of
+10, 100 or 1000 pieces.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ _MAX_TIERS = 16
 _PACK_SIZES = (1, 10, 100, 1000)
 _BP_SCALE = 10_000
 _TOLERANCE_MINOR = Fraction(1, 100)
-"""Net prices derived from gross prices have at least two more decimals than the currency."""
+"""Rounding error allowed when recovering a tax-inclusive price from a net price, which has two extra decimals."""
 
 
 def build_pricing(
@@ -32,8 +32,9 @@ def build_pricing(
 ) -> dict[str, Any]:
     """Return a listing's `price_minor`, `currency`, `price_tiers`, `pack_milli` and `min_quantity`, where known.
 
-    `prices` are (minimum order units, amount in major units per `basis_quantity` order units). One order unit holds
-    `content_quantity` of the listing's unit. Raises ParseError.
+    `prices` are (minimum quantity, price per `basis_quantity`) pairs, with prices in major currency units. Quantities
+    count the unit in which the supplier takes orders, such as a box, which holds `content_quantity` of the listing's
+    unit. Raises ParseError.
     """
     if not basis_quantity:
         raise ParseError("the price has a base quantity of 0")
@@ -88,7 +89,7 @@ def recover_gross_price(amount: Decimal, currency: str, tax_bp: int) -> int | No
 
 
 def _find_pack_size(prices: Iterable[Fraction], basis_quantity: Decimal) -> int | None:
-    """Return the smallest supported number of order units for which all prices are exact, or None."""
+    """Return the smallest supported pack size at which every price is a whole number of minor units, or None."""
     unit_prices = list(prices)
     basis_sizes = [int(basis_quantity)] if basis_quantity == basis_quantity.to_integral_value() else []
     sizes = sorted({*_PACK_SIZES, *basis_sizes})

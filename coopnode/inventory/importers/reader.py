@@ -84,7 +84,7 @@ def read_listings(
     """Stream the listings in the file at `path`.
 
     `format_name` is a key of `FORMATS`, or "auto" to detect it. `currency` is the default for prices without one. A
-    saved column mapping takes precedence over format detection. Records are encoded and cached for `updated_at_ms`.
+    saved column mapping takes precedence over format detection. `updated_at_ms` is the timestamp for stock records.
 
     Raises UnreadableFileError immediately, before iteration starts.
     """
@@ -210,7 +210,7 @@ def _require_format(format_name: str, source: ImportSource) -> ImportFormat:
 
 
 def _validate_rows(results: Iterable[RowResult], updated_at_ms: int) -> Iterator[RowResult]:
-    """Replace unpublishable listings and duplicate SKUs with bad rows."""
+    """Pass on parsed rows, replacing invalid listings and duplicate SKUs with `BadRow` errors."""
     rows_by_sku = CompactIndex()
     for result in results:
         yield (

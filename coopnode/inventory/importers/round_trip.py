@@ -28,16 +28,16 @@ EXPORT_FORMATS = {"google": ("google", "google-tsv"), "dfc": ("dfc",), "ubl": ("
 def keep_unedited_records(
     tx: Transaction, context: NodeContext, request: KeepUneditedRecords
 ) -> tuple[ImportProgress, PostCommit]:
-    """Keep the published records wherever the import equals our own export in the same format."""
+    """Undo an import's changes to products that the seller exported and re-imported unedited, so no fields are lost."""
     unchanged = find_unchanged_records(tx, context, request.format_name)
     keep_published_records(tx, context, unchanged)
     return ImportProgress(len(unchanged)), PostCommit()
 
 
 def find_unchanged_records(tx: Transaction, context: NodeContext, format_name: str) -> list[tuple[str, bytes]]:
-    """Return (collection, key) of the imported records that equal our own export.
+    """Return (collection, key) of the imported records that equal a fresh export of the catalog in the same format.
 
-    Read-only, because the round trip of a whole catalog is too slow to block order processing.
+    Read-only, because exporting a whole catalog in a write transaction would block order processing for too long.
     """
     round_trips = [dict(_round_trip(tx, context, format_name, name)) for name in EXPORT_FORMATS[format_name]]
     return [
@@ -53,7 +53,7 @@ def find_unchanged_records(tx: Transaction, context: NodeContext, format_name: s
 
 
 def keep_published_records(tx: Transaction, context: NodeContext, keys: list[tuple[str, bytes]]) -> None:
-    """Replace the given draft records with their current values."""
+    """Reset these records of the staged import to their current catalog values."""
     stream = StreamId(context.member_id, STREAM_PUBLIC)
     rows: list[tuple[str, bytes, bytes | None]] = []
     for collection, key in keys:

@@ -38,7 +38,7 @@ class CompactIndex:
         return None
 
     def _find_slot(self, digest: int) -> tuple[int, bool]:
-        """Return (slot, True) if `digest` is stored, otherwise (free slot, False)."""
+        """Return (hash table index, True) if `digest` is stored, otherwise (a free index, False)."""
         hashes = self._hashes
         mask = len(hashes) - 1
         slot = digest & mask

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from python_calamine import CalamineSheet
 
 MAX_CPU_SECONDS = 60
-"""Several times what the largest supported file needs."""
+"""The worker's CPU time limit: several times what the largest supported file needs."""
 MAX_SHEETS = 100
 MAX_ROW_BYTES = 1024 * 1024
 

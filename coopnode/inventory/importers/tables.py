@@ -45,19 +45,19 @@ class TableRow:
         return self.cells.get(column, "")
 
     def line_if_different(self) -> int | None:
-        """Return the line number if it differs from the row number."""
+        """Return the row's line number in the file if multi-line cells make it differ from the row number."""
         return None if self.line == self.number else self.line
 
     def to_listing(self, sku: str, listing: dict[str, Any], stock: tuple[ImportedStockLevel, ...]) -> ImportedListing:
-        """Return a listing located at this row."""
+        """Return an `ImportedListing` that records this row as its position in the file."""
         return ImportedListing(sku, listing, stock, self.number, self.line_if_different())
 
     def to_bad_row(self, cause: Message) -> BadRow:
-        """Report this row as invalid."""
+        """Return a `BadRow` that reports this row as invalid."""
         return BadRow(self.number, cause, self.line_if_different())
 
     def to_skipped_row(self, cause: Message) -> SkippedRow:
-        """Report this row as skipped."""
+        """Return a `SkippedRow` that reports this row as deliberately not imported."""
         return SkippedRow(self.number, cause, self.line_if_different())
 
 
@@ -184,11 +184,11 @@ def _count_non_empty(cells: list[str]) -> int:
 
 
 def line_if_different(number: int, line: int) -> int | None:
-    """Return the line number if it differs from the row number."""
+    """Return a row's line number in the file if multi-line cells make it differ from the row number."""
     return None if number == line else line
 
 
 def format_columns(table: TableSource) -> str:
-    """Format the first column names for a message."""
+    """Format the first few column names for an error message."""
     names = ["".join(char for char in name if not is_control(char))[:30] for name in table.header[:12]]
     return ", ".join(names) + (", ..." if len(table.header) > 12 else "")

@@ -23,9 +23,9 @@ from coopnode.inventory.importers.tables import UnreadableFileError
 
 MAX_DEPTH = 100
 MAX_ELEMENTS = 50_000
-"""Per product."""
+"""The maximum number of XML elements in one product."""
 MAX_TEXT_CHARS = 4_000_000
-"""Per product."""
+"""The maximum amount of text in one product."""
 _BLOCK_BYTES = 1 << 16
 _HEAD_BLOCKS = 4
 """The number of blocks read to detect the format."""
@@ -34,22 +34,22 @@ _PREFIXES = {"http://base.google.com/ns/1.0": "g:", "http://base.google.com/cns/
 
 @dataclass(frozen=True, slots=True)
 class XmlRecord:
-    """A requested element, with its 1-based position among those and its starting line."""
+    """An XML element to import, such as a product, with its 1-based position among such elements and its first line."""
 
     number: int
     line: int
     element: Element
 
     def to_listing(self, sku: str, listing: dict[str, Any], stock: tuple[ImportedStockLevel, ...]) -> ImportedListing:
-        """Return a listing located at this element."""
+        """Return an `ImportedListing` that records this element as its position in the file."""
         return ImportedListing(sku, listing, stock, self.number, self.line)
 
     def to_skipped_row(self, cause: Message) -> SkippedRow:
-        """Report this element as skipped."""
+        """Return a `SkippedRow` that reports this element as deliberately not imported."""
         return SkippedRow(self.number, cause, self.line)
 
     def to_bad_row(self, cause: Message) -> BadRow:
-        """Report this element as invalid."""
+        """Return a `BadRow` that reports this element as invalid."""
         return BadRow(self.number, cause, self.line)
 
 

@@ -1,8 +1,8 @@
 """Importer for BMEcat 1.2 and 2005, the wholesale catalog format used in German-speaking countries.
 
-Groups precede the products and group assignments follow them, so the file is read twice; the first pass keeps only a
-compact index. Prices are never rounded: if the price per 100 pieces gives no exact price per piece, several pieces form
-the unit of sale.
+Categories ("groups") precede the products and their assignments follow them, so the file is read twice; the first pass
+keeps only a compact index. Prices are never rounded: if the price per 100 pieces gives no exact price per piece, the
+product is sold in packs of several pieces.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from coopnode.inventory.importers.xml_reader import XmlRecord, XmlSource, find_a
 
 REQUIRED_FIELDS = ("BMECAT", "ARTICLE or PRODUCT", "SUPPLIER_AID or SUPPLIER_PID", "DESCRIPTION_SHORT")
 _PRICE_TYPES = ("gros_list", "net_list", "net_customer", "net_customer_exp", "nrp")
-"""In order of preference: list prices before customer-specific prices."""
+"""BMEcat price types in order of preference: list prices before customer-specific prices."""
 _TAX_INCLUDED = {"gros_list": True, "net_list": False, "net_customer": False, "net_customer_exp": False}
 _LANGUAGES = (
     "deu de ger de eng en fra fr fre fr ita it spa es nld nl dut nl por pt pol pl ces cs cze cs dan da swe sv "
@@ -33,7 +33,7 @@ _LANGUAGES = (
 )
 _LANGUAGE_CODES = dict(zip(_LANGUAGES.split()[::2], _LANGUAGES.split()[1::2], strict=True))
 _UNIT_ALIASES = {"PCE": "C62", "PK": "XPK", "BOX": "XBX", "CT": "XCT", "RO": "XRO"}
-"""Common non-standard spellings of UN/ECE Recommendation 20 codes."""
+"""Common non-standard spellings of UN/ECE Recommendation 20 unit codes."""
 _UNIT_SYMBOLS = {"VLT": "V", "WTT": "W", "AMP": "A", "MMT": "mm", "CMT": "cm", "MTR": "m", "KGM": "kg", "GRM": "g"}
 _UNIT_SYMBOLS |= {"LTR": "l", "MLT": "ml", "MTK": "m²", "HTZ": "Hz", "CEL": "°C", "C62": "", "PCE": ""}
 
@@ -45,19 +45,19 @@ def matches_format(names: frozenset[str]) -> bool:
 
 @dataclass(slots=True)
 class _CatalogHeader:
-    """Catalog-wide data collected in the first pass."""
+    """Catalog-wide data, such as the currency and categories, collected in a first pass over the file."""
 
     currency: str
     language: str = ""
     image_root: str = ""
     groups: dict[str, tuple[str, str]] = field(default_factory=dict)
-    """Group ID, prefixed with its classification system -> (name, parent)."""
+    """Category ("group") ID, prefixed with its classification system -> (name, parent)."""
     group_ids: list[str] = field(default_factory=list)
     group_index: CompactIndex = field(default_factory=CompactIndex)
     """SKU -> index into `group_ids`."""
 
     def category_path(self, group: str) -> list[str]:
-        """Return the group names from the root down to `group`."""
+        """Return the category names from the root down to the category `group`."""
         names: list[str] = []
         while group in self.groups and len(names) < 8:
             name, group = self.groups[group]
@@ -104,7 +104,7 @@ def _read_catalog_header(source: XmlSource, currency: str) -> _CatalogHeader:
 
 
 def _assign_group(catalog: _CatalogHeader, sku: str, group: str) -> None:
-    """Record a product's group. Products of the same group are usually consecutive."""
+    """Record a product's category ("group"). Products of the same category are usually consecutive."""
     if not catalog.group_ids or catalog.group_ids[-1] != group:
         catalog.group_ids.append(group)
     catalog.group_index.add(sku, len(catalog.group_ids) - 1)
@@ -185,7 +185,7 @@ def _parse_media_urls(element: Element, root: str) -> tuple[list[str], list[str]
 
 
 def _parse_pricing(element: Element, tag_prefix: str, currency: str) -> dict[str, Any]:
-    """Return the unit of sale and its price, based on the manufacturer's order unit."""
+    """Return a listing's price and pack size fields, based on the unit in which the supplier takes orders."""
     order = element.find(f"{tag_prefix}_ORDER_DETAILS")
     unit, content = find_text(order, "ORDER_UNIT"), find_text(order, "CONTENT_UNIT")
     prices = _select_prices(element, tag_prefix)
@@ -237,7 +237,7 @@ def _select_prices(element: Element, tag_prefix: str) -> list[Element]:
 
 
 def _parse_factor(element: Element | None, name: str) -> Decimal:
-    """Parse a number that defaults to 1."""
+    """Parse the number in the child element `name`, or return 1 if it is missing or zero."""
     return parse_number(find_text(element, name) or "1", decimal=".") or Decimal(1)
 
 

@@ -55,7 +55,7 @@ def read_listings(source: JsonSource, currency: str) -> Iterator[RowResult]:
 
 
 class _Graph:
-    """The file's nodes, indexed by ID, with the ontology prefix removed from their keys."""
+    """The JSON-LD nodes of a file, indexed by ID, with the namespace prefix removed from their keys."""
 
     def __init__(self, content: Any) -> None:
         self._nodes: dict[str, GraphNode] = {}
@@ -69,15 +69,15 @@ class _Graph:
         """(type, key) -> target ID -> nodes. Linear search would take an hour for 10,000 products."""
 
     def nodes_of_type(self, name: str) -> list[GraphNode]:
-        """Return the nodes of a type in file order."""
+        """Return the JSON-LD nodes of a type in file order."""
         return self._by_type.get(name, [])
 
     def resolve_links(self, node: GraphNode, key: str) -> list[GraphNode]:
-        """Return the nodes that `node` embeds or references under `key`."""
+        """Return the JSON-LD nodes that `node` embeds or references under `key`."""
         return [self._nodes.get(_get_id(entry)) or self._normalize_node(entry) for entry in _as_list(node.get(key))]
 
     def find_referrers(self, type_name: str, key: str, target: GraphNode) -> list[GraphNode]:
-        """Return the nodes of a type that reference `target` under `key`."""
+        """Return the JSON-LD nodes of a type that reference `target` under `key`."""
         index = self._reverse_index.get((type_name, key))
         if index is None:
             index = self._reverse_index[type_name, key] = defaultdict(list)
@@ -99,7 +99,7 @@ class _Graph:
                     self._collect_nodes(value, depth + 1)
 
     def _normalize_node(self, value: Any) -> GraphNode:
-        """Return a node with ontology prefixes removed, or an empty node if `value` is not an object."""
+        """Return a JSON-LD node without namespace prefixes, or an empty node if `value` is not an object."""
         return {self._strip_prefix(key): entry for key, entry in value.items()} if isinstance(value, dict) else {}
 
     def _strip_prefix(self, name: str) -> str:
@@ -177,7 +177,7 @@ def _as_list(value: Any) -> list[Any]:
 
 
 def _get_id(value: Any) -> str:
-    """Return the ID of a node or a reference."""
+    """Return the ID of a JSON-LD node or reference."""
     node_id = value.get("@id", "") if isinstance(value, dict) else value
     return node_id if isinstance(node_id, str) else ""
 
@@ -199,7 +199,7 @@ def _as_text(value: Any) -> str:
 
 
 def _custom_prefixes(content: Any) -> Iterator[str]:
-    """Yield the prefixes that the file defines for the ontology, such as "food:" in "food:name"."""
+    """Yield the namespace prefixes that the file defines for the DFC vocabulary, such as "food:" in "food:name"."""
     for document in _as_list(content):
         for context in _as_list(document.get("@context") if isinstance(document, dict) else None):
             for name, link in context.items() if isinstance(context, dict) else ():

@@ -63,7 +63,10 @@ def _fields_from_row(row: TableRow) -> FeedItemFields:
 
 
 def _fields_from_element(element: Element) -> FeedItemFields:
-    """Collect an item's fields, preferring Google's elements to RSS and Atom ones. Nested groups are dropped."""
+    """Collect a product's fields from its XML element, preferring Google's tags to RSS and Atom ones.
+
+    Nested groups are dropped.
+    """
     general: FeedItemFields = {}
     google: FeedItemFields = {}
     for child in element:
@@ -120,7 +123,7 @@ def _parse_pricing(price: str, currency: str) -> dict[str, Any]:
 
 
 def _parse_category(product_type: str, google_category: str) -> list[str]:
-    """Prefer the shop's own category path. Google's numeric category IDs mean nothing to buyers."""
+    """Return the category path, preferring the shop's own. Google's numeric category IDs mean nothing to buyers."""
     return fields.parse_category_path(product_type) or (
         [] if google_category.isdigit() else fields.parse_category_path(google_category)
     )

@@ -1,6 +1,6 @@
-"""Parsing that is common to the line items of UBL and CII documents.
+"""Shared parsing for the line items of UBL and CII, the two XML formats for electronic invoices.
 
-Both standards are syntaxes for the same data model (EN 16931), so they differ mainly in the names of their elements.
+Both formats have the same data model (EN 16931), so they differ mainly in the names of their elements.
 """
 
 from __future__ import annotations
@@ -20,19 +20,19 @@ from coopnode.inventory.importers.xml_reader import find_all_texts, find_text
 
 @dataclass(frozen=True, slots=True)
 class ItemPaths:
-    """Where a syntax keeps the data of an item, as paths below the item's element."""
+    """The XML paths of a product's fields in one invoice format (UBL or CII), relative to the product's element."""
 
     sku: str
     gtin: str
     brands: tuple[str, ...]
-    """In order of preference."""
+    """Paths that may hold the brand, in order of preference."""
     attributes: str
     attribute_name: str
-    """Below each attribute's element."""
+    """The path of an attribute's name, relative to the attribute's element."""
 
 
 def require_item(line: Element, tag: str) -> Element:
-    """Return the element that describes a line's item. Raises ParseError if it is missing."""
+    """Return the XML element that describes the product of a document line. Raises ParseError if it is missing."""
     item = line.find(tag)
     if item is None:
         raise ParseError("has no title")
@@ -42,7 +42,7 @@ def require_item(line: Element, tag: str) -> Element:
 def parse_item(
     item: Element, paths: ItemPaths, extra_attributes: Iterable[tuple[str, str]] = ()
 ) -> tuple[str, dict[str, Any]]:
-    """Return an item's SKU and a listing with its title, description, brand, attributes and GTIN. Raises ParseError."""
+    """Parse a product's XML element into its SKU and listing fields, such as title and brand. Raises ParseError."""
     gtin = find_text(item, paths.gtin)
     sku = find_text(item, paths.sku) or gtin
     if not sku:
@@ -74,5 +74,5 @@ def parse_tax(percent: str) -> dict[str, Any]:
 
 
 def parse_factor(element: Element | None, path: str) -> Decimal:
-    """Parse a number that defaults to 1."""
+    """Parse a number from the document, or return 1 if it is missing."""
     return parse_number(find_text(element, path) or "1", decimal=".")

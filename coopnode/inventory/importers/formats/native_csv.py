@@ -125,7 +125,7 @@ _SAMPLE_ROWS = 500
 
 _TOTALS = frozenset(["total", "totals", "sum", "summe", "gesamt", "gesamtsumme", "somme", "totaux"])
 _MINUS = "-\u2212"
-"""Negative stock (oversold) is imported as zero."""
+"""Minus signs, which mark negative (oversold) stock. Such stock is imported as zero."""
 _SCIENTIFIC_NOTATION = re.compile(r"\d[.,]\d+E\+\d\d")
 
 ColumnsByField = dict[str, str]
@@ -167,7 +167,7 @@ def read_listings(table: TableSource, currency: str) -> Iterator[RowResult]:
 
 
 def is_stock_only(columns: frozenset[str]) -> bool:
-    """Return whether the columns hold SKUs and stock but no titles or prices.
+    """Return whether the table only updates stock: it has SKU and stock columns but no titles or prices.
 
     A table with prices is a product list with an unrecognized title column; its prices must not be silently ignored.
     """

@@ -17,7 +17,7 @@ from coopnode.inventory.importers.models import BadRow, ImportedListing, Importe
 
 REQUIRED_FIELDS = ("sku", "listing")
 MAX_LINE_CHARS = 200_000
-"""Several times the size of the largest record."""
+"""The maximum line length: several times the size of the largest valid listing."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,7 +29,7 @@ class NdjsonSource:
 
 
 def matches_format(names: frozenset[str]) -> bool:
-    """Return whether the keys are those of a listing line."""
+    """Return whether the JSON keys are those of an exported listing."""
     return set(REQUIRED_FIELDS) <= names
 
 

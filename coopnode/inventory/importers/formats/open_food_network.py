@@ -20,7 +20,7 @@ from coopnode.inventory.importers.tables import TableRow, TableSource
 
 REQUIRED_FIELDS = ("producer", "name", "units", "unit_type", "price", "on_hand")
 _KILOLITER = "kl"
-"""The only unit that is specific to this format."""
+"""Open Food Network's symbol for 1000 liters, which needs special handling because other formats lack it."""
 
 
 def matches_format(columns: frozenset[str]) -> bool:

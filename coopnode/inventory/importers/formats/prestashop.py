@@ -249,7 +249,9 @@ class _ProductRow:
         return fields.filter_urls(self.get("image urls", "image url", "image", "images url").split(","))
 
     def _parse_pricing(self, impact: Decimal) -> dict[str, Any]:
-        """Return the selling price: the base price plus the variant's net `impact`, less undated discounts."""
+        """Return the price fields: the base price plus the variant's pre-tax surcharge `impact`, less permanent
+        discounts.
+        """
         prices = {name: self.row.get(name) for name in _PRICE_COLUMNS if self.row.get(name)}
         if not prices or self.get("show price") == "0":
             return {}

@@ -1,7 +1,8 @@
 """Importer for Shopify product CSV exports, with the column names from before and after 2024.
 
-The rows of a product must be consecutive. The first row of a handle describes the product, each row with an option or
-price is a variant, and any other row adds an image. Draft, archived and unpublished products are skipped.
+The rows of a product share a handle (its URL slug) and must be consecutive. The first row describes the product, each
+row with an option or price is a variant, and any other row adds an image. Draft, archived and unpublished products are
+skipped.
 """
 
 from __future__ import annotations
@@ -45,7 +46,7 @@ _OPTIONS = (1, 2, 3)
 
 
 def matches_format(columns: frozenset[str]) -> bool:
-    """Return whether the column names match either version of this format."""
+    """Return whether the column names match Shopify's old or new product export."""
     return "title" in columns and ({"handle", "variant price"} <= columns or {"url handle", "price"} <= columns)
 
 
@@ -79,7 +80,7 @@ def _first_cell(row: TableRow, names: list[str]) -> str:
 
 
 class ShopifyProduct:
-    """The rows of one product handle, from a file or the Shopify API."""
+    """The rows of one product and its variants, from a file or the Shopify API."""
 
     def __init__(self, handle: str, rows: list[TableRow], columns: dict[str, list[str]], currency: str) -> None:
         self._handle = handle
@@ -90,7 +91,7 @@ class ShopifyProduct:
         self._image_urls = [self._get_cell(row, "image") for row in rows]
 
     def parse_variants(self) -> Iterator[RowResult]:
-        """Yield a result for each variant."""
+        """Yield a listing for each variant, or the reason why it is invalid or skipped."""
         variants = [row for row in self._rows if self._get_cell(row, "price") or row.get("option1 value")]
         reason = self.get_skip_reason()
         for row in variants or self._rows[:1]:

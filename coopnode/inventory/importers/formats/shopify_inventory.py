@@ -19,7 +19,7 @@ from coopnode.protocol.limits import MAX_LOCATION_BYTES
 
 REQUIRED_FIELDS = ("Handle", "SKU", "Location", "Available or On hand")
 _QUANTITY_COLUMNS = ("available (not editable)", "available", "on hand (new)", "on hand (current)", "on hand")
-"""In order of preference. "On hand" includes stock that is already committed to orders."""
+"""Stock quantity columns in order of preference. "On hand" includes stock that is already committed to orders."""
 
 
 def matches_format(columns: frozenset[str]) -> bool:

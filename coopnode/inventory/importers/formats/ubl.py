@@ -35,16 +35,16 @@ _ITEM_PATHS = ItemPaths(
     attribute_name="Name",
 )
 _CUSTOM_LIST_ID = "ZZZ"
-"""The list ID of a mutually defined classification, whose code is the category path itself."""
+"""The `listID` that marks a custom product classification, whose code is the category path itself."""
 
 
 def matches_format(names: frozenset[str]) -> bool:
-    """Return whether the element names are those of a UBL document with lines."""
+    """Return whether the element names are those of a UBL document with line items."""
     return not {"Catalogue", "Order", "OrderResponse", "Invoice", "CreditNote"}.isdisjoint(names) and "ID" in names
 
 
 def read_listings(source: XmlSource, currency: str) -> Iterator[RowResult]:
-    """Yield a listing for each line. Amounts default to `currency`."""
+    """Yield a listing for each line item. Prices default to `currency`."""
     return parse_rows(source.iter_records(*_LINE_TAGS), lambda record: _parse_listing(record, currency))
 
 
@@ -104,7 +104,7 @@ def _parse_pricing(line: Element, currency: str) -> dict[str, Any]:
 
 
 def _find_unit_code(line: Element) -> str:
-    """Return the unit code, preferring the content unit to the order unit."""
+    """Return the unit of measure code, preferring the unit of a pack's contents to the unit in which it is ordered."""
     quantities = (
         line.find(name) for name in ("ContentUnitQuantity", "Quantity", "InvoicedQuantity", "CreditedQuantity")
     )
@@ -113,7 +113,7 @@ def _find_unit_code(line: Element) -> str:
 
 
 def _parse_classification(item: Element) -> tuple[list[str], list[tuple[str, str]]]:
-    """Return the first named classification as a category path, and the others as (list, code)."""
+    """Return the first named product classification as a category path, and the others as (scheme ID, code)."""
     category: list[str] = []
     codes = []
     for element in item.findall("CommodityClassification/ItemClassificationCode"):
@@ -127,7 +127,7 @@ def _parse_classification(item: Element) -> tuple[list[str], list[tuple[str, str
 
 
 def _parse_attachment(document: Element) -> tuple[bool, str]:
-    """Return (is an image, URL)."""
+    """Return whether an attached document is an image, and its URL."""
     url = find_text(document, "Attachment/ExternalReference/URI")
     kind = find_text(document, "DocumentTypeCode") or find_text(document, "DocumentType")
     return "IMAGE" in kind.upper() or url.casefold().endswith((".jpg", ".jpeg", ".png", ".webp")), url

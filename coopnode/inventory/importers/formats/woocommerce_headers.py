@@ -123,9 +123,9 @@ def translate_table(table: TableSource) -> TableSource:
 
 
 def _name_by_position(names: list[str], weight_index: int) -> None:
-    """Name unrecognized columns by their position relative to the weight column.
+    """Infer the English names of unrecognized columns from their position relative to the weight column.
 
-    Newer versions add a barcode column and a low-stock column.
+    Newer WooCommerce versions add a barcode column and a low-stock column.
     """
     before = list(_BEFORE_WEIGHT)
     if any(name.startswith("gtin") for name in names[:weight_index]):
@@ -140,7 +140,7 @@ def _name_by_position(names: list[str], weight_index: int) -> None:
 
 
 def _name_attribute_columns(names: list[str]) -> None:
-    """Name the attribute columns. Of two with the same number, the first is the name and the second the values."""
+    """Give the attribute columns English names. They come in numbered pairs: the attribute's name, then its values."""
     seen: dict[str, int] = {}
     for index, name in enumerate(names):
         match = None if ":" in name or name.startswith("download") else _NUMBER.search(name)

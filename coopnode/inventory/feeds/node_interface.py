@@ -13,15 +13,15 @@ T = TypeVar("T")
 
 
 class FeedHost(Protocol):
-    """A running node, or a test double."""
+    """The state and database access that inventory feeds need from a running node."""
 
     context: NodeContext
 
     async def read(self, function: Callable[[Transaction], T]) -> T:
-        """Run `function` in a read snapshot."""
+        """Run `function` in a read-only database transaction."""
 
     async def write(self, function: Callable[[Transaction], T]) -> T:
         """Run `function` in a write transaction."""
 
     async def run_action(self, action: Callable[[Transaction], tuple[T, PostCommit]]) -> T:
-        """Run `action` in a write transaction and process its `PostCommit`."""
+        """Run `action` in a write transaction, then perform the follow-up work in the `PostCommit` that it returns."""
