@@ -74,7 +74,7 @@ class NodeConfig:
     replica_regions: tuple[str, ...] = ()
     """Replicate members in these countries or around these coordinates."""
     replica_collections: tuple[str, ...] = ()
-    """Replicate only these collections."""
+    """Replicate only these collections (record types, such as "listing")."""
     replica_max_records: int = 0
     """Skip catalogs with more records than this; 0 for no limit."""
     webhook_url: str = ""
@@ -129,7 +129,7 @@ class NodeConfig:
 
     @property
     def hosting_url(self) -> str:
-        """URL of the node that proxies requests to this one, or "" if it is reached directly.
+        """URL of the node that hosts this one and proxies its requests, or "" if this node is reached directly.
 
         Peers connect by host and port only, so a path in `public_url` implies a hosting node.
         """
@@ -311,7 +311,7 @@ def _get_syntax_hint(value: str) -> str:
 
 
 def _is_dialable_url(url: str) -> bool:
-    """Return whether peers would connect to this URL. A path is allowed and denotes a hosting node."""
+    """Return whether peers would connect to this URL. A path in it means that another node hosts this one."""
     try:
         parts = urlsplit(url)
         port = parts.port
@@ -367,9 +367,12 @@ _SCOPE_SETTINGS = ("replica_members", "replica_regions", "replica_collections", 
 
 
 _OTHER_VARIABLES = frozenset({"home", "passphrase", "passphrase_file", "feed_credentials"})
-"""Environment variables with our prefix that are not settings."""
+"""`COOPNODE_` environment variables that are not settings, in lowercase and without the prefix."""
 _TYPO_SIMILARITY = 0.85
-"""Similarity above which an unknown variable counts as a typo. Container engines set other names with our prefix."""
+"""How similar an unknown `COOPNODE_` variable must be to a setting to count as a typo.
+
+Other unknown names are ignored, because container engines set variables with this prefix.
+"""
 
 
 def _check_environment(types: dict[str, type]) -> None:
@@ -388,7 +391,7 @@ def _check_environment(types: dict[str, type]) -> None:
 
 
 def _validate_replica(path: Path, config: NodeConfig) -> None:
-    """Validate the replica settings. Member names are resolved later."""
+    """Validate the settings that select which catalogs to replicate. Member names are resolved later."""
     if config.replica not in set(ReplicaMode):
         raise NodeError(
             '{setting} must be "full", "scoped" or "light", not {replica!r}.',

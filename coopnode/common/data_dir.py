@@ -22,7 +22,7 @@ PREVIOUS_PREFIX = "before-"
 """Name prefix of data moved aside by a restore. It is never deleted automatically."""
 _RESTORE_PLAN_FILE = "plan.json"
 _KEPT_ON_RESTORE = frozenset({"lock", "backup.lock", "hosted", "incoming", "disk-reserve"})
-"""Entries that a restore leaves in place. Hosted sellers are separate members with their own backups."""
+"""Files and directories that restoring a backup leaves in place. Hosted sellers have their own backups."""
 
 
 SERVICE_DATA_DIR = Path("/var/lib/coopnode")
@@ -121,14 +121,14 @@ class DataDirectory:
 
     @property
     def is_restoring(self) -> bool:
-        """Whether a restore was interrupted after its plan was committed."""
+        """Whether restoring a backup was interrupted while the files were being swapped."""
         return (self.incoming / _RESTORE_PLAN_FILE).exists()
 
     def commit_restore(self, previous_name: str) -> None:
-        """Replace the node with the contents of `incoming`, moving the old one to `previous_name`.
+        """Replace the node's data with the backup unpacked in `incoming`, moving the old data to `previous_name`.
 
-        The caller must hold the lock. Writing the plan is the commit point; after a crash, `check_exists` completes the
-        restore.
+        The caller must hold the lock. A plan of the moves is written first; after a crash, `check_exists` uses it to
+        complete the restore.
         """
         fsync_tree(self.incoming)
         old = [
@@ -140,7 +140,7 @@ class DataDirectory:
         self.finish_restore()
 
     def finish_restore(self) -> None:
-        """Execute the restore plan, if there is one. Idempotent."""
+        """Move a restored backup's files into place, if `commit_restore` has started one. Idempotent."""
         try:
             plan = json.loads((self.incoming / _RESTORE_PLAN_FILE).read_bytes())
         except FileNotFoundError:

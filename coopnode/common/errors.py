@@ -56,4 +56,4 @@ def truncate_input(value: object) -> str:
 
 
 class ParseError(TranslatableError, ValueError):
-    """A cell cannot be parsed. The message is shown to the seller and does not include the row number."""
+    """A value, such as a cell of an imported file, cannot be parsed. The message omits the row number."""

@@ -30,9 +30,9 @@ LOCALE_DIR = Path(__file__).parents[1] / "locale"
 DOMAIN = "coopnode"
 
 _CLDR_LOCALES = {ENGLISH: "en_GB"}
-"""Plain "en" means American formats, which put the month before the day."""
+"""Formatting locale overrides. Plain "en" would mean American formats, which put the month before the day."""
 _MAX_DIGITS = 400
-"""The precision of formatting. Peers can send any float, which has up to 309 digits; Python defaults to 28."""
+"""Decimal precision for formatting. Peers can send any float, which has up to 309 digits; Python defaults to 28."""
 _current_locale: ContextVar[str] = ContextVar("locale", default=ENGLISH)
 
 
@@ -145,7 +145,10 @@ def format_currency(amount: Decimal, currency: str) -> str:
 
 @lru_cache(maxsize=4_096)
 def _format_number(number_text: str, currency: str | None, language: str) -> str:
-    """Take the number as text, because `Decimal("1.0")` and `Decimal("1")` would share a cache entry."""
+    """Format a number or currency amount for a language, with caching.
+
+    The number is passed as text because `Decimal("1.0")` and `Decimal("1")` would share a cache entry.
+    """
     from babel import numbers
 
     number, locale = Decimal(number_text), _get_cldr_locale(language)

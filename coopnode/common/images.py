@@ -18,9 +18,9 @@ LARGE_SIZE_PX, THUMBNAIL_SIZE_PX = 1_200, 240
 MAX_IMAGE_BYTES = 12 * 1024 * 1024
 """Maximum size of an input file; enough for camera photos."""
 MAX_PIXELS = {"JPEG": 60_000_000, "PNG": 25_000_000, "WEBP": 25_000_000, "GIF": 25_000_000}
-"""Per format: JPEG can be decoded at reduced size, while the others need up to 15 bytes per pixel."""
+"""Pixel limit per format. JPEG can be decoded at reduced size, while the others need up to 15 bytes per pixel."""
 MAX_JPEG_SCANS = 40
-"""A progressive JPEG with a thousand scans takes minutes to decode. Encoders write about ten."""
+"""Limit on the scans of a progressive JPEG. A thousand take minutes to decode; encoders write about ten."""
 _JPEG_SCAN_MARKER = b"\xff\xda"
 """Start-of-scan marker; never occurs within scan data."""
 _WEBP_QUALITY = 80

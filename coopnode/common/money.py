@@ -1,4 +1,4 @@
-"""Parse and format prices (minor units) and quantities (thousandths).
+"""Parse and format prices (integers in minor units, such as cents) and quantities (integers in thousandths).
 
 Values never pass through a float and money is never rounded. In "1.234" the point may be a decimal or a thousands
 separator. Such a number is rejected unless the caller supplies the separator (see `detect_decimal_separator`), because
@@ -102,7 +102,7 @@ def parse_price_input(text: str, currency: str) -> int:
 
 
 def parse_amount(text: str, currency: str) -> int:
-    """Parse a payment amount. A leading minus reverses an earlier entry."""
+    """Parse a payment amount into minor units. It may be negative, to reverse an earlier payment."""
     digits = text.strip().removeprefix("-")
     return parse_price(digits, currency) * (1 if digits == text.strip() else -1)
 

@@ -1,8 +1,9 @@
 """Replication scope: which parts of other members' catalogs this node stores.
 
-`members` and `regions` select members (their union, or everyone if neither is set), `collections` selects parts, and
-`max_records` excludes large catalogs. The node's own catalog is always stored in full. A scoped replica also stores
-everyone's profile, guides, brands and members-only records, which the treasury needs.
+A full replica stores everything and a light replica nothing. In a scoped replica, `members` and `regions` select
+members (their union, or everyone if neither is set), `collections` selects record types, and `max_records` excludes
+large catalogs. A scoped replica also stores everyone's profile, guides and brands, and the members-only records that
+the treasury needs. The node's own catalog is always stored in full.
 """
 
 from __future__ import annotations
@@ -20,11 +21,14 @@ from coopnode.protocol.catalog.trie import SubtreeSummary
 from coopnode.protocol.limits import LEAF_ENTRIES
 
 MAX_PROFILE_RECORDS = LEAF_ENTRIES
-"""A profile is a single record, so a larger collection of that name is not fetched by default."""
+"""Record limit for a profile that is stored although out of scope. A valid profile is a single record."""
 MAX_MEMBERS_RECORDS = 65_536
-"""Same limit for members-only records: about five years of trade with a thousand members."""
+"""Record limit for a members-only collection that is stored although out of scope.
+
+Enough for about five years of trade with a thousand members.
+"""
 MAX_SHARED_BYTES = 4 * 1024 * 1024
-"""Same limit for guides: a few hundred versions per editor."""
+"""Size limit for guides or brands that are stored although out of scope: a few hundred versions per editor."""
 EARTH_RADIUS_KM = 6371.0
 _COUNTRY_PATTERN = re.compile("[A-Za-z]{2}")
 _ID_PREFIX_PATTERN = re.compile("[0-9a-f]{6,40}")
@@ -77,7 +81,7 @@ def haversine_km(latitude: float, longitude: float, other_latitude: float, other
 
 @dataclass(frozen=True, slots=True)
 class ReplicaScope:
-    """The replication scope, with members resolved to IDs. None means no restriction."""
+    """Which members' catalogs, and which record types, this node stores. None in a field means no restriction."""
 
     own_id: bytes
     replica: ReplicaMode = ReplicaMode.FULL
@@ -91,7 +95,7 @@ class ReplicaScope:
         return author == self.own_id or self.replica is not ReplicaMode.LIGHT
 
     def get_collection_filter(self, author: bytes, record_count: int, profile: Mapping[str, Any]) -> CollectionFilter:
-        """Return a filter for the collections to store of a member's catalog."""
+        """Return a predicate that selects which collections (record types) of a member's catalog to store."""
         if author == self.own_id or self.replica is ReplicaMode.FULL:
             return accept_all_collections
         if self.replica is ReplicaMode.LIGHT:

@@ -19,7 +19,9 @@ RequestT = TypeVar("RequestT", bound="RpcRequest[Any]")
 
 
 class RpcRequest(msgspec.Struct, Generic[ResultT], forbid_unknown_fields=True, tag_field="operation"):
-    """The arguments of an operation. The type parameter is its result, which `--json` prints, and the tag is its name.
+    """Base class for RPC requests, whose fields are the arguments of an operation.
+
+    The type parameter is the result type, which `--json` prints. The `tag` is the operation's name.
 
     Example::
 

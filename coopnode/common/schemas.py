@@ -17,7 +17,7 @@ Json = dict[str, Any]
 MAX_QUERY_CHARS = 500
 MAX_LIMIT = 100
 MAX_OFFSET = 9_900
-"""Together with MAX_LIMIT, this reaches the last result that the index can page to."""
+"""The largest pagination offset. With a full page, it reaches the last result that the search index can return."""
 DEFAULT_ROWS, MAX_ROWS = 100, 1_000
 MAX_ROW_OFFSET = 1_000_000
 

@@ -1,4 +1,4 @@
-"""Helpers to write UBL 2.1 elements.
+"""Helpers to write UBL 2.1 (Universal Business Language) XML, as used for invoices and catalogs.
 
 Empty elements are omitted because the schema rejects them. Callers must emit elements in schema order.
 """
@@ -28,7 +28,7 @@ def close_document(name: str) -> str:
 
 
 def basic_element(name: str, text: str, **attributes: str) -> str:
-    """Return a `cbc:` element with text, or "" if the text is empty."""
+    """Return a UBL leaf element (`cbc:` namespace) with text, or "" if the text is empty."""
     if not text:
         return ""
     attribute_text = "".join(f' {key}="{escape_attribute(value)}"' for key, value in attributes.items())
@@ -36,10 +36,10 @@ def basic_element(name: str, text: str, **attributes: str) -> str:
 
 
 def aggregate_element(name: str, children: str) -> str:
-    """Return a `cac:` element around `children`, or "" if there are none."""
+    """Return a UBL container element (`cac:` namespace) around `children`, or "" if there are none."""
     return f"<cac:{name}>{children}</cac:{name}>" if children else ""
 
 
 def amount_element(name: str, minor: int | Decimal, currency: str) -> str:
-    """Return an amount element. Unit prices may have fractional minor units."""
+    """Return a UBL element for an amount of money. Unit prices may include fractions of a minor unit (cent)."""
     return basic_element(name, f"{Decimal(minor).scaleb(-currency_exponent(currency)):f}", currencyID=currency)

@@ -13,7 +13,7 @@ from typing import TypeAlias
 
 
 class BaseUnit(StrEnum):
-    """The reference unit of a unit price."""
+    """A unit that prices are compared in, as in "price per kilogram"."""
 
     KILOGRAM = "kg"
     LITER = "l"
@@ -32,7 +32,7 @@ class MeasurementUnit:
 
     code: str
     base_unit: BaseUnit | None
-    """None for packages, sheets, sets and hours, which have no unit price."""
+    """The unit that prices are compared in, such as kg. None for packages, sheets, sets and hours."""
     micro: int
     """Size in millionths of the base unit; 0 if there is none."""
 
@@ -48,7 +48,7 @@ class MeasurementUnit:
 
 @dataclass(frozen=True, slots=True)
 class UnitAlias:
-    """The unit that a name denotes."""
+    """The meaning of a unit name such as "kg" or "tablespoon": a unit and a multiplier."""
 
     unit: MeasurementUnit
     multiplier: int = 1
@@ -125,7 +125,7 @@ _UNIT_TABLE: tuple[tuple[str, BaseUnit | None, int, str], ...] = (
 _SYMBOLS = {
     code: names.split()[0].replace("_", " ") for code, base, _, names in _UNIT_TABLE if base not in (None, _PIECE)
 }
-"""The symbol of a measured unit is its first name."""
+"""Unit code -> symbol, such as "kg", which is the first of the unit's names."""
 _MULTIPLES: tuple[tuple[str, int, str], ...] = (
     ("C62", 6, "sixpack sixpacks six-pack six-packs sechserpack"),
     ("GRM", 500, "pfund pfd livre livres"),
