@@ -69,7 +69,7 @@ class ApiClient(HttpTransport):
         return (product for page in self.iter_pages(endpoints.PRODUCTS, params) for product in page.products)
 
     def get_offers(self, product_id: str, params: OfferFilterRequest | None = None) -> ProductOffersResponse:
-        """Return all offers for a product, by product ID."""
+        """Return all sellers' offers for a product, by product ID."""
         return self.get(endpoints.PRODUCT, params, product_id=product_id)
 
     def search_listings(self, params: ListingSearchRequest) -> Iterator[ListingSchema]:
@@ -89,11 +89,11 @@ class ApiClient(HttpTransport):
         return self.get(endpoints.MEMBER, member=member)
 
     def list_storefronts(self, member: str) -> StorefrontListResponse:
-        """Return a member's storefronts."""
+        """Return a member's storefronts (curated shop pages that can include other members' products)."""
         return self.get(endpoints.STOREFRONTS, member=member)
 
     def get_storefront(self, member: str, key: str) -> StorefrontDetailResponse:
-        """Return a storefront with its sections and items."""
+        """Return a storefront (a member's curated shop page) with its sections and products."""
         return self.get(endpoints.STOREFRONT, member=member, key=key)
 
     def match_shopping_list(self, request: ListMatchRequest) -> ListMatchResponse:
@@ -101,7 +101,7 @@ class ApiClient(HttpTransport):
         return self.post(endpoints.SHOPPING_LIST_MATCH, request)
 
     def plan_trip(self, request: TripPlanRequest) -> TripPlanResponse:
-        """Return trip plans that cover a shopping list, the requested plan first."""
+        """Plan where to buy the items on a shopping list. Returns alternative plans, the requested kind first."""
         return self.post(endpoints.SHOPPING_LIST_PLAN, request)
 
     def estimate_cart(self, request: CartEstimateRequest) -> CartEstimateResponse:
@@ -109,27 +109,30 @@ class ApiClient(HttpTransport):
         return self.post(endpoints.CART_ESTIMATE, request)
 
     def check_out(self, request: CheckoutRequest) -> CheckoutResponse:
-        """Place guest orders. Save the returned `link`: it is the only way to access them."""
+        """Order a cart as a guest. Save the returned `link`: it is the access token, and the only way to the orders."""
         return self.post(endpoints.CHECKOUT, request)
 
     def get_orders(self, access_token: str) -> CheckoutResponse:
-        """Return the current state of a checkout's orders."""
+        """Return the current state of the orders that `check_out` placed."""
         return self.get(endpoints.CHECKOUT_ORDERS, link=access_token)
 
     def submit_order_event(self, access_token: str, request: OrderEventRequest) -> CheckoutResponse:
-        """Submit an event to one of a checkout's orders as the buyer."""
+        """Act on an order from `check_out` as its buyer, for example to cancel it."""
         return self.post(endpoints.ORDER_EVENT, request, link=access_token)
 
     def open_room(self, request: OpenRoomRequest) -> OpenRoomResponse:
-        """Open a goal room as a guest. Save the returned `access_token`: it is the only way into the room."""
+        """Open a goal room (a private space to plan a project with sellers) as a guest.
+
+        Save the returned `access_token`: it is the only way into the room.
+        """
         return self.post(endpoints.ROOM_OPEN, request)
 
     def get_room(self, access_token: str) -> RoomResponse:
-        """Return the guest view of a goal room."""
+        """Return a goal room (a private project-planning space) as its guest sees it."""
         return self.get(endpoints.ROOM, link=access_token)
 
     def submit_room_action(self, access_token: str, request: RoomActionRequest) -> RoomActionResponse:
-        """Perform an action in a goal room."""
+        """Perform an action as the guest of a goal room (a private project-planning space)."""
         return self.post(endpoints.ROOM_ACTION, request, link=access_token)
 
     def list_rfqs(self) -> Iterator[RfqSchema]:
@@ -139,7 +142,7 @@ class ApiClient(HttpTransport):
     # Governance
 
     def list_proposals(self) -> Iterator[ProposalSchema]:
-        """Yield proposals: active ones first, then newest first."""
+        """Yield the proposals put to the members' vote: active ones first, then newest first."""
         return (proposal for page in self.iter_pages(endpoints.PROPOSALS) for proposal in page.proposals)
 
     def get_proposal(self, proposal: str) -> ProposalDetailResponse:
@@ -164,7 +167,7 @@ class ApiClient(HttpTransport):
                 retries = _wait_for_retry(retries, error)
 
     def stream_changes(self, after: str = "") -> Iterator[ChangeEventSchema]:
-        """Yield change events indefinitely. Resumes automatically after a lost connection."""
+        """Yield the node's change events indefinitely. Resumes automatically after a lost connection."""
         retries = _MAX_RETRIES
         while True:
             try:
@@ -181,7 +184,7 @@ class ApiClient(HttpTransport):
 
 
 def _wait_for_retry(retries: int, error: Exception) -> int:
-    """Sleep and return the new retry count. Raises NodeError if retries are exhausted or pointless."""
+    """Sleep before a retry and return the new retry count. Raises NodeError if retries ran out or cannot help."""
     if isinstance(error, NodeError) and (retries >= _MAX_RETRIES or error.status not in (429, 503)):
         raise error
     if retries >= _MAX_RETRIES:
