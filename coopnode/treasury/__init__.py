@@ -1,4 +1,6 @@
-"""The treasury: account reconciliation, the journal, statements, patronage refunds and exports.
+"""The co-op's treasury: fees, income and expenses, monthly billing and the distribution of the surplus.
 
-This is bookkeeping only; the node never holds or moves money.
+The journal is the treasurer's record of money received and spent. A monthly statement is a member's bill from the
+co-op. A patronage refund is a member's share of the yearly surplus. This is bookkeeping only; the node never holds or
+moves money.
 """

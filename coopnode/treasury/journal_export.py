@@ -1,4 +1,4 @@
-"""Export the treasury journal for hledger or Beancount (double entry), or as CSV."""
+"""Export the co-op's income and expenses for hledger or Beancount (double-entry accounting), or as CSV."""
 
 from __future__ import annotations
 
@@ -77,7 +77,7 @@ def _format_csv(ordered: Iterable[JournalEntry], get_payee: Callable[[JournalEnt
 
 
 def _get_signed_minor(entry: JournalEntry) -> int:
-    """Return the change to the treasury balance."""
+    """Return an entry's amount in minor units: positive for money received, negative for money spent."""
     return entry.amount_minor if entry.kind in INCOME_KINDS else -entry.amount_minor
 
 
@@ -91,5 +91,5 @@ def _get_description(entry: JournalEntry) -> str:
 
 
 def _sanitize(text: str) -> str:
-    """Collapse user text to one line and replace journal delimiters."""
+    """Collapse user text to one line and replace characters that are delimiters in the exported format."""
     return " ".join(text.split()).translate({ord('"'): "'", ord("|"): "/", ord(";"): ",", ord("\\"): "/"})

@@ -57,7 +57,7 @@ def get_treasury_report(tx: Transaction, context: NodeContext, request: GetTreas
 def record_journal_entry(
     tx: Transaction, context: NodeContext, request: RecordJournalEntry
 ) -> tuple[RecordedJournalEntry, PostCommit]:
-    """Record a journal entry. Raises NodeError unless this member is the treasurer and the entry is valid."""
+    """Record a payment to or from the co-op. Raises NodeError if it is invalid or this member is not the treasurer."""
     _require_treasurer(tx, context)
     record = _build_journal_record(tx, context, request)
     key = f"{context.env.now_ms():013}-{context.env.random_bytes(4).hex()}"
@@ -66,14 +66,14 @@ def record_journal_entry(
 
 
 def get_statement(tx: Transaction, context: NodeContext, request: GetStatement) -> StatementReportView:
-    """Return a member's monthly statement and all balances."""
+    """Return a member's monthly billing statement and every member's balance."""
     member_id = parse_member_id(request.member) if request.member else context.member_id
     period = _parse_statement_period(request.period, context.env.now_ms())
     return statements.build_statement_report(tx, context, period, member_id)
 
 
 def export_statements(tx: Transaction, context: NodeContext, request: ExportStatements) -> TreasuryExport:
-    """Return all members' statements as CSV."""
+    """Return all members' monthly billing statements as CSV."""
     period = _parse_statement_period(request.period, context.env.now_ms())
     return TreasuryExport(statements.export_statements_csv(tx, context, period))
 
@@ -81,7 +81,7 @@ def export_statements(tx: Transaction, context: NodeContext, request: ExportStat
 def mark_statement_paid(
     tx: Transaction, context: NodeContext, request: MarkStatementPaid
 ) -> tuple[StatementSettlement, PostCommit]:
-    """Record the journal entries that settle a member's monthly statement."""
+    """Record the payments that settle a member's monthly billing statement. Treasurer only."""
     _require_treasurer(tx, context)
     period, member_id = _parse_statement_period(request.period, context.env.now_ms()), parse_member_id(request.member)
     if period.first != period.last:
@@ -107,7 +107,7 @@ def mark_statement_paid(
 
 
 def set_node_cost(tx: Transaction, context: NodeContext, request: SetNodeCost) -> tuple[PublishResult, PostCommit]:
-    """Publish or remove this node's monthly running cost."""
+    """Publish or remove what it costs this member per month to run the node."""
     currency = _resolve_currency(context, request.currency)
     monthly_minor = _parse_amount(request.amount or "0", currency)
     record: Json = {"monthly_minor": monthly_minor, "currency": currency}
@@ -120,7 +120,7 @@ def set_node_cost(tx: Transaction, context: NodeContext, request: SetNodeCost) -
 
 
 def export_journal(tx: Transaction, context: NodeContext, request: ExportJournal) -> TreasuryExport:
-    """Export the journal for hledger or Beancount, or as CSV."""
+    """Export the co-op's income and expenses for hledger or Beancount, or as CSV."""
     if request.format not in set(JournalFormat):
         raise InvalidInputError("Unknown export format. Choose one of: {formats}.", formats=", ".join(JournalFormat))
     report = reports.build_treasury_report(tx, context, parse_period(request.period, context.env.now_ms()))
@@ -155,7 +155,7 @@ def _require_treasurer(tx: Transaction, context: NodeContext) -> None:
 
 
 def _parse_statement_period(text: str, now_ms: int) -> AccountingPeriod:
-    """Parse a statement period; "" means the last complete month. Raises InvalidInputError."""
+    """Parse the period of a billing statement; "" means the last complete month. Raises InvalidInputError."""
     if text:
         return parse_period(text, now_ms)
     month = to_month(now_ms)
@@ -164,7 +164,7 @@ def _parse_statement_period(text: str, now_ms: int) -> AccountingPeriod:
 
 
 def _build_journal_record(tx: Transaction, context: NodeContext, request: RecordJournalEntry) -> Json:
-    """Build a journal record from user input. Raises InvalidInputError."""
+    """Build the record of a payment to or from the co-op from user input. Raises InvalidInputError."""
     now_ms, currency = context.env.now_ms(), _resolve_currency(context, request.currency)
     texts = {"name": request.name, "description": request.description, "url": request.url}
     record: Json = {"kind": request.kind, "at_ms": now_ms, "currency": currency}
@@ -213,7 +213,7 @@ def _parse_amount(text: str, currency: str) -> int:
 
 
 def _find_spending_poll(tx: Transaction, context: NodeContext, prefix: str) -> bytes:
-    """Return the ID of the passed spending poll with this prefix. Raises InvalidInputError."""
+    """Return the full ID of the passed vote to approve spending, given an ID prefix. Raises InvalidInputError."""
     matches = [
         approval
         for approval in reports.list_approved_spending(tx, context.require_membership())

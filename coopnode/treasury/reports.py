@@ -1,4 +1,4 @@
-"""Treasury reports: fees due and paid, income, expenses, discrepancies and projected refunds.
+"""Treasury reports: fees due and paid, income, expenses, mismatched sales reports and shares of the surplus.
 
 Read-only, and computed from replicated records, so every node gets the same result. See protocol/spec/treasury.md.
 """
@@ -36,7 +36,7 @@ from coopnode.treasury.totals import AccountingPeriod, LedgerSnapshot
 
 @dataclass(frozen=True, slots=True)
 class PostedEntry:
-    """A journal entry with its author and record key."""
+    """An accounting journal entry, with the treasurer who recorded it and its record key."""
 
     entry: JournalEntry
     treasurer_id: bytes
@@ -59,14 +59,14 @@ class TreasuryReport:
 
     reconciliation: AccountReconciliation
     summaries: Mapping[str, JournalSummary]
-    """By currency."""
+    """Income and expense totals by currency."""
     entries: tuple[PostedEntry, ...]
     """The period's journal entries, oldest first."""
     refunds: Mapping[str, PatronageRefund]
-    """Projected patronage refunds if the year ended now, by currency."""
+    """Each member's share of the surplus (patronage refund) if the year ended now, by currency."""
     approvals: tuple[ApprovedSpending, ...]
     node_costs: Mapping[bytes, tuple[int, str]]
-    """Self-reported monthly node costs as (amount, currency), by member."""
+    """What each member reports paying per month to run their node, as (amount, currency)."""
 
     @property
     def currencies(self) -> list[str]:
@@ -105,7 +105,7 @@ def build_treasury_report(tx: Transaction, context: NodeContext, period: Account
 
 
 def get_fee_balances(report: TreasuryReport, currency: str) -> dict[bytes, tuple[int, int]]:
-    """Return (fee due, fee paid) by member for one currency."""
+    """Return each member's sales fees in one currency, as (due to the co-op, paid)."""
     balances: defaultdict[bytes, list[int]] = defaultdict(lambda: [0, 0])
     for (member_id, row_currency), totals in report.reconciliation.totals.items():
         if row_currency == currency:
@@ -120,7 +120,7 @@ def get_fee_balances(report: TreasuryReport, currency: str) -> dict[bytes, tuple
 
 
 def list_journal_entries(tx: Transaction, context: NodeContext) -> tuple[PostedEntry, ...]:
-    """Return all journal entries dated within their author's term as treasurer, oldest first."""
+    """Return the accounting journal, oldest first, omitting entries dated outside their author's term as treasurer."""
     entries, terms = [], get_treasurer_terms(tx, context.require_membership())
     journal = countersignatures.OfficeRecords(tx, context, TREASURER_OFFICE, terms)
     for member_id, member_terms in terms.items():
@@ -135,15 +135,15 @@ def list_journal_entries(tx: Transaction, context: NodeContext) -> tuple[PostedE
 
 
 def get_treasurer_terms(tx: Transaction, membership: CoopMembership) -> dict[bytes, list[OfficeTerm]]:
-    """Return the terms of all current and former treasurers.
+    """Return the periods during which each current or former treasurer held that elected office.
 
-    A former treasurer's entries remain valid, but only for dates within their terms.
+    A former treasurer's journal entries remain valid, but only for dates within those periods.
     """
     return offices.get_terms(tx, membership, TREASURER_OFFICE)
 
 
 def is_treasurer(tx: Transaction, context: NodeContext, at_ms: int | None = None) -> bool:
-    """Return whether this member holds the treasurer's office at a time, by default now."""
+    """Return whether this member is an elected treasurer at a given time, by default now."""
     if context.membership is None:
         return False
     at_ms = context.env.now_ms() if at_ms is None else at_ms

@@ -41,13 +41,13 @@ class JournalEntryView(Struct):
     """The name of the payer or payee, or empty."""
     recorded_by: str
     month: int
-    """The month that a fee, patronage refund or settlement is for; otherwise 0."""
+    """The month that the payment is for, if it is a fee, a share of the surplus or a monthly bill; otherwise 0."""
     description: str
     proposal: str | None
 
 
 class MemberTotalsView(Struct):
-    """A member's trade, fees and patronage refund in one currency."""
+    """A member's sales, purchases, fees and share of the surplus (patronage refund) in one currency."""
 
     member: str
     member_name: str
@@ -58,12 +58,12 @@ class MemberTotalsView(Struct):
     fee_paid: PriceSchema
     fee_outstanding: PriceSchema
     patronage_refund: PriceSchema
-    """The projected refund, less what has been paid."""
+    """The member's projected share of the surplus, less what has been paid out."""
     patronage_refund_paid: PriceSchema
 
 
 class NodeCostsView(Struct):
-    """The monthly node costs that members have reported."""
+    """What members have reported paying per month to run their nodes."""
 
     reporting_members: int
     total: PriceSchema
@@ -90,7 +90,7 @@ class CurrencyReportView(Struct):
 
 
 class TradeDiscrepancyView(Struct):
-    """Differing reports of what one member sold to another in a month."""
+    """A mismatch between the seller's and the buyer's totals for their trade with each other in one month."""
 
     month: int
     seller: str
@@ -98,9 +98,9 @@ class TradeDiscrepancyView(Struct):
     buyer: str
     buyer_name: str
     sold: PriceSchema | None
-    """The seller's report, or None if there is none."""
+    """The total according to the seller, or None if they reported none."""
     bought: PriceSchema | None
-    """The buyer's report, likewise."""
+    """The total according to the buyer, or None if they reported none."""
 
 
 class TreasuryReportView(Struct):
@@ -112,14 +112,14 @@ class TreasuryReportView(Struct):
     refund_basis: str
     member_count: int
     is_complete: bool
-    """False on a light replica, which lacks other members' records."""
+    """False if this node does not store other members' records (a light replica)."""
     is_treasurer: bool
     currencies: list[CurrencyReportView]
     discrepancies: list[TradeDiscrepancyView]
 
 
 class CounterpartyTotalsView(Struct):
-    """A member's billed trade with one other member, net of credits."""
+    """A member's sales to and purchases from one other member that the co-op bills, net of credits."""
 
     member: str
     member_name: str
@@ -128,7 +128,7 @@ class CounterpartyTotalsView(Struct):
 
 
 class MemberStatementView(Struct):
-    """A member's statement in one currency. A positive balance is owed to the member."""
+    """A member's billing statement from the co-op, in one currency. A positive balance is owed to the member."""
 
     member: str
     member_name: str
@@ -143,13 +143,13 @@ class MemberStatementView(Struct):
 
 
 class DetailedStatementView(MemberStatementView):
-    """A statement with its breakdown by counterparty."""
+    """A member's billing statement, with sales and purchases broken down by trading partner."""
 
     counterparties: list[CounterpartyTotalsView]
 
 
 class CurrencyStatementsView(Struct):
-    """All members' statements in one currency."""
+    """All members' billing statements in one currency."""
 
     currency: str
     coop_fees: PriceSchema
@@ -157,14 +157,14 @@ class CurrencyStatementsView(Struct):
 
 
 class StatementReportView(Struct):
-    """One member's statements for a period, and every member's totals."""
+    """One member's billing statements for a period, and every member's totals."""
 
     first_month: int
     last_month: int
     has_ended: bool
     is_central_billing_enabled: bool
     is_complete: bool
-    """False on a light replica, which lacks other members' records."""
+    """False if this node does not store other members' records (a light replica)."""
     is_treasurer: bool
     member: str
     member_name: str
@@ -186,7 +186,7 @@ class RecordedJournalEntry(PublishResult):
 
 
 class StatementSettlement(PublishResult):
-    """The amount that was marked as paid; positive if the co-op paid it."""
+    """The amount of a billing statement that was marked as paid; positive if the co-op paid the member."""
 
     amount: PriceSchema
 
@@ -198,7 +198,7 @@ class GetTreasuryReport(RpcRequest[TreasuryReportView], tag="treasury.show"):
 
 
 class RecordJournalEntry(RpcRequest[RecordedJournalEntry], tag="treasury.record"):
-    """Record a journal entry from user input. Treasurer only."""
+    """Record a payment to or from the co-op in the accounting journal. Treasurer only."""
 
     kind: str
     amount: str
@@ -207,7 +207,7 @@ class RecordJournalEntry(RpcRequest[RecordedJournalEntry], tag="treasury.record"
     name: str = ""
     """The payer or payee, if not a member."""
     period: str = ""
-    """The period that a fee, patronage refund or settlement is for."""
+    """The period that the payment is for, if it is a fee, a share of the surplus or a monthly bill."""
     proposal: str = ""
     """ID or ID prefix of the proposal that approved an expense."""
     description: str = ""
@@ -218,20 +218,20 @@ class RecordJournalEntry(RpcRequest[RecordedJournalEntry], tag="treasury.record"
 
 
 class GetStatement(RpcRequest[StatementReportView], tag="treasury.statement"):
-    """Return a member's statement, by default this member's for the last complete month."""
+    """Return a member's billing statement, by default this member's for the last complete month."""
 
     period: str = ""
     member: str = ""
 
 
 class ExportStatements(RpcRequest[TreasuryExport], tag="treasury.export_statements"):
-    """Export all members' statements as CSV."""
+    """Export all members' billing statements as CSV."""
 
     period: str = ""
 
 
 class MarkStatementPaid(RpcRequest[StatementSettlement], tag="treasury.mark_paid"):
-    """Record that a member's monthly statement was settled. Treasurer only."""
+    """Record that a member's monthly billing statement was paid. Treasurer only."""
 
     member: str
     period: str = ""

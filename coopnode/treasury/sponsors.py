@@ -1,7 +1,7 @@
-"""Select the sponsor shown on shop pages, if the members have enabled sponsorship.
+"""Select the donor shown as sponsor on shop pages, if the members have enabled sponsorship.
 
-Sponsors rotate daily. The order is seeded by a block finalized before the round began, so anyone can verify it and the
-treasurer cannot rig it. See protocol/spec/treasury.md.
+Sponsors rotate daily, each appearing once per round. A round's order is seeded by the ID of the last consensus block
+before the round began, so anyone can verify it and the treasurer cannot rig it. See protocol/spec/treasury.md.
 """
 
 from __future__ import annotations
@@ -21,16 +21,16 @@ from coopnode.treasury import reports
 from coopnode.treasury.reports import PostedEntry
 
 SPONSOR_PARAMETER = "show_sponsors"
-"""The policy parameter that enables sponsorship."""
+"""The name of the co-op setting, decided by vote, that enables the display of sponsors."""
 
 
 @dataclass(frozen=True, slots=True)
 class FeaturedSponsor:
-    """A contributor who asked to be displayed."""
+    """A donor to the co-op who asked to be named on shop pages."""
 
     name: str
     url: str
-    """Empty if there is none."""
+    """The sponsor's website, or empty."""
 
 
 def get_current_sponsor(tx: Transaction, context: NodeContext, catalog: CatalogReader) -> FeaturedSponsor | None:
@@ -56,13 +56,13 @@ def get_current_sponsor(tx: Transaction, context: NodeContext, catalog: CatalogR
 
 
 def select_sponsor(sponsors: Sequence[PostedEntry], block_id: bytes, day: int) -> PostedEntry:
-    """Return the sponsor for a day. *block_id* is the last block before the round began."""
+    """Return the sponsor whose turn it is on *day*. *block_id*, a consensus block's hash, seeds the rotation order."""
     rotation = sorted(sponsors, key=lambda posted: hashlib.sha256(block_id + posted.treasurer_id + posted.key).digest())
     return rotation[day % len(rotation)]
 
 
 def find_block_before(tx: Transaction, membership: CoopMembership, at_ms: int) -> bytes:
-    """Return the ID of the last finalized block before a time, or the co-op ID if there is none."""
+    """Return the ID of the last finalized consensus block before a time, or the co-op ID if there is none."""
     if membership.roster.time_ms < at_ms:
         return membership.roster.block_id
     low, high, before = 0, membership.roster.slot, 0  # the block is in the certificate after the one ending at `before`

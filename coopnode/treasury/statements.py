@@ -1,4 +1,4 @@
-"""Views and CSV export of the monthly statements.
+"""Views and CSV export of monthly billing statements: what each member owes the co-op or is owed by it.
 
 Read-only, and computed from replicated records, so every node gets the same result. See protocol/spec/treasury.md.
 """
@@ -37,7 +37,7 @@ STATEMENT_AMOUNTS = ("sold", "sales_credits", "bought", "purchase_credits", "fee
 
 
 def load_statements(tx: Transaction, context: NodeContext, period: AccountingPeriod) -> StatementRun:
-    """Build all members' statements for a period."""
+    """Build all members' billing statements for a period."""
     membership = context.require_membership()
     ledger = LedgerSnapshot(tx, membership)
     journal = [posted.entry for posted in reports.list_journal_entries(tx, context)]
@@ -49,7 +49,7 @@ def load_statements(tx: Transaction, context: NodeContext, period: AccountingPer
 def build_statement_report(
     tx: Transaction, context: NodeContext, period: AccountingPeriod, member_id: bytes
 ) -> StatementReportView:
-    """Return one member's statements by counterparty, plus every member's totals."""
+    """Return one member's billing statements, broken down by trading partner, plus every member's totals."""
     run, catalog = load_statements(tx, context, period), CatalogReader(tx, context)
     rows = _build_statement_views(run, catalog)
     return StatementReportView(
@@ -84,7 +84,7 @@ def build_statement_report(
 
 
 def export_statements_csv(tx: Transaction, context: NodeContext, period: AccountingPeriod) -> str:
-    """Return all members' statements as CSV."""
+    """Return all members' billing statements as CSV."""
     output = io.StringIO()
     writer = csv.writer(output, lineterminator="\r\n")
     writer.writerow(("member", "name", "currency", *STATEMENT_AMOUNTS))
@@ -95,7 +95,7 @@ def export_statements_csv(tx: Transaction, context: NodeContext, period: Account
 
 
 def _build_statement_views(run: StatementRun, catalog: CatalogReader) -> list[MemberStatementView]:
-    """Return all statements, sorted by currency and member name."""
+    """Return all billing statements, sorted by currency and member name."""
     rows = [
         MemberStatementView(
             member=member_id.hex(),
@@ -117,7 +117,7 @@ def _build_statement_views(run: StatementRun, catalog: CatalogReader) -> list[Me
 def _list_counterparties(
     run: StatementRun, member_id: bytes, currency: str, catalog: CatalogReader
 ) -> list[CounterpartyTotalsView]:
-    """Return a member's sales and purchases per counterparty, net of credits."""
+    """Return a member's billed sales and purchases with each other member, net of credits."""
     totals: defaultdict[bytes, list[int]] = defaultdict(lambda: [0, 0])
     for line in run.lines:
         if line.currency == currency and member_id in (line.seller, line.buyer):

@@ -1,6 +1,8 @@
-"""Incrementally maintained totals of all members' accounts.
+"""Incrementally maintained totals of all members' sales, purchases and fees.
 
-A trade's totals depend only on its two records, so an update from one member recomputes only that member's trades.
+A member's account is their published sales and purchase totals per month, currency and trading partner. A trade is
+everything that one member sold to another in one month and currency, and appears in both accounts. An update from one
+member therefore recomputes only that member's trades.
 """
 
 from __future__ import annotations
@@ -30,7 +32,7 @@ from coopnode.storage import Transaction
 
 MemberAccount = dict[AccountKey, AccountEntry]
 MAX_ACCOUNT_MINOR = 2**60
-"""Limit on the sum of an account's amounts, so that database sums cannot overflow."""
+"""Limit on the sum of the amounts that one member reports, so that database sums cannot overflow."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,10 +47,10 @@ class AccountingPeriod:
 
 
 class LedgerSnapshot:
-    """The stored totals plus the members' changes since they were stored."""
+    """All members' current sales and fee totals: the stored totals plus the changes published since they were saved."""
 
     def __init__(self, tx: Transaction, membership: CoopMembership, max_members: int | None = None) -> None:
-        """Apply the changes of up to *max_members* members, or of all if None."""
+        """Load the changed sales reports of up to *max_members* members, or of all if None."""
         self._tx = tx
         self._current: dict[bytes, MemberAccount] = {}
         self._deltas: defaultdict[int, defaultdict[tuple[bytes, str], MemberTotals]] = defaultdict(
@@ -76,7 +78,7 @@ class LedgerSnapshot:
             self._replace_account(member_id, {} if root is None else _load_account(tx, member_id))
 
     def reconcile(self, period: AccountingPeriod) -> AccountReconciliation:
-        """Return the same result as `reconcile_accounts` for a period."""
+        """Match sellers' reports with buyers' for a period; return each member's totals and the discrepancies."""
         totals: defaultdict[tuple[bytes, str], MemberTotals] = defaultdict(MemberTotals)
         fees: defaultdict[tuple[int, str], int] = defaultdict(int)
         for month, member_id, currency, member_totals in self._iter_totals(period):
@@ -100,7 +102,7 @@ class LedgerSnapshot:
         )
 
     def get_accounts(self, period: AccountingPeriod) -> dict[bytes, MemberAccount]:
-        """Return all members' account records for a period."""
+        """Return every member's reported sales and purchases in a period, by month, currency and trading partner."""
         result: defaultdict[bytes, MemberAccount] = defaultdict(dict)
         for member_id, account_key, entry in self._tx.treasury_totals.list_entries(period.first, period.last):
             if member_id not in self._current:
@@ -112,7 +114,7 @@ class LedgerSnapshot:
         return dict(result)
 
     def save(self) -> None:
-        """Persist the changes."""
+        """Write the updated totals and discrepancies to the database."""
         stored = self._tx.treasury_totals
         for member_id, root in self._roots.items():
             previous, current = self._previous[member_id], self._current[member_id]
@@ -129,7 +131,7 @@ class LedgerSnapshot:
             )
 
     def _replace_account(self, member_id: bytes, current: MemberAccount) -> None:
-        """Replace a member's account and record the resulting deltas."""
+        """Replace a member's reported sales and purchases, and record how the totals and discrepancies change."""
         previous = self._previous[member_id]
         changed: defaultdict[int, list[AccountKey]] = defaultdict(list)
         for account_key in _diff_keys(previous, current):
@@ -170,7 +172,10 @@ class LedgerSnapshot:
                     yield month, member_id, currency, totals
 
     def _iter_group_buy_totals(self, last: int) -> Iterator[GroupBuyTotalsRow]:
-        """Yield group buy participants' totals for all months up to *last*; purchases can fall in any."""
+        """Yield the monthly totals of members in group buys (joint bulk orders), from the first month through *last*.
+
+        Earlier months are needed because a group buy's purchase and its resale can fall in different months.
+        """
         merged: defaultdict[tuple[int, bytes, str], MemberTotals] = defaultdict(MemberTotals)
         delta_rows = [(month, *key, totals) for month, deltas in self._deltas.items() for key, totals in deltas.items()]
         participants = {
@@ -185,7 +190,9 @@ class LedgerSnapshot:
         yield from ((*key, totals) for key, totals in merged.items())
 
     def _get_discrepancy(self, month: int, currency: str, seller: bytes, buyer: bytes) -> AccountDiscrepancy | None:
-        """Return a trade's discrepancy, or None if either member has no records for the month."""
+        """Return the seller's and the buyer's totals for a month's trade, or None if either has not reported that
+        month.
+        """
         if not all(self._has_records(member_id, month) for member_id in (seller, buyer)):
             return None
         seller_entry, buyer_entry = (
@@ -218,7 +225,7 @@ def _diff_keys(
 
 
 def _load_account(tx: Transaction, member_id: bytes) -> MemberAccount:
-    """Load a member's account, ignoring invalid records and accounts over the size limit."""
+    """Load a member's reported sales and purchases, skipping invalid records. Empty if over `MAX_ACCOUNT_MINOR`."""
     entries = {}
     for key, value in tx.catalogs.iter_records(StreamId(member_id, STREAM_MEMBERS), ACCOUNT_COLLECTION):
         try:

@@ -76,7 +76,7 @@ def build_discrepancy_view(
     bought_minor: int | None,
     catalog: CatalogReader,
 ) -> TradeDiscrepancyView:
-    """Return a discrepancy with the amounts that seller and buyer report. None means no report."""
+    """Return the view of a mismatch between a seller's and a buyer's monthly totals. A missing total is None."""
     return TradeDiscrepancyView(
         month=trade.month,
         seller=trade.seller.hex(),
