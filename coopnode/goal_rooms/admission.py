@@ -19,7 +19,7 @@ from weakref import WeakKeyDictionary
 
 from coopnode.goal_rooms import service
 from coopnode.goal_rooms.service import REDUCER_WORK, DecodedRoomEntry, LoadedRoom, load_room
-from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.goal_rooms import entry
 from coopnode.protocol.goal_rooms.changes import ChangeKind

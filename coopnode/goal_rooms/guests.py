@@ -17,7 +17,7 @@ from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.goal_rooms import guest_links, notifications, service
 from coopnode.goal_rooms.rpc_schemas import GuestLink, HostedGuest, HostedGuestList, ListRoomGuests, ResetGuestLink
-from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.messaging import messages
 from coopnode.storage import Transaction
 from coopnode.storage.tables.goal_rooms import RoomGuestRow, RoomSummaryRow

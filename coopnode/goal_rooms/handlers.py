@@ -14,7 +14,7 @@ from coopnode.goal_rooms import admission, key_rotation, notifications, orders, 
 from coopnode.goal_rooms.admission import RoomMembership
 from coopnode.goal_rooms.service import LoadedRoom
 from coopnode.p2p.messaging.handlers import MessageHandler
-from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol import validation
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.goal_rooms import entry, visibility

@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from enum import StrEnum
 
 from coopnode.goal_rooms.service import MEMBER_SEAT, LoadedRoom
-from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.goal_rooms.changes import COMMITMENT, ISSUE, ORDER, RENEWAL, TASK, ChangeKind
 from coopnode.protocol.goal_rooms.models import (
     GoalProposal,

@@ -38,7 +38,7 @@ from coopnode.goal_rooms.rpc_schemas import (
 )
 from coopnode.goal_rooms.schemas import OpenRoomRequest, OpenRoomResponse, RoomActionResponse, RoomResponse
 from coopnode.goal_rooms.service import MEMBER_SEAT, LoadedRoom
-from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.goal_rooms.changes import ChangeKind, RoomHistoryAccess, RoomRole
 from coopnode.protocol.messaging import messages
 from coopnode.sales.storefronts.sections import resolve_member

@@ -22,7 +22,7 @@ from coopnode.goal_rooms.actions import RoomActor
 from coopnode.goal_rooms.parsing import ActionInput, get_text, require_text
 from coopnode.goal_rooms.rpc_schemas import GetRoomShoppingList, RoomShoppingList
 from coopnode.goal_rooms.service import MEMBER_SEAT, LoadedRoom
-from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.goal_rooms.changes import ITEM_KEY_BYTES, ORDER, TASK, ChangeKind
 from coopnode.protocol.goal_rooms.models import GoalRoom, RoomItem
 from coopnode.protocol.goal_rooms.visibility import get_active_members

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from coopnode.goal_rooms import notifications, service
 from coopnode.goal_rooms.notifications import DAY_MS, RoomNotificationKind
 from coopnode.goal_rooms.service import LoadedRoom
-from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.goal_rooms.changes import RENEWAL
 from coopnode.protocol.goal_rooms.models import GoalRoom
 from coopnode.protocol.messaging import messages

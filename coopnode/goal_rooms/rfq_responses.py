@@ -34,7 +34,7 @@ from coopnode.goal_rooms.rpc_schemas import (
 )
 from coopnode.goal_rooms.schemas import RoomResponse
 from coopnode.p2p.messaging.handlers import MessageHandler
-from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import LISTING
 from coopnode.protocol.errors import ProtocolError, RejectionReason

@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 from coopnode.catalog.member_names import MIN_ID_PREFIX_LENGTH
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.core.context import NodeContext
-from coopnode.p2p.messaging.mailbox import MessageBox, require_can_send
+from coopnode.p2p.messaging.send_receive import MessageBox, require_can_send
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.goal_rooms import causal_order as room_causal_order
 from coopnode.protocol.goal_rooms import changes, entry

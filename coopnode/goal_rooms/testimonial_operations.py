@@ -34,7 +34,7 @@ from coopnode.goal_rooms.rpc_schemas import (
     WrittenTestimonial,
 )
 from coopnode.goal_rooms.service import MEMBER_SEAT, LoadedRoom
-from coopnode.p2p.messaging.mailbox import MessageBox, require_can_send
+from coopnode.p2p.messaging.send_receive import MessageBox, require_can_send
 from coopnode.protocol.catalog.records import TESTIMONIAL
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.goal_rooms import testimonial

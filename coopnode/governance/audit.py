@@ -17,7 +17,7 @@ from coopnode.core.membership import CoopMembership
 from coopnode.governance.rpc_schemas import AuditFault, MinutesVerification, UnverifiedTally
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import blocks, statements
-from coopnode.protocol.governance.actions import voting
+from coopnode.protocol.governance.actions import poll_lifecycle
 from coopnode.protocol.governance.blocks import FinalityCertificate
 from coopnode.storage import Transaction
 
@@ -155,7 +155,7 @@ class _BallotSource:
         poll = self._before.roster.polls.get(action["poll"])
         if poll is None:
             return None
-        voted = set(voting.decode_voter_bitmap(action["voted"], poll))
+        voted = set(poll_lifecycle.decode_voter_bitmap(action["voted"], poll))
         stored = [
             *self._tx.poll_archive.list_statements(poll.poll_id, statements.BALLOT),
             *(item.data for item in self._tx.gossip_items.list_by_topic(poll.poll_id)),

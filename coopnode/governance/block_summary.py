@@ -14,7 +14,7 @@ from coopnode.common.i18n import _
 from coopnode.governance import labels
 from coopnode.governance.labels import NameResolver, Phrase, make_phrase
 from coopnode.protocol.governance import parameters, statements
-from coopnode.protocol.governance.actions import voting
+from coopnode.protocol.governance.actions import poll_lifecycle
 from coopnode.protocol.governance.blocks import Block
 from coopnode.protocol.governance.polls import PollResult, PollState
 from coopnode.protocol.governance.state import (
@@ -86,7 +86,7 @@ def _iter_tallies(block: Block, before: CoopState, after: CoopState) -> Iterator
     for action in block.actions:
         if action["kind"] == "count":
             poll = before.polls[action["poll"]]
-            count = voting.decode_count_result(action["result"])
+            count = poll_lifecycle.decode_count_result(action["result"])
             text = make_phrase(
                 "{title}: {result}. {turnout}. {consequence}",
                 title=_quote_title(poll),
@@ -94,7 +94,9 @@ def _iter_tallies(block: Block, before: CoopState, after: CoopState) -> Iterator
                 turnout=labels.format_turnout(count.voters, len(poll.voters), poll.quorum),
                 consequence=_describe_consequence(poll, after),
             )
-            yield BlockChange("counted", text, poll, tuple(voting.decode_voter_bitmap(action["voted"], poll)), count)
+            yield BlockChange(
+                "counted", text, poll, tuple(poll_lifecycle.decode_voter_bitmap(action["voted"], poll)), count
+            )
 
 
 def _describe_result(poll: PollState, count: CountResult, get_name: NameResolver) -> str:

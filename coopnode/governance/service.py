@@ -15,7 +15,7 @@ from coopnode.core.post_commit import PostCommit
 from coopnode.governance import labels
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import ballot_lists, statements
-from coopnode.protocol.governance.actions import voting
+from coopnode.protocol.governance.actions import poll_lifecycle
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.state import DORMANT, NEWCOMER
 from coopnode.protocol.governance.statements import SignedStatement
@@ -63,7 +63,7 @@ def submit_proposal(tx: Transaction, context: NodeContext, draft: ProposalDraft)
     proposal = statements.decode_statement(item.data)
     now_ms = max(context.env.now_ms(), membership.roster.time_ms)
     try:
-        voting.create_poll(proposal, replace(membership.roster, time_ms=now_ms))
+        poll_lifecycle.create_poll(proposal, replace(membership.roster, time_ms=now_ms))
     except ProtocolError as error:  # the rollback discards the signed statement
         raise InvalidInputError(
             "This proposal cannot be put to a vote: {detail}.", detail=error.detail, code=error.reason.value

@@ -35,7 +35,7 @@ from coopnode.governance.schemas import (
 )
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import effects, parameters, statements
-from coopnode.protocol.governance.actions import voting
+from coopnode.protocol.governance.actions import poll_lifecycle
 from coopnode.protocol.governance.polls import PollResult, PollState
 from coopnode.protocol.governance.simplex import quorum_size
 from coopnode.protocol.governance.state import NEWCOMER, CoopState, PollOutcome
@@ -138,7 +138,7 @@ class GovernanceView:
             rule=self._serialize_rule(proposal, poll),
             allowed_range=(poll.low, poll.high) if poll is not None and fields["method"] == effects.MEDIAN else None,
             seconders=tuple(self.get_member_name(item.member_id) for item in items if item.kind == statements.SECOND),
-            required_seconders=voting.count_required_seconds(proposal, self._state) if is_pending else 0,
+            required_seconders=poll_lifecycle.count_required_seconds(proposal, self._state) if is_pending else 0,
             ballots=self._serialize_ballots(proposal, all_statements),
             comments=self._serialize_comments(all_statements, statements.COMMENT),
             outcome=next(iter(self._serialize_comments(all_statements, statements.OUTCOME)), None),
@@ -299,7 +299,7 @@ class GovernanceView:
         if is_hidden:
             turnout = labels.format_turnout(voted, len(poll.voters), poll.quorum)
             return TallySchema(eligible=len(poll.voters), voters=voted, quorum=poll.quorum, turnout=turnout)
-        tally = voting.tally_provisional(poll, self._load_ballots(poll), self._state)
+        tally = poll_lifecycle.tally_provisional(poll, self._load_ballots(poll), self._state)
         return labels.serialize_tally(tally, self.get_fields(poll.proposal))
 
     def _get_voters(self, poll: PollState) -> frozenset[bytes]:

@@ -158,7 +158,7 @@ def _classify_unwrapped_ip(ip: IpAddress) -> AddressKind:
 
 # Deliberately narrow, so that URL parsers cannot disagree about a match.
 _STRICT_URL = re.compile(
-    r"(?P<scheme>https?)://(?:\[(?P<six>[0-9A-Fa-f:.]{2,45})\]|(?P<name>[A-Za-z0-9_.-]{1,253}))(?::(?P<port>[0-9]{1,5}))?/?",
+    r"(?P<scheme>https?)://(?:\[(?P<ipv6>[0-9A-Fa-f:.]{2,45})\]|(?P<name>[A-Za-z0-9_.-]{1,253}))(?::(?P<port>[0-9]{1,5}))?/?",
     re.ASCII,
 )
 _NUMERIC_LABEL = re.compile(r"[0-9]+|0[xX][0-9A-Fa-f]*", re.ASCII)
@@ -172,8 +172,8 @@ def parse_strict_url(url: str) -> tuple[str, int]:
     port = int(match["port"] or (443 if match["scheme"] == "https" else 80))
     if port not in (80, 443) and not 1024 <= port <= 65535:
         raise AddressNotAllowedError(f"port {port} is reserved for another service")
-    host = match["six"] or match["name"]
-    if parse_ip(host) is None and (match["six"] or _NUMERIC_LABEL.fullmatch(host.rstrip(".").rpartition(".")[2])):
+    host = match["ipv6"] or match["name"]
+    if parse_ip(host) is None and (match["ipv6"] or _NUMERIC_LABEL.fullmatch(host.rstrip(".").rpartition(".")[2])):
         raise AddressNotAllowedError("the host is numeric but not a valid IP address")  # 127.1, 0x7f000001, 2130706433
     return host, port
 

@@ -89,7 +89,9 @@ class PeerBanList:
                 return
             if result.reason is RejectionReason.BAD_SIGNATURE and connection not in self._investigating:
                 self._investigating.add(connection)  # one investigation at a time; other items are still rejected
-                task = asyncio.create_task(self._investigate_signature(connection, kind, data), name="examine")
+                task = asyncio.create_task(
+                    self._investigate_signature(connection, kind, data), name="investigate signature"
+                )
                 self._tasks.add(task)
                 task.add_done_callback(self._tasks.discard)
 

@@ -237,7 +237,7 @@ class GossipService:
                 if event.reason is not None:
                     log.info("%r closed: %s", connection, event.detail)
                     recording = self._rejection_log.record(event.reason, event.detail, self._context.env.now_ms())
-                    self._spawn(recording, "refusal")
+                    self._spawn(recording, "record rejection")
 
     def _on_peer_silent(self, connection: PeerConnection) -> None:
         """Mark a silent peer as suspect and probe all others, since failures are often correlated."""
@@ -375,7 +375,7 @@ class GossipService:
             return
         self._pending_requests[connection] += 1
         connection.last_request_ms = self._context.env.monotonic_ms()
-        self._spawn(self._serve_request(connection, request), "answer")
+        self._spawn(self._serve_request(connection, request), "serve request")
 
     async def _serve_request(self, connection: PeerConnection, request: messages.PeerRequest) -> None:
         try:

@@ -175,7 +175,7 @@ class Database:
 
     def read(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
         """Run *function* in a consistent snapshot on this thread's reader connection."""
-        tx: Transaction | None = getattr(self._local, "tables", None)
+        tx: Transaction | None = getattr(self._local, "tx", None)
         if tx is None:
             try:
                 connection = self._connect(READER_CACHE_KB)
@@ -183,7 +183,7 @@ class Database:
                 raise translate_error(error, self.path) from error
             connection.execute("PRAGMA query_only = ON")
             self._readers.append(connection)
-            tx = self._local.tables = bind_tables(connection, self._chunk_cache)
+            tx = self._local.tx = bind_tables(connection, self._chunk_cache)
         try:
             tx.connection.execute("BEGIN")
             return function(tx, *args, **kwargs)

@@ -165,10 +165,10 @@ CREATE INDEX poll_archive_by_kind ON poll_archive (poll, kind);
 -- Teller terms, for state proofs.
 CREATE TABLE teller_terms (
     teller_epoch INTEGER PRIMARY KEY,
-    known_epoch INTEGER NOT NULL,
-    size INTEGER NOT NULL,
+    base_epoch INTEGER NOT NULL,
+    proof_size INTEGER NOT NULL,
     tellers BLOB NOT NULL,
-    steps BLOB NOT NULL
+    proof_steps BLOB NOT NULL
 ) STRICT;
 
 -- Snapshot of the co-op state, so that startup need not replay the chain.

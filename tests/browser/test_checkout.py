@@ -17,7 +17,7 @@ from playwright.async_api import Browser, Page, expect
 
 from coopnode.core.context import open_context
 from coopnode.p2p.messaging.contact import get_contact
-from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.cart.seller_terms import SellerTerms as PriceList
 from coopnode.sales.discounts.rpc_schemas import SetDiscount
 from coopnode.sales.invoices import operations as invoice_operations

@@ -19,7 +19,7 @@ CACHE_OVERRIDES: dict[str, object] = {
     "coopnode.p2p.broadcast.MAX_SEEN_ITEMS": 300,
     "coopnode.catalog.change_feed.ChangeFeed.__init__.__defaults__": ("", 100),
     "coopnode.catalog.queries._parse_head": lru_cache(32)(head.decode_head),
-    "coopnode.p2p.messaging.mailbox._read_short": lru_cache(32)(messages.decode_direct_message),
+    "coopnode.p2p.messaging.send_receive._read_short": lru_cache(32)(messages.decode_direct_message),
     "coopnode.storage.database.WRITER_CACHE_KB": 200,
     "coopnode.storage.database.READER_CACHE_KB": 200,
 }

@@ -239,7 +239,7 @@ class ScriptedPeer:
         """The peer reads from its socket only while this is set."""
         self.reading.set()
         self.closed: SessionClosed | None = None
-        self.bye_reason = ""
+        self.close_reason = ""
         me = LocalPeer(membership.coop_id, core.keys.identity, core.keys.signing_seed, b"the liar")
         self.session = PeerSession(me, SessionRole.DIALER, core.env.random_bytes(32), 0)
         self._socket = socket
@@ -252,7 +252,7 @@ class ScriptedPeer:
             message = messages.decode_wire_message(frame.data)
             self.all_received.append(message)
             if isinstance(message, messages.CloseMessage):
-                self.bye_reason = message.reason
+                self.close_reason = message.reason
             await self._handle(self.session.receive(frame.data, 0))
             await self._flush()
             await self.reading.wait()

@@ -8,7 +8,7 @@ from typing import Any
 
 from coopnode.governance.rpc_schemas import CastBallot, CreateProposal, GetProposal
 from coopnode.protocol.governance import statements
-from coopnode.protocol.governance.actions.members import is_equivocation
+from coopnode.protocol.governance.actions.membership_changes import is_equivocation
 from coopnode.protocol.governance.blocks import decode_certificate
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.statements import ACCEPT, BLOCK, FINAL, SKIP, SignedStatement

@@ -16,7 +16,7 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import ballot_lists, statements
 from coopnode.protocol.governance.actions import Action
 from coopnode.protocol.governance.actions.context import BallotLookup
-from coopnode.protocol.governance.actions.voting import build_count_action, is_countable
+from coopnode.protocol.governance.actions.poll_lifecycle import build_count_action, is_countable
 from coopnode.protocol.governance.ballot_lists import BallotList, BallotRef
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.simplex import quorum_size

@@ -13,7 +13,7 @@ from coopnode.core.ingest.vote_limits import CONSENSUS_TOPIC, ConsensusVoteLimit
 from coopnode.core.membership import CoopMembership
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import admission, effects, parameters, polls, statements
-from coopnode.protocol.governance.actions import voting
+from coopnode.protocol.governance.actions import poll_lifecycle
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.state import DORMANT, AttestationEntry, CoopState
 from coopnode.protocol.governance.statements import SignedStatement
@@ -140,7 +140,7 @@ def _require_proposal(proposal_id: bytes, validation: ValidationContext) -> None
 def _validate_ballot(ballot: SignedStatement, validation: ValidationContext) -> bytes:
     poll = validation.roster.require_open_poll(ballot.fields["proposal"])
     polls.check_ballot(ballot, poll)
-    voting.check_countable(ballot, poll, validation.roster)
+    poll_lifecycle.check_countable(ballot, poll, validation.roster)
     # Use the closing time, not the next tally time: there may be an earlier tally whose block is late.
     if validation.now_ms > poll.closes_at_ms + parameters.get_int_parameter(
         validation.roster.policy, "ballot_grace_ms"

@@ -15,7 +15,7 @@ from coopnode.common.i18n import _
 from coopnode.core.context import NodeContext
 from coopnode.node.notifications import goal_rooms
 from coopnode.node.notifications.channels import OutgoingNotification
-from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.sales.orders import handlers as order_handlers
 from coopnode.sales.orders import labels as order_labels

@@ -17,8 +17,8 @@ from coopnode.core.post_commit import PostCommit
 from coopnode.p2p.messaging import outbox, recovery
 from coopnode.p2p.messaging.contact import build_messaging_fields, get_contact, get_member_addresses
 from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS
-from coopnode.p2p.messaging.mailbox import DeliveryResult, MessageBox
 from coopnode.p2p.messaging.outbox import MAX_BACKOFF_MS, DeliveryBatch
+from coopnode.p2p.messaging.send_receive import DeliveryResult, MessageBox
 from coopnode.p2p.messaging.transport import (
     MESSAGES_PATH,
     RELAY_FETCH_PATH,

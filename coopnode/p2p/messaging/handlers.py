@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 from coopnode.protocol.messaging.messages import DirectMessage
 
 if TYPE_CHECKING:
-    from coopnode.p2p.messaging.mailbox import MessageBox
+    from coopnode.p2p.messaging.send_receive import MessageBox
 
 
 @dataclass(frozen=True, slots=True)

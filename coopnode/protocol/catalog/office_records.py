@@ -18,9 +18,9 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS, MAX_SKU_BYTES, MAX_TEXT_BYTES, MAX_TITLE_BYTES
 
 GUIDE, HANDBOOK = "guide", "handbook"
-"""Collections of pages: public, and members only."""
+"""Collections of guides: public, and members only."""
 EDITOR = "editor"
-"""The office that publishes pages."""
+"""The office that publishes guides."""
 BRAND, BRAND_LICENSE = "brand", "brand-license"
 """Collections of the co-op's brands and of the licenses to use them."""
 STEWARD = "steward"
@@ -30,14 +30,14 @@ PUBLIC_OFFICE_COLLECTIONS = frozenset({GUIDE, BRAND, BRAND_LICENSE})
 OfficeTerm = tuple[int, int]
 """Start and end of a term of office, in milliseconds."""
 
-_PAGE: tuple[dict[str, validation.FieldValidator], dict[str, validation.FieldValidator]] = (
+_GUIDE_SCHEMA: tuple[dict[str, validation.FieldValidator], dict[str, validation.FieldValidator]] = (
     {"title": validation.text(1, MAX_TITLE_BYTES)},
     {"note": validation.text(1, 500), "text": validation.text(0, MAX_TEXT_BYTES, multiline=True)},
 )
 _LABEL_TEXT = validation.text(1, 100)
 _SCHEMAS = {
-    GUIDE: _PAGE,
-    HANDBOOK: _PAGE,
+    GUIDE: _GUIDE_SCHEMA,
+    HANDBOOK: _GUIDE_SCHEMA,
     BRAND: (
         {"name": _LABEL_TEXT},
         {

@@ -26,7 +26,7 @@ _BYTES = validation.blob(1, MAX_MESSAGE_BYTES)
 OFFER_PROOF_FIELDS: tuple[tuple[str, validation.FieldValidator], ...] = (
     ("v", validation.integer(1, 1)),
     ("records", _BYTES),
-    ("extract", _BYTES),
+    ("state_proof", _BYTES),
 )
 """Top-level fields. A bare state proof has more, which tells the two formats apart."""
 

@@ -18,7 +18,7 @@ from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.cart import guest_retention

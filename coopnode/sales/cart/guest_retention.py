@@ -5,7 +5,7 @@ If the seller is this node's own member, the seller's record is kept, as the law
 
 from __future__ import annotations
 
-from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import GUEST_SIDE

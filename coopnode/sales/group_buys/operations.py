@@ -15,7 +15,7 @@ from coopnode.common.text import slugify
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
-from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
 from coopnode.protocol.orders.group_buys import GroupBuy, GroupBuyStatus
 from coopnode.protocol.orders.models import compute_quote_total

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders.group_buys import GROUP_BUY, GroupBuyStatus
 from coopnode.protocol.orders.models import OrderState

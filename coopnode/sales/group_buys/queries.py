@@ -13,7 +13,7 @@ from typing import Any
 
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
-from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.errors import ProtocolError

@@ -13,7 +13,7 @@ from typing import Any
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
 from coopnode.core import own_records
-from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.allocation import allocate_by_weight
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY

@@ -17,7 +17,7 @@ from coopnode.common.config import is_email_address
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
-from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.orders import events
 from coopnode.protocol.orders import reducer as order_reducer

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_PRICE_MINOR
 from coopnode.protocol.messaging import messages

@@ -7,7 +7,7 @@ place the order, the seller sends it a message on each change.
 from __future__ import annotations
 
 from coopnode.p2p.messaging.handlers import MessageHandler
-from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id

@@ -9,7 +9,7 @@ import logging
 
 from coopnode.core.publisher import RESTORED_AT_KEY
 from coopnode.p2p.messaging.handlers import MessageHandler
-from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging import messages as messages_module
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from coopnode.p2p.messaging.mailbox import MessageBox, MessageThread
+from coopnode.p2p.messaging.send_receive import MessageBox, MessageThread
 from coopnode.protocol.messaging import messages as messages_module
 from coopnode.protocol.orders import reducer as order_reducer
 from coopnode.protocol.orders.models import OrderState

@@ -12,7 +12,7 @@ from coopnode.common.config import NodeConfig, is_email_address
 from coopnode.common.errors import NotFoundError
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
-from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus

@@ -14,7 +14,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import LegacyOperation
 from coopnode.p2p.messaging.contact import get_contact
-from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol import validation
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.orders import events, transitions

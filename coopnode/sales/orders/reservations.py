@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping
 
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
-from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import STOCK
 from coopnode.protocol.orders.models import EventBody, OrderState

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core.context import NodeContext
-from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog.discounts import DiscountBuyer
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import parameters

@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.governance import parameter_history
-from coopnode.p2p.messaging.mailbox import MessageBox, MessageThread
+from coopnode.p2p.messaging.send_receive import MessageBox, MessageThread
 from coopnode.protocol.governance import parameters
 from coopnode.protocol.messaging import messages as messages_module
 from coopnode.protocol.orders.models import OrderState

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.money import format_minor
 from coopnode.common.schemas import Json
-from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders import commissions, transitions
 from coopnode.protocol.orders.events import OrderEventKind

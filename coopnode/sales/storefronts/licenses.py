@@ -22,7 +22,7 @@ from coopnode.core.own_records import omit_empty
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.p2p.messaging.handlers import MessageHandler
-from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import POLICY
 from coopnode.protocol.errors import ProtocolError, RejectionReason

@@ -19,7 +19,7 @@ KEEPALIVE_IDLE_S, KEEPALIVE_INTERVAL_S, KEEPALIVE_PROBES = 30, 5, 3
 """TCP keepalive settings that detect a dead server within a minute."""
 TCP_USER_TIMEOUT_MS = 30_000
 """How long sent data may remain unacknowledged."""
-AUTH_FAILED, TLS_UNAVAILABLE, UNTRUSTED_CERTIFICATE, WRONG_SERVER_KIND = "key", "tls", "stranger", "meant"
+AUTH_FAILED, TLS_UNAVAILABLE, UNTRUSTED_CERTIFICATE, WRONG_SERVER_KIND = "auth", "tls", "certificate", "server_kind"
 """Error codes for connection failures that have no SQLSTATE."""
 _BUSY_SQLSTATE_CLASSES = ("53", "57")
 """SQLSTATE classes of a server that is out of resources, starting or stopping."""

@@ -65,7 +65,7 @@ class PostgresConnection:
         return self._has_begun and self._driver is not None and not self._driver.is_closed
 
     @property
-    def is_far(self) -> bool:
+    def is_remote(self) -> bool:
         """Whether prefetching is worthwhile and safe: reads are remote and repeatable until the transaction ends."""
         return self._is_reader
 

@@ -60,7 +60,7 @@ class RecordPrefetcher:
 
     def prefetch(self, requested: Iterable[RecordLocator]) -> None:
         """Fetch records with two queries. Does nothing unless this is a PostgreSQL reader connection."""
-        if not getattr(self._db, "is_far", False):
+        if not getattr(self._db, "is_remote", False):
             return
         locators = [locator for locator in dict.fromkeys(requested) if locator not in self.records]
         hashes = [hashlib.sha256(key).digest() for _, _, key in locators]

@@ -16,7 +16,7 @@ from coopnode.catalog.queries import CatalogCache
 from coopnode.common import i18n
 from coopnode.common.schemas import Json
 from coopnode.node.runtime import NodeRuntime
-from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.invoices import bank_details, ubl_export
 from coopnode.sales.invoices import operations as invoice_operations
 from coopnode.sales.invoices.models import DocumentLine, OrderDocument

@@ -44,9 +44,9 @@ def format_diagnostic(value: Any) -> str:
 
 def identity_from_input(inputs: VectorInput) -> identity.MemberIdentity:
     member_id = unhex(inputs["member"]) if inputs.get("member") else None
-    settled = unhex(inputs["settled"]) if inputs.get("settled") else None
+    recorded_id = unhex(inputs["recorded_id"]) if inputs.get("recorded_id") else None
     return identity.resolve_identity(
-        [identity.decode_identity_statement(unhex(encoded)) for encoded in inputs["log"]], member_id, settled
+        [identity.decode_identity_statement(unhex(encoded)) for encoded in inputs["log"]], member_id, recorded_id
     )
 
 
@@ -75,7 +75,7 @@ def op_signed(inputs: VectorInput) -> VectorOutput:
     signed = signing.parse_signed_object(unhex(inputs["data"]), inputs["max_body"])
     signing.verify_object(signed, inputs["kind"], unhex(inputs["coop"]), unhex(inputs["public"]))
     signing_input = signing.build_signing_input(inputs["kind"], unhex(inputs["coop"]), signed.body)
-    return {"id": signed.object_id.hex(), "covered": signing_input.hex()}
+    return {"id": signed.object_id.hex(), "signing_input": signing_input.hex()}
 
 
 def op_identity_decode(inputs: VectorInput) -> VectorOutput:
@@ -188,7 +188,7 @@ def op_trie_sync_nodes(inputs: VectorInput) -> VectorOutput:
     response = messages.decode_wire_message(unhex(inputs["nodes"]))
     assert isinstance(response, messages.TrieResponse)
     sync.receive(request, response)
-    return {"below": [prefix for pending in sync.next_requests() for prefix in pending.prefixes]}
+    return {"next_prefixes": [prefix for pending in sync.next_requests() for prefix in pending.prefixes]}
 
 
 def op_proof(inputs: VectorInput) -> VectorOutput:
@@ -235,7 +235,7 @@ def op_head_supersedes(inputs: VectorInput) -> VectorOutput:
 
 def op_head_tie(inputs: VectorInput) -> VectorOutput:
     first, second = head.decode_head(unhex(inputs["one"])), head.decode_head(unhex(inputs["other"]))
-    return {"holds": (first if head.wins_tie(first, second) else second).head_id.hex()}
+    return {"winner": (first if head.wins_tie(first, second) else second).head_id.hex()}
 
 
 def op_head_time(inputs: VectorInput) -> VectorOutput:
@@ -274,7 +274,7 @@ def op_reconcile_initiate(inputs: VectorInput) -> VectorOutput:
     reconciler = reconciliation.SetReconciler(ids_from_input(inputs), unhex(inputs["salt"]))
     waiting = reconciler.next_requests()
     requests, missing, extra = list(waiting), set[bytes](), set[bytes]()
-    for data in inputs["answers"]:
+    for data in inputs["responses"]:
         response = messages.decode_wire_message(unhex(data))
         assert isinstance(response, messages.ReconcileResponse)
         difference = reconciler.receive(waiting.pop(0), response)
@@ -284,9 +284,9 @@ def op_reconcile_initiate(inputs: VectorInput) -> VectorOutput:
         waiting += new_requests
         requests += new_requests
     return {
-        "asked": [ranges_to_json(item.ranges) for item in requests],
-        "lacking": sorted(item.hex() for item in missing),
-        "spare": sorted(item.hex() for item in extra),
+        "requested_ranges": [ranges_to_json(item.ranges) for item in requests],
+        "missing": sorted(item.hex() for item in missing),
+        "extra": sorted(item.hex() for item in extra),
         "done": reconciler.is_done,
     }
 
@@ -309,7 +309,7 @@ def op_session(inputs: VectorInput) -> VectorOutput:
     )
     local = session.LocalPeer(unhex(inputs["coop"]), own_identity, unhex(inputs["seed"]), unhex(inputs["instance"]))
     connection = session.PeerSession(local, session.SessionRole(inputs["role"]), unhex(inputs["nonce"]), 0)
-    requests = [messages.decode_wire_message(unhex(encoded)) for encoded in inputs.get("asks", [])]
+    requests = [messages.decode_wire_message(unhex(encoded)) for encoded in inputs.get("requests", [])]
     now_ms, answered, sent = 0, 0, connection.data_to_send()
     for data in map(unhex, inputs["receive"]):
         for event in connection.receive(data, now_ms):
@@ -343,7 +343,7 @@ def op_invitation(inputs: VectorInput) -> VectorOutput:
 
 def _question_from_input(inputs: VectorInput) -> tally.PollQuestion:
     fields = dict(inputs["question"])
-    option_count, tie_break_order = fields.pop("options"), tuple(fields.pop("lots"))
+    option_count, tie_break_order = fields.pop("options"), tuple(fields.pop("tie_break_order"))
     return tally.PollQuestion(**fields, option_count=option_count, tie_break_order=tie_break_order)
 
 

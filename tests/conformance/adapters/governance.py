@@ -19,7 +19,7 @@ from coopnode.protocol.governance import (
     statements,
 )
 from coopnode.protocol.governance.actions.context import BlockContext
-from coopnode.protocol.governance.actions.voting import check_countable
+from coopnode.protocol.governance.actions.poll_lifecycle import check_countable
 from coopnode.protocol.governance.state import CoopState
 from tests.conformance.adapters.core import VectorInput, VectorOutput, unhex
 
@@ -65,9 +65,9 @@ def op_parameter(inputs: VectorInput) -> VectorOutput:
     policy, name = inputs["policy"], inputs["name"]
     parameter = parameters.PARAMETERS.get(name)
     if parameter is not None and parameter.choices:
-        return {"holds": parameters.get_choice_parameter(policy, name), "reach": None}
+        return {"value": parameters.get_choice_parameter(policy, name), "range": None}
     reach = list(parameters.get_allowed_range(policy, name))
-    return {"holds": parameters.get_int_parameter(policy, name), "reach": reach}
+    return {"value": parameters.get_int_parameter(policy, name), "range": reach}
 
 
 def op_actions(inputs: VectorInput) -> VectorOutput:
@@ -124,10 +124,10 @@ def op_tally(inputs: VectorInput) -> VectorOutput:
     tally = polls.tally_ballots(coop_state.polls[unhex(inputs["poll"])], ballots)
     return {
         "count": json.loads(json.dumps(asdict(tally.count))),
-        "entitled": tally.eligible_count,
+        "eligible": tally.eligible_count,
         "quorum": tally.quorum,
-        "doubled": tally.equivocator_count,
-        "reached": tally.has_quorum,
+        "equivocators": tally.equivocator_count,
+        "has_quorum": tally.has_quorum,
         "passed": tally.is_passed,
     }
 
@@ -147,6 +147,6 @@ def op_ballot_selection(inputs: VectorInput) -> VectorOutput:
     chosen = ballot_lists.select_ballots(lists, {item.ballot_id: item for item in ballots}, inputs["tellers"])
     return {
         "counted": [item.ballot_id.hex() for item in chosen.counted],
-        "doubled": [item.hex() for item in chosen.equivocators],
+        "equivocators": [item.hex() for item in chosen.equivocators],
         "root": ballot_lists.hash_ballots(chosen.counted).hex(),
     }

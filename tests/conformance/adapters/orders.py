@@ -15,7 +15,7 @@ LINE_COUNTERS = ("ordered", "accepted", "canceled", "fulfilled", "received", "re
 
 def op_direct_message_decode(inputs: VectorInput) -> VectorOutput:
     message = messages.decode_direct_message(unhex(inputs["data"]))
-    return {"id": message.message_id.hex(), "kind": message.kind, "begins": message.starts_thread}
+    return {"id": message.message_id.hex(), "kind": message.kind, "starts_thread": message.starts_thread}
 
 
 def op_direct_message_verify(inputs: VectorInput) -> VectorOutput:

@@ -17,7 +17,7 @@ def op_countersignatures(inputs: VectorInput) -> VectorOutput:
     listed = countersignatures.merge_witness_lists(by_witness, inputs["office"], author_id, inputs["since_ms"])
     results = {
         name: countersignatures.get_confirmed_digests(listed, author_id, is_deleted=is_gone)
-        for name, is_gone in (("marks", False), ("gone", True))
+        for name, is_gone in (("digests", False), ("deleted_digests", True))
     }
     return {name: None if marks is None else sorted(mark.hex() for mark in marks) for name, marks in results.items()}
 

@@ -67,6 +67,6 @@ def op_ballot_selection(inputs: VectorInput) -> VectorOutput:
             equivocators.append(voter.hex())
     return {
         "counted": [item.hex() for item in counted],
-        "doubled": equivocators,
+        "equivocators": equivocators,
         "root": sha256(b"".join(counted)).hex(),
     }

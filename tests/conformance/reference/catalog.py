@@ -489,7 +489,7 @@ def op_head_supersedes(inputs: VectorInput) -> VectorOutput:
 
 
 def op_head_tie(inputs: VectorInput) -> VectorOutput:
-    return {"holds": min(parse_head(unhex(inputs["one"]))["id"], parse_head(unhex(inputs["other"]))["id"]).hex()}
+    return {"winner": min(parse_head(unhex(inputs["one"]))["id"], parse_head(unhex(inputs["other"]))["id"]).hex()}
 
 
 def op_head_time(inputs: VectorInput) -> VectorOutput:

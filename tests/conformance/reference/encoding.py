@@ -439,4 +439,4 @@ def op_signed(inputs: VectorInput) -> VectorOutput:
     coop = unhex(inputs["coop"])
     signature, body = split_signed(unhex(inputs["data"]), inputs["max_body"])
     check_signature(unhex(inputs["public"]), signature, signing_input(inputs["kind"], coop, body))
-    return {"id": sha256(body).hex(), "covered": signing_input(inputs["kind"], coop, body).hex()}
+    return {"id": sha256(body).hex(), "signing_input": signing_input(inputs["kind"], coop, body).hex()}

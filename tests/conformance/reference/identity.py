@@ -74,7 +74,7 @@ class ResolvedIdentity:
     """A member's identity log with forks resolved."""
 
     def __init__(
-        self, statements: list[dict[str, Any]], member: bytes | None = None, settled: bytes | None = None
+        self, statements: list[dict[str, Any]], member: bytes | None = None, recorded_id: bytes | None = None
     ) -> None:
         by_id = {entry["id"]: entry for entry in statements}
         firsts = [entry for entry in by_id.values() if entry["seq"] == 0]
@@ -84,10 +84,10 @@ class ResolvedIdentity:
         first = firsts[0]
         require(first["by"] in first["rotation"], "not_successor")
         path = set()
-        while settled in by_id:
-            assert settled is not None
-            path.add(settled)
-            settled = by_id[settled]["prev"]
+        while recorded_id in by_id:
+            assert recorded_id is not None
+            path.add(recorded_id)
+            recorded_id = by_id[recorded_id]["prev"]
         self.log, self.frozen = [first], False
         while True:
             by_priority: dict[int, list[dict[str, Any]]] = {}
@@ -276,8 +276,8 @@ def op_identity_decode(inputs: VectorInput) -> VectorOutput:
 
 def identity_from_input(inputs: VectorInput) -> ResolvedIdentity:
     member = unhex(inputs["member"]) if inputs.get("member") else None
-    settled = unhex(inputs["settled"]) if inputs.get("settled") else None
-    return ResolvedIdentity([parse_identity_statement(unhex(entry)) for entry in inputs["log"]], member, settled)
+    recorded_id = unhex(inputs["recorded_id"]) if inputs.get("recorded_id") else None
+    return ResolvedIdentity([parse_identity_statement(unhex(entry)) for entry in inputs["log"]], member, recorded_id)
 
 
 def op_identity_resolve(inputs: VectorInput) -> VectorOutput:

@@ -144,7 +144,7 @@ def op_direct_message_decode(inputs: VectorInput) -> VectorOutput:
     return {
         "id": message["id"].hex(),
         "kind": message["kind"],
-        "begins": message["number"] == 0 and set(message["read"]) == {0},
+        "starts_thread": message["number"] == 0 and set(message["read"]) == {0},
     }
 
 

@@ -63,13 +63,13 @@ def open_poll(state: ReferenceState, data: bytes, seconds: list[bytes]) -> None:
         if proposal["effect"]["kind"] == "set_by_median":
             bounds = list(state.allowed_range(proposal["effect"]["name"]))
     options = range(len(proposal["options"]))
-    lots = sorted(options, key=lambda option: sha256(state.block_id + option.to_bytes(4, "big")))
+    tie_break_order = sorted(options, key=lambda option: sha256(state.block_id + option.to_bytes(4, "big")))
     values = [
         *(data, decision, rule, state.slot, opens, opens + min(90 * DAY, max(rule[1], proposal["window_ms"]))),
         *(
             state.get_number("poll_extension_ms"),
             b"".join(state.active()),
-            lots,
+            tie_break_order,
             bounds,
             0,
             None,
@@ -96,7 +96,7 @@ def get_question(poll: dict[str, Any]) -> dict[str, Any]:
         "method": proposal["method"],
         "options": len(proposal["options"]),
         "seats": proposal["seats"],
-        "lots": poll["lots"],
+        "tie_break_order": poll["tie_break_order"],
         "threshold_bp": poll["rule"][3],
         "low": poll["bounds"][0],
         "high": poll["bounds"][1],
@@ -228,9 +228,9 @@ def op_tally(inputs: VectorInput) -> VectorOutput:
     reached = result["voters"] >= get_quorum(poll)
     return {
         "count": result,
-        "entitled": len(get_voters(poll)),
+        "eligible": len(get_voters(poll)),
         "quorum": get_quorum(poll),
-        "doubled": len(latest) - len(single),
-        "reached": reached,
+        "equivocators": len(latest) - len(single),
+        "has_quorum": reached,
         "passed": reached and result["passed"],
     }

@@ -137,7 +137,7 @@ POLL_FIELDS = (
         "closes",
         "late",
         "voters",
-        "lots",
+        "tie_break_order",
         "bounds",
         "count_index",
         "lead",
@@ -424,5 +424,5 @@ def op_parameter(inputs: VectorInput) -> VectorOutput:
     state = ReferenceState(bytes(32))
     state.policy = {name: [value, 0, 0] for name, value in inputs["policy"].items()}
     if inputs["name"] in CHOICE_PARAMETERS:
-        return {"holds": state.get_choice(inputs["name"]), "reach": None}
-    return {"reach": list(state.allowed_range(inputs["name"])), "holds": state.get_number(inputs["name"])}
+        return {"value": state.get_choice(inputs["name"]), "range": None}
+    return {"range": list(state.allowed_range(inputs["name"])), "value": state.get_number(inputs["name"])}

@@ -26,7 +26,10 @@ def check_question(question: dict[str, Any]) -> None:
     minimum, maximum = OPTION_LIMITS[method]
     require(minimum <= options <= maximum, "out_of_range")
     require(1 <= seats <= (options if method in ("approval", "score", "ranked") else 1), "out_of_range")
-    require(set(question["lots"]) == set(range(options)) and len(question["lots"]) == options, "out_of_range")
+    require(
+        set(question["tie_break_order"]) == set(range(options)) and len(question["tie_break_order"]) == options,
+        "out_of_range",
+    )
     require(method != "yes_no" or 5000 <= question["threshold_bp"] <= 10000, "out_of_range")
     require(method != "number" or question["low"] <= question["high"], "out_of_range")
 

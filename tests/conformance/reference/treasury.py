@@ -26,12 +26,12 @@ def op_countersignatures(inputs: VectorInput) -> VectorOutput:
         marks_by_witness, key=lambda name: sha256(b"coopnode/witness/v1\0" + unhex(inputs["about"]) + unhex(name))
     )[:7]
     if len(witnesses) < 2:
-        return {"marks": None, "gone": None}
+        return {"digests": None, "deleted_digests": None}
     all_marks = {mark for name in witnesses for mark in marks_by_witness[name]}
     counts = {mark.hex(): sum(mark in marks_by_witness[name] for name in witnesses) for mark in all_marks}
     return {
-        "marks": sorted(mark for mark in counts if counts[mark] * 2 >= len(witnesses)),
-        "gone": sorted(mark for mark in counts if counts[mark] * 2 > len(witnesses)),
+        "digests": sorted(mark for mark in counts if counts[mark] * 2 >= len(witnesses)),
+        "deleted_digests": sorted(mark for mark in counts if counts[mark] * 2 > len(witnesses)),
     }
 
 

@@ -142,7 +142,7 @@ def op_session(inputs: VectorInput) -> VectorOutput:
     is_dialer = inputs["role"] == "dialer"
     roles = ("dialer", "listener") if is_dialer else ("listener", "dialer")
     sent = [encode_canonical(own_hello)] if is_dialer else []
-    requests = [parse_message(unhex(entry)) for entry in inputs.get("asks", [])]
+    requests = [parse_message(unhex(entry)) for entry in inputs.get("requests", [])]
     state, hellos, peer = "hello", (own_hello, own_hello), own_identity
     waiting: dict[int, int] = {}
     answered = 0
@@ -286,7 +286,7 @@ def op_reconcile_initiate(inputs: VectorInput) -> VectorOutput:
         wanted.clear()
 
     send_request()
-    for response in inputs["answers"]:
+    for response in inputs["responses"]:
         request = [element for element in with_bounds(waiting.pop(0)) if element[2] != 0]
         end = b""
         for lower, upper, mode, payload in with_bounds(parse_message(unhex(response))[4]):
@@ -311,7 +311,12 @@ def op_reconcile_initiate(inputs: VectorInput) -> VectorOutput:
         require(end > request[0][0], "unsolicited")
         wanted += [(max(lower, end), upper) for lower, upper, _, _ in request if upper > end]
         send_request()
-    return {"asked": requests, "lacking": sorted_hex(missing), "spare": sorted_hex(extra), "done": not waiting}
+    return {
+        "requested_ranges": requests,
+        "missing": sorted_hex(missing),
+        "extra": sorted_hex(extra),
+        "done": not waiting,
+    }
 
 
 def sorted_hex(ids: set[bytes]) -> list[str]:
@@ -341,12 +346,12 @@ def op_trie_sync_nodes(inputs: VectorInput) -> VectorOutput:
     _, form, body = items[0]
     if form == 1:
         require(summarize_chunk(body, "")[2] == expected, "chunk_mismatch")
-        return {"below": []}
+        return {"next_prefixes": []}
     count, size = sum(element[0] for element in body), sum(element[1] for element in body)
     require(count > 16 and count <= MAX_UINT64 and size <= MAX_UINT64, "chunk_mismatch")
     require(all((element[0] == 0) == (element[2] == ZERO_HASH) for element in body), "chunk_mismatch")
     require(node_hash(count, size, [element[2] for element in body]) == expected, "chunk_mismatch")
-    return {"below": [digit for digit, element in zip("0123456789abcdef", body, strict=True) if element[0]]}
+    return {"next_prefixes": [digit for digit, element in zip("0123456789abcdef", body, strict=True) if element[0]]}
 
 
 def op_transcript(inputs: VectorInput) -> VectorOutput:

@@ -13,10 +13,10 @@ BallotGroups = list[tuple[int, Any]]
 def make_question(
     method: str, options: int = 0, seats: int = 1, lots: list[int] | None = None, **more: Any
 ) -> dict[str, Any]:
-    """Return a poll's question. Ties are broken in option order unless `lots` is given."""
+    """Return a poll's question. Ties are broken in option order unless `tie_break_order` is given."""
     fields = {"threshold_bp": 5000, "low": 0, "high": 0, **more}
     tie_break_order = list(range(options)) if lots is None else lots
-    return {"method": method, "options": options, "seats": seats, "lots": tie_break_order, **fields}
+    return {"method": method, "options": options, "seats": seats, "tie_break_order": tie_break_order, **fields}
 
 
 COUNT_CASES: list[tuple[str, str, dict[str, Any], BallotGroups]] = [
@@ -119,7 +119,7 @@ COUNT_CASES: list[tuple[str, str, dict[str, Any], BallotGroups]] = [
     ),
     (
         "ranked, lot",
-        "equal at every stage: the last in the lots is excluded",
+        "equal at every stage: the last in tie-break order is excluded",
         make_question("ranked", 3, 1, [2, 0, 1]),
         [(1, [0]), (1, [1]), (1, [2])],
     ),

@@ -341,34 +341,40 @@ def build_identity_vectors() -> list[Vector]:
         make_log_case("equal priority freezes", "two changes by rotation key 1", [start, by_one, rival]),
         make_log_case("frozen for good", "what follows one branch does not heal it", [start, by_one, rival, later]),
         make_log_case(
-            "settled", "a block has recorded one branch", [start, by_one, rival, later], settled=get_object_id(by_one)
+            "fork resolved by a block",
+            "a block has recorded one branch",
+            [start, by_one, rival, later],
+            recorded_id=get_object_id(by_one),
         ),
         make_log_case(
-            "settled further on",
+            "resolved further on",
             "the branch that the block recorded wins",
             [start, by_one, rival, after_rival],
-            settled=get_object_id(after_rival),
+            recorded_id=get_object_id(after_rival),
         ),
         make_log_case(
-            "settled against priority",
+            "resolved against priority",
             "a block outweighs the recovery key",
             [start, by_one, by_paper],
-            settled=get_object_id(by_one),
+            recorded_id=get_object_id(by_one),
         ),
         make_log_case(
-            "settled by a vote",
+            "resolved by a vote",
             "any signer",
             [start, by_one, by_paper, stranger],
-            settled=get_object_id(stranger),
+            recorded_id=get_object_id(stranger),
         ),
         make_log_case(
-            "settled with another number", "seq is not looked at", [start, by_one, jump], settled=get_object_id(jump)
+            "resolved with another number",
+            "seq is not looked at",
+            [start, by_one, jump],
+            recorded_id=get_object_id(jump),
         ),
         make_log_case(
-            "settled without a later epoch", "is ignored", [start, unfenced], settled=get_object_id(unfenced)
+            "resolved without a later epoch", "is ignored", [start, unfenced], recorded_id=get_object_id(unfenced)
         ),
         make_log_case(
-            "settled by something unknown", "changes nothing", [start, by_one], settled=make_bytes("unknown", 32)
+            "resolved by something unknown", "changes nothing", [start, by_one], recorded_id=make_bytes("unknown", 32)
         ),
         make_log_case("unauthorized signer", "is ignored", [start, stranger, unfenced, jump]),
         make_log_case("gap", "a statement whose predecessor is missing waits", [start, later]),

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from coopnode.protocol.governance.actions import voting
+from coopnode.protocol.governance.actions import poll_lifecycle
 from coopnode.protocol.governance.polls import PollResult, PollState
 from coopnode.protocol.governance.state import ASSOCIATE
 from tests.conformance.vectors.actions import (
@@ -58,7 +58,7 @@ def make_proposal(
 
 def make_poll(data: bytes, fixture: StateFixture = BASE_STATE) -> PollState:
     """Return the poll that the proposal would open in the state `fixture`."""
-    return voting.create_poll(parse_statement(data), fixture.state)
+    return poll_lifecycle.create_poll(parse_statement(data), fixture.state)
 
 
 def make_second(proposal: bytes, by: str) -> bytes:
@@ -98,7 +98,7 @@ def build_opening_vectors() -> list[Vector]:
     add_case("open", "a motion", "ok", good)
     add_case("longer window", "than the charter's", "ok", make_proposal(window_ms=10 * DAY_MS))
     add_case("longest window", "90 days", "ok", make_proposal(window_ms=YEAR_MS))
-    add_case("options", "with their lots", "ok", make_proposal(method="ranked", options=options, seats=2))
+    add_case("options", "with a tie-break order", "ok", make_proposal(method="ranked", options=options, seats=2))
     add_case("number without effect", "any that a ballot can name", "ok", make_proposal(method="number"))
     add_case("forged proposal", "one bit is flipped", "bad_signature", flip_bit(good, 0))
     add_case("another kind", "a second", "unknown_kind", make_second(good, "bert"))

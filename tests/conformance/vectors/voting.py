@@ -134,7 +134,7 @@ def build_tally_vectors() -> list[Vector]:
     ]
     add_case(
         "ranked",
-        "ties go by the lots of the poll",
+        "ties go by the tie-break order",
         *ranked,
         fixture=BASE_STATE.with_polls(ranked_poll),
         poll=ranked_poll,

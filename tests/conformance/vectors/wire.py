@@ -211,7 +211,7 @@ def build_reconciliation_vectors() -> list[Vector]:
         encoded = [response.hex() for response in answers]
         vectors.append(
             make_vector(
-                name, description, "reconcile_initiate", expect, ids=id_ranges, salt=salt.hex(), answers=encoded
+                name, description, "reconcile_initiate", expect, ids=id_ranges, salt=salt.hex(), responses=encoded
             )
         )
 
@@ -429,7 +429,7 @@ def build_session_vectors() -> list[Vector]:
     blocks, deltas = encode([19, 1, False, [], []]), encode([15, 2, None, []])
 
     def add_response_case(name: str, description: str, answers: list[bytes], expect: str = "ok", **more: Any) -> None:
-        add_case(name, description, [make_hello("bert"), dialer_proof, *answers], expect, asks=asks, **more)
+        add_case(name, description, [make_hello("bert"), dialer_proof, *answers], expect, requests=asks, **more)
 
     add_response_case("answers", "in any order", [deltas, blocks])
     add_response_case("response twice", "it counts once", [blocks, blocks], "unsolicited")

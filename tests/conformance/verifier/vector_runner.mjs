@@ -47,7 +47,7 @@ const OPERATIONS = {
     const { signature, body, id } = keys.parseSignedObject(parseBytes(input.data), input.max_body);
     const signingInput = keys.buildSigningInput(input.kind, parseBytes(input.coop), body);
     await keys.verifySignature(parseBytes(input.public), signature, signingInput);
-    return { id: toHex(id), covered: toHex(signingInput) };
+    return { id: toHex(id), signing_input: toHex(signingInput) };
   },
   async identity_decode(input) {
     const { id, seq, epoch } = await identity.decodeIdentityStatement(parseBytes(input.data));
@@ -58,7 +58,7 @@ const OPERATIONS = {
     return { priority: identity.getSignerPriority(later, earlier) };
   },
   async identity_resolve(input) {
-    const [member, recordedId] = [input.member, input.settled].map((text) => (text ? parseBytes(text) : null));
+    const [member, recordedId] = [input.member, input.recorded_id].map((text) => (text ? parseBytes(text) : null));
     const result = identity.resolveIdentity(await decodeIdentityLog(input.log), member, recordedId);
     return { member: toHex(result.memberId), log: result.log.map((item) => toHex(item.id)), frozen: result.isFrozen };
   },
@@ -110,7 +110,7 @@ const OPERATIONS = {
     head.checkHeadSupersedes(head.decodeHead(parseBytes(input.new)), head.decodeHead(parseBytes(input.current))),
   head_tie(input) {
     const [first, second] = [input.one, input.other].map((text) => head.decodeHead(parseBytes(text)));
-    return { holds: toHex(head.breakTie(first, second).id) };
+    return { winner: toHex(head.breakTie(first, second).id) };
   },
   head_time: (input) => head.checkNotFuture(head.decodeHead(parseBytes(input.data)), input.now_ms),
   async genesis(input) {

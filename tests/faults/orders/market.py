@@ -23,7 +23,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import RECOVER_SINCE_KEY, PublisherPhase
 from coopnode.inventory.rpc_schemas import AddListing, SetStock
-from coopnode.p2p.messaging.mailbox import MessageBox, MessageThread
+from coopnode.p2p.messaging.send_receive import MessageBox, MessageThread
 from coopnode.protocol.catalog.records import STOCK, decode_record, make_stock_key
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import DirectMessage

@@ -90,10 +90,10 @@ def save_testimonial_proof(net: InMemoryCoop, testimonial: SignedTestimonial) ->
     state_proof = context.database.read(
         state_proofs.build_state_proof, context.require_membership(), [b"member/" + net["bert"].member_id]
     )
-    (net.path / "reference.coopnode").write_bytes(
+    (net.path / "testimonial.coopnode").write_bytes(
         room_testimonial.encode_testimonial_proof(testimonial.signed.to_bytes(), state_proof)
     )
-    return str(net.path / "reference.coopnode")
+    return str(net.path / "testimonial.coopnode")
 
 
 def test_testimonial_proof(coop_net: InMemoryCoop) -> None:

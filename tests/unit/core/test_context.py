@@ -30,14 +30,14 @@ def test_five_members_converge_on_the_same_catalogs(net: InMemoryCoop) -> None:
 def test_failed_key_rotation_keeps_the_old_key(net: InMemoryCoop) -> None:
     """Otherwise the node would assume its key was replaced elsewhere and halt until the operator intervenes."""
     net.create_coop("anna", "bert")
-    core = net["anna"].context
+    context = net["anna"].context
 
-    def rotate_and_fail(tables: Transaction) -> None:
-        rpc(RotateKey)(tables, core)
+    def rotate_and_fail(tx: Transaction) -> None:
+        rpc(RotateKey)(tx, context)
         raise OSError(errno.ENOSPC, "no")
 
     with pytest.raises(StorageUnavailableError):
-        core.write(rotate_and_fail)
+        context.write(rotate_and_fail)
     net.publish_listings("anna", {"rye": "Rye bread"})
     assert net["anna"].phase is PublisherPhase.READY
     assert net["bert"].get_titles(net["anna"]) == {"rye": "Rye bread"}

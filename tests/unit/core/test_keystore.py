@@ -158,9 +158,9 @@ def test_recovery_key_tolerates_case_and_separators(seed: bytes) -> None:
 
 @given(st.binary(min_size=32, max_size=32), st.integers(0, 55), st.sampled_from("ABCDEFGHIJKLMNOPQRSTUVWXYZ234567"))
 @HYPOTHESIS_SETTINGS
-def test_recovery_key_checksum_detects_typo(seed: bytes, position: int, letter: str) -> None:
+def test_recovery_key_checksum_detects_typo(seed: bytes, position: int, character: str) -> None:
     compact = keystore.format_recovery_key(seed).replace("-", "")
-    typed = compact[:position] + letter + compact[position + 1 :]
+    typed = compact[:position] + character + compact[position + 1 :]
     if typed == compact:
         assert keystore.parse_recovery_key(typed) == seed
         return

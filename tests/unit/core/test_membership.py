@@ -31,7 +31,7 @@ def test_teller_can_propose_block_with_own_key_rotation(net: InMemoryCoop) -> No
         net.run_operation(leader, rpc(RotateKey))
         net.clock.tick()
         net.run_checks()
-        data = net["anna"].context.database.read(lambda tables: tables.blocks.list_after(0, 99))[-1]
+        data = net["anna"].context.database.read(lambda tx: tx.blocks.list_after(0, 99))[-1]
         (block,) = blocks.decode_certificate(data).blocks
         assert block.leader == net[leader].member_id
         assert [action["kind"] for action in block.actions] == ["key"]
@@ -102,5 +102,5 @@ def get_state(member: MemberNode) -> CoopState:
     return member.context.require_membership().roster
 
 
-def corrupt_snapshot(tables: Transaction, lines: bytes) -> None:
-    tables.blocks.save_state(3, lines)
+def corrupt_snapshot(tx: Transaction, lines: bytes) -> None:
+    tx.blocks.save_state(3, lines)

@@ -99,8 +99,8 @@ def test_three_peer_responses_suffice_in_large_coop(net: InMemoryCoop) -> None:
     assert get_phase(net) is PublisherPhase.READY
 
 
-def _publish_contact(tables: Transaction, core: NodeContext, *, urls: list[str]) -> tuple[None, PostCommit]:
-    return None, core.publish_contact(tables, urls)
+def _publish_contact(tx: Transaction, context: NodeContext, *, urls: list[str]) -> tuple[None, PostCommit]:
+    return None, context.publish_contact(tx, urls)
 
 
 @pytest.mark.parametrize("has_endpoint", [False, True])
@@ -122,7 +122,7 @@ def test_no_op_edit_publishes_no_head(trio: InMemoryCoop) -> None:
     trio.publish_listings("anna", {"flour": "first", "nobody": None})
     assert trio["anna"].own_head == before
     assert len(trio.sent) == sent
-    assert trio["anna"].context.database.read(lambda tables: tables.pending_edits.count()) == 0
+    assert trio["anna"].context.database.read(lambda tx: tx.pending_edits.count()) == 0
 
 
 def test_head_over_max_ops_has_no_deltas(trio: InMemoryCoop) -> None:
@@ -174,12 +174,12 @@ def test_mark_is_written_before_head_is_committed(trio: InMemoryCoop) -> None:
     anna = trio["anna"].context
     seen = []
 
-    def publish(tables: Transaction) -> PostCommit:
-        tables.pending_edits.add([("other", b"key", b"\xa1x")])
-        news = anna.publish(tables)
-        seen.append((get_mark_version(trio, "anna"), news.published[0].head.version))
-        assert anna.database.read(anna.publisher.get_own_head) != news.published[0].head, "not committed yet"
-        return news
+    def publish(tx: Transaction) -> PostCommit:
+        tx.pending_edits.add([("other", b"key", b"\xa1x")])
+        post_commit = anna.publish(tx)
+        seen.append((get_mark_version(trio, "anna"), post_commit.published[0].head.version))
+        assert anna.database.read(anna.publisher.get_own_head) != post_commit.published[0].head, "not committed yet"
+        return post_commit
 
     anna.write(publish)
     [(marked, signed)] = seen
@@ -190,9 +190,9 @@ def test_crash_between_mark_and_commit_costs_one_epoch(trio: InMemoryCoop) -> No
     anna = trio["anna"].context
     before = trio["anna"].version
 
-    def publish_and_crash(tables: Transaction) -> None:
-        tables.pending_edits.add([("other", b"key", b"\xa1x")])
-        anna.publish(tables)
+    def publish_and_crash(tx: Transaction) -> None:
+        tx.pending_edits.add([("other", b"key", b"\xa1x")])
+        anna.publish(tx)
         raise KeyboardInterrupt
 
     trio.clock.tick()
@@ -234,7 +234,7 @@ def test_failed_mark_write_prevents_publishing(trio: InMemoryCoop, monkeypatch: 
 
 
 def get_store_nonce(net: InMemoryCoop, name: str) -> bytes | None:
-    return net[name].context.database.read(lambda tables: tables.meta.get("store_nonce"))
+    return net[name].context.database.read(lambda tx: tx.meta.get("store_nonce"))
 
 
 @pytest.mark.parametrize("how", ["missing", "damaged", "another nonce", "higher"])
@@ -251,7 +251,7 @@ def test_mismatched_mark_is_treated_as_restore(trio: InMemoryCoop, how: str) -> 
         path.write_text(json.dumps(content))
     trio.start("anna")
     nonce, bert = get_store_nonce(trio, "anna"), trio["bert"].member_id
-    assert trio["anna"].context.database.read(lambda tables: tables.peers.get_cursor(bert)) is None
+    assert trio["anna"].context.database.read(lambda tx: tx.peers.get_cursor(bert)) is None
     assert nonce is not None
     assert nonce.hex() != content["store_nonce"], "peers' cursors for this database are invalidated"
     trio.clock.tick()
@@ -271,9 +271,9 @@ def test_failed_transaction_does_not_mark_restored_node_ready(trio: InMemoryCoop
     trio.get_data_dir("anna").high_water.unlink()
     anna = trio.start("anna").context
 
-    def record_responses_and_fail(tables: Transaction) -> None:
+    def record_responses_and_fail(tx: Transaction) -> None:
         for name in ("bert", "cora"):
-            anna.publisher.record_peer_synced(tables, trio[name].member_id, anna.membership)
+            anna.publisher.record_peer_synced(tx, trio[name].member_id, anna.membership)
         assert anna.publisher.phase is PublisherPhase.READY
         raise StorageError("The disk is full")
 
@@ -316,7 +316,7 @@ def test_restored_directory_is_behind_if_peers_have_newer_head(trio: InMemoryCoo
     trio.restore("anna", "backup")
     anna = trio.start("anna")
     data = trio["bert"].context.database.read(
-        lambda tables: tables.gossip_items.get_by_slot(ItemKind.HEAD, anna.member_id + b"\0")
+        lambda tx: tx.gossip_items.get_by_slot(ItemKind.HEAD, anna.member_id + b"\0")
     )
     assert data is not None
     anna.ingest(ItemKind.HEAD, data)  # the head arrives before its records

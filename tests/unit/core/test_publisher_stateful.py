@@ -28,7 +28,7 @@ PRIVATE_COLLECTION = "discount"
 def get_private_records(holder: MemberNode, author: MemberNode) -> dict[str, str]:
     """Return the members-only records of `author` that `holder` stores."""
     stream = StreamId(author.member_id, STREAM_MEMBERS)
-    rows = holder.context.database.read(lambda tables: dict(tables.catalogs.iter_records(stream, PRIVATE_COLLECTION)))
+    rows = holder.context.database.read(lambda tx: dict(tx.catalogs.iter_records(stream, PRIVATE_COLLECTION)))
     return {key.decode(): unpack(value)["text"] for key, value in rows.items()}
 
 
@@ -66,24 +66,24 @@ class RestoreMachine(RuleBasedStateMachine):
     def edit_private_record(self, name: str) -> None:
         self.edits += 1
 
-        def put(tables: Transaction, core: NodeContext) -> tuple[None, PostCommit]:
-            tables.pending_edits.add([(PRIVATE_COLLECTION, name.encode(), encode({"text": f"edit {self.edits}"}))])
-            return None, core.publish(tables)
+        def put(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
+            tx.pending_edits.add([(PRIVATE_COLLECTION, name.encode(), encode({"text": f"edit {self.edits}"}))])
+            return None, context.publish(tx)
 
         self.net.run_operation("anna", put)
         self.expected_private[name] = f"edit {self.edits}"
 
     @rule(sku=st.sampled_from("abcd"))
     def crash_before_commit(self, sku: str) -> None:
-        core = self.net["anna"].context
+        context = self.net["anna"].context
 
-        def publish_and_crash(tables: Transaction) -> None:
-            tables.pending_edits.add([(LISTING, sku.encode(), b"\x81\xa5title\xa4lost")])
-            core.publish(tables)
+        def publish_and_crash(tx: Transaction) -> None:
+            tx.pending_edits.add([(LISTING, sku.encode(), b"\x81\xa5title\xa4lost")])
+            context.publish(tx)
             raise KeyboardInterrupt
 
         try:
-            core.write(publish_and_crash)
+            context.write(publish_and_crash)
         except KeyboardInterrupt:
             self.restart()
 
@@ -127,12 +127,12 @@ class RestoreMachine(RuleBasedStateMachine):
     def no_version_is_used_twice(self) -> None:
         """Check every head that either node stores."""
         for member in self.net.members.values():
-            items = member.context.database.read(lambda tables: tables.gossip_items.list_by_kind(ItemKind.HEAD))
+            items = member.context.database.read(lambda tx: tx.gossip_items.list_by_kind(ItemKind.HEAD))
             for head in (catalog_head.decode_head(item.data) for item in items):
                 if head.stream.member_id == self.net["anna"].member_id:
                     first_id = self.used.setdefault((head.stream.number, head.version), head.head_id)
                     assert first_id == head.head_id
-            assert member.context.database.read(lambda tables: tables.gossip_items.list_evidence()) == []
+            assert member.context.database.read(lambda tx: tx.gossip_items.list_evidence()) == []
 
     @invariant()
     def ready_node_agrees_with_peer(self) -> None:

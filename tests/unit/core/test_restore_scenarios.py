@@ -25,8 +25,8 @@ def test_publishing_before_catch_up_loses_listings(tmp_path: Path, monkeypatch: 
         before = street.capture_peer_state("anna")
         street.net.stop("anna")
         street.restore_backup(street.backups["anna"][0], "anna")
-        core = street.net.start("anna").context
-        core.write(core.publisher.update_phase, core.membership)
+        context = street.net.start("anna").context
+        context.write(context.publisher.update_phase, context.membership)
         street.net.publish_listings("anna", {"2": "at once"})
         street.settle("anna")
         with pytest.raises(restores.RestoreViolationError, match="listings of anna"):

@@ -27,17 +27,17 @@ def net(tmp_path: Path) -> Iterator[InMemoryCoop]:
 def restart_with_reports(net: InMemoryCoop, *reporters: str) -> tuple[int, bytes | None]:
     """Restart anna, let `reporters` report a rollback, and return her recall counter and store nonce."""
     net.stop("anna")
-    core = net.start("anna").context
+    context = net.start("anna").context
     net.clock.tick()
     for name in reporters:
-        core.write(core.publisher.report_data_loss, net[name].member_id, b"invented")
+        context.write(context.publisher.report_data_loss, net[name].member_id, b"invented")
     net.connect("anna")
     return get_recall_state(net)
 
 
 def get_recall_state(net: InMemoryCoop) -> tuple[int, bytes | None]:
     return net["anna"].context.database.read(
-        lambda tables: (tables.meta.get_int(RECOVER_SINCE_KEY), tables.meta.get("store_nonce"))
+        lambda tx: (tx.meta.get_int(RECOVER_SINCE_KEY), tx.meta.get("store_nonce"))
     )
 
 
@@ -63,8 +63,8 @@ def test_reports_from_over_a_third_bypass_rate_limit(net: InMemoryCoop) -> None:
 
 def test_confirmed_reporter_is_trusted_again(net: InMemoryCoop) -> None:
     first = restart_with_reports(net, "emil")
-    core = net["anna"].context
-    core.write(core.publisher.report_data_loss, core.member_id)  # an item with our own signature came back
+    context = net["anna"].context
+    context.write(context.publisher.report_data_loss, context.member_id)  # an item with our own signature came back
     assert get_recall_state(net) == first, "it is part of the recall already requested"
     net.clock.tick()
     assert restart_with_reports(net, "emil") != first
@@ -73,25 +73,25 @@ def test_confirmed_reporter_is_trusted_again(net: InMemoryCoop) -> None:
 def test_pending_report_survives_restart(net: InMemoryCoop) -> None:
     before = get_recall_state(net)
     net.stop("anna")
-    core = net.start("anna").context
-    core.write(core.publisher.report_data_loss, net["emil"].member_id, b"lifelife")
+    context = net.start("anna").context
+    context.write(context.publisher.report_data_loss, net["emil"].member_id, b"lifelife")
     assert get_recall_state(net) == before, "nothing is decided until enough peers have responded"
     net.stop("anna")
-    core = net.start("anna").context
-    assert not core.publisher.is_up_to_date
+    context = net.start("anna").context
+    assert not context.publisher.is_up_to_date
     net.connect("anna")
     assert get_recall_state(net) != before
-    assert core.publisher.is_up_to_date
+    assert context.publisher.is_up_to_date
 
 
 def test_duplicate_report_is_stored_once(net: InMemoryCoop) -> None:
     """Otherwise every report from a stranger would cause a disk write."""
 
-    def report_twice(tables: Transaction) -> list[bytes | None]:
+    def report_twice(tx: Transaction) -> list[bytes | None]:
         stored = []
         for generation in (b"one life", b"another."):
-            rollback_reports.record_report(tables.meta, bytes(20), generation)
-            stored.append(tables.meta.get(rollback_reports.PENDING_REPORTS_KEY))
+            rollback_reports.record_report(tx.meta, bytes(20), generation)
+            stored.append(tx.meta.get(rollback_reports.PENDING_REPORTS_KEY))
         return stored
 
     once, twice = net["anna"].context.write(report_twice)

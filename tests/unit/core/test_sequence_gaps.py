@@ -17,39 +17,37 @@ ME = b"m" * 20
 @pytest.fixture
 def store(tmp_path: Path) -> Iterator[Database]:
     opened = open_database(tmp_path / "node.db")
-    opened.write(lambda tables: tables.meta.set("store_nonce", b"nonce-1 "))
+    opened.write(lambda tx: tx.meta.set("store_nonce", b"nonce-1 "))
     yield opened
     opened.close()
 
 
-def add_items(tables: Transaction, count: int) -> int:
+def add_items(tx: Transaction, count: int) -> int:
     """Store `count` items and return the cursor a peer would receive."""
     for _ in range(count):
-        name = (tables.gossip_items.get_last_seq() + 1).to_bytes(32, "big")
-        tables.gossip_items.save(ItemKind.STATEMENT, name, name, ME, b"data", 7)
-    return sequence_gaps.get_latest_cursor(tables)
+        name = (tx.gossip_items.get_last_seq() + 1).to_bytes(32, "big")
+        tx.gossip_items.save(ItemKind.STATEMENT, name, name, ME, b"data", 7)
+    return sequence_gaps.get_latest_cursor(tx)
 
 
 def test_cursors_from_lost_copy_are_not_recognized(store: Database) -> None:
-    def simulate_restore(tables: Transaction) -> tuple[list[int], list[int]]:
-        honest = [add_items(tables, 3)]
+    def simulate_restore(tx: Transaction) -> tuple[list[int], list[int]]:
+        honest = [add_items(tx, 3)]
         for run in (b"\x10run", b"\x20run"):
-            sequence_gaps.add_sequence_gap(tables, run)
-            honest.append(add_items(tables, 5))
+            sequence_gaps.add_sequence_gap(tx, run)
+            honest.append(add_items(tx, 5))
         lost = [honest[-1] + number for number in (1, 2, 40)]  # issued after the backup that is now restored
         for run in (b"\x08run", b"\x18run"):  # the node starts twice before any peer reconnects
-            sequence_gaps.add_sequence_gap(tables, run)
-            honest.append(add_items(tables, 50))
+            sequence_gaps.add_sequence_gap(tx, run)
+            honest.append(add_items(tx, 50))
         return honest, lost
 
     honest, lost = store.write(simulate_restore)
-    assert store.read(lambda tables: [sequence_gaps.is_valid_cursor(tables, cursor) for cursor in honest]) == [
-        True
-    ] * len(honest)
-    assert store.read(lambda tables: [sequence_gaps.is_valid_cursor(tables, cursor) for cursor in lost]) == [
-        False
-    ] * len(lost)
-    assert not store.read(lambda tables: sequence_gaps.is_valid_cursor(tables, honest[-1] + 1)), (
+    assert store.read(lambda tx: [sequence_gaps.is_valid_cursor(tx, cursor) for cursor in honest]) == [True] * len(
+        honest
+    )
+    assert store.read(lambda tx: [sequence_gaps.is_valid_cursor(tx, cursor) for cursor in lost]) == [False] * len(lost)
+    assert not store.read(lambda tx: sequence_gaps.is_valid_cursor(tx, honest[-1] + 1)), (
         "beyond the last sequence number"
     )
 
@@ -57,13 +55,13 @@ def test_cursors_from_lost_copy_are_not_recognized(store: Database) -> None:
 def test_gap_does_not_make_peer_cursors_look_stale(store: Database) -> None:
     """Otherwise every start would trigger costly set reconciliation with all peers."""
 
-    def start(tables: Transaction) -> tuple[int, int]:
-        add_items(tables, 3)
-        tables.peers.set_cursor(ME, b"another.", 5)
-        add_items(tables, 2)
-        before = tables.peers.count_items_since_cursor(ME)
-        sequence_gaps.add_sequence_gap(tables, b"any run.")
-        return before, tables.peers.count_items_since_cursor(ME)
+    def start(tx: Transaction) -> tuple[int, int]:
+        add_items(tx, 3)
+        tx.peers.set_cursor(ME, b"another.", 5)
+        add_items(tx, 2)
+        before = tx.peers.count_items_since_cursor(ME)
+        sequence_gaps.add_sequence_gap(tx, b"any run.")
+        return before, tx.peers.count_items_since_cursor(ME)
 
     assert store.write(start) == (2, 2)
 
@@ -71,13 +69,13 @@ def test_gap_does_not_make_peer_cursors_look_stale(store: Database) -> None:
 def test_restarts_without_new_items_keep_latest_cursor(store: Database) -> None:
     """Nothing arrived between the restarts, so peers have nothing to send back."""
 
-    def start(tables: Transaction) -> tuple[int, int, int]:
-        before = add_items(tables, 3)
+    def start(tx: Transaction) -> tuple[int, int, int]:
+        before = add_items(tx, 3)
         for run in (b"one run.", b"another."):
-            sequence_gaps.add_sequence_gap(tables, run)
-        gaps = tables.meta.get(sequence_gaps.GAPS_KEY)
+            sequence_gaps.add_sequence_gap(tx, run)
+        gaps = tx.meta.get(sequence_gaps.GAPS_KEY)
         assert gaps is not None
-        return before, sequence_gaps.get_latest_cursor(tables), len(gaps)
+        return before, sequence_gaps.get_latest_cursor(tx), len(gaps)
 
     before, after, size = store.write(start)
     assert before == after
@@ -86,19 +84,19 @@ def test_restarts_without_new_items_keep_latest_cursor(store: Database) -> None:
 
 def test_empty_database_creates_no_gap(store: Database) -> None:
     store.write(sequence_gaps.add_sequence_gap, b"any run.")
-    assert store.read(lambda tables: (tables.gossip_items.get_last_seq(), tables.meta.get(sequence_gaps.GAPS_KEY))) == (
+    assert store.read(lambda tx: (tx.gossip_items.get_last_seq(), tx.meta.get(sequence_gaps.GAPS_KEY))) == (
         0,
         None,
     )
 
 
 def test_new_store_nonce_discards_gaps(store: Database) -> None:
-    def change_nonce(tables: Transaction) -> list[bool]:
-        cursor = add_items(tables, 1) + 1
-        sequence_gaps.add_sequence_gap(tables, b"any run.")
-        results = [sequence_gaps.is_valid_cursor(tables, cursor)]
-        tables.meta.set("store_nonce", b"nonce-2 ")
-        return [*results, sequence_gaps.is_valid_cursor(tables, cursor)]
+    def change_nonce(tx: Transaction) -> list[bool]:
+        cursor = add_items(tx, 1) + 1
+        sequence_gaps.add_sequence_gap(tx, b"any run.")
+        results = [sequence_gaps.is_valid_cursor(tx, cursor)]
+        tx.meta.set("store_nonce", b"nonce-2 ")
+        return [*results, sequence_gaps.is_valid_cursor(tx, cursor)]
 
     assert store.write(change_nonce) == [False, True]
 
@@ -106,11 +104,11 @@ def test_new_store_nonce_discards_gaps(store: Database) -> None:
 def test_only_latest_gaps_are_kept(store: Database, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sequence_gaps, "MAX_GAPS", 2)
 
-    def restart_repeatedly(tables: Transaction) -> list[bool]:
+    def restart_repeatedly(tx: Transaction) -> list[bool]:
         skipped = []
         for _ in range(3):
-            skipped.append(add_items(tables, 1) + 1)
-            sequence_gaps.add_sequence_gap(tables, b"any run.")
-        return [sequence_gaps.is_valid_cursor(tables, cursor) for cursor in skipped]
+            skipped.append(add_items(tx, 1) + 1)
+            sequence_gaps.add_sequence_gap(tx, b"any run.")
+        return [sequence_gaps.is_valid_cursor(tx, cursor) for cursor in skipped]
 
     assert store.write(restart_repeatedly) == [True, False, False]

@@ -19,7 +19,7 @@ from coopnode.goal_rooms import service as room_service
 from coopnode.goal_rooms import views as room_views
 from coopnode.goal_rooms.rpc_schemas import CreateRoom, GetRoom, InviteToRoom, PerformRoomAction
 from coopnode.goal_rooms.schemas import OpenRoomRequest
-from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.storage import Transaction
 from tests.support.members import FakeClock, InMemoryCoop
 from tests.support.rpc import rpc

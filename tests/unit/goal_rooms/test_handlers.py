@@ -16,7 +16,7 @@ from coopnode.goal_rooms import handlers as room_handlers
 from coopnode.goal_rooms import service as room_service
 from coopnode.goal_rooms.rpc_schemas import InviteToRoom, ListRooms, ResetGuestLink
 from coopnode.goal_rooms.service import DecodedRoomEntry
-from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.crypto.signing import SignedObject
 from coopnode.protocol.goal_rooms import changes, entry
 from coopnode.protocol.messaging import messages

@@ -19,7 +19,7 @@ from coopnode.goal_rooms.rpc_schemas import (
     SendPrivateRfq,
 )
 from coopnode.node.notifications import orders
-from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.goal_rooms import rfq_response
 from coopnode.protocol.messaging import messages

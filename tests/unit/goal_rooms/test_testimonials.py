@@ -23,7 +23,7 @@ from coopnode.goal_rooms.rpc_schemas import (
     WriteTestimonial,
 )
 from coopnode.governance.members.rpc_schemas import LeaveCoop, RotateKey
-from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import TESTIMONIAL
 from coopnode.protocol.errors import ProtocolError

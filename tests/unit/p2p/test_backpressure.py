@@ -45,11 +45,11 @@ async def node_and_peer(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Asyn
             await anna.run_operation(rpc(CommentOnProposal), proposal=poll, text=TEXT)
         await wait_until(lambda: anna.get_frontier() == bert.get_frontier(), "for convergence")
         await cluster.stop("bert")
-        core, lock = open_context(DataDirectory(cluster.path / "bert"), Environment(), None)
+        context, lock = open_context(DataDirectory(cluster.path / "bert"), Environment(), None)
         # Let the peer send the maximum number of requests; an honest node sends half as many.
         monkeypatch.setattr("coopnode.protocol.p2p.session.MAX_REQUESTS_IN_FLIGHT", REQUEST_COUNT)
-        yield anna, core
-        core.database.close()
+        yield anna, context
+        context.database.close()
         lock.release()
 
 
@@ -79,7 +79,7 @@ def count_full_responses(peer: ScriptedPeer) -> int:
 async def test_send_buffer_is_bounded_and_drains_when_peer_reads(
     node_and_peer: tuple[LiveNode, NodeContext], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    anna, core = node_and_peer
+    anna, context = node_and_peer
     peaks = [0]
 
     def record_peak(connection: PeerConnection) -> None:
@@ -88,7 +88,7 @@ async def test_send_buffer_is_bounded_and_drains_when_peer_reads(
 
     before = PeerConnection._update_backpressure
     monkeypatch.setattr(PeerConnection, "_update_backpressure", record_peak)
-    async with connect_peer(core, anna, honest_responder(core)) as peer:
+    async with connect_peer(context, anna, honest_responder(context)) as peer:
         await wait_until(
             lambda: peer.get_received(ChangesRequest) or peer.get_received(ReconcileRequest),
             "for the node's first request",
@@ -110,9 +110,9 @@ async def test_send_buffer_grows_without_limit_if_bound_is_disabled(
     node_and_peer: tuple[LiveNode, NodeContext], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Control for the previous test."""
-    anna, core = node_and_peer
+    anna, context = node_and_peer
     monkeypatch.setattr(p2p_connection, "SEND_HIGH_WATER_BYTES", 10**9)
-    async with connect_peer(core, anna, honest_responder(core)) as peer:
+    async with connect_peer(context, anna, honest_responder(context)) as peer:
         await wait_until(
             lambda: peer.get_received(ChangesRequest) or peer.get_received(ReconcileRequest),
             "for the node's first request",
@@ -127,9 +127,9 @@ async def test_send_buffer_grows_without_limit_if_bound_is_disabled(
 async def test_peer_that_floods_without_reading_is_disconnected(
     node_and_peer: tuple[LiveNode, NodeContext], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    anna, core = node_and_peer
+    anna, context = node_and_peer
     monkeypatch.setattr(p2p_connection, "MAX_UNSENT_BYTES", SEND_HIGH_WATER_BYTES + 3 * MAX_RESPONSE_BYTES)
-    async with connect_peer(core, anna, honest_responder(core)) as peer:
+    async with connect_peer(context, anna, honest_responder(context)) as peer:
         await wait_until(
             lambda: peer.get_received(ChangesRequest) or peer.get_received(ReconcileRequest),
             "for the node's first request",
@@ -146,8 +146,8 @@ async def test_peer_that_floods_without_reading_is_disconnected(
 
 
 async def test_pings_are_answered_while_peer_keeps_reading(node_and_peer: tuple[LiveNode, NodeContext]) -> None:
-    anna, core = node_and_peer
-    async with connect_peer(core, anna, honest_responder(core)) as peer:
+    anna, context = node_and_peer
+    async with connect_peer(context, anna, honest_responder(context)) as peer:
         for number in range(2_000):
             await peer.send(PingMessage(number))
         await wait_until(lambda: len(peer.get_received(PongMessage)) == 2_000, "for all pongs")

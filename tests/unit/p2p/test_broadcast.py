@@ -171,7 +171,7 @@ async def test_outbound_peer_that_relays_nothing_is_dropped(
         back = get_connection(other, anna)
         assert back is not None
         heads = other.context.database.read(
-            lambda tables: tables.gossip_items.list_by_kind(ItemKind.HEAD, publisher.context.member_id)
+            lambda tx: tx.gossip_items.list_by_kind(ItemKind.HEAD, publisher.context.member_id)
         )
         back.send(PushMessage([heads[0].data], [], []))
         await wait_until(count_relayed, "for the peer to relay an item")
@@ -188,36 +188,36 @@ async def node_and_peer(cluster: LiveCluster) -> AsyncIterator[tuple[LiveNode, N
     anna, bert = await cluster.create_coop("anna", "bert")
     await wait_for_convergence(anna, bert)
     await cluster.stop("bert")
-    core, lock = open_context(DataDirectory(cluster.path / "bert"), Environment(), None)
-    yield anna, core
-    core.database.close()
+    context, lock = open_context(DataDirectory(cluster.path / "bert"), Environment(), None)
+    yield anna, context
+    context.database.close()
     lock.release()
 
 
 async def test_inbound_connections_are_refused_at_the_limit(
     node_and_peer: tuple[LiveNode, NodeContext], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    anna, core = node_and_peer
+    anna, context = node_and_peer
     monkeypatch.setattr(overlay, "MAX_PEER_CONNECTIONS", 0)
-    async with connect_peer(core, anna, honest_responder(core)) as peer:
+    async with connect_peer(context, anna, honest_responder(context)) as peer:
         await wait_until(lambda: anna.node.gossiper.get_connections() != {}, "for the connection")
         await peer.send(PingMessage(1))
         assert peer.session.state is session.SessionState.OPEN, "a full mesh accepts every member"
     monkeypatch.setattr(overlay, "FULL_MESH_MEMBERS", 0)
-    async with connect_peer(core, anna, honest_responder(core)) as peer:
-        await wait_until(lambda: peer.bye_reason, "for the Bye message")
-        assert peer.bye_reason == "leaving"
+    async with connect_peer(context, anna, honest_responder(context)) as peer:
+        await wait_until(lambda: peer.close_reason, "for the Bye message")
+        assert peer.close_reason == "leaving"
     assert not anna.get_rejections()
 
 
 async def test_silent_peer_is_suspected_until_it_responds(
     node_and_peer: tuple[LiveNode, NodeContext], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    anna, core = node_and_peer
+    anna, context = node_and_peer
     monkeypatch.setattr(session, "PING_INTERVAL_MS", 100)
     monkeypatch.setattr(session, "SUSPECT_AFTER_MS", 50)
-    async with connect_peer(core, anna, honest_responder(core)) as peer:
-        peer_id = core.member_id
+    async with connect_peer(context, anna, honest_responder(context)) as peer:
+        peer_id = context.member_id
         await wait_until(lambda: peer_id in anna.node.gossiper.get_neighbors(), "for the connection")
         monkeypatch.setattr(peer.session, "data_to_send", list)  # stop sending pongs
         await wait_until(
@@ -234,14 +234,14 @@ async def test_silent_peer_is_suspected_until_it_responds(
 async def test_own_items_are_pushed_after_prune_and_have_triggers_graft(
     node_and_peer: tuple[LiveNode, NodeContext],
 ) -> None:
-    anna, core = node_and_peer
+    anna, context = node_and_peer
     received: list[WireMessage] = []
 
     def reply(message: WireMessage) -> WireMessage | None:
         received.append(message)
-        return honest_responder(core)(message)
+        return honest_responder(context)(message)
 
-    async with connect_peer(core, anna, reply) as peer:
+    async with connect_peer(context, anna, reply) as peer:
         await wait_until(lambda: any(isinstance(entry, ChangesRequest) for entry in received), "for the connection")
         await peer.send(PruneMessage())
         await peer.send(PingMessage(1))

@@ -88,7 +88,7 @@ class DialerHarness:
         assert outcome.reason is None
 
     def add_address(self, url: str, source: str) -> None:
-        self.anna.context.write(lambda tables: tables.peers.add_address(url, None, source))
+        self.anna.context.write(lambda tx: tx.peers.add_address(url, None, source))
 
     async def run_dialer(self, dialer: PeerDialer, seconds: float = 0) -> None:
         """Advance the clock, run the dialer once and wait for its attempts to finish."""

@@ -64,15 +64,15 @@ async def node_and_peer(cluster: LiveCluster) -> AsyncIterator[tuple[LiveNode, N
     anna, bert = await cluster.create_coop("anna", "bert")
     await wait_until(lambda: anna.get_frontier() == bert.get_frontier(), "for convergence")
     await cluster.stop("bert")
-    with open_member_context(cluster, "bert") as core:
-        yield anna, core
+    with open_member_context(cluster, "bert") as context:
+        yield anna, context
 
 
 @contextmanager
-def open_member_context(place: LiveCluster, name: str) -> Iterator[NodeContext]:
-    core, lock = open_context(DataDirectory(place.path / name), Environment(), None)
-    yield core
-    core.database.close()
+def open_member_context(cluster: LiveCluster, name: str) -> Iterator[NodeContext]:
+    context, lock = open_context(DataDirectory(cluster.path / name), Environment(), None)
+    yield context
+    context.database.close()
     lock.release()
 
 
@@ -91,8 +91,8 @@ class FakeSigner:
         return self.context.publisher.stream
 
 
-def as_signer(core: NodeContext) -> Any:
-    return FakeSigner(core)
+def as_signer(context: NodeContext) -> Any:
+    return FakeSigner(context)
 
 
 def now_us() -> int:
@@ -105,24 +105,24 @@ def advance_clock(live_node: LiveNode, milliseconds: int) -> None:
     live_node.context.env = replace(live_node.context.env, monotonic_ms=lambda: steady_ms() + milliseconds)
 
 
-def make_unknown_statement(core: NodeContext) -> bytes:
+def make_unknown_statement(context: NodeContext) -> bytes:
     """Return a statement of a kind that only a future version would know."""
-    body = {"v": 1, "kind": "petition", "member": core.member_id, "epoch": 0, "revision": 1, "what": "later"}
-    coop_id = core.require_membership().coop_id
-    return signing.sign_object("petition", coop_id, encode(body), core.keys.signing_seed).to_bytes()
+    body = {"v": 1, "kind": "petition", "member": context.member_id, "epoch": 0, "revision": 1, "what": "later"}
+    coop_id = context.require_membership().coop_id
+    return signing.sign_object("petition", coop_id, encode(body), context.keys.signing_seed).to_bytes()
 
 
-def make_stranger_contact(core: NodeContext) -> bytes:
-    data = sign_contact(as_signer(core), "Nobody")
-    return data.replace(core.member_id, bytes(20))
+def make_stranger_contact(context: NodeContext) -> bytes:
+    data = sign_contact(as_signer(context), "Nobody")
+    return data.replace(context.member_id, bytes(20))
 
 
-def make_non_canonical_contact(core: NodeContext) -> bytes:
+def make_non_canonical_contact(context: NodeContext) -> bytes:
     """Return a contact statement whose first key has a non-minimal encoding: same value, different ID."""
-    body = sign_contact(as_signer(core), "Bert", revision=2**60)[64:]
+    body = sign_contact(as_signer(context), "Bert", revision=2**60)[64:]
     longer = body[:1] + b"\xd9" + bytes([body[1] - 0xA0]) + body[2:]
-    coop_id = core.require_membership().coop_id
-    return signing.sign_object(statements.CONTACT, coop_id, longer, core.keys.signing_seed).to_bytes()
+    coop_id = context.require_membership().coop_id
+    return signing.sign_object(statements.CONTACT, coop_id, longer, context.keys.signing_seed).to_bytes()
 
 
 FORGED: dict[str, Callable[[NodeContext], PushMessage]] = {
@@ -140,17 +140,17 @@ FORGED: dict[str, Callable[[NodeContext], PushMessage]] = {
 }
 
 
-def make_head(core: NodeContext) -> bytes:
-    return sign_head(as_signer(core), StreamVersion(0, now_us())).signed.to_bytes()
+def make_head(context: NodeContext) -> bytes:
+    return sign_head(as_signer(context), StreamVersion(0, now_us())).signed.to_bytes()
 
 
-def make_foreign_head(core: NodeContext) -> bytes:
-    body = sign_head(as_signer(core), StreamVersion(0, now_us())).signed.body
-    return signing.sign_object(catalog_head.HEAD_DOMAIN, bytes(32), body, core.keys.signing_seed).to_bytes()
+def make_foreign_head(context: NodeContext) -> bytes:
+    body = sign_head(as_signer(context), StreamVersion(0, now_us())).signed.body
+    return signing.sign_object(catalog_head.HEAD_DOMAIN, bytes(32), body, context.keys.signing_seed).to_bytes()
 
 
-def get_items(tables: Transaction, kind: ItemKind) -> list[StoredItem]:
-    return tables.gossip_items.list_by_kind(kind)
+def get_items(tx: Transaction, kind: ItemKind) -> list[StoredItem]:
+    return tx.gossip_items.list_by_kind(kind)
 
 
 async def assert_connection_alive(peer: ScriptedPeer) -> None:
@@ -168,22 +168,22 @@ async def assert_connection_alive(peer: ScriptedPeer) -> None:
 async def test_forged_item_closes_connection_and_bans_peer(
     node_and_peer: tuple[LiveNode, NodeContext], what: str
 ) -> None:
-    anna, core = node_and_peer
-    forged = FORGED[what](core)
-    async with connect_peer(core, anna, honest_responder(core)) as peer:
+    anna, context = node_and_peer
+    forged = FORGED[what](context)
+    async with connect_peer(context, anna, honest_responder(context)) as peer:
         await peer.send(forged)
         await wait_until(lambda: peer.closed is not None, "for the disconnect")
-        assert peer.bye_reason == "forged"
+        assert peer.close_reason == "forged"
     stored = [item.data for kind in ItemKind for item in anna.context.database.read(get_items, kind)]
     assert not {*forged.heads, *forged.statements, *forged.identities} & set(stored)
-    async with connect_peer(core, anna, honest_responder(core), send_status=False) as peer:
+    async with connect_peer(context, anna, honest_responder(context), send_status=False) as peer:
         await wait_until(lambda: peer.closed is not None, "to be rejected")
-        assert peer.bye_reason == "forged"
+        assert peer.close_reason == "forged"
     assert anna.node._dialer is not None
-    assert list(anna.node._dialer.get_banned_peers()) == [core.member_id]
-    assert not anna.node._dialer.visit(core.member_id)
+    assert list(anna.node._dialer.get_banned_peers()) == [context.member_id]
+    assert not anna.node._dialer.visit(context.member_id)
     advance_clock(anna, INITIAL_BAN_MS)
-    async with connect_peer(core, anna, honest_responder(core)) as peer:
+    async with connect_peer(context, anna, honest_responder(context)) as peer:
         await assert_connection_alive(peer)
 
 
@@ -191,28 +191,26 @@ async def test_forging_peer_stays_connected_without_bans(
     node_and_peer: tuple[LiveNode, NodeContext], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Control for the previous test."""
-    anna, core = node_and_peer
+    anna, context = node_and_peer
     monkeypatch.setattr(PeerBanList, "check_results", lambda *_: None)
-    async with connect_peer(core, anna, honest_responder(core)) as peer:
+    async with connect_peer(context, anna, honest_responder(context)) as peer:
         for forge in FORGED.values():
-            await peer.send(forge(core))
+            await peer.send(forge(context))
         await assert_connection_alive(peer)
     assert sum(anna.get_rejections().values()) == len(FORGED), "each item is still rejected individually"
 
 
 async def test_items_an_honest_node_may_send_cause_no_ban(node_and_peer: tuple[LiveNode, NodeContext]) -> None:
-    anna, core = node_and_peer
-    ahead = sign_head(as_signer(core), StreamVersion(0, now_us() + 10**12)).signed.to_bytes()
-    void = sign_statement(as_signer(core), statements.BALLOT, proposal=bytes(32), choice="yes")
-    valid = sign_contact(as_signer(core), "Bert again", revision=2**60)
-    async with connect_peer(core, anna, honest_responder(core)) as peer:
+    anna, context = node_and_peer
+    ahead = sign_head(as_signer(context), StreamVersion(0, now_us() + 10**12)).signed.to_bytes()
+    void = sign_statement(as_signer(context), statements.BALLOT, proposal=bytes(32), choice="yes")
+    valid = sign_contact(as_signer(context), "Bert again", revision=2**60)
+    async with connect_peer(context, anna, honest_responder(context)) as peer:
         await peer.send(
-            PushMessage([ahead], [make_unknown_statement(core), make_stranger_contact(core), void, valid], [])
+            PushMessage([ahead], [make_unknown_statement(context), make_stranger_contact(context), void, valid], [])
         )
         await assert_connection_alive(peer)
-    stored = [
-        item.data for item in anna.context.database.read(lambda tables: tables.gossip_items.list_by_topic(b"contact"))
-    ]
+    stored = [item.data for item in anna.context.database.read(lambda tx: tx.gossip_items.list_by_topic(b"contact"))]
     assert valid in stored
     assert set(anna.get_rejections()) == {"unknown_kind"}
     assert not anna.node.peer_bans.get_active_bans()
@@ -233,11 +231,11 @@ async def test_banned_peer_reconnects_after_ban_expires(cluster: LiveCluster) ->
 
 
 async def test_ban_duration_doubles_and_resets_after_a_day(node_and_peer: tuple[LiveNode, NodeContext]) -> None:
-    anna, core = node_and_peer
+    anna, context = node_and_peer
     durations = []
     for _ in range(7):
-        async with connect_peer(core, anna, honest_responder(core)) as peer:
-            await peer.send(PushMessage([corrupt_signature(make_head(core))], [], []))
+        async with connect_peer(context, anna, honest_responder(context)) as peer:
+            await peer.send(PushMessage([corrupt_signature(make_head(context))], [], []))
             await wait_until(lambda: peer.closed is not None, "for the disconnect")
         (ban,) = anna.node.peer_bans.get_active_bans().values()
         durations.append(ban.duration_ms // INITIAL_BAN_MS)
@@ -246,8 +244,8 @@ async def test_ban_duration_doubles_and_resets_after_a_day(node_and_peer: tuple[
     assert durations == [1, 2, 4, 8, 16, 24, 24]
     advance_clock(anna, MAX_BAN_MS)
     assert not anna.node.peer_bans.get_active_bans()
-    async with connect_peer(core, anna, honest_responder(core)) as peer:
-        await peer.send(PushMessage([corrupt_signature(make_head(core))], [], []))
+    async with connect_peer(context, anna, honest_responder(context)) as peer:
+        await peer.send(PushMessage([corrupt_signature(make_head(context))], [], []))
         await wait_until(lambda: peer.closed is not None, "for the disconnect")
     (ban,) = anna.node.peer_bans.get_active_bans().values()
     assert ban.duration_ms == INITIAL_BAN_MS
@@ -274,12 +272,12 @@ async def test_ban_list_is_bounded(
 # Key rotation
 
 
-def rotate_keys(core: NodeContext) -> keystore.MemberKeys:
-    return keystore.rotate_keys(core.keys, 1, core.env.random_bytes)
+def rotate_keys(context: NodeContext) -> keystore.MemberKeys:
+    return keystore.rotate_keys(context.keys, 1, context.env.random_bytes)
 
 
-def sign_head_with(keys: keystore.MemberKeys, core: NodeContext, epoch: int) -> bytes:
-    return sign_head(as_signer(core), StreamVersion(epoch, now_us()), seed=keys.signing_seed).signed.to_bytes()
+def sign_head_with(keys: keystore.MemberKeys, context: NodeContext, epoch: int) -> bytes:
+    return sign_head(as_signer(context), StreamVersion(epoch, now_us()), seed=keys.signing_seed).signed.to_bytes()
 
 
 @pytest.mark.parametrize("tells", [True, False])
@@ -287,29 +285,29 @@ async def test_head_with_unknown_key_triggers_identity_request(
     node_and_peer: tuple[LiveNode, NodeContext], tells: bool
 ) -> None:
     """A head can overtake its key rotation. Without the request, the sender would be banned."""
-    anna, core = node_and_peer
-    new = rotate_keys(core)
-    head = sign_head_with(new, core, 1)
+    anna, context = node_and_peer
+    new = rotate_keys(context)
+    head = sign_head_with(new, context, 1)
 
     def reply(message: WireMessage) -> WireMessage | None:
         if isinstance(message, BlocksRequest):
             return BlocksResponse(
-                message.request, False, [], [*core.keys.identity_log, *([new.identity_log[-1]] if tells else [])]
+                message.request, False, [], [*context.keys.identity_log, *([new.identity_log[-1]] if tells else [])]
             )
-        return honest_responder(core)(message)
+        return honest_responder(context)(message)
 
-    async with connect_peer(core, anna, reply) as peer:
+    async with connect_peer(context, anna, reply) as peer:
         await peer.send(PushMessage([head], [], []))
         if tells:
             head_id = catalog_head.decode_head(head).head_id
             await wait_until(
-                lambda: anna.context.database.read(lambda tables: tables.gossip_items.contains(head_id)), "for the head"
+                lambda: anna.context.database.read(lambda tx: tx.gossip_items.contains(head_id)), "for the head"
             )
             await assert_connection_alive(peer)
             assert not anna.node.peer_bans.get_active_bans()
         else:
             await wait_until(lambda: peer.closed is not None, "for the disconnect")
-            assert peer.bye_reason == "forged"
+            assert peer.close_reason == "forged"
 
 
 async def test_peer_unaware_of_rotation_is_not_banned(cluster: LiveCluster) -> None:
@@ -323,8 +321,8 @@ async def test_peer_unaware_of_rotation_is_not_banned(cluster: LiveCluster) -> N
     await wait_until(lambda: len(get_identities(anna, cora_id)) == 2, "for the new key")
     assert get_identities(anna, cora_id)[-1] == log
     stolen = sign_head_with(old, cora.context, EPOCHS_PER_KEY)
-    with open_member_context(cluster, "bert") as core:
-        async with connect_peer(core, anna, honest_responder(core)) as peer:
+    with open_member_context(cluster, "bert") as context:
+        async with connect_peer(context, anna, honest_responder(context)) as peer:
             await peer.send(PushMessage([stolen], [], []))
             await assert_connection_alive(peer)
             await wait_until(lambda: not anna.node.peer_bans._tasks, "for the verdict")
@@ -334,9 +332,7 @@ async def test_peer_unaware_of_rotation_is_not_banned(cluster: LiveCluster) -> N
 
 
 def get_identities(live_node: LiveNode, member_id: bytes) -> list[bytes]:
-    items = live_node.context.database.read(
-        lambda tables: tables.gossip_items.list_by_kind(ItemKind.IDENTITY, member_id)
-    )
+    items = live_node.context.database.read(lambda tx: tx.gossip_items.list_by_kind(ItemKind.IDENTITY, member_id))
     return [item.data for item in items]
 
 
@@ -369,7 +365,7 @@ async def test_key_rotation_under_load_bans_no_honest_node(cluster: LiveCluster)
     assert ["forged" in live_node.get_rejections() for live_node in nodes] == [False] * 3
     assert all(len(live_node.get_open_connections()) == 2 for live_node in nodes)
     for live_node in nodes:
-        items = live_node.context.database.read(lambda tables: tables.gossip_items.list_by_kind(ItemKind.HEAD))
+        items = live_node.context.database.read(lambda tx: tx.gossip_items.list_by_kind(ItemKind.HEAD))
         epochs = {
             catalog_head.decode_head(item.data).stream.member_id: catalog_head.decode_head(item.data).version.epoch
             for item in items
@@ -381,22 +377,22 @@ async def test_key_rotation_under_load_bans_no_honest_node(cluster: LiveCluster)
 async def test_unanswered_identity_request_disconnects_without_ban(
     node_and_peer: tuple[LiveNode, NodeContext], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    anna, core = node_and_peer
+    anna, context = node_and_peer
     requests: list[BlocksRequest] = []
 
     def reply(message: WireMessage) -> WireMessage | None:
         if isinstance(message, BlocksRequest):
             requests.append(message)
             return None
-        return honest_responder(core)(message)
+        return honest_responder(context)(message)
 
-    async with connect_peer(core, anna, reply) as peer:
-        await peer.send(PushMessage([sign_head_with(rotate_keys(core), core, 1)], [], []))
+    async with connect_peer(context, anna, reply) as peer:
+        await peer.send(PushMessage([sign_head_with(rotate_keys(context), context, 1)], [], []))
         await wait_until(lambda: requests, "for the request")
         (connection,) = anna.get_open_connections()
         await connection._handle_events(connection.session.tick(anna.context.env.monotonic_ms() + 31_000))
         await wait_until(lambda: peer.closed is not None, "for the disconnect")
-        assert peer.bye_reason == "timed_out"
+        assert peer.close_reason == "timed_out"
     assert not anna.node.peer_bans.get_active_bans()
 
 
@@ -404,15 +400,15 @@ async def test_rotation_looks_forged_without_identity_request(
     node_and_peer: tuple[LiveNode, NodeContext], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Control: judged by the local identity log alone, an honest peer is banned."""
-    anna, core = node_and_peer
+    anna, context = node_and_peer
     original = misbehavior.classify_bad_signature
     monkeypatch.setattr(
         misbehavior, "classify_bad_signature", lambda *row, has_peer_log: original(*row, has_peer_log=True)
     )
-    async with connect_peer(core, anna, honest_responder(core)) as peer:
-        await peer.send(PushMessage([sign_head_with(rotate_keys(core), core, 1)], [], []))
+    async with connect_peer(context, anna, honest_responder(context)) as peer:
+        await peer.send(PushMessage([sign_head_with(rotate_keys(context), context, 1)], [], []))
         await wait_until(lambda: peer.closed is not None, "for the disconnect")
-        assert peer.bye_reason == "forged"
+        assert peer.close_reason == "forged"
 
 
 def test_invalid_application_does_not_incriminate_relay(net: InMemoryCoop) -> None:

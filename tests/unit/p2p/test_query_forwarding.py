@@ -48,9 +48,9 @@ async def publish(live_node: LiveNode, sku: str, title: str, price: int) -> None
         stock_record(sku, updated_at_ms=5, quantity_milli=7_000),
     ]
 
-    def publish_rows(tables: Transaction) -> Any:
-        tables.pending_edits.add(rows)
-        return None, live_node.context.publish(tables)
+    def publish_rows(tx: Transaction) -> Any:
+        tx.pending_edits.add(rows)
+        return None, live_node.context.publish(tx)
 
     await live_node.node.run_action(publish_rows)
 
@@ -61,7 +61,7 @@ async def wait_until_searchable(live_node: LiveNode, author: LiveNode) -> None:
     if live_node.context.scope.replica == "full":
         await wait_until(lambda: live_node.get_roots() == author.get_roots(), "for equal roots")
     for queried in (live_node, author):  # either may be queried
-        last = await queried.node.read(lambda tables: tables.catalogs.get_last_change_seq())
+        last = await queried.node.read(lambda tx: tx.catalogs.get_last_change_seq())
         await wait_until(partial(_is_indexed, queried, last), "for the index")
 
 
@@ -217,8 +217,8 @@ async def test_scoped_node_forwards_only_out_of_scope_queries(tmp_path: Path) ->
         assert (result["total"], result["upstream"] is not None) == (2, True)
 
 
-def _has_listing(tables: Transaction, author: LiveNode) -> bool:
-    return tables.catalogs.get(author.context.publisher.stream, LISTING, b"H-1") is not None
+def _has_listing(tx: Transaction, author: LiveNode) -> bool:
+    return tx.catalogs.get(author.context.publisher.stream, LISTING, b"H-1") is not None
 
 
 async def test_search_is_forwarded_only_to_full_replicas(tmp_path: Path) -> None:
@@ -252,9 +252,7 @@ class ForgedResponse:
 
 
 def get_proved_rows(live_node: LiveNode, author: LiveNode, sku: str) -> list[ProvedRecord]:
-    rows = live_node.context.database.read(
-        lambda tables: RecordProver(tables).prove_listing(author.context.member_id, sku)
-    )
+    rows = live_node.context.database.read(lambda tx: RecordProver(tx).prove_listing(author.context.member_id, sku))
     assert rows is not None
     return rows
 
@@ -458,15 +456,15 @@ async def test_forwarding_obeys_address_policy(tmp_path: Path, own_url: str) -> 
         await anna.run_operation(_announce_url, url=f"http://127.0.0.1:{server.port}")
         await wait_until(lambda: bert.get_frontier() == anna.get_frontier(), "for the new address")
         await cluster.stop("anna")
-        await bert.node.write(lambda tables: tables.connection.execute("DELETE FROM peer_addresses").rowcount)
+        await bert.node.write(lambda tx: tx.connection.execute("DELETE FROM peer_addresses").rowcount)
         forwarder = QueryForwarder(bert.node, own_url)
         before = server.calls
         assert await forwarder.fetch_listing(anna_id, "H-1") is None
         assert (server.calls > before) is own_url.startswith("http:")
 
 
-def _announce_url(tables: Transaction, core: Any, *, url: str) -> Any:
-    return None, core.publish_contact(tables, [url])
+def _announce_url(tx: Transaction, context: Any, *, url: str) -> Any:
+    return None, context.publish_contact(tx, [url])
 
 
 async def test_pending_forwarded_queries_are_bounded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

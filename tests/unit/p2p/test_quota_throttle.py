@@ -85,8 +85,8 @@ class ThrottleHarness:
         self, items: Sequence[tuple[ItemKind, bytes]], source: PeerConnection | None, *, pushed: bool = True
     ) -> list[IngestResult]:
         self.validated += len(items)
-        outcomes, news = self.context.write(self.context.ingest_items, items)
-        self.relay_items(self.throttle.charge_authors(news, source, pushed=pushed), source, pushed=pushed)
+        outcomes, post_commit = self.context.write(self.context.ingest_items, items)
+        self.relay_items(self.throttle.charge_authors(post_commit, source, pushed=pushed), source, pushed=pushed)
         return outcomes
 
     def skip_item(self, item_id: bytes) -> None:
@@ -186,7 +186,7 @@ async def test_all_heads_are_relayed_without_throttle(
     harness: ThrottleHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(harness.throttle, "filter_heads", lambda _, new_heads: list(new_heads))
-    monkeypatch.setattr(harness.throttle, "charge_authors", lambda news, _, pushed: news)
+    monkeypatch.setattr(harness.throttle, "charge_authors", lambda post_commit, _, pushed: post_commit)
     for number in range(500):
         await harness.receive_heads(make_head(harness.net["bert"], number), connection=FakeConnection())
     assert len(harness.relayed) == harness.validated == 500
@@ -199,7 +199,7 @@ async def test_anti_entropy_heads_are_stored_despite_quota(harness: ThrottleHarn
         [outcome] = await harness.ingest_items([(HEAD, make_head(bert, number))], None, pushed=False)
         assert outcome.status is IngestStatus.ACCEPTED
     assert len(harness.relayed) == 10
-    stored = harness.context.database.read(lambda tables: tables.gossip_items.list_by_kind(HEAD, bert.member_id))
+    stored = harness.context.database.read(lambda tx: tx.gossip_items.list_by_kind(HEAD, bert.member_id))
     assert [item.data for item in stored] == [make_head(bert, 29)]
     lane = harness.throttle._authors[bert.member_id]
     assert len(lane.delayed_heads) == 1, "at most one head is held per stream"
@@ -227,7 +227,7 @@ async def test_forged_heads_neither_use_quota_nor_displace_valid_head(harness: T
     await harness.receive_heads(corrupt_signature(make_head(bert, 10**6)), connection=forging_connection)
     await harness.advance()
     assert harness.relayed[10:] == [make_head(bert, 20)]
-    assert harness.context.database.read(lambda tables: tables.meta.get_rejection_counts())["bad_signature"] == 101
+    assert harness.context.database.read(lambda tx: tx.meta.get_rejection_counts())["bad_signature"] == 101
 
 
 async def test_conflicting_heads_are_both_validated(harness: ThrottleHarness) -> None:
@@ -237,12 +237,12 @@ async def test_conflicting_heads_are_both_validated(harness: ThrottleHarness) ->
         make_head(bert, 0), *pair, make_head(bert, 1, record_count=3), connection=FakeConnection()
     )
     assert sorted(harness.relayed) == sorted(pair)
-    assert len(harness.context.database.read(lambda tables: tables.gossip_items.list_evidence())) == 1
+    assert len(harness.context.database.read(lambda tx: tx.gossip_items.list_evidence())) == 1
 
 
 async def test_malformed_head_reaches_ingest_and_is_counted(harness: ThrottleHarness) -> None:
     await harness.receive_heads(b"x" * 80, connection=FakeConnection())
-    assert sum(harness.context.database.read(lambda tables: tables.meta.get_rejection_counts()).values()) == 1
+    assert sum(harness.context.database.read(lambda tx: tx.meta.get_rejection_counts()).values()) == 1
 
 
 async def test_operation_and_byte_quotas_are_enforced(
@@ -361,7 +361,7 @@ async def test_statement_queue_is_bounded_and_all_are_stored(
     await harness.receive_statements(*sent)
     await harness.advance(MINUTE_MS)
     assert harness.relayed == [*sent[:60], *sent[-5:]]
-    stored = harness.context.database.read(lambda tables: tables.gossip_items.list_by_kind(STATEMENT, bert.member_id))
+    stored = harness.context.database.read(lambda tx: tx.gossip_items.list_by_kind(STATEMENT, bert.member_id))
     assert {item.data for item in stored} >= set(sent), "peers get the rest through anti-entropy"
     assert MAX_DELAYED_STATEMENTS > 1_000
 
@@ -375,15 +375,13 @@ async def test_applicants_share_one_quota(harness: ThrottleHarness) -> None:
         net.create_member(name)
         net.offline.add(name)
         net.join(name, text, via="anna")
-    stored = harness.context.database.read(
-        lambda tables: tables.gossip_items.list_by_topic(statements.APPLICATION.encode())
-    )
+    stored = harness.context.database.read(lambda tx: tx.gossip_items.list_by_topic(statements.APPLICATION.encode()))
     assert len(stored) == 3
-    news = PostCommit(items=[])
+    post_commit = PostCommit(items=[])
     for item in stored:
         statement = statements.decode_statement(item.data)
-        news.items.append(GossipItem(STATEMENT, statement.slot, item.data, statement.member_id))
-    harness.throttle.charge_authors(news, None, pushed=False)
+        post_commit.items.append(GossipItem(STATEMENT, statement.slot, item.data, statement.member_id))
+    harness.throttle.charge_authors(post_commit, None, pushed=False)
     assert list(harness.throttle._authors) == [b""]
 
 
@@ -527,9 +525,9 @@ def record_relayed_heads(live_node: LiveNode, author: bytes, monkeypatch: pytest
     relayed: list[bytes] = []
     spread = live_node.node.gossiper.broadcaster.broadcast
 
-    def record(news: PostCommit, came_from: PeerConnection | None, *, pushed: bool) -> None:
-        relayed.extend(item.data for item in news.items if item.kind is HEAD and item.slot[:20] == author)
-        spread(news, came_from, pushed=pushed)
+    def record(post_commit: PostCommit, came_from: PeerConnection | None, *, pushed: bool) -> None:
+        relayed.extend(item.data for item in post_commit.items if item.kind is HEAD and item.slot[:20] == author)
+        spread(post_commit, came_from, pushed=pushed)
 
     monkeypatch.setattr(live_node.node.gossiper.broadcaster, "broadcast", record)
     return relayed
@@ -549,9 +547,9 @@ async def test_flood_is_coalesced_to_latest_head(
     relayed = record_relayed_heads(anna, author, monkeypatch)
     if not throttled:
         monkeypatch.setattr(anna.node.throttle, "filter_heads", lambda _, new_heads: list(new_heads))
-        monkeypatch.setattr(anna.node.throttle, "charge_authors", lambda news, _, pushed: news)
-    core, lock = open_context(DataDirectory(cluster.path / "bert"), Environment(), None)
-    editions = [SingleChunkCatalog(core, {b"k": encode({"title": f"edition {number}"})}) for number in range(150)]
+        monkeypatch.setattr(anna.node.throttle, "charge_authors", lambda post_commit, _, pushed: post_commit)
+    context, lock = open_context(DataDirectory(cluster.path / "bert"), Environment(), None)
+    editions = [SingleChunkCatalog(context, {b"k": encode({"title": f"edition {number}"})}) for number in range(150)]
     by_root = {edition.root: edition for edition in editions}
     begin = Environment().now_us()
 
@@ -559,10 +557,10 @@ async def test_flood_is_coalesced_to_latest_head(
         return (
             by_root[message.state_root].serve_nodes(message)
             if isinstance(message, TrieRequest)
-            else honest_responder(core)(message)
+            else honest_responder(context)(message)
         )
 
-    async with connect_peer(core, anna, reply) as peer:
+    async with connect_peer(context, anna, reply) as peer:
         for number, edition in enumerate(editions):
             await peer.send(PushMessage([edition.sign_head(begin + number).signed.to_bytes()], [], []))
         await peer.send(PingMessage(1))
@@ -576,7 +574,7 @@ async def test_flood_is_coalesced_to_latest_head(
         assert len(relayed) < 30
     else:
         assert len(relayed) == 150
-    core.database.close()
+    context.database.close()
     lock.release()
 
 
@@ -589,9 +587,9 @@ async def test_oversized_catalog_is_not_requested_and_is_reported(
     await wait_until(lambda: anna.get_roots() == bert.get_roots(), "for the catalogs")
     author, before = bert.context.member_id, anna.get_roots()[bert.context.member_id]
     await cluster.stop("bert")
-    core, lock = open_context(DataDirectory(cluster.path / "bert"), Environment(), None)
-    large = SingleChunkCatalog(core, {b"%d" % number: encode({"title": "x"}) for number in range(1_001)})
-    async with connect_peer(core, anna, honest_responder(core)) as peer:
+    context, lock = open_context(DataDirectory(cluster.path / "bert"), Environment(), None)
+    large = SingleChunkCatalog(context, {b"%d" % number: encode({"title": "x"}) for number in range(1_001)})
+    async with connect_peer(context, anna, honest_responder(context)) as peer:
         await peer.send(
             PushMessage([large.sign_head(Environment().now_us()).signed.to_bytes()], [], []), PingMessage(1)
         )
@@ -607,7 +605,7 @@ async def test_oversized_catalog_is_not_requested_and_is_reported(
     assert entry.member == author.hex()
     assert entry.text.startswith("The catalog of bert has 1,001 records and ")
     assert entry.text.endswith("It is no longer synced, and the last synced version is shown.")
-    core.database.close()
+    context.database.close()
     lock.release()
 
 
@@ -637,9 +635,7 @@ async def test_running_node_eventually_publishes_all_throttled_edits(cluster: Li
     stream = anna.context.publisher.stream
 
     def has_all_listings() -> bool:
-        return (
-            len(bert.context.database.read(lambda tables: list(tables.catalogs.iter_records(stream, "listing")))) == 40
-        )
+        return len(bert.context.database.read(lambda tx: list(tx.catalogs.iter_records(stream, "listing")))) == 40
 
     await wait_until(has_all_listings, "for all listings")
-    assert anna.context.database.read(lambda tables: tables.pending_edits.count()) == 0
+    assert anna.context.database.read(lambda tx: tx.pending_edits.count()) == 0

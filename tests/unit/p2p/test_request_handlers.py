@@ -23,18 +23,20 @@ def send_request(net: InMemoryCoop, request: PeerRequest) -> object:
 def test_out_of_range_cursor_is_treated_as_past_the_end(net: InMemoryCoop) -> None:
     """Otherwise each such request would cause an internal error and a traceback in the log."""
     net.create_coop("anna")
-    core = net["anna"].context
-    nonce = core.database.read(lambda tables: tables.meta.get("store_nonce")) or b""
-    news, blocks = (
+    context = net["anna"].context
+    nonce = context.database.read(lambda tx: tx.meta.get("store_nonce")) or b""
+    post_commit, blocks = (
         send_request(net, ChangesRequest(1, nonce, MAX_INT, bytes(32))),
         send_request(net, BlocksRequest(1, MAX_INT)),
     )
-    assert isinstance(news, ChangesResponse)
-    assert (news.heads, news.statements, news.has_more) == ([], [], False)
+    assert isinstance(post_commit, ChangesResponse)
+    assert (post_commit.heads, post_commit.statements, post_commit.has_more) == ([], [], False)
     assert isinstance(blocks, BlocksResponse)
     assert (blocks.certificates, blocks.has_more) == ([], False)
-    ops = send_request(net, DeltaRequest(1, core.member_id, 0, core.database.read(core.publisher.get_epoch), MAX_INT))
+    ops = send_request(
+        net, DeltaRequest(1, context.member_id, 0, context.database.read(context.publisher.get_epoch), MAX_INT)
+    )
     assert isinstance(ops, DeltaResponse)
     assert ops.segments == []
-    core.write(lambda tables: tables.peers.set_cursor(bytes(20), nonce, MAX_INT))
-    assert core.database.read(lambda tables: tables.peers.get_cursor(bytes(20))) == (nonce, 2**63 - 1)
+    context.write(lambda tx: tx.peers.set_cursor(bytes(20), nonce, MAX_INT))
+    assert context.database.read(lambda tx: tx.peers.get_cursor(bytes(20))) == (nonce, 2**63 - 1)

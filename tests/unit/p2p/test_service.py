@@ -89,7 +89,7 @@ async def test_nodes_converge_and_offline_node_catches_up(cluster: LiveCluster) 
     await wait_until(lambda: cluster["cora"].phase is PublisherPhase.READY, "until ready")
     await wait_for_convergence(anna, bert, cluster["cora"])
     stream = anna.context.publisher.stream
-    title = cluster["cora"].context.database.read(lambda tables: tables.catalogs.get(stream, "listing", b"rye"))
+    title = cluster["cora"].context.database.read(lambda tx: tx.catalogs.get(stream, "listing", b"rye"))
     assert title is not None
     await wait_until(lambda: cluster["cora"].node.indexer.search("rye", 5, 0).total == 1, "for the index")
 
@@ -147,30 +147,32 @@ async def node_and_peer(cluster: LiveCluster) -> AsyncIterator[tuple[LiveNode, N
     await anna.add_listing("flour", "of anna")
     await wait_for_convergence(anna, bert)
     await cluster.stop("bert")
-    core, lock = open_context(DataDirectory(cluster.path / "bert"), Environment(), None)
-    yield anna, core
-    core.database.close()
+    context, lock = open_context(DataDirectory(cluster.path / "bert"), Environment(), None)
+    yield anna, context
+    context.database.close()
     lock.release()
 
 
-async def assert_still_syncs(anna: LiveNode, core: NodeContext) -> None:
+async def assert_still_syncs(anna: LiveNode, context: NodeContext) -> None:
     """Assert that the node still syncs a catalog from an honest session."""
     titles = {"honest": encode({"title": "honest"})}
-    peer_catalog = SingleChunkCatalog(core, {key.encode(): value for key, value in titles.items()})
+    peer_catalog = SingleChunkCatalog(context, {key.encode(): value for key, value in titles.items()})
     new = peer_catalog.sign_head(time.time_ns() // 1_000)
 
     def reply(message: WireMessage) -> WireMessage | None:
         return (
-            peer_catalog.serve_nodes(message) if isinstance(message, TrieRequest) else honest_responder(core)(message)
+            peer_catalog.serve_nodes(message)
+            if isinstance(message, TrieRequest)
+            else honest_responder(context)(message)
         )
 
-    async with connect_peer(core, anna, reply) as peer:
+    async with connect_peer(context, anna, reply) as peer:
         await peer.send(PushMessage([new.signed.to_bytes()], [], []))
-        await wait_until(lambda: get_stored_root(anna, core) == peer_catalog.root, "for the honest catalog")
+        await wait_until(lambda: get_stored_root(anna, context) == peer_catalog.root, "for the honest catalog")
 
 
-def get_stored_root(anna: LiveNode, core: NodeContext) -> bytes | None:
-    stream_state = anna.get_stream_state(core.publisher.stream)
+def get_stored_root(anna: LiveNode, context: NodeContext) -> bytes | None:
+    stream_state = anna.get_stream_state(context.publisher.stream)
     return None if stream_state is None or stream_state.head is None else stream_state.root
 
 
@@ -181,73 +183,73 @@ def get_stored_root(anna: LiveNode, core: NodeContext) -> bytes | None:
 async def test_malformed_message_closes_session_and_is_counted(
     node_and_peer: tuple[LiveNode, NodeContext], garbage: bytes, reason: str
 ) -> None:
-    anna, core = node_and_peer
-    async with connect_peer(core, anna, honest_responder(core)) as peer:
+    anna, context = node_and_peer
+    async with connect_peer(context, anna, honest_responder(context)) as peer:
         await peer.send_bytes(garbage)
         await wait_until(lambda: peer.closed is not None, "for the disconnect")
-        assert peer.bye_reason == reason
+        assert peer.close_reason == reason
     await wait_until(lambda: anna.get_rejections().get(reason) == 1, "for the rejection count")
-    await assert_still_syncs(anna, core)
+    await assert_still_syncs(anna, context)
 
 
 async def test_text_frame_closes_session(node_and_peer: tuple[LiveNode, NodeContext]) -> None:
-    anna, core = node_and_peer
-    async with connect_peer(core, anna, honest_responder(core)) as peer:
+    anna, context = node_and_peer
+    async with connect_peer(context, anna, honest_responder(context)) as peer:
         await peer.send_text("hello")
         await wait_until(lambda: peer.closed is not None, "for the disconnect")
     await wait_until(lambda: anna.get_rejections().get("malformed") == 1, "for the rejection count")
-    await assert_still_syncs(anna, core)
+    await assert_still_syncs(anna, context)
 
 
 async def test_mismatched_chunk_closes_session_and_is_not_stored(node_and_peer: tuple[LiveNode, NodeContext]) -> None:
-    anna, core = node_and_peer
+    anna, context = node_and_peer
     good, bad = (
-        SingleChunkCatalog(core, {b"k": encode({"title": "good"})}),
-        SingleChunkCatalog(core, {b"k": encode({"title": "evil"})}),
+        SingleChunkCatalog(context, {b"k": encode({"title": "good"})}),
+        SingleChunkCatalog(context, {b"k": encode({"title": "evil"})}),
     )
     new = good.sign_head(time.time_ns() // 1_000)
 
     def lie(message: WireMessage) -> WireMessage | None:
         if isinstance(message, TrieRequest):
             return bad.serve_nodes(message) if message.collection else good.serve_nodes(message)
-        return honest_responder(core)(message)
+        return honest_responder(context)(message)
 
-    before = get_stored_root(anna, core)
-    async with connect_peer(core, anna, lie) as peer:
+    before = get_stored_root(anna, context)
+    async with connect_peer(context, anna, lie) as peer:
         await peer.send(PushMessage([new.signed.to_bytes()], [], []))
         await wait_until(lambda: peer.closed is not None, "for the disconnect")
-        assert peer.bye_reason == "chunk_mismatch"
-    assert get_stored_root(anna, core) == before
-    await assert_still_syncs(anna, core)
+        assert peer.close_reason == "chunk_mismatch"
+    assert get_stored_root(anna, context) == before
+    await assert_still_syncs(anna, context)
 
 
 async def test_response_of_wrong_type_closes_session(node_and_peer: tuple[LiveNode, NodeContext]) -> None:
-    anna, core = node_and_peer
+    anna, context = node_and_peer
 
     def lie(message: WireMessage) -> WireMessage | None:
         return TrieResponse(message.request, None, b"", []) if isinstance(message, ChangesRequest) else None
 
-    async with connect_peer(core, anna, lie) as peer:
+    async with connect_peer(context, anna, lie) as peer:
         await wait_until(lambda: peer.closed is not None, "for the disconnect")
-        assert peer.bye_reason == "unsolicited"
-    await assert_still_syncs(anna, core)
+        assert peer.close_reason == "unsolicited"
+    await assert_still_syncs(anna, context)
 
 
 async def test_slow_peer_does_not_delay_others(cluster: LiveCluster) -> None:
     anna, bert, cora = await cluster.create_coop("anna", "bert", "cora")
     await wait_for_convergence(anna, bert, cora)
     await cluster.stop("bert")
-    core, lock = open_context(DataDirectory(cluster.path / "bert"), Environment(), None)
-    peer_catalog = SingleChunkCatalog(core, {b"k": encode({"title": "slow"})})
+    context, lock = open_context(DataDirectory(cluster.path / "bert"), Environment(), None)
+    peer_catalog = SingleChunkCatalog(context, {b"k": encode({"title": "slow"})})
     pending: list[TrieRequest] = []
 
     def delay_response(message: WireMessage) -> WireMessage | None:
         if isinstance(message, TrieRequest):
             pending.append(message)
             return None
-        return honest_responder(core)(message)
+        return honest_responder(context)(message)
 
-    async with connect_peer(core, anna, delay_response) as peer:
+    async with connect_peer(context, anna, delay_response) as peer:
         await peer.send(PushMessage([peer_catalog.sign_head(time.time_ns() // 1_000).signed.to_bytes()], [], []))
         await wait_until(lambda: pending, "for a request")
         await cora.add_listing("rye", "meanwhile")
@@ -256,35 +258,35 @@ async def test_slow_peer_does_not_delay_others(cluster: LiveCluster) -> None:
         )
         peer.responder = lambda message: peer_catalog.serve_nodes(message) if isinstance(message, TrieRequest) else None
         await peer.send(peer_catalog.serve_nodes(pending[0]))
-        await wait_until(lambda: get_stored_root(anna, core) == peer_catalog.root, "for the slow peer")
-    core.database.close()
+        await wait_until(lambda: get_stored_root(anna, context) == peer_catalog.root, "for the slow peer")
+    context.database.close()
     lock.release()
 
 
 @pytest.mark.parametrize("number", [8, 9])
 async def test_requests_before_status_are_limited(node_and_peer: tuple[LiveNode, NodeContext], number: int) -> None:
-    anna, core = node_and_peer
-    async with connect_peer(core, anna, honest_responder(core), send_status=False) as peer:
+    anna, context = node_and_peer
+    async with connect_peer(context, anna, honest_responder(context), send_status=False) as peer:
         await peer.send(*(ChangesRequest(1 + index, bytes(8), 0, bytes(32)) for index in range(number)), PingMessage(1))
         await wait_until(
             lambda: peer.closed is not None or peer.get_received(PongMessage), "for a pong or the disconnect"
         )
         if number > 8:
             await wait_until(lambda: peer.closed is not None, "for the disconnect")
-            assert peer.bye_reason == "too_many"
+            assert peer.close_reason == "too_many"
         else:
-            assert peer.bye_reason == ""
-    await assert_still_syncs(anna, core)
+            assert peer.close_reason == ""
+    await assert_still_syncs(anna, context)
 
 
 async def test_deltas_with_wrong_root_fall_back_to_trie_sync(
     node_and_peer: tuple[LiveNode, NodeContext],
 ) -> None:
     """The author signed both and is at fault. The last good state is served until the trie sync ends."""
-    anna, core = node_and_peer
+    anna, context = node_and_peer
     first, second = (
-        SingleChunkCatalog(core, {b"k": encode({"title": "first"})}),
-        SingleChunkCatalog(core, {b"k": encode({"title": "second"})}),
+        SingleChunkCatalog(context, {b"k": encode({"title": "first"})}),
+        SingleChunkCatalog(context, {b"k": encode({"title": "second"})}),
     )
     rev = time.time_ns() // 1_000
     wrong: dict[bytes, bytes | None] = {b"k": encode({"title": "third"})}
@@ -303,14 +305,14 @@ async def test_deltas_with_wrong_root_fall_back_to_trie_sync(
                 return first.serve_nodes(message)
             waiting.append(message)
             return None
-        return honest_responder(core)(message)
+        return honest_responder(context)(message)
 
-    async with connect_peer(core, anna, reply) as peer:
+    async with connect_peer(context, anna, reply) as peer:
         await peer.send(PushMessage([old.signed.to_bytes()], [], []))
-        await wait_until(lambda: get_stored_root(anna, core) == first.root, "for the first state")
+        await wait_until(lambda: get_stored_root(anna, context) == first.root, "for the first state")
         await peer.send(PushMessage([new.signed.to_bytes()], [], []))
         await wait_until(lambda: waiting, "for the trie sync")
-        stream_state = anna.get_stream_state(core.publisher.stream)
+        stream_state = anna.get_stream_state(context.publisher.stream)
         assert stream_state is not None
         assert stream_state.desync
         assert (stream_state.root, stream_state.head) == (first.root, old.signed.to_bytes()), (
@@ -318,18 +320,18 @@ async def test_deltas_with_wrong_root_fall_back_to_trie_sync(
         )
         peer.responder = lambda message: second.serve_nodes(message) if isinstance(message, TrieRequest) else None
         await peer.send(second.serve_nodes(waiting[0]))
-        await wait_until(lambda: get_stored_root(anna, core) == second.root, "for the repair")
-        stream_state = anna.get_stream_state(core.publisher.stream)
+        await wait_until(lambda: get_stored_root(anna, context) == second.root, "for the repair")
+        stream_state = anna.get_stream_state(context.publisher.stream)
         assert stream_state is not None
         assert stream_state.desync is None
         assert peer.closed is None
 
 
 async def test_valid_deltas_need_no_trie_sync(node_and_peer: tuple[LiveNode, NodeContext]) -> None:
-    anna, core = node_and_peer
+    anna, context = node_and_peer
     first, second = (
-        SingleChunkCatalog(core, {b"k": encode({"title": "first"})}),
-        SingleChunkCatalog(core, {b"k": encode({"title": "second"})}),
+        SingleChunkCatalog(context, {b"k": encode({"title": "first"})}),
+        SingleChunkCatalog(context, {b"k": encode({"title": "second"})}),
     )
     rev = time.time_ns() // 1_000
     ops: dict[bytes, bytes | None] = dict(second.records)
@@ -344,22 +346,22 @@ async def test_valid_deltas_need_no_trie_sync(node_and_peer: tuple[LiveNode, Nod
             )
         if isinstance(message, TrieRequest):
             return first.serve_nodes(message)
-        return honest_responder(core)(message)
+        return honest_responder(context)(message)
 
-    async with connect_peer(core, anna, reply) as peer:
+    async with connect_peer(context, anna, reply) as peer:
         await peer.send(PushMessage([old.signed.to_bytes()], [], []))
-        await wait_until(lambda: get_stored_root(anna, core) == first.root, "for the first state")
+        await wait_until(lambda: get_stored_root(anna, context) == first.root, "for the first state")
         await peer.send(PushMessage([new.signed.to_bytes()], [], []))
-        await wait_until(lambda: get_stored_root(anna, core) == second.root, "for the second state")
+        await wait_until(lambda: get_stored_root(anna, context) == second.root, "for the second state")
         assert {message.state_root for message in peer.received if isinstance(message, TrieRequest)} == {first.root}
 
 
 async def test_deltas_with_wrong_revision_fall_back_to_trie_sync(node_and_peer: tuple[LiveNode, NodeContext]) -> None:
     """Stored under that revision they would be useless to other peers, and it overflows a database integer."""
-    anna, core = node_and_peer
+    anna, context = node_and_peer
     first, second = (
-        SingleChunkCatalog(core, {b"k": encode({"title": "first"})}),
-        SingleChunkCatalog(core, {b"k": encode({"title": "second"})}),
+        SingleChunkCatalog(context, {b"k": encode({"title": "first"})}),
+        SingleChunkCatalog(context, {b"k": encode({"title": "second"})}),
     )
     rev = time.time_ns() // 1_000
     ops: dict[bytes, bytes | None] = dict(second.records)
@@ -371,20 +373,20 @@ async def test_deltas_with_wrong_revision_fall_back_to_trie_sync(node_and_peer: 
             return replace(response, segments=[[MAX_INT, response.segments[0][1]]])
         if isinstance(message, TrieRequest):
             return (first if message.state_root == first.root else second).serve_nodes(message)
-        return honest_responder(core)(message)
+        return honest_responder(context)(message)
 
-    async with connect_peer(core, anna, reply) as peer:
+    async with connect_peer(context, anna, reply) as peer:
         await peer.send(PushMessage([old.signed.to_bytes()], [], []))
-        await wait_until(lambda: get_stored_root(anna, core) == first.root, "for the first state")
+        await wait_until(lambda: get_stored_root(anna, context) == first.root, "for the first state")
         await peer.send(PushMessage([new.signed.to_bytes()], [], []))
-        await wait_until(lambda: get_stored_root(anna, core) == second.root, "for the second state")
+        await wait_until(lambda: get_stored_root(anna, context) == second.root, "for the second state")
 
 
 async def test_forged_deltas_are_blamed_on_the_peer(node_and_peer: tuple[LiveNode, NodeContext]) -> None:
-    anna, core = node_and_peer
+    anna, context = node_and_peer
     first, second = (
-        SingleChunkCatalog(core, {b"k": encode({"title": "first"})}),
-        SingleChunkCatalog(core, {b"k": encode({"title": "second"})}),
+        SingleChunkCatalog(context, {b"k": encode({"title": "first"})}),
+        SingleChunkCatalog(context, {b"k": encode({"title": "second"})}),
     )
     rev = time.time_ns() // 1_000
     old, new = first.sign_head(rev), second.sign_head(rev + 1, dict(second.records), rev)
@@ -399,15 +401,15 @@ async def test_forged_deltas_are_blamed_on_the_peer(node_and_peer: tuple[LiveNod
             )
         if isinstance(message, TrieRequest):
             return first.serve_nodes(message)
-        return honest_responder(core)(message)
+        return honest_responder(context)(message)
 
-    async with connect_peer(core, anna, lie) as peer:
+    async with connect_peer(context, anna, lie) as peer:
         await peer.send(PushMessage([old.signed.to_bytes()], [], []))
-        await wait_until(lambda: get_stored_root(anna, core) == first.root, "for the first state")
+        await wait_until(lambda: get_stored_root(anna, context) == first.root, "for the first state")
         await peer.send(PushMessage([new.signed.to_bytes()], [], []))
         await wait_until(lambda: peer.closed is not None, "for the disconnect")
-        assert peer.bye_reason == "delta_mismatch"
-    stream_state = anna.get_stream_state(core.publisher.stream)
+        assert peer.close_reason == "delta_mismatch"
+    stream_state = anna.get_stream_state(context.publisher.stream)
     assert stream_state is not None
     assert (stream_state.root, stream_state.desync) == (first.root, None)
 
@@ -419,7 +421,7 @@ async def test_node_is_ready_only_after_catching_up(
     cluster: LiveCluster, node_and_peer: tuple[LiveNode, NodeContext]
 ) -> None:
     """Otherwise a restored teller could sign again in a slot it has forgotten."""
-    _, core = node_and_peer
+    _, context = node_and_peer
     await cluster.stop("anna")
     anna = await cluster.start("anna")
     waiting: list[ChangesRequest] = []
@@ -429,9 +431,9 @@ async def test_node_is_ready_only_after_catching_up(
             waiting.append(message)
         return None
 
-    async with connect_peer(core, anna, delay_response) as peer:
+    async with connect_peer(context, anna, delay_response) as peer:
         await wait_until(lambda: waiting, "for the request")
-        await anna.node.run_action(lambda tables: (None, anna.context.process_pending(tables)))
+        await anna.node.run_action(lambda tx: (None, anna.context.process_pending(tx)))
         assert anna.phase is PublisherPhase.WAITING
         await peer.send(no_changes_response(waiting[0]))
         await wait_until(lambda: anna.phase is PublisherPhase.READY, "until ready")
@@ -460,9 +462,7 @@ async def test_restored_node_resumes_publishing_in_next_epoch(cluster: LiveClust
     await wait_until(has_recovered, "for recovery")
     await wait_for_convergence(anna, bert)
     stream = bert.context.publisher.stream
-    skus = anna.context.database.read(
-        lambda tables: sorted(key for key, _ in tables.catalogs.iter_records(stream, "listing"))
-    )
+    skus = anna.context.database.read(lambda tx: sorted(key for key, _ in tx.catalogs.iter_records(stream, "listing")))
     assert skus == [b"flour", b"rye", b"salt"]
 
 
@@ -485,7 +485,7 @@ async def test_duplicate_nodes_halt_until_one_takes_over(cluster: LiveCluster, t
     assert copy.get_version() is not None
     assert copy.get_version() > StreamVersion(1, 0)  # type: ignore[operator]
     stream = copy.context.publisher.stream
-    rye = anna.context.database.read(lambda tables: tables.catalogs.get(stream, "listing", b"rye"))
+    rye = anna.context.database.read(lambda tx: tx.catalogs.get(stream, "listing", b"rye"))
     assert rye is not None
 
 
@@ -493,11 +493,11 @@ async def test_unproven_duplicate_claim_does_not_halt_node(
     cluster: LiveCluster, node_and_peer: tuple[LiveNode, NodeContext]
 ) -> None:
     """Replaying something signed by an earlier run of the node is not proof either."""
-    anna, core = node_and_peer
-    async with connect_peer(core, anna, honest_responder(core)) as peer:
+    anna, context = node_and_peer
+    async with connect_peer(context, anna, honest_responder(context)) as peer:
         earlier = peer.session.handshake_proof
     anna = await cluster.restart("anna")
-    async with connect_peer(core, anna, honest_responder(core)) as peer:
+    async with connect_peer(context, anna, honest_responder(context)) as peer:
         await wait_until(lambda: anna.phase is PublisherPhase.READY, "until ready")
         await peer.send(
             DuplicateNodeMessage(b"invented"),
@@ -515,14 +515,14 @@ async def test_unproven_duplicate_claim_does_not_halt_node(
 async def test_replayed_duplicate_proof_does_not_undo_takeover(
     cluster: LiveCluster, node_and_peer: tuple[LiveNode, NodeContext]
 ) -> None:
-    anna, core = node_and_peer
+    anna, context = node_and_peer
     await cluster.stop("anna")
     shutil.copytree(cluster.path / "anna", cluster.path / "copy")
-    async with connect_peer(core, await cluster.start("copy"), honest_responder(core)) as peer:
+    async with connect_peer(context, await cluster.start("copy"), honest_responder(context)) as peer:
         claim = DuplicateNodeMessage(b"the copy", peer.session.handshake_proof)
     await cluster.stop("copy")
     anna = await cluster.start("anna")
-    async with connect_peer(core, anna, honest_responder(core)) as peer:
+    async with connect_peer(context, anna, honest_responder(context)) as peer:
         await peer.send(claim)
         await wait_until(lambda: anna.phase is PublisherPhase.HALTED, "for the node to halt")
         await anna.run_operation(rpc(TakeOverPublishing))
@@ -569,8 +569,8 @@ def record_requests(monkeypatch: pytest.MonkeyPatch) -> list[tuple[WireMessage, 
     """Return a list that records every (request, response) pair handled by any node."""
     exchanges: list[tuple[WireMessage, WireMessage]] = []
 
-    def record(tables: Transaction, request: PeerRequest) -> PeerResponse:
-        response = handle_request(tables, request)
+    def record(tx: Transaction, request: PeerRequest) -> PeerResponse:
+        response = handle_request(tx, request)
         exchanges.append((request, response))
         return response
 
@@ -587,11 +587,11 @@ async def test_lost_cursors_recover_by_set_reconciliation(
     await cluster.stop("bert")
     await anna.add_listing("flour", "new while bert is away")
     await post_comments(anna, 3)
-    core, lock = open_context(DataDirectory(cluster.path / "bert"), Environment(), None)
-    core.database.write(lambda tables: tables.peers.clear_cursors())
-    shared = set(core.database.read(lambda tables: tables.gossip_items.list_ids()))
-    shared &= set(anna.context.database.read(lambda tables: tables.gossip_items.list_ids()))
-    core.database.close()
+    context, lock = open_context(DataDirectory(cluster.path / "bert"), Environment(), None)
+    context.database.write(lambda tx: tx.peers.clear_cursors())
+    shared = set(context.database.read(lambda tx: tx.gossip_items.list_ids()))
+    shared &= set(anna.context.database.read(lambda tx: tx.gossip_items.list_ids()))
+    context.database.close()
     lock.release()
     exchanges = record_requests(monkeypatch)
     bert = await cluster.start("bert")
@@ -604,11 +604,11 @@ async def test_lost_cursors_recover_by_set_reconciliation(
     assert 4 <= len(fetched) <= 10
     assert len(shared) > 100
     assert len(set(fetched) & shared) <= 2, "at most bert's own recently replaced items"
-    nonce = anna.context.database.read(lambda tables: tables.meta.get("store_nonce"))
-    cursor = bert.context.database.read(lambda tables: tables.peers.get_cursor(anna.context.member_id))
+    nonce = anna.context.database.read(lambda tx: tx.meta.get("store_nonce"))
+    cursor = bert.context.database.read(lambda tx: tx.peers.get_cursor(anna.context.member_id))
     assert cursor is not None
     assert cursor[0] == nonce
-    assert cursor[1] <= anna.context.database.read(lambda tables: tables.gossip_items.get_last_seq())
+    assert cursor[1] <= anna.context.database.read(lambda tx: tx.gossip_items.get_last_seq())
 
 
 async def test_reconciliation_sends_items_only_the_requester_has(
@@ -624,7 +624,7 @@ async def test_reconciliation_sends_items_only_the_requester_has(
     for text in ("Yes.", "No."):
         await bert.run_operation(rpc(CommentOnProposal), proposal=poll, text=text)
     assert bert.get_frontier() != before == anna.get_frontier()
-    bert.context.database.write(lambda tables: tables.peers.clear_cursors())
+    bert.context.database.write(lambda tx: tx.peers.clear_cursors())
     (connection,) = bert.get_open_connections()
     await bert.node.gossiper._catch_up(connection)
     await wait_for_convergence(anna, bert)
@@ -634,9 +634,9 @@ async def test_reconciliation_sends_items_only_the_requester_has(
 async def test_false_reconciliation_responses_are_harmless(
     cluster: LiveCluster, node_and_peer: tuple[LiveNode, NodeContext], monkeypatch: pytest.MonkeyPatch, lie: str
 ) -> None:
-    anna, core = node_and_peer
+    anna, context = node_and_peer
     await post_comments(anna, 80)
-    anna.context.database.write(lambda tables: tables.peers.clear_cursors())
+    anna.context.database.write(lambda tx: tx.peers.clear_cursors())
     requests: list[WireMessage] = []
 
     def reply(message: WireMessage) -> WireMessage | None:
@@ -648,12 +648,12 @@ async def test_false_reconciliation_responses_are_harmless(
             if lie == "endless":
                 rows = [[bound, *([1, bytes(16)] if mode else [0, None])] for bound, mode, _ in message.ranges]
             return ReconcileResponse(message.request, b"a lie...", 7, rows)
-        return honest_responder(core)(message)
+        return honest_responder(context)(message)
 
-    async with connect_peer(core, anna, reply) as peer:
+    async with connect_peer(context, anna, reply) as peer:
         if lie == "unsolicited":
             await wait_until(lambda: peer.closed is not None, "for the disconnect")
-            assert peer.bye_reason == "unsolicited"
+            assert peer.close_reason == "unsolicited"
         elif lie == "endless":
             await wait_until(
                 lambda: [request for request in requests if isinstance(request, ChangesRequest)],
@@ -667,4 +667,4 @@ async def test_false_reconciliation_responses_are_harmless(
             await peer.send(PingMessage(1))
             await wait_until(lambda: peer.get_received(PongMessage), "for a pong")
             assert peer.closed is None
-    await assert_still_syncs(anna, core)
+    await assert_still_syncs(anna, context)

@@ -25,7 +25,7 @@ from coopnode.protocol.encoding import encode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import block_validation, statements
 from coopnode.protocol.governance import blocks as governance_blocks
-from coopnode.protocol.governance.actions import voting
+from coopnode.protocol.governance.actions import poll_lifecycle
 from coopnode.protocol.governance.actions.context import BlockContext
 from coopnode.protocol.governance.blocks import Block, FinalityCertificate
 from coopnode.protocol.governance.charter import DAY_MS
@@ -387,7 +387,7 @@ class CoopHarness:
     def make_count_action(self, poll: PollState, ballots: Iterable[SignedStatement]) -> Action:
         """Return the action that counts *ballots*, one per voter. Ballot lists are not consulted."""
         ordered = sorted(ballots, key=lambda ballot: ballot.member_id)
-        action = voting.build_count_action(poll, [(self.state.tellers[0], derive_bytes("list"))], ordered)
+        action = poll_lifecycle.build_count_action(poll, [(self.state.tellers[0], derive_bytes("list"))], ordered)
         self.ballots[action["ballots"]] = ordered
         return action
 

@@ -49,7 +49,7 @@ def tally_approval(question: Json, ballots: list[list[int]]) -> Any:
     totals = [sum(option in ballot for ballot in ballots) for option in range(question["options"])]
     chosen: list[int] = []
     while len(chosen) < question["seats"]:
-        remaining = [option for option in question["lots"] if option not in chosen and totals[option] > 0]
+        remaining = [option for option in question["tie_break_order"] if option not in chosen and totals[option] > 0]
         if not remaining:
             break
         chosen.append(
@@ -81,7 +81,7 @@ def tally_star(question: Json, ballots: list[list[int]]) -> Any:
             winner = top if first > second else runner_up
             break
     else:
-        winner = next(option for option in question["lots"] if option in finalists)
+        winner = next(option for option in question["tie_break_order"] if option in finalists)
     return True, [winner], [*rounds, ("runoff", finalists, [winner], votes)]
 
 
@@ -90,7 +90,7 @@ def rank_by_score(question: Json, ballots: list[list[int]]) -> tuple[list[int], 
     totals = [sum(ballot[option] for ballot in ballots) for option in range(question["options"])]
     order: list[int] = []
     for total in sorted(set(totals) - {0}, reverse=True):
-        tied = [option for option in question["lots"] if totals[option] == total]
+        tied = [option for option in question["tie_break_order"] if totals[option] == total]
         wins = dict.fromkeys(tied, 0)
         for ballot in ballots:
             for first, second in combinations(tied, 2):
@@ -103,7 +103,7 @@ def rank_by_score(question: Json, ballots: list[list[int]]) -> tuple[list[int], 
 
 def tally_ranked(question: Json, ballots: list[list[int]]) -> Any:
     options, seats = range(question["options"]), question["seats"]
-    lots: list[int] = question["lots"]
+    lots: list[int] = question["tie_break_order"]
     quota = len(ballots) // (seats + 1) + 1
     holder: list[int | None] = [ballot[0] for ballot in ballots]
     value = [Fraction(1) for _ in ballots]

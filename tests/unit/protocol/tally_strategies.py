@@ -26,7 +26,7 @@ def expand_ballots(ballots: Iterable[tuple[int, BallotChoice]]) -> list[BallotCh
     return [choice for number, choice in ballots for _ in range(number)]
 
 
-VECTOR_KEYS = {"option_count": "options", "tie_break_order": "lots"}
+VECTOR_KEYS = {"option_count": "options"}
 """Fields that have a different name in the test vectors."""
 
 

@@ -18,30 +18,30 @@ def database_path(tmp_path: Path) -> Path:
 def test_data_persists_across_reopening(tmp_path: Path) -> None:
     for number in range(3):
         db = open_database(database_path(tmp_path))
-        assert db.read(lambda tables: tables.meta.get_int("opened")) == number
+        assert db.read(lambda tx: tx.meta.get_int("opened")) == number
         db.write(_set, "opened", number + 1)
         db.close()
 
 
-def _set(tables: Transaction, name: str, value: int) -> None:
-    tables.meta.set_int(name, value)
+def _set(tx: Transaction, name: str, value: int) -> None:
+    tx.meta.set_int(name, value)
 
 
 def test_relaxed_write_skips_fsync(tmp_path: Path) -> None:
     db = open_database(database_path(tmp_path))
 
-    def is_synchronous(tables: Transaction) -> bool:
-        return bool(tables.connection.execute("PRAGMA synchronous").fetchone()[0] == 2)
+    def is_synchronous(tx: Transaction) -> bool:
+        return bool(tx.connection.execute("PRAGMA synchronous").fetchone()[0] == 2)
 
-    def write_then_fail(tables: Transaction) -> None:
-        _set(tables, "number", 8)
+    def write_then_fail(tx: Transaction) -> None:
+        _set(tx, "number", 8)
         raise ValueError
 
     assert not db.write_unsynced(is_synchronous)
-    db.write_unsynced(lambda tables: _set(tables, "number", 7))
+    db.write_unsynced(lambda tx: _set(tx, "number", 7))
     with pytest.raises(ValueError):
         db.write_unsynced(write_then_fail)
-    assert db.read(lambda tables: tables.meta.get_int("number")) == 7
+    assert db.read(lambda tx: tx.meta.get_int("number")) == 7
     assert db.write(is_synchronous), "later writes are synchronous again"
     db.close()
 
@@ -67,7 +67,7 @@ def test_all_migrations_are_recorded(tmp_path: Path) -> None:
 
 def test_newer_database_is_rejected_and_unchanged(tmp_path: Path) -> None:
     db = open_database(database_path(tmp_path))
-    db.write(lambda tables: tables.meta.set("kept", b"yes"))
+    db.write(lambda tx: tx.meta.set("kept", b"yes"))
     db.close()
     connection = sqlite3.connect(database_path(tmp_path))
     row = connection.execute("SELECT * FROM _sqlite_migrations").fetchone()
@@ -107,7 +107,7 @@ def test_corruption_found_on_read_is_reported(tmp_path: Path) -> None:
 
 def _read_all(db: Database) -> None:
     try:
-        db.read(lambda tables: tables.connection.execute("SELECT * FROM meta").fetchall())
+        db.read(lambda tx: tx.connection.execute("SELECT * FROM meta").fetchall())
     finally:
         db.close()
 
@@ -130,13 +130,13 @@ def test_missing_directory_is_reported(tmp_path: Path) -> None:
 def test_sqlite_errors_are_translated(tmp_path: Path, message: str, sentence: str) -> None:
     db = open_database(database_path(tmp_path))
 
-    def fail(tables: Transaction) -> None:
-        tables.meta.set("lost", b"1")
+    def fail(tx: Transaction) -> None:
+        tx.meta.set("lost", b"1")
         raise sqlite3.OperationalError(message)
 
     with pytest.raises(StorageError, match=sentence):
         db.write(fail)
-    assert db.read(lambda tables: tables.meta.get("lost")) is None
+    assert db.read(lambda tx: tx.meta.get("lost")) is None
     with pytest.raises(StorageError, match=sentence):
         db.read(lambda _: fail(_stub_transaction()))
     db.close()
@@ -152,38 +152,36 @@ def _stub_transaction() -> Transaction:
 def test_transaction_is_atomic(tmp_path: Path) -> None:
     db = open_database(database_path(tmp_path))
 
-    def write_then_interrupt(tables: Transaction) -> None:
-        tables.meta.set("half", b"1")
+    def write_then_interrupt(tx: Transaction) -> None:
+        tx.meta.set("half", b"1")
         raise KeyboardInterrupt
 
     with pytest.raises(KeyboardInterrupt):
         db.write(write_then_interrupt)
-    assert db.read(lambda tables: tables.meta.get("half")) is None
-    assert db.write(lambda tables: tables.meta.get("half")) is None
+    assert db.read(lambda tx: tx.meta.get("half")) is None
+    assert db.write(lambda tx: tx.meta.get("half")) is None
     db.close()
 
 
 def test_reader_is_read_only_and_sees_one_snapshot(tmp_path: Path) -> None:
     db = open_database(database_path(tmp_path))
     with pytest.raises(StorageError):
-        db.read(lambda tables: tables.meta.set("a", b"1"))
+        db.read(lambda tx: tx.meta.set("a", b"1"))
 
-    def read_around_write(tables: Transaction) -> tuple[bytes | None, bytes | None]:
-        before = tables.meta.get("a")
+    def read_around_write(tx: Transaction) -> tuple[bytes | None, bytes | None]:
+        before = tx.meta.get("a")
         db.write(lambda write_tx: write_tx.meta.set("a", b"1"))
-        return before, tables.meta.get("a")
+        return before, tx.meta.get("a")
 
     assert db.read(read_around_write) == (None, None)
-    assert db.read(lambda tables: tables.meta.get("a")) == b"1"
+    assert db.read(lambda tx: tx.meta.get("a")) == b"1"
     db.close()
 
 
 def test_writes_use_wal_with_full_sync(tmp_path: Path) -> None:
     db = open_database(database_path(tmp_path))
     pragmas = db.write(
-        lambda tables: [
-            tables.connection.execute(f"PRAGMA {name}").fetchone()[0] for name in ("journal_mode", "synchronous")
-        ]
+        lambda tx: [tx.connection.execute(f"PRAGMA {name}").fetchone()[0] for name in ("journal_mode", "synchronous")]
     )
     assert pragmas == ["wal", 2]
     db.close()

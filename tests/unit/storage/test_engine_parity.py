@@ -99,8 +99,8 @@ def call_method(store: Database, name: str, arguments: dict[str, Any]) -> Any:
     """Return the call's result, or the type of the exception that it raises."""
     table, method = name.split(".")
 
-    def call(tables: Transaction) -> Any:
-        value = getattr(getattr(tables, table), method)(**arguments)
+    def call(tx: Transaction) -> Any:
+        value = getattr(getattr(tx, table), method)(**arguments)
         return list(value) if isinstance(value, Iterator) else value
 
     try:

@@ -64,8 +64,8 @@ def test_old_database_is_upgraded_and_records_required_version(tmp_path: Path) -
     assert FIRST_PENDING_MIGRATION not in create_old_database(path)
     for _ in range(2):
         db = open_database(path)
-        assert db.read(lambda tables: tables.meta.get("kept")) == b"\x01"
-        assert db.read(lambda tables: tables.meta.get(versions.REQUIRED_VERSION_KEY)) == __version__.encode()
+        assert db.read(lambda tx: tx.meta.get("kept")) == b"\x01"
+        assert db.read(lambda tx: tx.meta.get(versions.REQUIRED_VERSION_KEY)) == __version__.encode()
         db.close()
     assert FIRST_PENDING_MIGRATION in read_applied_migrations(path)
 

@@ -15,7 +15,7 @@ from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.rpc_schemas import AddListing
-from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.governance.parameters import PolicyValue
 from coopnode.protocol.governance.state import PolicyEntry
 from coopnode.protocol.treasury import sales

@@ -10,7 +10,7 @@ from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.rpc_schemas import AddListing
-from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.invoices import operations as invoice_operations
 from coopnode.sales.orders import buyer
 from coopnode.sales.orders import operations as order_operations

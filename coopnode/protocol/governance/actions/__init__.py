@@ -1,7 +1,7 @@
 """Block actions: the state transitions that a block can contain.
 
-`voting` opens and counts polls; `members` handles membership changes. Scheduled effects need no action and are applied
-after each one. See protocol/spec/consensus.md.
+`poll_lifecycle` opens and counts polls; `membership_changes` has the other actions. Scheduled effects need no action
+and are applied after each one. See protocol/spec/consensus.md.
 """
 
 from __future__ import annotations
@@ -11,22 +11,22 @@ from typing import Any
 
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import scheduled_effects
-from coopnode.protocol.governance.actions import members, voting
+from coopnode.protocol.governance.actions import membership_changes, poll_lifecycle
 from coopnode.protocol.governance.actions.context import BlockContext
 from coopnode.protocol.governance.state import CoopState
 
 Action = dict[str, Any]
 
 ACTION_HANDLERS: dict[str, Callable[[Action, CoopState, BlockContext], CoopState]] = {
-    "admit": members.apply_admit,
-    "attest": members.apply_attest,
-    "count": voting.apply_count,
-    "evidence": members.apply_evidence,
-    "key": members.apply_key_change,
-    "leave": members.apply_leave,
-    "open": voting.apply_open_poll,
-    "return": members.apply_teller_return,
-    "reactivate": members.apply_reactivate,
+    "admit": membership_changes.apply_admit,
+    "attest": membership_changes.apply_attest,
+    "count": poll_lifecycle.apply_count,
+    "evidence": membership_changes.apply_evidence,
+    "key": membership_changes.apply_key_change,
+    "leave": membership_changes.apply_leave,
+    "open": poll_lifecycle.apply_open_poll,
+    "return": membership_changes.apply_teller_return,
+    "reactivate": membership_changes.apply_reactivate,
 }
 
 

@@ -88,7 +88,7 @@ def test_sequential_joins_produce_the_same_chain(net: InMemoryCoop) -> None:
     assert len({member.frontier for member in net.members.values()}) == 1
     assert_one_final_per_slot(net)
     remaining = net["anna"].context.database.read(
-        lambda tables: [item.data for item in tables.gossip_items.list_by_kind(ItemKind.STATEMENT)]
+        lambda tx: [item.data for item in tx.gossip_items.list_by_kind(ItemKind.STATEMENT)]
     )
     assert {statements.decode_statement(data).kind for data in remaining} <= {statements.INVITATION, statements.CONTACT}
 
@@ -152,7 +152,7 @@ def test_invitation_expires(net: InMemoryCoop) -> None:
     assert count_tellers(net, "anna") == 1, "the block would be dated after the expiry"
     text = net.create_invitation("anna", days=1)
     parsed = invitation.parse_invitation(text)
-    application = net["bert"].context.write(lambda tables: net["bert"].context.create_application(tables, parsed))
+    application = net["bert"].context.write(lambda tx: net["bert"].context.create_application(tx, parsed))
     net.submit_items("anna", None, ItemKind.STATEMENT, application)
     assert count_tellers(net, "anna") == 2
 
@@ -195,7 +195,7 @@ def test_application_with_foreign_identity_is_rejected(net: InMemoryCoop) -> Non
 
 
 def get_genesis_and_blocks(net: InMemoryCoop) -> tuple[bytes, BlocksResponse]:
-    bundle = net["anna"].context.database.read(lambda tables: tables.blocks.get_genesis())
+    bundle = net["anna"].context.database.read(lambda tx: tx.blocks.get_genesis())
     blocks = net.request("anna", BlocksRequest(0, 0))
     assert bundle is not None
     assert isinstance(blocks, BlocksResponse)
@@ -203,14 +203,14 @@ def get_genesis_and_blocks(net: InMemoryCoop) -> tuple[bytes, BlocksResponse]:
 
 
 def adopt_chain(
-    core: NodeContext, bundle: bytes, coop_id: bytes, blocks: list[bytes], log: list[bytes]
+    context: NodeContext, bundle: bytes, coop_id: bytes, blocks: list[bytes], log: list[bytes]
 ) -> ProtocolError | None:
-    def begin(tables: Transaction) -> ProtocolError | None:
-        core.import_genesis(tables, bundle, coop_id)
-        _, rejection = core.import_blocks(tables, blocks, log)
+    def begin(tx: Transaction) -> ProtocolError | None:
+        context.import_genesis(tx, bundle, coop_id)
+        _, rejection = context.import_blocks(tx, blocks, log)
         return rejection
 
-    return core.write(begin)
+    return context.write(begin)
 
 
 def test_joiner_verifies_chain_from_coop_id_alone(net: InMemoryCoop) -> None:
@@ -261,9 +261,9 @@ def test_forged_blocks_are_rejected_and_earlier_ones_kept(net: InMemoryCoop) -> 
         assert rejection is not None
         assert reason is None or rejection.reason is reason
         assert new.require_membership().roster.slot == slot
-        news, rejection = new.write(new.import_blocks, blocks.certificates, blocks.identities)
+        post_commit, rejection = new.write(new.import_blocks, blocks.certificates, blocks.identities)
         assert rejection is None
-        assert news.roster_changed
+        assert post_commit.roster_changed
         assert new.require_membership().roster.slot == 2
 
 
@@ -296,7 +296,7 @@ def test_restarted_teller_signs_nothing_until_ready(net: InMemoryCoop) -> None:
     net.offline.add("bert")
     submit_application(net, "dora", "anna")
     before = len(net.sent)
-    items = net["anna"].context.database.read(lambda tables: tables.gossip_items.list_by_kind(ItemKind.STATEMENT))
+    items = net["anna"].context.database.read(lambda tx: tx.gossip_items.list_by_kind(ItemKind.STATEMENT))
     net["bert"].ingest(ItemKind.STATEMENT, *(item.data for item in items))
     assert net["bert"].phase is PublisherPhase.WAITING
     assert len(net.sent) == before, "it could propose or vote, but must stay silent"
@@ -376,5 +376,5 @@ def test_finals_without_proposal_are_pruned_with_the_block(net: InMemoryCoop) ->
     assert [outcome.status for outcome in outcomes] == [IngestStatus.ACCEPTED] * 2
     new.write(new.import_blocks, blocks.certificates[1:], blocks.identities)
     assert new.require_membership().roster.slot == 2
-    remaining = new.database.read(lambda tables: tables.gossip_items.list_by_kind(ItemKind.STATEMENT))
+    remaining = new.database.read(lambda tx: tx.gossip_items.list_by_kind(ItemKind.STATEMENT))
     assert [item for item in remaining if statements.decode_statement(item.data).kind == statements.FINAL] == []

@@ -25,7 +25,7 @@ EXTRA_MEMBERS = 1_000
 
 def add_fake_members(net: InMemoryCoop, poll: PollState | None = None) -> None:
     """Add many newer members, none of them tellers, to anna's in-memory state."""
-    core = net["anna"].context
+    context = net["anna"].context
     state = get_coop_state(net)
     entries = dict(state.members)
     for number in range(EXTRA_MEMBERS):
@@ -33,54 +33,54 @@ def add_fake_members(net: InMemoryCoop, poll: PollState | None = None) -> None:
         entries[member_id] = MemberEntry(member_id, ACTIVE, bytes(32), bytes(32), 0, None, 1, state.time_ms + 1)
     large: CoopState = state.with_members(entries.values())
     assert net["anna"].member_id in large.tellers
-    core.ingest.membership = replace(core.require_membership(), roster=large)
+    context.ingest.membership = replace(context.require_membership(), roster=large)
 
 
-def count_calls(core: NodeContext, action: Any, *args: Any) -> int:
+def count_calls(context: NodeContext, action: Any, *args: Any) -> int:
     """Count the function calls of an action in a transaction. Unlike timing, this is independent of load."""
     calls: Counter[str] = Counter()
 
     def count(frame: FrameType, event: str, arg: object) -> None:
         calls[event] += 1
 
-    def run(tables: Transaction) -> None:
+    def run(tx: Transaction) -> None:
         sys.setprofile(count)
         try:
-            action(tables, *args)
+            action(tx, *args)
         finally:
             sys.setprofile(None)
 
-    core.write(run)
+    context.write(run)
     return calls["call"]
 
 
 @pytest.mark.on_file  # the PostgreSQL driver's calls would be counted too
 def test_idle_check_cost_is_independent_of_member_count(net: InMemoryCoop) -> None:
     net.create_coop(*FOUR)
-    core = net["anna"].context
-    core.write(core.process_pending)
-    baseline = count_calls(core, core.process_pending)
+    context = net["anna"].context
+    context.write(context.process_pending)
+    baseline = count_calls(context, context.process_pending)
     add_fake_members(net)
-    core.write(core.process_pending)
-    assert count_calls(core, core.process_pending) <= baseline < 400
+    context.write(context.process_pending)
+    assert count_calls(context, context.process_pending) <= baseline < 400
 
 
 def test_ballot_cost_is_independent_of_member_count(net: InMemoryCoop) -> None:
     net.create_coop(*FOUR)
     poll = open_poll(net, window_ms=3_600_000)
-    core = net["anna"].context
+    context = net["anna"].context
 
-    def ingest_ballot(tables: Transaction, revision: int) -> None:
+    def ingest_ballot(tx: Transaction, revision: int) -> None:
         data = sign_statement(
             net["bert"], statements.BALLOT, revision=revision, proposal=bytes.fromhex(poll), choice="yes"
         )
-        core.ingest_items(tables, [(ItemKind.STATEMENT, data)])
+        context.ingest_items(tx, [(ItemKind.STATEMENT, data)])
 
-    core.write(ingest_ballot, 1)
-    baseline = count_calls(core, ingest_ballot, 2)
+    context.write(ingest_ballot, 1)
+    baseline = count_calls(context, ingest_ballot, 2)
     add_fake_members(net)
-    core.write(core.process_pending)
-    assert count_calls(core, ingest_ballot, 3) <= baseline + 20
+    context.write(context.process_pending)
+    assert count_calls(context, ingest_ballot, 3) <= baseline + 20
 
 
 def test_finished_polls_and_slots_are_freed(net: InMemoryCoop) -> None:

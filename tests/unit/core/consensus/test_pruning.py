@@ -46,9 +46,7 @@ def five_members(net: InMemoryCoop) -> InMemoryCoop:
 
 def count_archived(net: InMemoryCoop, name: str, poll: str, kind: str = statements.BALLOT) -> int:
     """Count the statements of a kind in a node's archive."""
-    return len(
-        net[name].context.database.read(lambda tables: tables.poll_archive.list_statements(bytes.fromhex(poll), kind))
-    )
+    return len(net[name].context.database.read(lambda tx: tx.poll_archive.list_statements(bytes.fromhex(poll), kind)))
 
 
 def test_node_offline_during_tally_converges(five_members: InMemoryCoop) -> None:
@@ -99,10 +97,7 @@ def test_comments_are_archived_when_discussion_ends(five_members: InMemoryCoop) 
     five_members.clock.tick(COMMENT_WINDOW_MS / 60_000)
     run_poll(five_members, YES)
     assert (
-        five_members["emil"].context.database.read(
-            lambda tables: tables.gossip_items.list_by_topic(bytes.fromhex(poll))
-        )
-        == []
+        five_members["emil"].context.database.read(lambda tx: tx.gossip_items.list_by_topic(bytes.fromhex(poll))) == []
     )
     view = five_members.run_operation("emil", rpc(GetProposal), proposal=poll)
     assert [comment["text"] for comment in (*view["comments"], view["outcome"])] == ["Good!", "From Monday on."]
@@ -150,9 +145,9 @@ def get_visibility(net: InMemoryCoop, author: str, sku: str) -> list[bool]:
     """Return whether each node shows a listing to buyers."""
 
     def is_visible(name: str) -> bool:
-        core = net[name].context
+        context = net[name].context
         return (
-            core.database.read(lambda tables: CatalogReader(tables, core).get_listing(net[author].member_id, sku))
+            context.database.read(lambda tx: CatalogReader(tx, context).get_listing(net[author].member_id, sku))
             is not None
         )
 
@@ -160,7 +155,7 @@ def get_visibility(net: InMemoryCoop, author: str, sku: str) -> list[bool]:
 
 
 def test_departed_member_keeps_name(five_members: InMemoryCoop) -> None:
-    five_members.run_operation("bert", lambda tables, core: (None, core.publish_contact(tables, [])))
+    five_members.run_operation("bert", lambda tx, context: (None, context.publish_contact(tx, [])))
     departed_id = five_members["bert"].member_id.hex()
     five_members.run_operation("bert", rpc(LeaveCoop))
     advance_time(five_members, 2)

@@ -195,8 +195,8 @@ def report_false_rollback(net: InMemoryCoop, names: Iterable[str], when: str) ->
         if when != "while running":
             net.stop(name)
             net.start(name)
-        core, reporter = net[name].context, next(member for other, member in net.members.items() if other != name)
-        core.write(core.publisher.report_data_loss, reporter.member_id, b"invented")
+        context, reporter = net[name].context, next(member for other, member in net.members.items() if other != name)
+        context.write(context.publisher.report_data_loss, reporter.member_id, b"invented")
         if when == "at startup, then restart":
             net.stop(name)
             net.start(name)
@@ -223,7 +223,7 @@ def test_false_report_silences_tellers_if_it_resets_store_nonce(
 ) -> None:
     """Control: the high-water mark would no longer match after a restart, as if the database were restored."""
     monkeypatch.setattr(
-        CatalogPublisher, "report_data_loss", lambda self, tables, by, life: self._start_store_generation(tables)
+        CatalogPublisher, "report_data_loss", lambda self, tx, by, generation: self._start_store_generation(tx)
     )
     net.create_coop(*NAMES[:4])
     report_false_rollback(net, NAMES[:4], WHEN[-1])

@@ -28,7 +28,7 @@ FIVE = ("anna", "bert", "cora", "dora", "emil")
 def get_pending_kinds(net: InMemoryCoop, name: str, by: str) -> list[str]:
     """Return the kinds of the statements by member `by` that node `name` stores."""
     items = net[name].context.database.read(
-        lambda tables: tables.gossip_items.list_by_kind(ItemKind.STATEMENT, net[by].member_id)
+        lambda tx: tx.gossip_items.list_by_kind(ItemKind.STATEMENT, net[by].member_id)
     )
     return sorted(statements.decode_statement(item.data).kind for item in items)
 

@@ -162,16 +162,16 @@ def _has_kind(data: bytes, kind: str) -> bool:
 def test_failed_transaction_leaves_no_consensus_state(net: InMemoryCoop) -> None:
     net.create_coop(*NAMES[:4])
     slot = net["anna"].slot
-    core = net["anna"].context
+    context = net["anna"].context
 
-    def propose_and_fail(tables: Transaction, core: NodeContext) -> None:
-        rpc(CreateProposal)(tables, core, title="Open on Mondays?")
-        assert core.consensus.advance(tables).statements or get_sent_statements(net, BLOCK)
+    def propose_and_fail(tx: Transaction, context: NodeContext) -> None:
+        rpc(CreateProposal)(tx, context, title="Open on Mondays?")
+        assert context.consensus.advance(tx).statements or get_sent_statements(net, BLOCK)
         raise OSError("the disk is full")
 
     for _ in range(2):
         with pytest.raises(OSError, match="disk"):
-            core.write(propose_and_fail, core)
+            context.write(propose_and_fail, context)
     assert (net["anna"].slot, get_coop_state(net).polls) == (slot, {})
     poll = open_poll(net)
     cast_ballots(net, poll, anna="yes")
@@ -188,8 +188,10 @@ def test_stored_but_unsent_vote_is_sent_after_restart(net: InMemoryCoop) -> None
     state = get_coop_state(net)
     leader = get_member_name(net, state.get_leader(state.slot + 1))
     net.offline = {name for name in NAMES[:4] if name != leader}
-    core = net[leader].context
-    core.write(rpc(CreateProposal), core, title="Open on Mondays?", window_ms=3_600_000)  # the post-commit work is lost
+    context = net[leader].context
+    context.write(
+        rpc(CreateProposal), context, title="Open on Mondays?", window_ms=3_600_000
+    )  # the post-commit work is lost
     net.stop(leader)
     net.offline = set()
     advance_time(net, 1)

@@ -43,9 +43,9 @@ class StoredChain(CoopHarness):
         after = super().apply_certificate(certificate)
         self.stored_membership = current = current.apply_certificate(certificate, self.action_context.get_ballots)
 
-        def save(tables: Transaction) -> None:
-            tables.blocks.append(after.slot, after.block_id, self.chain[-1])
-            state_proofs.update_epoch_path(tables, before, current)
+        def save(tx: Transaction) -> None:
+            tx.blocks.append(after.slot, after.block_id, self.chain[-1])
+            state_proofs.update_epoch_path(tx, before, current)
 
         self.database.write(save)
         return after
@@ -88,7 +88,7 @@ def create_chain(tmp_path: Path) -> Iterator[Any]:
         built = make_coop(founders, **{"wait_ms": 0, "poll_extension_ms": 0, "dormant_ms": 0, **policy})
         stores.append(open_database(tmp_path / f"{len(stores)}.db"))
         initial = membership.membership_from_genesis(built.genesis)
-        stores[-1].write(lambda tables: tables.blocks.append(0, built.coop_id, built.genesis.bundle))
+        stores[-1].write(lambda tx: tx.blocks.append(0, built.coop_id, built.genesis.bundle))
         return StoredChain(**vars(built), store=stores[-1], stored_membership=initial)
 
     yield create

@@ -66,9 +66,7 @@ def count_archived_choices(net: InMemoryCoop, poll: str) -> Counter[str]:
     """Count the archived choices, asserting that all online nodes agree."""
 
     def count_on_node(name: str) -> Counter[str]:
-        rows = net[name].context.database.read(
-            lambda tables: tables.poll_archive.list_statements(bytes.fromhex(poll), BALLOT)
-        )
+        rows = net[name].context.database.read(lambda tx: tx.poll_archive.list_statements(bytes.fromhex(poll), BALLOT))
         return Counter(statements.decode_statement(data).fields["choice"] for data in rows)
 
     counts = [count_on_node(name) for name in net.get_online_names()]

@@ -57,7 +57,7 @@ def tally_with_byzantine_teller(
     net.stop("dora")
     ballots = [
         stored.item_id
-        for stored in net["anna"].context.database.read(lambda tables: tables.gossip_items.list_by_topic(poll_id))
+        for stored in net["anna"].context.database.read(lambda tx: tx.gossip_items.list_by_topic(poll_id))
     ]
     revision = 0
 

@@ -59,7 +59,7 @@ def ingest_one(receiver: MemberNode, kind: ItemKind, data: bytes) -> tuple[Inges
 
 def get_stored_head(receiver: MemberNode, author: MemberNode) -> SignedHead | None:
     slot = get_head_slot(sign_head(author, NOW))
-    data = receiver.context.database.read(lambda tables: tables.gossip_items.get_by_slot(HEAD, slot))
+    data = receiver.context.database.read(lambda tx: tx.gossip_items.get_by_slot(HEAD, slot))
     return None if data is None else head.decode_head(data)
 
 
@@ -167,7 +167,7 @@ def test_unknown_author_is_deferred_until_admitted(net: InMemoryCoop, pair: tupl
     stored = get_stored_head(bert, cora)
     assert stored is not None
     assert stored.signed.to_bytes() == new, "a forged head must not displace the real one"
-    assert bert.context.database.read(lambda tables: tables.gossip_items.contains(get_object_id(statement)))
+    assert bert.context.database.read(lambda tx: tx.gossip_items.contains(get_object_id(statement)))
     assert bert.context.ingest.deferred_count == 0
     assert bert.get_rejections() == {"bad_signature": 1}
 
@@ -227,8 +227,8 @@ def test_failed_transaction_restores_deferred_items(net: InMemoryCoop, pair: tup
     ingest_one(bert, HEAD, make_head(anna, MAX_CLOCK_SKEW_MS * 1_000 + MINUTE_US))
     net.clock.tick(2)
 
-    def check_and_fail(tables: object) -> None:
-        assert bert.context.process_pending(tables).items  # type: ignore[arg-type]
+    def check_and_fail(tx: object) -> None:
+        assert bert.context.process_pending(tx).items  # type: ignore[arg-type]
         raise RuntimeError("the disk is full")
 
     with pytest.raises(RuntimeError):
@@ -248,8 +248,8 @@ def make_conflicting_heads(author: MemberNode) -> list[bytes]:
 def get_stored_heads(receiver: MemberNode, author: MemberNode) -> list[bytes]:
     slot = get_head_slot(sign_head(author, NOW))
 
-    def read_both_slots(tables: Transaction) -> list[bytes]:
-        items = tables.gossip_items
+    def read_both_slots(tx: Transaction) -> list[bytes]:
+        items = tx.gossip_items
         return [data for key in (slot, get_evidence_slot(slot)) if (data := items.get_by_slot(HEAD, key)) is not None]
 
     return receiver.context.database.read(read_both_slots)
@@ -267,7 +267,7 @@ def test_two_lowest_conflicting_heads_are_kept_in_any_order(
     stored = get_stored_head(bert, anna)
     assert stored is not None
     assert stored.signed.to_bytes() == payloads[0], "the lowest ID wins"
-    pairs = bert.context.database.read(lambda tables: tables.gossip_items.list_evidence())
+    pairs = bert.context.database.read(lambda tx: tx.gossip_items.list_evidence())
     assert pairs
     assert all({*evidence} <= {*payloads} for evidence in pairs)
     for payload in payloads:
@@ -286,7 +286,7 @@ def test_equivocation_is_relayed_and_resolved_by_later_head(pair: tuple[MemberNo
     later = make_head(anna, 8)
     assert ingest_one(bert, HEAD, later) == (IngestStatus.ACCEPTED, None)
     assert get_stored_heads(bert, anna) == [later]
-    assert len(bert.context.database.read(lambda tables: tables.gossip_items.list_evidence())) == 1
+    assert len(bert.context.database.read(lambda tx: tx.gossip_items.list_evidence())) == 1
     for payload in payloads:
         assert bert.ingest(HEAD, payload)[0].reason is RejectionReason.STALE
     assert get_stored_heads(bert, anna) == [later]
@@ -326,17 +326,13 @@ def test_two_lowest_conflicting_statements_are_kept_in_any_order(
     for number in order:
         bert.ingest(STATEMENT, payloads[number])
     topic = statements.CONTACT.encode()
-    stored_items = bert.context.database.read(
-        lambda tables: [item.data for item in tables.gossip_items.list_by_topic(topic)]
-    )
+    stored_items = bert.context.database.read(lambda tx: [item.data for item in tx.gossip_items.list_by_topic(topic)])
     assert sorted(payload for payload in stored_items if payload in payloads) == sorted(payloads[:2])
     slot = statements.decode_statement(payloads[0]).slot
-    assert bert.context.database.read(lambda tables: tables.gossip_items.get_by_slot(STATEMENT, slot)) == payloads[0]
+    assert bert.context.database.read(lambda tx: tx.gossip_items.get_by_slot(STATEMENT, slot)) == payloads[0]
     later = sign_contact(anna, "healed", revision=2**60 + 1)
     assert ingest_one(bert, STATEMENT, later) == (IngestStatus.ACCEPTED, None)
-    stored_items = bert.context.database.read(
-        lambda tables: [item.data for item in tables.gossip_items.list_by_topic(topic)]
-    )
+    stored_items = bert.context.database.read(lambda tx: [item.data for item in tx.gossip_items.list_by_topic(topic)])
     assert not set(stored_items) & set(payloads)
     assert later in stored_items
 
@@ -409,7 +405,7 @@ def test_ballot_is_deferred_until_its_proposal_arrives(net: InMemoryCoop, pair: 
     assert ingest_one(bert, STATEMENT, early) == (IngestStatus.DEFERRED, RejectionReason.UNKNOWN_PROPOSAL)
     net.offline.clear()
     net.connect("bert")
-    assert bert.context.database.read(lambda tables: tables.gossip_items.contains(get_object_id(early)))
+    assert bert.context.database.read(lambda tx: tx.gossip_items.contains(get_object_id(early)))
 
 
 def test_ballot_referencing_non_proposal_is_deferred(pair: tuple[MemberNode, MemberNode]) -> None:
@@ -444,7 +440,7 @@ def test_key_rotation_invalidates_items_signed_with_wrong_key(
     assert (outcome.status, outcome.identity_changed) == (IngestStatus.ACCEPTED, anna.member_id)
     assert get_stored_head(bert, anna) is None, "a stolen old key cannot sign in its successor's epoch"
     remaining = bert.context.database.read(
-        lambda tables: [item.data for item in tables.gossip_items.list_by_kind(STATEMENT, anna.member_id)]
+        lambda tx: [item.data for item in tx.gossip_items.list_by_kind(STATEMENT, anna.member_id)]
     )
     assert all(statements.decode_statement(payload).epoch < 3 for payload in remaining)
     for data, kind in ((ahead, HEAD), (sign_contact(anna, "again", epoch=3, revision=2), STATEMENT)):
@@ -466,7 +462,7 @@ def test_key_rotation_keeps_earlier_epoch_head_and_rejects_later(
     net.offline.add("anna")
     new = keystore.rotate_keys(anna.context.keys, 0 + 1, net.fresh_random_bytes)
     assert bert.ingest(IDENTITY, new.identity_log[-1])[0].status is IngestStatus.ACCEPTED
-    stream_state = bert.context.database.read(lambda tables: tables.catalogs.get_stream(anna.stream))
+    stream_state = bert.context.database.read(lambda tx: tx.catalogs.get_stream(anna.stream))
     assert stream_state is not None
     assert stream_state.head is not None, "epoch 0 still belongs to the old key"
     stolen = make_head(anna, 60, epoch=1)

@@ -11,8 +11,8 @@ from coopnode.core.post_commit import PostCommit
 from coopnode.p2p.messaging import delivery, outbox
 from coopnode.p2p.messaging import relay as messaging_relay
 from coopnode.p2p.messaging.contact import build_messaging_fields
-from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.p2p.messaging.outbox import DeliveryBatch
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.messaging import envelopes as messaging_envelopes
 from coopnode.protocol.messaging.envelopes import FETCH, RECEIPT, RECEIVED
 from coopnode.storage import Transaction

@@ -39,26 +39,24 @@ def queue_message(transport: FakeTransport, author: str = "anna", text: str = "x
         transport.net[author], transport.net["bert"], context.env.random_bytes(16), QUOTE_REQUEST | {"text": text}
     )
 
-    def enqueue(tables: Transaction) -> None:
-        tables.messages.add(
-            message.thread_id, message.author, 0, message.message_id, message.signed.to_bytes(), None, 0
-        )
-        tables.messages.enqueue(message.message_id, bert, context.env.now_ms())
+    def enqueue(tx: Transaction) -> None:
+        tx.messages.add(message.thread_id, message.author, 0, message.message_id, message.signed.to_bytes(), None, 0)
+        tx.messages.enqueue(message.message_id, bert, context.env.now_ms())
 
     context.write(enqueue)
     return message.message_id
 
 
 def pending_messages(transport: FakeTransport) -> list[OutboxEntry]:
-    return transport.net["anna"].context.database.read(lambda tables: tables.messages.list_unacknowledged())
+    return transport.net["anna"].context.database.read(lambda tx: tx.messages.list_unacknowledged())
 
 
 def relayed_size(shop: MemberNode) -> int:
-    return shop.context.database.read(lambda tables: tables.relay.get_size_bytes())
+    return shop.context.database.read(lambda tx: tx.relay.get_size_bytes())
 
 
 def is_delivered(transport: FakeTransport, message_id: bytes) -> bool:
-    return transport.net["bert"].context.database.read(lambda tables: tables.messages.get(message_id)) is not None
+    return transport.net["bert"].context.database.read(lambda tx: tx.messages.get(message_id)) is not None
 
 
 def test_relay_stores_message_until_fetched(transport: FakeTransport) -> None:
@@ -81,7 +79,7 @@ def test_lossy_relay_delays_but_does_not_lose_message(transport: FakeTransport) 
     transport.net.offline.add("bert")
     message_id = queue_message(transport)
     transport.deliver_from("anna")
-    transport.net["cora"].context.write(lambda tables: tables.relay.delete_before(2**62))
+    transport.net["cora"].context.write(lambda tx: tx.relay.delete_before(2**62))
     assert transport.fetch_from_relay("bert", "cora") == 0
     transport.net.clock.tick(MAX_BACKOFF_MS / 60_000)
     transport.net.offline.clear()
@@ -99,7 +97,7 @@ def test_message_is_resent_to_relay_after_a_day(transport: FakeTransport) -> Non
             transport.deliver_from("anna")
             transport.net.clock.tick(MAX_BACKOFF_MS / 60_000)
         if hours == 0:
-            transport.net["cora"].context.write(lambda tables: tables.relay.delete_before(2**62))
+            transport.net["cora"].context.write(lambda tx: tx.relay.delete_before(2**62))
         hours += 1
     assert 20 < hours < 30, f"expected {RELAY_RESEND_ATTEMPTS} maximum retry delays"
 

@@ -50,10 +50,9 @@ def get_stream(live_node: LiveNode) -> StreamId:
 def count_stored(live_node: LiveNode, author: LiveNode) -> dict[str, int]:
     """Count the records of `author` stored on a node, by collection."""
 
-    def count(tables: Transaction) -> dict[str, int]:
+    def count(tx: Transaction) -> dict[str, int]:
         counts = {
-            name: len(list(tables.catalogs.iter_records(get_stream(author), name)))
-            for name in (LISTING, STOCK, PROFILE)
+            name: len(list(tx.catalogs.iter_records(get_stream(author), name))) for name in (LISTING, STOCK, PROFILE)
         }
         return {name: number for name, number in counts.items() if number}
 
@@ -81,9 +80,9 @@ async def publish(live_node: LiveNode, count: int, first: int = 0) -> None:
         stock_record(f"A-{index:05d}", updated_at_ms=1, quantity_milli=index) for index in range(first, first + count)
     ]
 
-    def publish_rows(tables: Transaction) -> Any:
-        tables.pending_edits.add(rows)
-        return None, live_node.context.publish(tables)
+    def publish_rows(tx: Transaction) -> Any:
+        tx.pending_edits.add(rows)
+        return None, live_node.context.publish(tx)
 
     await live_node.node.run_action(publish_rows)
 
@@ -152,7 +151,7 @@ async def test_partial_replica_is_updated_by_deltas(tmp_path: Path) -> None:
         assert before is not None
         assert after is not None
         assert (after.head, after.root) != (before.head, before.root)
-        value = bert.context.database.read(lambda tables: tables.catalogs.get(get_stream(anna), LISTING, b"A-00007"))
+        value = bert.context.database.read(lambda tx: tx.catalogs.get(get_stream(anna), LISTING, b"A-00007"))
         assert b"Another title" in (value or b"")
         assert anna.get_open_connections()[0].bytes_out - bytes_before < 3000, (
             "one record and the state body, not a whole chunk"
@@ -317,8 +316,8 @@ async def test_silent_peer_does_not_block_partial_sync(tmp_path: Path) -> None:
             await wait_until(lambda: get_stored_head(anna, author) == head, "for the new state")
             assert mute.get_received(TrieRequest)
             assert mute.closed is None
-        for core, lock in opened:
-            core.database.close()
+        for context, lock in opened:
+            context.database.close()
             lock.release()
 
 
@@ -329,18 +328,18 @@ async def test_progress_excludes_out_of_scope_records(tmp_path: Path) -> None:
         await publish(bert, 40)
         await wait_for_sync(cluster)
         await cluster.stop("bert")
-        core, lock = open_context(bert.data_dir, Environment(), None)
-        head = core.write(publish_changes, core, 41)
+        context, lock = open_context(bert.data_dir, Environment(), None)
+        head = context.write(publish_changes, context, 41)
 
         def silent(message: WireMessage) -> WireMessage | None:
-            return None if isinstance(message, TrieRequest) else honest_responder(core)(message)
+            return None if isinstance(message, TrieRequest) else honest_responder(context)(message)
 
-        async with connect_peer(core, anna, silent) as peer:
+        async with connect_peer(context, anna, silent) as peer:
             await peer.send(PushMessage([head], [], []))
             await wait_until(lambda: peer.get_received(TrieRequest), "for the request")
             (waiting,) = await anna.node.sync_scheduler.get_progress()
             assert (waiting.records, waiting.missing) == (42, 1), "40 of the 82 are stock"
-        core.database.close()
+        context.database.close()
         lock.release()
 
 
@@ -349,19 +348,19 @@ async def test_progress_excludes_out_of_scope_records(tmp_path: Path) -> None:
 FORGED_RECORD = encode({"title": "evil"})
 
 
-def publish_changes(tables: Transaction, core: NodeContext, number: int) -> bytes:
+def publish_changes(tx: Transaction, context: NodeContext, number: int) -> bytes:
     """Publish `number` changed listings and return the signed head."""
-    core.publisher.force_ready(tables, core.membership)
-    tables.pending_edits.add([listing_record(f"A-{index:05d}", f"Changed {index}") for index in range(number)])
-    (published,) = core.publish(tables).published
+    context.publisher.force_ready(tx, context.membership)
+    tx.pending_edits.add([listing_record(f"A-{index:05d}", f"Changed {index}") for index in range(number)])
+    (published,) = context.publish(tx).published
     return published.head.signed.to_bytes()
 
 
-def tampering_responder(core: NodeContext, lie: str) -> Responder:
+def tampering_responder(context: NodeContext, lie: str) -> Responder:
     """Return a responder that is honest except for the part named by `lie`."""
 
     def respond(message: WireMessage) -> WireMessage | None:
-        response = honest_responder(core)(message)
+        response = honest_responder(context)(message)
         if lie == "ops" and isinstance(response, DeltaResponse) and response.segments:
             body = deflate(chunks.encode_delta({LISTING: {b"A-00000": FORGED_RECORD}})[LISTING])
             response = replace(response, segments=[[response.segments[-1][0], [[LISTING, body]]]])
@@ -387,26 +386,24 @@ async def test_partial_replica_rejects_data_not_signed_by_author(
         await publish(bert, 40)
         await wait_for_sync(cluster)
         await cluster.stop("bert")
-        core, lock = open_context(bert.data_dir, Environment(), None)
-        before = anna.get_stream_state(core.publisher.stream)
-        head = core.write(publish_changes, core, number)
-        async with connect_peer(core, anna, tampering_responder(core, lie)) as peer:
+        context, lock = open_context(bert.data_dir, Environment(), None)
+        before = anna.get_stream_state(context.publisher.stream)
+        head = context.write(publish_changes, context, number)
+        async with connect_peer(context, anna, tampering_responder(context, lie)) as peer:
             await peer.send(PushMessage([head], [], []))
             if reason:
                 await wait_until(lambda: peer.closed is not None, "for the disconnect")
-                assert peer.bye_reason == reason
-                assert anna.get_stream_state(core.publisher.stream) == before
+                assert peer.close_reason == reason
+                assert anna.get_stream_state(context.publisher.stream) == before
             else:  # invalid deltas fall back to trie sync
-                await wait_until(lambda: get_stored_head(anna, core) == head, "for the new state")
+                await wait_until(lambda: get_stored_head(anna, context) == head, "for the new state")
         if reason:
-            async with connect_peer(core, anna, honest_responder(core)) as peer:
+            async with connect_peer(context, anna, honest_responder(context)) as peer:
                 await peer.send(PushMessage([head], [], []))
-                await wait_until(lambda: get_stored_head(anna, core) == head, "for the new state")
-        value = anna.context.database.read(
-            lambda tables: tables.catalogs.get(core.publisher.stream, LISTING, b"A-00000")
-        )
+                await wait_until(lambda: get_stored_head(anna, context) == head, "for the new state")
+        value = anna.context.database.read(lambda tx: tx.catalogs.get(context.publisher.stream, LISTING, b"A-00000"))
         assert b"Changed 0" in (value or b"")
-        core.database.close()
+        context.database.close()
         lock.release()
 
 
@@ -417,20 +414,18 @@ async def test_forged_deltas_are_accepted_without_root_check(tmp_path: Path, mon
         await publish(bert, 40)
         await wait_for_sync(cluster)
         await cluster.stop("bert")
-        core, lock = open_context(bert.data_dir, Environment(), None)
-        head = core.write(publish_changes, core, 1)
+        context, lock = open_context(bert.data_dir, Environment(), None)
+        head = context.write(publish_changes, context, 1)
         monkeypatch.setattr(StreamState, "root", property(lambda _: catalog_head.decode_head(head).state_root))
-        async with connect_peer(core, anna, tampering_responder(core, "ops")) as peer:
+        async with connect_peer(context, anna, tampering_responder(context, "ops")) as peer:
             await peer.send(PushMessage([head], [], []))
-            await wait_until(lambda: get_stored_head(anna, core) == head, "for the new state")
-        value = anna.context.database.read(
-            lambda tables: tables.catalogs.get(core.publisher.stream, LISTING, b"A-00000")
-        )
+            await wait_until(lambda: get_stored_head(anna, context) == head, "for the new state")
+        value = anna.context.database.read(lambda tx: tx.catalogs.get(context.publisher.stream, LISTING, b"A-00000"))
         assert b"Changed 0" not in (value or b""), "a forged state passes as the author's"
-        core.database.close()
+        context.database.close()
         lock.release()
 
 
-def get_stored_head(live_node: LiveNode, core: NodeContext) -> bytes | None:
-    stream_state = live_node.get_stream_state(core.publisher.stream)
+def get_stored_head(live_node: LiveNode, context: NodeContext) -> bytes | None:
+    stream_state = live_node.get_stream_state(context.publisher.stream)
     return None if stream_state is None else stream_state.head

@@ -87,7 +87,7 @@ class SyncScenario:
         self, name: str, walk: Callable[[TrieRequest, int], WireMessage | None], *, after: float = 0
     ) -> ScriptedPeer:
         """Connect `name`, answering trie requests with `walk` after a delay of `after` seconds."""
-        core, in_flight, box = self.contexts[name], 0, list[ScriptedPeer]()
+        context, in_flight, box = self.contexts[name], 0, list[ScriptedPeer]()
 
         def respond_later(message: TrieRequest, response: WireMessage | None) -> None:
             nonlocal in_flight
@@ -103,7 +103,7 @@ class SyncScenario:
             if isinstance(message, ChangesRequest):
                 return no_changes_response(message)
             if not isinstance(message, TrieRequest) or message.member_id != self.author.member_id:
-                return honest_responder(core)(message)
+                return honest_responder(context)(message)
             self.request_counts[name] += 1
             response = walk(message, self.request_counts[name])
             if isinstance(response, TrieResponse):
@@ -116,7 +116,7 @@ class SyncScenario:
             self.timers.append(loop.call_later(after, respond_later, message, response))
             return None
 
-        box.append(await self.peers.enter_async_context(connect_peer(core, self.anna, reply)))
+        box.append(await self.peers.enter_async_context(connect_peer(context, self.anna, reply)))
         return box[0]
 
     def serve(self, message: TrieRequest, _: int) -> TrieResponse:
@@ -150,10 +150,10 @@ async def build_scenario(cluster: LiveCluster, peers: AsyncExitStack) -> SyncSce
         await cluster.stop(name)
     contexts: dict[str, NodeContext] = {}
     for name in names:
-        core, lock = open_context(DataDirectory(cluster.path / name), Environment(), None)
+        context, lock = open_context(DataDirectory(cluster.path / name), Environment(), None)
         peers.callback(lock.release)
-        peers.callback(core.database.close)
-        contexts[name] = core
+        peers.callback(context.database.close)
+        contexts[name] = context
     source_catalog = make_large_catalog()
     signer = _as_signer(contexts["bert"])
     coop_id = anna.context.require_membership().coop_id
@@ -206,7 +206,7 @@ async def test_sync_completes_despite_failing_lying_and_slow_peers(scenario: Syn
     slow = await scenario.add_peer("dora", scenario.serve, after=0.1)
     await scenario.announce_head(dying[0], wrong, slow)
     await wait_until(lambda: scenario.is_synced, "for the catalog")
-    assert wrong.bye_reason in ("chunk_mismatch", "malformed")
+    assert wrong.close_reason in ("chunk_mismatch", "malformed")
     assert slow.closed is None
     assert scenario.chunks_sent["dora"] >= 1
 
@@ -282,20 +282,22 @@ async def test_stream_waiting_for_busy_peer_releases_its_slot(
     busy = await scenario.add_peer("bert", lambda message, _: BusyMessage(message.request, 60_000))
     await scenario.announce_head(busy)
     await wait_until(lambda: scenario.request_counts["bert"] == 1, "for the request")
-    core = scenario.contexts["cora"]
-    peer_catalog = SingleChunkCatalog(core, {b"k": encode({"title": "of cora"})})
+    context = scenario.contexts["cora"]
+    peer_catalog = SingleChunkCatalog(context, {b"k": encode({"title": "of cora"})})
     cora_head = peer_catalog.sign_head(time.time_ns() // 1_000)
 
     def reply(message: WireMessage) -> WireMessage | None:
         if isinstance(message, DeltaRequest):
             return no_deltas_response(message, cora_head)
         return (
-            peer_catalog.serve_nodes(message) if isinstance(message, TrieRequest) else honest_responder(core)(message)
+            peer_catalog.serve_nodes(message)
+            if isinstance(message, TrieRequest)
+            else honest_responder(context)(message)
         )
 
-    cora = await scenario.peers.enter_async_context(connect_peer(core, scenario.anna, reply))
+    cora = await scenario.peers.enter_async_context(connect_peer(context, scenario.anna, reply))
     await cora.send(PushMessage([cora_head.signed.to_bytes()], [], []))
-    await wait_until(lambda: scenario.anna.get_roots()[core.member_id] == peer_catalog.root, "for the other stream")
+    await wait_until(lambda: scenario.anna.get_roots()[context.member_id] == peer_catalog.root, "for the other stream")
 
 
 @pytest.mark.parametrize("turn_ms", [50, 10**9])
@@ -308,24 +310,26 @@ async def test_stalled_sync_yields_its_slot(
     silent = await scenario.add_peer("bert", lambda message, _: None)
     await scenario.announce_head(silent)
     await wait_until(lambda: scenario.request_counts["bert"] == 1, "for the request")
-    core = scenario.contexts["cora"]
-    peer_catalog = SingleChunkCatalog(core, {b"k": encode({"title": "of cora"})})
+    context = scenario.contexts["cora"]
+    peer_catalog = SingleChunkCatalog(context, {b"k": encode({"title": "of cora"})})
     cora_head = peer_catalog.sign_head(time.time_ns() // 1_000)
 
     def reply(message: WireMessage) -> WireMessage | None:
         if isinstance(message, DeltaRequest):
             return no_deltas_response(message, cora_head)
         return (
-            peer_catalog.serve_nodes(message) if isinstance(message, TrieRequest) else honest_responder(core)(message)
+            peer_catalog.serve_nodes(message)
+            if isinstance(message, TrieRequest)
+            else honest_responder(context)(message)
         )
 
-    cora = await scenario.peers.enter_async_context(connect_peer(core, scenario.anna, reply))
+    cora = await scenario.peers.enter_async_context(connect_peer(context, scenario.anna, reply))
     await cora.send(PushMessage([cora_head.signed.to_bytes()], [], []))
     if turn_ms == 10**9:  # Control: without time slices the silent peer holds the slot indefinitely.
         await wait_until(lambda: scenario.anna.node.sync_scheduler._queued == 1, "for the queue")
-        assert scenario.anna.get_roots()[core.member_id] != peer_catalog.root
+        assert scenario.anna.get_roots()[context.member_id] != peer_catalog.root
         await silent._socket.close()
-    await wait_until(lambda: scenario.anna.get_roots()[core.member_id] == peer_catalog.root, "for the other stream")
+    await wait_until(lambda: scenario.anna.get_roots()[context.member_id] == peer_catalog.root, "for the other stream")
 
 
 async def test_catch_up_retries_busy_peer(tmp_path: Path) -> None:
@@ -334,20 +338,20 @@ async def test_catch_up_retries_busy_peer(tmp_path: Path) -> None:
         await wait_until(lambda: len(anna.get_roots()) == len(bert.get_roots()) == 2, "for profiles")
         await cluster.stop("bert")
         await cluster.stop("anna")
-        core, lock = open_context(DataDirectory(tmp_path / "bert"), Environment(), None)
+        context, lock = open_context(DataDirectory(tmp_path / "bert"), Environment(), None)
         anna = await cluster.start("anna")
         requests: list[ChangesRequest] = []
 
         def reply(message: WireMessage) -> WireMessage | None:
             if not isinstance(message, ChangesRequest):
-                return honest_responder(core)(message)
+                return honest_responder(context)(message)
             requests.append(message)
             return BusyMessage(message.request, 20) if len(requests) < 3 else no_changes_response(message)
 
-        async with connect_peer(core, anna, reply):
+        async with connect_peer(context, anna, reply):
             await wait_until(lambda: anna.phase is PublisherPhase.READY, "for the third response")
             assert len(requests) == 3
-        core.database.close()
+        context.database.close()
         lock.release()
 
 
@@ -418,7 +422,7 @@ async def test_author_is_asked_last_in_large_coop(
         await scenario.add_peer(name, scenario.serve)
     node = scenario.anna.node
     await wait_until(lambda: len(node.gossiper.get_connections()) == 3, "for the connections")
-    by_name = {name: node.gossiper.get_connections()[core.member_id] for name, core in scenario.contexts.items()}
+    by_name = {name: node.gossiper.get_connections()[context.member_id] for name, context in scenario.contexts.items()}
     for offering in (["dora"], ["dora", "bert"]):
         order = node.rank_sync_peers(scenario.author.member_id, [by_name[name] for name in offering])
         expected = ["bert", "dora", "cora"] if mesh == 12 else ["dora", "cora", "bert"]
@@ -523,15 +527,15 @@ async def test_delta_decompression_is_bounded(
     await scenario.announce_head(bert)
     if how == "one segment":
         await wait_until(lambda: bert.closed is not None, "for the disconnect")
-        assert bert.bye_reason == "too_large"
+        assert bert.close_reason == "too_large"
         assert unpacked == [], "decompression stopped at the limit"
     else:
         await wait_until(lambda: scenario.is_synced, "for the trie sync")
         assert bert.closed is None
 
 
-def _as_signer(core: NodeContext) -> Any:
-    return SimpleNamespace(member_id=core.member_id, seed=core.keys.signing_seed)
+def _as_signer(context: NodeContext) -> Any:
+    return SimpleNamespace(member_id=context.member_id, seed=context.keys.signing_seed)
 
 
 def _get_coop_id(scene: SyncScenario) -> bytes:

@@ -10,7 +10,7 @@ import pytest
 
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.governance import block_validation
-from coopnode.protocol.governance.actions.members import is_equivocation
+from coopnode.protocol.governance.actions.membership_changes import is_equivocation
 from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.governance.state import ACTIVE, DORMANT, LEFT
 from coopnode.protocol.governance.statements import SignedStatement

@@ -10,7 +10,7 @@ import pytest
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.rpc_schemas import ListInventory, SetStock
-from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog.records import LISTING
 from coopnode.sales.orders import buyer, reservations
 from coopnode.sales.orders.buyer import PriceLimit

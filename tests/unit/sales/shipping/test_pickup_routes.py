@@ -14,7 +14,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.node.rpc_schemas import SetProfile
-from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog.records import POLICY
 from coopnode.sales.orders import buyer
 from coopnode.sales.orders import operations as order_operations

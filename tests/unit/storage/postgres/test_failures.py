@@ -36,18 +36,18 @@ def store(tmp_path: Path) -> Iterator[Database]:
     database.close()
 
 
-def _increment(tables: Transaction) -> int:
-    tables.meta.set_int("count", tables.meta.get_int("count") + 1)
-    return tables.meta.get_int("count")
+def _increment(tx: Transaction) -> int:
+    tx.meta.set_int("count", tx.meta.get_int("count") + 1)
+    return tx.meta.get_int("count")
 
 
 def _read_count(store: Database) -> int:
-    return store.read(lambda tables: tables.meta.get_int("count"))
+    return store.read(lambda tx: tx.meta.get_int("count"))
 
 
 def test_transaction_is_atomic(store: Database) -> None:
-    def write_then_interrupt(tables: Transaction) -> None:
-        _increment(tables)
+    def write_then_interrupt(tx: Transaction) -> None:
+        _increment(tx)
         raise KeyboardInterrupt
 
     with pytest.raises(KeyboardInterrupt):
@@ -62,18 +62,18 @@ def test_reader_is_read_only_and_sees_one_snapshot(store: Database) -> None:
     with pytest.raises(StorageError, match="read-only"):
         store.read(_increment)
 
-    def read_around_write(tables: Transaction) -> tuple[int, int]:
-        before = tables.meta.get_int("count")
+    def read_around_write(tx: Transaction) -> tuple[int, int]:
+        before = tx.meta.get_int("count")
         store.write(_increment)
-        return before, tables.meta.get_int("count")
+        return before, tx.meta.get_int("count")
 
     assert store.read(read_around_write) == (0, 0)
     assert _read_count(store) == 1
 
 
 def test_relaxed_write_disables_synchronous_commit(store: Database) -> None:
-    def read_sync_setting(tables: Transaction) -> str:
-        return str(tables.connection.execute("SELECT current_setting('synchronous_commit')").fetchone()[0])
+    def read_sync_setting(tx: Transaction) -> str:
+        return str(tx.connection.execute("SELECT current_setting('synchronous_commit')").fetchone()[0])
 
     assert (store.write_unsynced(read_sync_setting), store.write(read_sync_setting)) == ("off", "on")
 
@@ -107,10 +107,10 @@ def test_database_recovers_after_server_outage(store: Database) -> None:
     server = postgres.get_server()
     store.write(_increment)
 
-    def crash(tables: Transaction) -> None:
-        _increment(tables)
+    def crash(tx: Transaction) -> None:
+        _increment(tx)
         server.stop()
-        _increment(tables)
+        _increment(tx)
 
     with pytest.raises(StorageUnavailableError, match="is not responding"):
         store.write(crash)
@@ -195,14 +195,14 @@ def test_lost_commit_reply_is_resolved_by_querying(store: Database, monkeypatch:
 
 def test_newer_database_is_rejected(tmp_path: Path, store: Database) -> None:
     newer = "INSERT INTO _sqlite_migrations (migration_set, name, applied_at) VALUES ('coopnode', 'm999', '2099')"
-    store.write(lambda tables: tables.connection.execute(newer))
+    store.write(lambda tx: tx.connection.execute(newer))
     with pytest.raises(StorageError, match=r"written by a newer version of coopnode\. Install that version"):
         postgres.get_server().open_database(tmp_path / "hub")
     with (
-        database.open_read_only(postgres.get_server().url(tmp_path / "hub")) as tables,
+        database.open_read_only(postgres.get_server().url(tmp_path / "hub")) as tx,
         pytest.raises(StorageError, match="newer"),
     ):
-        check_version(tables)
+        check_version(tx)
 
 
 def test_standby_is_reported_as_read_only(tmp_path: Path, store: Database) -> None:
@@ -248,27 +248,27 @@ def test_connection_errors_are_translated(code: str, sentence: str) -> None:
 
 def test_unexpected_error_message_is_passed_through(store: Database) -> None:
     with pytest.raises(StorageError, match="PostgreSQL error: division by zero"):
-        store.read(lambda tables: tables.connection.execute("SELECT 1 / 0"))
+        store.read(lambda tx: tx.connection.execute("SELECT 1 / 0"))
 
 
 def test_values_round_trip(store: Database) -> None:
     texts = ["", "null", "NULL", '"', "\\", "a,b", "{}", "'; --", " Straße\n", "\\x00"]
     rows = [(text.encode() + b"\0\xff", text, "", number, 1 << 62) for number, text in enumerate(texts)]
 
-    def insert_rows(tables: Transaction) -> None:
-        tables.connection.executemany("INSERT INTO stock_reservations VALUES (?, ?, ?, ?, ?)", rows)
-        tables.connection.execute(
+    def insert_rows(tx: Transaction) -> None:
+        tx.connection.executemany("INSERT INTO stock_reservations VALUES (?, ?, ?, ?, ?)", rows)
+        tx.connection.execute(
             "INSERT INTO stock_reservations VALUES (?, ?, ?, ?, ?)", (b"", "a\0b", "", len(rows), True)
         )
 
     store.write(insert_rows)
     select_all = "SELECT /* many */ * FROM stock_reservations WHERE quantity_milli >= ? ORDER BY quantity_milli"
     last = (b"", "a\ufffdb", "", len(rows), 1)
-    assert store.read(lambda tables: list(tables.connection.execute(select_all, (0,)))) == [*rows, last]
+    assert store.read(lambda tx: list(tx.connection.execute(select_all, (0,)))) == [*rows, last]
     select_sum = "SELECT sum(expires_at_ms), max(NULL) FROM stock_reservations WHERE quantity_milli < ?"
-    assert store.read(lambda tables: tables.connection.execute(select_sum, (4,)).fetchone()) == (1 << 64, None)
+    assert store.read(lambda tx: tx.connection.execute(select_sum, (4,)).fetchone()) == (1 << 64, None)
     with pytest.raises(StorageError, match="out of range"):
-        store.read(lambda tables: tables.connection.execute(select_sum, (1 << 63,)))
+        store.read(lambda tx: tx.connection.execute(select_sum, (1 << 63,)))
 
 
 def test_remote_reader_is_notified_of_commits(tmp_path: Path, store: Database) -> None:

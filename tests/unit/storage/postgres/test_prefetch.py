@@ -28,28 +28,28 @@ def test_prefetched_records_match_individual_reads(
     monkeypatch.setattr(chunk_cache.ChunkCache.__init__, "__defaults__", (room,))
     db, rng = open_database(tmp_path / "node.db"), random.Random(3)
 
-    def write_records(tables: Transaction, member_id: bytes, listings: dict[str, bytes | None]) -> None:
-        stream_state = tables.catalogs.get_or_create_stream(StreamId(member_id, 0))
+    def write_records(tx: Transaction, member_id: bytes, listings: dict[str, bytes | None]) -> None:
+        stream_state = tx.catalogs.get_or_create_stream(StreamId(member_id, 0))
         stock = {make_stock_key(sku): value and value[:20] for sku, value in listings.items()}
-        tables.catalogs.apply_deltas(
+        tx.catalogs.apply_deltas(
             stream_state, {LISTING: {sku.encode(): value for sku, value in listings.items()}, STOCK: stock}
         )
 
-    def read_records(tables: Transaction, keys: list[ListingKey]) -> list[tuple[bytes | None, bytes | None]]:
+    def read_records(tx: Transaction, keys: list[ListingKey]) -> list[tuple[bytes | None, bytes | None]]:
         return [
             (
-                tables.catalogs.get(StreamId(member_id, 0), LISTING, sku.encode()),
-                tables.catalogs.get(StreamId(member_id, 0), STOCK, make_stock_key(sku)),
+                tx.catalogs.get(StreamId(member_id, 0), LISTING, sku.encode()),
+                tx.catalogs.get(StreamId(member_id, 0), STOCK, make_stock_key(sku)),
             )
             for member_id, sku in keys
         ]
 
-    def prefetch_and_read(tables: Transaction, keys: list[ListingKey]) -> list[tuple[bytes | None, bytes | None]]:
-        tables.catalogs.prefetch_listings(keys)
+    def prefetch_and_read(tx: Transaction, keys: list[ListingKey]) -> list[tuple[bytes | None, bytes | None]]:
+        tx.catalogs.prefetch_listings(keys)
         if engine == "postgresql":  # No individual read should remain.
             with patch.object(CollectionStore, "get", side_effect=AssertionError):
-                return read_records(tables, keys)
-        return read_records(tables, keys)
+                return read_records(tx, keys)
+        return read_records(tx, keys)
 
     for member_id in MEMBERS[:2]:
         db.write(write_records, member_id, {sku: rng.randbytes(rng.randrange(50, 600)) for sku in SKUS})
@@ -61,7 +61,7 @@ def test_prefetched_records_match_individual_reads(
     assert db.read(prefetch_and_read, keys) == expected
     db.write(write_records, MEMBERS[0], {SKUS[1]: b"newer"})
     assert db.read(read_records, keys)[1] == (b"newer", b"newer"), "prefetched data is discarded with its snapshot"
-    assert db.read(lambda tables: tables.catalogs.prefetch_listings([])) is None
+    assert db.read(lambda tx: tx.catalogs.prefetch_listings([])) is None
     db.close()
 
 
@@ -74,12 +74,12 @@ def test_chunk_with_other_layout_is_read_in_full(tmp_path: Path, monkeypatch: py
     db, stream = open_database(tmp_path / "node.db"), StreamId(MEMBERS[0], 0)
     listings = {sku.encode(): random.Random(sku).randbytes(300) for sku in SKUS[:900]}
 
-    def write_records(tables: Transaction) -> None:
-        tables.catalogs.apply_deltas(tables.catalogs.get_or_create_stream(stream), {LISTING: listings})
+    def write_records(tx: Transaction) -> None:
+        tx.catalogs.apply_deltas(tx.catalogs.get_or_create_stream(stream), {LISTING: listings})
 
-    def prefetch_and_read(tables: Transaction) -> dict[bytes, bytes | None]:
-        tables.catalogs.prefetch_listings((MEMBERS[0], sku) for sku in SKUS[:20])
-        return {key: tables.catalogs.get(stream, LISTING, key) for key in list(listings)[:20]}
+    def prefetch_and_read(tx: Transaction) -> dict[bytes, bytes | None]:
+        tx.catalogs.prefetch_listings((MEMBERS[0], sku) for sku in SKUS[:20])
+        return {key: tx.catalogs.get(stream, LISTING, key) for key in list(listings)[:20]}
 
     db.write(write_records)
     assert db.read(prefetch_and_read) == dict(list(listings.items())[:20])

@@ -54,9 +54,9 @@ def store(tmp_path: Path, shards: list[postgres.PostgresServer]) -> Database:
     return coordinator.open_database(path)
 
 
-def write_records(tables: Transaction, records: Records | dict[bytes, None]) -> bytes:
-    stream_state, _ = tables.catalogs.apply_deltas(tables.catalogs.get_or_create_stream(ANNA), {LISTING: dict(records)})
-    tables.catalogs.set_head(stream_state, b"head")
+def write_records(tx: Transaction, records: Records | dict[bytes, None]) -> bytes:
+    stream_state, _ = tx.catalogs.apply_deltas(tx.catalogs.get_or_create_stream(ANNA), {LISTING: dict(records)})
+    tx.catalogs.set_head(stream_state, b"head")
     return stream_state.root
 
 
@@ -64,17 +64,17 @@ def make_records(count: int, word: bytes) -> Records:
     return {b"%d" % number: word + b" %d" % number for number in range(count)}
 
 
-def read_by_iteration(tables: Transaction) -> Records:
-    return dict(tables.catalogs.iter_records(ANNA, LISTING))
+def read_by_iteration(tx: Transaction) -> Records:
+    return dict(tx.catalogs.iter_records(ANNA, LISTING))
 
 
-def read_by_scan(tables: Transaction) -> Records:
-    return tables.catalogs.scan(ANNA, LISTING, "", 10**6).records
+def read_by_scan(tx: Transaction) -> Records:
+    return tx.catalogs.scan(ANNA, LISTING, "", 10**6).records
 
 
-def read_by_prefetch(tables: Transaction) -> Records:
-    tables.catalogs.prefetch_listings((ANNA.member_id, str(number)) for number in range(20))
-    return {key: tables.catalogs.get(ANNA, LISTING, key) or b"" for key in make_records(20, b"")}
+def read_by_prefetch(tx: Transaction) -> Records:
+    tx.catalogs.prefetch_listings((ANNA.member_id, str(number)) for number in range(20))
+    return {key: tx.catalogs.get(ANNA, LISTING, key) or b"" for key in make_records(20, b"")}
 
 
 @pytest.fixture(autouse=True)
@@ -94,19 +94,19 @@ def test_sharded_database_matches_single_server(store: Database, tmp_path: Path)
             assert store.read(read) == plain.read(read) != {}
         if len(change) == 3_000:
             counts = "SELECT (SELECT count(*) FROM chunk_bodies_0), (SELECT count(*) FROM chunk_bodies_1)"
-            assert all(store.read(lambda tables, sql: tables.connection.execute(sql).fetchone(), counts))
+            assert all(store.read(lambda tx, sql: tx.connection.execute(sql).fetchone(), counts))
 
 
 @pytest.mark.parametrize("read", [read_by_iteration, read_by_scan, read_by_prefetch])
 def test_chunk_missing_on_shard_raises_error(store: Database, read: Callable[[Transaction], Records]) -> None:
     store.write(write_records, make_records(3_000, b"hammer"))
 
-    def read_after_concurrent_write(tables: Transaction) -> Records:
+    def read_after_concurrent_write(tx: Transaction) -> Records:
         assert (
-            tables.catalogs.get_stream(ANNA) is not None
+            tx.catalogs.get_stream(ANNA) is not None
         )  # The coordinator's snapshot starts here; the shards' start later.
         store.write(write_records, make_records(3_000, b"saw"))
-        return read(tables)
+        return read(tx)
 
     with pytest.raises(StorageError, match="part of a catalog is missing"):
         store.read(read_after_concurrent_write)

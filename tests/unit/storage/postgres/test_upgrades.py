@@ -58,7 +58,7 @@ def test_pre_upgrade_backup_has_previous_schema(tmp_path: Path, monkeypatch: pyt
     with monkeypatch.context() as patch:
         patch.setattr(database, "migrations", SimpleNamespace(name=migrations.name, pending=lambda _: old_migrations))
         db = database.PostgresDatabase(data_dir.database, url)
-        db.write(lambda tables: tables.meta.set("kept", b"\x01"))
+        db.write(lambda tx: tx.meta.set("kept", b"\x01"))
         db.close()
 
     assert "to roll back" in upgrade.backup_before_upgrade(data_dir, None, Environment()).lower()

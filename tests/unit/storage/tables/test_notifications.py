@@ -20,13 +20,13 @@ def store(tmp_path: Path) -> Iterator[Database]:
     database.close()
 
 
-def count_rows(tables: Transaction) -> int:
-    return int(tables.connection.execute("SELECT count(*) FROM notifications").fetchone()[0])
+def count_rows(tx: Transaction) -> int:
+    return int(tx.connection.execute("SELECT count(*) FROM notifications").fetchone()[0])
 
 
 def test_notification_is_delivered_once_per_channel(store: Database) -> None:
-    def deliver(tables: Transaction) -> None:
-        notifications = tables.notifications
+    def deliver(tx: Transaction) -> None:
+        notifications = tx.notifications
         notifications.add(b"a", "seller", "order", 5, ALL_CHANNELS)
         notifications.add(b"b", "seller", "comment", 6, frozenset({DeliveryChannel.WEB}))
         notifications.add(b"c", "guest", "comment", 7, frozenset())
@@ -45,9 +45,9 @@ def test_notification_is_delivered_once_per_channel(store: Database) -> None:
         )
         assert notifications.get_unseen("seller", [b"a", b"c"]) == {b"a": ["order"]}
         assert (notifications.mark_seen(b"a", "seller"), notifications.mark_seen(b"a", "seller")) == (1, 0)
-        assert count_rows(tables) == 1
+        assert count_rows(tx) == 1
         notifications.delete_before(7)
-        assert count_rows(tables) == 0
+        assert count_rows(tx) == 0
 
     store.write(deliver)
 
@@ -56,9 +56,9 @@ def test_notification_is_delivered_once_per_channel(store: Database) -> None:
 def test_due_notifications_query_uses_index(store: Database, channel: str) -> None:
     """Delivered notifications accumulate if the seller never opens the admin page."""
 
-    def explain_query(tables: Transaction) -> str:
+    def explain_query(tx: Transaction) -> str:
         sql = f"SELECT id FROM notifications WHERE NOT {channel} AND at_ms >= 5 ORDER BY at_ms, id LIMIT 100"
-        return str(tables.connection.execute(f"EXPLAIN QUERY PLAN {sql}").fetchall())
+        return str(tx.connection.execute(f"EXPLAIN QUERY PLAN {sql}").fetchall())
 
     assert "USING" in store.read(explain_query)
     assert "TEMP B-TREE" not in store.read(explain_query)

@@ -20,42 +20,42 @@ def store(tmp_path: Path) -> Iterator[Database]:
 
 
 def test_last_edit_of_key_wins(store: Database) -> None:
-    store.write(lambda tables: tables.pending_edits.add([("listing", b"a", b"1"), ("listing", b"a", None)]))
-    store.write(lambda tables: tables.pending_edits.add([("listing", b"b", b"2"), ("stock", b"a", b"3")]))
-    pending = store.read(lambda tables: tables.pending_edits.get_collection_edits("listing"))
+    store.write(lambda tx: tx.pending_edits.add([("listing", b"a", b"1"), ("listing", b"a", None)]))
+    store.write(lambda tx: tx.pending_edits.add([("listing", b"b", b"2"), ("stock", b"a", b"3")]))
+    pending = store.read(lambda tx: tx.pending_edits.get_collection_edits("listing"))
     assert pending == {b"a": None, b"b": b"2"}
-    assert store.read(lambda tables: tables.pending_edits.get("listing", b"a")) == (True, None)
-    assert store.read(lambda tables: tables.pending_edits.get("listing", b"nobody")) == (False, None)
-    assert store.read(lambda tables: tables.pending_edits.count()) == 3
-    store.write(lambda tables: tables.pending_edits.clear())
-    assert store.read(lambda tables: tables.pending_edits.count()) == 0
+    assert store.read(lambda tx: tx.pending_edits.get("listing", b"a")) == (True, None)
+    assert store.read(lambda tx: tx.pending_edits.get("listing", b"nobody")) == (False, None)
+    assert store.read(lambda tx: tx.pending_edits.count()) == 3
+    store.write(lambda tx: tx.pending_edits.clear())
+    assert store.read(lambda tx: tx.pending_edits.count()) == 0
 
 
 def test_import_is_atomic(store: Database) -> None:
-    store.write(lambda tables: tables.pending_edits.add([("listing", b"a", b"edited by hand")]))
-    store.write(lambda tables: tables.pending_edits.add_to_draft([("listing", b"b", b"broken off")]))
+    store.write(lambda tx: tx.pending_edits.add([("listing", b"a", b"edited by hand")]))
+    store.write(lambda tx: tx.pending_edits.add_to_draft([("listing", b"b", b"broken off")]))
     store.close()
     reopened = open_database(store.path)
-    assert reopened.read(lambda tables: tables.pending_edits.count()) == 1
-    reopened.write(lambda tables: tables.pending_edits.begin_draft())
+    assert reopened.read(lambda tx: tx.pending_edits.count()) == 1
+    reopened.write(lambda tx: tx.pending_edits.begin_draft())
     rows = [("listing", b"a", b"first row"), ("listing", b"c", b"c"), ("listing", b"a", b"last row")]
-    reopened.write(lambda tables: tables.pending_edits.add_to_draft(rows[:1]))
-    reopened.write(lambda tables: tables.pending_edits.add_to_draft(rows[1:]))
-    assert reopened.write(lambda tables: tables.pending_edits.commit_draft()) == 2
-    assert reopened.read(lambda tables: tables.pending_edits.get_collection_edits("listing")) == {
+    reopened.write(lambda tx: tx.pending_edits.add_to_draft(rows[:1]))
+    reopened.write(lambda tx: tx.pending_edits.add_to_draft(rows[1:]))
+    assert reopened.write(lambda tx: tx.pending_edits.commit_draft()) == 2
+    assert reopened.read(lambda tx: tx.pending_edits.get_collection_edits("listing")) == {
         b"a": b"last row",
         b"c": b"c",
     }
-    assert reopened.write(lambda tables: tables.pending_edits.commit_draft()) == 2
+    assert reopened.write(lambda tx: tx.pending_edits.commit_draft()) == 2
     reopened.close()
 
 
 def test_parts_cover_each_row_once_in_key_hash_order(store: Database) -> None:
     rows = [("listing", b"sku-%d" % number, b"v") for number in range(BATCH_ROWS + 10)]
-    store.write(lambda tables: tables.pending_edits.add([*rows, ("stock", b"sku-1", None)]))
+    store.write(lambda tx: tx.pending_edits.add([*rows, ("stock", b"sku-1", None)]))
 
-    def read_parts(tables: Transaction) -> list[tuple[str, list[bytes]]]:
-        return [(name, list(changes)) for name, changes in tables.pending_edits.iter_batches()]
+    def read_parts(tx: Transaction) -> list[tuple[str, list[bytes]]]:
+        return [(name, list(changes)) for name, changes in tx.pending_edits.iter_batches()]
 
     all_parts = store.read(read_parts)
     assert [name for name, _ in all_parts] == ["listing", "listing", "stock"]

@@ -38,11 +38,9 @@ def key_hex(key: bytes) -> str:
 
 
 def apply_edits(store: Database, edits: Edits, name: str = "listing") -> CollectionChanges:
-    def apply(tables: Transaction) -> CollectionChanges:
-        stream_state, changed = tables.catalogs.apply_deltas(
-            tables.catalogs.get_or_create_stream(STREAM), {name: edits}
-        )
-        tables.catalogs.set_head(stream_state, b"head")
+    def apply(tx: Transaction) -> CollectionChanges:
+        stream_state, changed = tx.catalogs.apply_deltas(tx.catalogs.get_or_create_stream(STREAM), {name: edits})
+        tx.catalogs.set_head(stream_state, b"head")
         return changed[name]
 
     return store.write(apply)
@@ -60,8 +58,8 @@ def filter_by_prefix(model: Model, prefix: str) -> Model:
     return {key: value for key, value in model.items() if key_hex(key).startswith(prefix)}
 
 
-def get_stream_state(tables: Transaction) -> StreamState:
-    stream_state = tables.catalogs.get_stream(STREAM)
+def get_stream_state(tx: Transaction) -> StreamState:
+    stream_state = tx.catalogs.get_stream(STREAM)
     assert stream_state is not None
     return stream_state
 
@@ -69,8 +67,8 @@ def get_stream_state(tables: Transaction) -> StreamState:
 def assert_matches_model(store: Database, model: Model, prefixes: list[str], name: str = "listing") -> None:
     """Assert that both the writer and a reader see exactly the contents of *model*."""
 
-    def check(tables: Transaction) -> None:
-        stream_state, catalogs = get_stream_state(tables), tables.catalogs
+    def check(tx: Transaction) -> None:
+        stream_state, catalogs = get_stream_state(tx), tx.catalogs
         expected = trie.summarize_entries(trie.make_entries(model.items()))
         assert stream_state.local_summaries.get(name, EMPTY_SUMMARY) == expected
         assert stream_state.root == trie.compute_state_root({name: expected})
@@ -109,17 +107,15 @@ def sample_prefixes(model: Model, rng: random.Random) -> list[str]:
 
 def count_chunks(store: Database) -> int:
     return int(
-        store.read(lambda tables: tables.connection.execute("SELECT count(*) FROM chunks WHERE staged = 0").fetchone())[
-            0
-        ]
+        store.read(lambda tx: tx.connection.execute("SELECT count(*) FROM chunks WHERE staged = 0").fetchone())[0]
     )
 
 
 def count_orphans(store: Database) -> list[int]:
     """Count the rows that belong to no live or staged chunk, or to no change recorded by a chunk."""
 
-    def count(tables: Transaction) -> list[int]:
-        execute = tables.connection.execute
+    def count(tx: Transaction) -> list[int]:
+        execute = tx.connection.execute
         return [
             execute("SELECT count(*) FROM chunk_bodies WHERE chunk_id NOT IN (SELECT id FROM chunks)").fetchone()[0],
             execute("SELECT count(*) FROM chunk_entries WHERE chunk_id NOT IN (SELECT id FROM chunks)").fetchone()[0],
@@ -226,7 +222,7 @@ def test_chunk_body_is_rewritten_only_for_many_changes(store: Database) -> None:
 
 
 def read_chunk_bodies(store: Database) -> list[bytes]:
-    return [row[0] for row in store.read(lambda tables: tables.connection.execute("SELECT body FROM chunk_bodies"))]
+    return [row[0] for row in store.read(lambda tx: tx.connection.execute("SELECT body FROM chunk_bodies"))]
 
 
 def test_no_op_edits_report_no_change(store: Database) -> None:
@@ -239,14 +235,12 @@ def test_no_op_edits_report_no_change(store: Database) -> None:
 def test_collections_are_independent(store: Database) -> None:
     apply_edits(store, {b"a": b"listing"}, "listing")
     apply_edits(store, {b"a": b"stock"}, "stock")
-    assert store.read(lambda tables: tables.catalogs.get(STREAM, "listing", b"a")) == b"listing"
-    assert store.read(lambda tables: tables.catalogs.get(STREAM, "stock", b"a")) == b"stock"
+    assert store.read(lambda tx: tx.catalogs.get(STREAM, "listing", b"a")) == b"listing"
+    assert store.read(lambda tx: tx.catalogs.get(STREAM, "stock", b"a")) == b"stock"
     both = {name: trie.summarize_entries(trie.make_entries([(b"a", name.encode())])) for name in ("listing", "stock")}
-    assert store.read(lambda tables: get_stream_state(tables).root) == trie.compute_state_root(both)
+    assert store.read(lambda tx: get_stream_state(tx).root) == trie.compute_state_root(both)
     apply_edits(store, {b"a": None}, "stock")
-    assert store.read(lambda tables: get_stream_state(tables).root) == trie.compute_state_root(
-        {"listing": both["listing"]}
-    )
+    assert store.read(lambda tx: get_stream_state(tx).root) == trie.compute_state_root({"listing": both["listing"]})
 
 
 # Caches
@@ -257,12 +251,12 @@ def test_rollback_leaves_no_cached_state(store: Database) -> None:
     apply_edits(store, model)
     assert_matches_model(store, model, ["", "3"])
 
-    def fail(tables: Transaction) -> None:
-        stream_state = get_stream_state(tables)
-        stream_state, _ = tables.catalogs.apply_deltas(
+    def fail(tx: Transaction) -> None:
+        stream_state = get_stream_state(tx)
+        stream_state, _ = tx.catalogs.apply_deltas(
             stream_state, {"listing": {b"sku-%d" % number: None for number in range(1_900)}}
         )
-        assert tables.catalogs.get_summary(stream_state, "listing", "").count == 100
+        assert tx.catalogs.get_summary(stream_state, "listing", "").count == 100
         raise RuntimeError("on purpose")
 
     for _ in range(2):
@@ -311,24 +305,24 @@ def make_replacement(prefix: str, part: Model) -> SubtreeReplacement:
 
 
 def stage(store: Database, *changes: SubtreeReplacement) -> None:
-    def put(tables: Transaction) -> None:
+    def put(tx: Transaction) -> None:
         for replacement in changes:
-            tables.catalogs.stage_subtree(tables.catalogs.get_or_create_stream(STREAM), replacement)
+            tx.catalogs.stage_subtree(tx.catalogs.get_or_create_stream(STREAM), replacement)
 
     store.write(put)
 
 
 def commit(store: Database) -> CollectionChanges:
-    def put(tables: Transaction) -> CollectionChanges:
-        stream_state, changed = tables.catalogs.commit_staged(get_stream_state(tables))
-        tables.catalogs.set_head(stream_state, b"head")
+    def put(tx: Transaction) -> CollectionChanges:
+        stream_state, changed = tx.catalogs.commit_staged(get_stream_state(tx))
+        tx.catalogs.set_head(stream_state, b"head")
         return changed["listing"]
 
     return store.write(put)
 
 
 def read_staged_summary(store: Database, prefix: str) -> SubtreeSummary:
-    return store.read(lambda tables: tables.catalogs.get_staged_summary(get_stream_state(tables), "listing", prefix))
+    return store.read(lambda tx: tx.catalogs.get_staged_summary(get_stream_state(tx), "listing", prefix))
 
 
 @pytest.mark.parametrize("seed", range(4))
@@ -396,7 +390,7 @@ def test_staged_data_is_hidden_until_commit(store: Database) -> None:
 def test_unstage_discards_staged_data(store: Database) -> None:
     apply_edits(store, {b"a": b"live"})
     stage(store, make_replacement("1", {}), make_replacement("", {b"b": b"staged"}))
-    store.write(lambda tables: tables.catalogs.discard_staged(get_stream_state(tables)))
+    store.write(lambda tx: tx.catalogs.discard_staged(get_stream_state(tx)))
     commit(store)
     assert_matches_model(store, {b"a": b"live"}, [""])
     assert count_orphans(store) == [0, 0, 0]
@@ -418,19 +412,12 @@ def test_later_staged_subtree_supersedes_interrupted_sync(store: Database) -> No
 
 def save_deltas(store: Database, since_rev: int, rev: int, payload: bytes = b"x", epoch: int = 0) -> None:
     store.write(
-        lambda tables: tables.catalogs.save_deltas(
-            tables.catalogs.get_or_create_stream(STREAM), epoch, since_rev, rev, payload
-        )
+        lambda tx: tx.catalogs.save_deltas(tx.catalogs.get_or_create_stream(STREAM), epoch, since_rev, rev, payload)
     )
 
 
 def delta_revs(store: Database, from_rev: int, epoch: int = 0) -> list[int]:
-    return [
-        rev
-        for rev, _ in store.read(
-            lambda tables: tables.catalogs.get_delta_chain(get_stream_state(tables), epoch, from_rev)
-        )
-    ]
+    return [rev for rev, _ in store.read(lambda tx: tx.catalogs.get_delta_chain(get_stream_state(tx), epoch, from_rev))]
 
 
 def test_deltas_are_returned_only_as_unbroken_chain(store: Database) -> None:
@@ -453,9 +440,9 @@ def test_oldest_deltas_are_pruned_by_size(store: Database) -> None:
 
 
 def test_oldest_deltas_are_pruned_by_count(store: Database) -> None:
-    def insert_deltas(tables: Transaction) -> None:
-        stream_state = tables.catalogs.get_or_create_stream(STREAM)
-        tables.connection.executemany(
+    def insert_deltas(tx: Transaction) -> None:
+        stream_state = tx.catalogs.get_or_create_stream(STREAM)
+        tx.connection.executemany(
             "INSERT INTO deltas VALUES (?, 0, ?, ?, ?)",
             [(stream_state.stream_id, rev - 1, rev, b"\0") for rev in range(2, 4_200)],
         )

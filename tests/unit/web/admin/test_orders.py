@@ -11,7 +11,7 @@ import pytest
 
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.orders import buyer
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders.buyer import PriceLimit

@@ -12,7 +12,7 @@ import pytest
 
 from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.rpc_schemas import SetStock
-from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.models import OrderState
 from coopnode.sales.cart import checkout as cart_checkout
 from coopnode.sales.cart import guest_retention

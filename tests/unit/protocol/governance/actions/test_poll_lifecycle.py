@@ -10,7 +10,7 @@ import pytest
 
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.governance import ballot_lists, polls
-from coopnode.protocol.governance.actions import voting
+from coopnode.protocol.governance.actions import poll_lifecycle
 from coopnode.protocol.governance.charter import DAY_MS, DEFAULT_RULES
 from coopnode.protocol.governance.polls import PollResult, PollState
 from coopnode.protocol.governance.state import DORMANT
@@ -191,9 +191,9 @@ def test_total_open_polls_are_limited() -> None:
     full = {derive_bytes(number): replace(poll) for number in range(MAX_OPEN_POLLS)}
     proposal = harness.make_proposal(proposer=harness.members[1])
     with raises_rejection(RejectionReason.BAD_ACTION):
-        voting.create_poll(proposal, replace(harness.state, polls=full))
+        poll_lifecycle.create_poll(proposal, replace(harness.state, polls=full))
     full.popitem()
-    assert voting.create_poll(proposal, replace(harness.state, polls=full))
+    assert poll_lifecycle.create_poll(proposal, replace(harness.state, polls=full))
 
 
 def test_poll_with_invalid_method_parameters_is_rejected() -> None:
@@ -219,7 +219,7 @@ def test_count_records_voters_as_bitmap() -> None:
     harness, poll = make_closed_poll(10)
     action = harness.make_count_action(poll, harness.make_ballots(poll, "y-nyyyyyny"))
     assert action["voted"] == bytes([0b10111111, 0b11000000])
-    assert voting.decode_voter_bitmap(action["voted"], poll) == [
+    assert poll_lifecycle.decode_voter_bitmap(action["voted"], poll) == [
         voter_id for index, voter_id in enumerate(poll.voters) if index != 1
     ]
     assert harness.commit_block(action).outcomes[poll.poll_id].voters == 9
@@ -323,7 +323,7 @@ def test_key_rotation_invalidates_ballots_signed_with_old_key() -> None:
     harness = make_coop([old, make_member(2)], poll_extension_ms=0)
     poll = harness.open_poll(proposer=make_member(2))
     stolen = harness.make_ballot(poll, old, "no")
-    voting.check_countable(stolen, poll, harness.state)
+    poll_lifecycle.check_countable(stolen, poll, harness.state)
     harness.commit_block({"kind": "key", "member": old.member_id, "log": [to_wire(new.identity.current)]})
     harness.members[0] = new
     harness.now_ms = poll.closes_at_ms
@@ -347,13 +347,15 @@ def test_local_tally_skips_ballots_that_would_not_count() -> None:
         harness.make_ballot(poll, make_member(2), "yes"),
         harness.make_ballot(poll, make_member(50), "no"),
     ]
-    assert voting.tally_provisional(poll, ballots, harness.state).count.voters == 2
+    assert poll_lifecycle.tally_provisional(poll, ballots, harness.state).count.voters == 2
     harness.commit_block({"kind": "key", "member": old.member_id, "log": [to_wire(new.identity.current)]})
-    assert voting.tally_provisional(poll, ballots, harness.state).is_passed, (
+    assert poll_lifecycle.tally_provisional(poll, ballots, harness.state).is_passed, (
         "the ballot signed with the old key no longer counts"
     )
     assert (
-        voting.tally_provisional(poll, [*ballots, harness.make_ballot(poll, new, "no")], harness.state).count.voters
+        poll_lifecycle.tally_provisional(
+            poll, [*ballots, harness.make_ballot(poll, new, "no")], harness.state
+        ).count.voters
         == 2
     )
 

@@ -11,9 +11,9 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.p2p.messaging import handlers as messaging_handlers
-from coopnode.p2p.messaging import mailbox
+from coopnode.p2p.messaging import send_receive
 from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS, MessageHandler
-from coopnode.p2p.messaging.mailbox import MessageBox, MessageThread
+from coopnode.p2p.messaging.send_receive import MessageBox, MessageThread
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.messaging import envelopes as messaging_envelopes
 from coopnode.protocol.messaging import messages
@@ -238,5 +238,5 @@ def test_restored_node_waits_before_acting(market: OrderEnvironment) -> None:
     assert context.database.read(lambda tx: MessageBox(tx, context).can_auto_reply)
     context.write(context.publisher.report_data_loss, context.member_id)
     assert not context.database.read(lambda tx: MessageBox(tx, context).can_auto_reply)
-    market.net.clock.tick(mailbox.RECOVERY_GRACE_MS / 60_000)
+    market.net.clock.tick(send_receive.RECOVERY_GRACE_MS / 60_000)
     assert context.database.read(lambda tx: MessageBox(tx, context).can_auto_reply)
