@@ -56,9 +56,9 @@ def test_score_elects_highest_totals() -> None:
         ([[0, 3, 2], [4, 0, 2], [0, 1, 0]], [2, 1, 0], 1, "three-way tie, won by the most pairwise wins"),
     ],
 )
-def test_score_tie_breaks(ballots: list[Any], lots: list[int], chosen: int, why: str) -> None:
+def test_score_tie_breaks(ballots: list[Any], lots: list[int], chosen: int, reason: str) -> None:
     count = tally.count_choices(make_question("score", len(lots), lots=lots), ballots)
-    assert count.chosen == (chosen,), why
+    assert count.chosen == (chosen,), reason
 
 
 @pytest.mark.parametrize("method", ["score", "star"])
@@ -110,8 +110,8 @@ def test_star_runoff_can_overturn_score_leader() -> None:
         ([[4, 3], [3, 4]], [1, 0], 1, "complete tie, broken by lot"),
     ],
 )
-def test_star_runoff_tie_breaks(ballots: list[Any], lots: list[int], chosen: int, why: str) -> None:
-    assert tally.count_choices(make_question("star", 2, lots=lots), ballots).chosen == (chosen,), why
+def test_star_runoff_tie_breaks(ballots: list[Any], lots: list[int], chosen: int, reason: str) -> None:
+    assert tally.count_choices(make_question("star", 2, lots=lots), ballots).chosen == (chosen,), reason
 
 
 @given(vote_strategy(["star"]))
