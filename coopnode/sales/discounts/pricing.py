@@ -9,7 +9,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from itertools import pairwise
 
-from coopnode.common.money import format_minor
+from msgspec.structs import asdict
+
+from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.protocol.catalog import discounts
@@ -52,7 +54,7 @@ class MemberPrices:
             return listing
         base_price = prices[0][1]
         discounted = listing | {
-            "price": _serialize_price(base_price.unit_price_minor, list_price["currency"]),
+            "price": asdict(PriceSchema.from_minor(base_price.unit_price_minor, list_price["currency"])),
             "price_tiers": _build_price_tiers(prices),
         }
         return (
@@ -76,7 +78,3 @@ def _build_price_tiers(prices: Sequence[tuple[int, DiscountedPrice]]) -> list[li
         if price.unit_price_minor != previous.unit_price_minor:
             tiers.append([quantity, price.unit_price_minor])
     return tiers
-
-
-def _serialize_price(amount_minor: int, currency: str) -> Json:
-    return {"minor": amount_minor, "currency": currency, "text": format_minor(amount_minor, currency)}

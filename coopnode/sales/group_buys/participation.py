@@ -60,9 +60,8 @@ def find_own_share(tx: Transaction, entry: GroupBuyEntry) -> OrderRow | None:
 def check_can_withdraw(mailbox: MessageBox, order: OrderState) -> None:
     """Raise InvalidInputError if the order is a group buy share that is binding."""
     key = queries.get_initial_request(order).get(GROUP_BUY)
-    if (
-        key is None or order.status is OrderStatus.QUOTED
-    ):  # not ordered automatically, so it differs from the agreed terms
+    # A share that is still quoted was not ordered automatically, so it differs from the agreed terms.
+    if key is None or order.status is OrderStatus.QUOTED:
         return
     if order.status is not OrderStatus.REQUESTED:
         raise InvalidInputError("Your share has already been bought. Ask the organizer to cancel it.")

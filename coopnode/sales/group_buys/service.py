@@ -100,9 +100,8 @@ def handle_share(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bo
         queries.publish_group_buy(mailbox, key, group_buy)
         advance_group_buy(mailbox, key, group_buy)
         return True
-    if (
-        is_enrolled and group_buy is not None and group_buy.status is GroupBuyStatus.OPEN
-    ):  # the participant has withdrawn
+    if is_enrolled and group_buy is not None and group_buy.status is GroupBuyStatus.OPEN:
+        # The participant has withdrawn.
         remaining = tuple(other_id for other_id in group_buy.shares if other_id != share_id)
         queries.publish_group_buy(
             mailbox,
@@ -163,9 +162,8 @@ def close_and_purchase(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> No
     elif not roster.can_sell(group_buy.seller) or not roster.can_sell(context.member_id):
         cancel_group_buy(mailbox, key, group_buy, "not_selling")
     else:
-        queries.publish_group_buy(
-            mailbox, key, group_buy
-        )  # save first, because placing the order triggers handlers that read it
+        # Save first, because placing the order triggers handlers that read it.
+        queries.publish_group_buy(mailbox, key, group_buy)
         if _find_bulk_order(mailbox, key) is None:
             _request_bulk_order(mailbox, key, group_buy, quantity)
 

@@ -84,7 +84,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
                 "storefront": storefront,
                 "path": path,
                 "via": str(StorefrontReferral(member_id, name)),
-                "asked_text": text,
+                "search_text": text,
                 "category": category,
                 "categories": get_category_counts(
                     get_search_service().search(

@@ -1,4 +1,4 @@
-"""Tests for shipping methods (`coopnode shipping`) and opening hours (`coopnode profile`)."""
+"""Tests for shipping methods and pickup routes, and for opening hours (`coopnode profile`)."""
 
 from __future__ import annotations
 
@@ -63,6 +63,19 @@ def test_shipping_methods_are_added_updated_and_removed(member: NodeCli) -> None
 )
 def test_invalid_shipping_terms_are_rejected(member: NodeCli, options: tuple[str, ...], message: str) -> None:
     assert message in member.run_failing("shipping", "set", "parcel", *options)
+
+
+def test_pickup_routes_are_added_and_removed(member: NodeCli) -> None:
+    assert "No pickup routes yet" in member.invoke("pickup-route", "list").stdout
+    terms = ("--fee", "2", "--per-km", "0.50", "--within", "8", "--max-kg", "80", "--tax", "19")
+    assert "Set your location first" in member.run_failing("pickup-route", "set", "van", *terms)
+    assert member.invoke("profile", "set", "--location", "47.05,8.3").exit_code == 0
+    assert member.invoke("pickup-route", "set", "van", *terms).exit_code == 0
+    table = member.invoke("pickup-route", "list").stdout
+    for text in ("2.00 EUR", "0.50 EUR", "within 8 km", "80 kg"):
+        assert text in table
+    assert member.invoke("pickup-route", "remove", "Van").exit_code == 0
+    assert "no pickup route named 'van'" in member.run_failing("pickup-route", "remove", "van")
 
 
 def test_opening_hours_are_validated(member: NodeCli) -> None:

@@ -35,7 +35,7 @@ LOCATION_FIELDS = {
     "postcode": "1",
     "stops": [],
     "referrer": {},
-    "pool": "p",
+    "group_buy": "p",
     "items": [],
 }
 INVOICE_SETTING_NAMES = (
@@ -111,7 +111,7 @@ def order_env(tmp_path_factory: pytest.TempPathFactory) -> Iterator[OrderEnviron
     environment = order_environment.create_environment(tmp_path_factory.mktemp("market"), auto_accept=False)
     for name in ("anna", "bert"):
         environment.net.run_operation(
-            name, rpc(SetProfile), profile={"name": name, "address": "Quay 1", **LOCATION_FIELDS} | {}
+            name, rpc(SetProfile), profile={"name": name, "address": "Quay 1", "place": LOCATION_FIELDS["place"]}
         )
     yield environment
     environment.net.close()

@@ -227,7 +227,7 @@ def test_storefront_commission_appears_on_both_statements(transport: FakeTranspo
     assert balances_by_member == {"anna": bought - 200 - 40, "bert": 200, **({} if by_guest else {"cara": -bought})}
     assert not net.run_operation("cara", rpc(GetStatement), period=MONTH)["discrepancies"]
     (owed,) = net.run_operation("anna", rpc(ListCommissions))["owed"]
-    assert (owed["due"]["minor"], owed["on_bill"]["minor"], owed["open"]["minor"]) == (200, 200, 0)
+    assert (owed["due"]["minor"], owed["on_statement"]["minor"], owed["outstanding"]["minor"]) == (200, 200, 0)
     with pytest.raises(NotFoundError, match="No commission is due"):
         net.run_operation("anna", rpc(MarkCommissionsPaid), member="bert", owed=True)
     assert net.run_operation("cara", rpc(GetTreasuryReport))["discrepancies"] == []

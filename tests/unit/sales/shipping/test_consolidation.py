@@ -48,16 +48,16 @@ def post(tmp_path: Path) -> Iterator[FakeTransport]:
 
 def estimate_with_route(net: InMemoryCoop, where: dict[str, Any], **options: Any) -> tuple[Any, Any]:
     """Return the parts of a cart with flour from both sellers, and the route offered for it."""
-    core = net["carl"].context
+    context = net["carl"].context
     cart = ShoppingCart(**options).add_items(CartItem(net[name].member_id, "flour", 2) for name in ("anna", "bert"))
 
-    def read(tables: Transaction) -> tuple[Any, Any]:
-        parts = estimate.estimate_cart(tables, core, cart, where)
+    def read(tx: Transaction) -> tuple[Any, Any]:
+        parts = estimate.estimate_cart(tx, context, cart, where)
         return parts, consolidation.find_best_consolidation(
-            tables, core, parts, where, {net["hub"].member_id: (520_000_000, 130_000_000)}
+            tx, context, parts, where, {net["hub"].member_id: (520_000_000, 130_000_000)}
         )
 
-    return core.database.read(read)
+    return context.database.read(read)
 
 
 def test_route_is_offered_when_it_saves_money(post: FakeTransport) -> None:
@@ -85,9 +85,9 @@ def test_route_is_ordered_as_estimated(post: FakeTransport) -> None:
     post.execute(
         "carl", checkout.check_out, access_token="x" * 28, drafts=shares, customer=customer, destination=DESTINATION
     )
-    core = net["carl"].context
-    orders = core.database.read(
-        lambda tables: checkout.serialize_checkout_orders(tables, core, CatalogReader(tables, core), "x" * 28)
+    context = net["carl"].context
+    orders = context.database.read(
+        lambda tx: checkout.serialize_checkout_orders(tx, context, CatalogReader(tx, context), "x" * 28)
     )
     assert [item["status"] for item in orders] == ["accepted"] * 3
     assert [item["person"].get("address") for item in orders] == [None, None, "Mill Lane 9"], (

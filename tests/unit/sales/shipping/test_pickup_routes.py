@@ -117,17 +117,17 @@ def test_route_is_ordered_after_all_sellers_accept(net: InMemoryCoop) -> None:
         net.run_operation(name, rpc(AddListing), sku="flour", listing=listing, quantity_milli=10_000)
     net.run_operation(
         "hub",
-        lambda tables, core: (
+        lambda tx, context: (
             None,
-            own_records.publish_records(tables, core, [(POLICY, b"pickup-route/bike", ROUTE_POLICY)]),
+            own_records.publish_records(tx, context, [(POLICY, b"pickup-route/bike", ROUTE_POLICY)]),
         ),
     )
     net.offline.add("bert")
     hub, destination = net["hub"].member_id, point_north(15)
     stops = [[net[name].member_id, 1_000] for name in ("anna", "bert")]
 
-    def place_orders(tables: Transaction, core: NodeContext) -> tuple[list[bytes], PostCommit]:
-        box, cart_id = MessageBox(tables, core), bytes(16)
+    def place_orders(tx: Transaction, context: NodeContext) -> tuple[list[bytes], PostCommit]:
+        box, cart_id = MessageBox(tx, context), bytes(16)
         pickup_limit = PriceLimit(250, "EUR", "pick-up", collector_id=hub)
         thread_ids = [
             buyer.request_quote(box, net[name].member_id, [("flour", 1)], {}, {}, cart_id, price_limit=pickup_limit)

@@ -108,6 +108,9 @@ async def test_storefront_sale_earns_commission(mill: RunningNode) -> None:
     assert order["status"] == "accepted"
     (row,) = (await mill.perform(rpc(ListCommissions)))["owed"]
     assert (row["member_name"], row["pending"]["minor"] > 0) == (CORNER, True)
+    overview = parse_page(await (await log_in_admin(mill)).get("/admin/storefronts")).text
+    assert "Commission owed" in overview
+    assert f"€0.{row['pending']['minor']}" in overview
 
 
 @pytest.mark.parametrize("via", ["", "x", "00:corner", f"{'0' * 40}:", f"{'0' * 40}:{'x' * 97}", f"{'0' * 40}:a\x07"])
@@ -153,6 +156,17 @@ async def test_member_curates_a_storefront(mill: RunningNode, member: AdminSessi
     assert "/theme/123456.css" in (await mill.get("/shop/mill-lane")).text
     assert (await member.post_form("/admin/storefront", **colored)).status == 303
     assert "/theme/" not in (await mill.get("/shop/mill-lane")).text
+
+
+async def test_curator_sees_hidden_items(coop: LocalCoop) -> None:
+    mill, _, corner = coop.shops
+    mill.run_operation(rpc(RevokeLicense), name="all members")
+    coop.sync()
+    async with running_node(corner) as node:
+        text = parse_page(await (await log_in_admin(node)).get("/admin/storefronts/good-things")).text
+    coop.close()
+    assert "Hidden: you have no current license from The Mill." in text
+    assert "Shown as an alternative" in text
 
 
 async def test_storefront_api(mill: RunningNode) -> None:
