@@ -51,4 +51,6 @@ def parse_request(request_type: type[RequestT], arguments: Mapping[str, Any]) ->
         request: RequestT = msgspec.convert(arguments, request_type)
     except msgspec.ValidationError as error:
         raise InvalidInputError("Invalid request: {reason}.", reason=str(error).replace("`", "'")[:200]) from None
+    except UnicodeEncodeError:  # a lone surrogate where a number or a field name is expected
+        raise InvalidInputError("Invalid request: a text contains invalid characters.") from None
     return request
