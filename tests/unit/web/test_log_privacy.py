@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import io
 import logging
+import re
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -11,11 +12,12 @@ from typing import Any
 import pytest
 
 from coopnode.common import logging as logging_module
+from coopnode.web import app
 from coopnode.web.services import checkout
 from tests.unit.shopping.builders import create_default_coop
 from tests.unit.web.admin.test_admin_pages import new_login_token, submit_login
 from tests.unit.web.guest_browser import GuestBrowser, hidden_fields, member_ids
-from tests.unit.web.harness import RunningNode, running_node
+from tests.unit.web.harness import LocalCoop, RunningNode, running_node
 
 CUSTOMER = {
     "name": "Canary Quillfeather",
@@ -81,3 +83,16 @@ async def test_log_contains_no_personal_data(tmp_path: Path, monkeypatch: pytest
     assert "/order/{link}" in text
     secrets = (order.split("/")[-1], room.split("/")[-1], token, PASSPHRASE, *CUSTOMER.values(), *GOAL_FORM.values())
     assert not [secret for secret in secrets if secret in text]
+
+
+async def test_every_route_with_a_token_is_redacted(tmp_path: Path) -> None:
+    """Derived from the router, so that renaming or adding a route cannot leak its tokens."""
+    coop = LocalCoop(tmp_path)
+    try:
+        async with running_node(coop.create("Anna")[0]) as node:
+            routes = {resource.canonical for resource in app.create_app(node.node).router.resources()}
+    finally:
+        coop.close()
+    paths = [path for route in routes if (path := re.sub(r"\{(link|\w*token)\}", "CANARY", route)) != route]
+    assert len(paths) > 10
+    assert [path for path in paths if "CANARY" in logging_module.redact_text(f"GET {path} failed")] == []
