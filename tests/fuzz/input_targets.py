@@ -174,7 +174,7 @@ _REQUEST_BODIES: tuple[dict[str, Any], ...] = (
         "goal": {"title": "a"},
         "email": "a@b.example",
     },
-    {"act": "task", "data": {"title": "Measure", "hours": "2"}},
+    {"action": "save_task", "data": {"title": "Measure", "hours": "2"}},
 )
 _MEMBER_NAMES = json.dumps({"members": [{"member": _MEMBER, "name": "Anna"}] * 3}).encode()
 _REQUEST_TYPES = tuple(item.body_type for item in ENDPOINTS if item.body_type is not None)

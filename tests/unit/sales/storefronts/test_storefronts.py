@@ -465,7 +465,7 @@ def test_license_requests_and_declines_trigger_notifications(storefront_env: Sto
     def get_notified_events(name: str, channel: DeliveryChannel = DeliveryChannel.EMAIL) -> list[str]:
         context = storefront_env.net[name].context
         return [
-            item.body["step"]
+            item.body["event"]
             for item in context.database.read(orders.get_due_notifications, context, "https://x", channel)
         ]
 
