@@ -1,4 +1,4 @@
 """Governance: proposals, polls, minutes and elected offices.
 
-`service` signs this member's statements; `views` renders finalized and pending state as JSON.
+`service` signs this member's proposals, ballots and other statements; `views` presents finalized and pending state.
 """

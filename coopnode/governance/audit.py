@@ -1,6 +1,6 @@
-"""Read-only audit of the whole chain: signatures, blocks and all tallies with available ballots.
+"""Read-only audit of the co-op's chain of blocks: signatures, blocks and all tallies with available ballots.
 
-Each block commits to the resulting state, so replaying from genesis to the node's current state verifies every
+Each block contains the hash of the resulting co-op state, so replaying from the first block (genesis) verifies every
 decision. Tallies whose ballots are unavailable are accepted as signed by the tellers and reported.
 """
 
@@ -22,7 +22,7 @@ from coopnode.protocol.governance.blocks import FinalityCertificate
 from coopnode.storage import Transaction
 
 BATCH_SIZE = 500
-"""Finality certificates loaded per query."""
+"""Finality certificates (finalized blocks with the tellers' signatures) loaded per query."""
 
 
 @dataclass(slots=True)
@@ -31,11 +31,11 @@ class AuditReport:
 
     block_count: int = 0
     last_slot: int = 0
-    """Slot of the last verified block."""
+    """Block number (slot) of the last verified block."""
     recounted: int = 0
     """Number of tallies recomputed from their ballots."""
     unverified: list[tuple[int, bytes, bytes]] = field(default_factory=list)
-    """(slot, poll ID, ballots hash) of closing tallies whose ballots are unavailable."""
+    """(block number, poll ID, hash of the ballots) of final tallies whose ballots are unavailable."""
     interim_counts: int = 0
     """Interim tallies that could not be recomputed because ballots have changed since."""
     faults: list[AuditFault] = field(default_factory=list)
@@ -99,7 +99,7 @@ def audit_chain(tx: Transaction, context: NodeContext) -> AuditReport:
 def _verify_certificate(
     tx: Transaction, membership: CoopMembership, before: CoopMembership, data: bytes, report: AuditReport
 ) -> CoopMembership | None:
-    """Verify one finality certificate. Return None if the audit cannot continue past it."""
+    """Verify a batch of finalized blocks and its signatures. Return None if the audit cannot continue past it."""
     try:
         certificate = blocks.decode_certificate(data)
     except ProtocolError as error:
@@ -138,14 +138,14 @@ def _record_tallies(
 
 
 class _BallotSource:
-    """Looks up locally stored ballots for the tallies of one certificate."""
+    """Looks up locally stored ballots for the tallies in one batch of finalized blocks."""
 
     def __init__(self, tx: Transaction, membership: CoopMembership, before: CoopMembership) -> None:
         self._tx = tx
         self._membership = membership
         self._before = before
         self.available: set[tuple[bytes, int]] = set()
-        """(poll ID, moment) of tallies whose ballots were found."""
+        """(poll ID, count index) of tallies whose ballots were found."""
 
     def get_ballots(self, action: dict[str, Any]) -> Sequence[statements.SignedStatement] | None:
         """Return the ballots of a `count` action sorted by voter, or None if unavailable.

@@ -1,7 +1,7 @@
 """Human-readable summary of what a block changed.
 
-Many changes have no action of their own: decisions take effect and suspensions and terms expire as time passes. The
-summary therefore compares the states before and after the block.
+Many changes are not listed in the block: decisions take effect, and suspensions and terms of office expire, as time
+passes. The summary therefore compares the co-op's state before and after the block.
 """
 
 from __future__ import annotations

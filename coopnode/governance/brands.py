@@ -1,4 +1,4 @@
-"""Co-op brands and their licenses, maintained by elected stewards.
+"""Brands that the co-op owns and licenses to its members, maintained by members elected as brand stewards.
 
 Sellers name a brand in their listings as usual. The license is checked at display time, so a revocation takes effect on
 all nodes without changing any listing.

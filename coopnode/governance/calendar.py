@@ -34,7 +34,7 @@ def render_feed(
 def iter_events(
     proposals: Iterable[ProposalSchema], now_ms: int, awaiting_ballot: Collection[str] = ()
 ) -> Iterator[Event]:
-    """Yield the events alone, for inclusion in another calendar."""
+    """Yield the polls' iCalendar events without a calendar wrapper, for inclusion in another feed."""
     for proposal in proposals:
         for name, time_ms, title in _iter_dates(proposal, awaiting_ballot):
             start = to_datetime(time_ms)

@@ -1,7 +1,8 @@
-"""Countersign the records of former officeholders.
+"""Freeze what an elected officeholder published (guides, brands, treasury entries) when their term ends.
 
-When a term ends, a few randomly ranked witness nodes automatically list the holder's records, and some also archive
-them. From then on only those records count, so neither the author nor a successor can backdate, change or remove them.
+A few randomly ranked members, the witnesses, automatically countersign: each publishes a list of the hashes of the
+holder's records, and some also archive copies. From then on only those records count, so neither the author nor a
+successor can backdate, change or remove them.
 """
 
 from __future__ import annotations
@@ -26,24 +27,24 @@ from coopnode.protocol.treasury.journal import JOURNAL_COLLECTION, TREASURER_OFF
 from coopnode.storage import Transaction
 
 COLLECTIONS = {EDITOR: (GUIDE, HANDBOOK), STEWARD: (BRAND, BRAND_LICENSE), TREASURER_OFFICE: (JOURNAL_COLLECTION,)}
-"""The collections written by the holders of each office."""
+"""The catalog collections (record types) that the holders of each elected office write."""
 GRACE_MS = 10 * 60 * 1000
-"""Delay after a term ends, for records still in transit. For the same time again, witnesses list what they hold."""
+"""Wait after a term of office ends, for records in transit. Until twice this, witnesses ignore each other's lists."""
 WITNESS_ROTATION_MS = 3600 * 1000
-"""If too few have countersigned, other groups of witnesses take turns of this length."""
+"""If too few witnesses have countersigned, other groups of members take turns of this length."""
 CATALOG_WAIT_MS = 24 * 3600 * 1000
-"""How long to wait for a former holder's latest catalog."""
+"""How long to wait for a former officeholder's latest catalog."""
 MAX_ARCHIVE_BATCH = 500
 """The most records archived per pass."""
 _ARCHIVE_OVERHEAD_BYTES = 256
 TermsByMember = Mapping[bytes, Sequence[OfficeTerm]]
 RecordChange = tuple[str, bytes, dict[str, Any] | None]
 WitnessLists = Mapping[bytes, frozenset[bytes]]
-"""Witness -> digests of the records it listed."""
+"""Member ID of a witness -> hashes of the records that it countersigned."""
 
 
 class OfficeRecords:
-    """A snapshot of the valid records of an office's holders, including archived copies."""
+    """The valid records published by the holders of one elected office, including archived copies."""
 
     def __init__(self, tx: Transaction, context: NodeContext, office: str, terms: TermsByMember) -> None:
         self._tx = tx
@@ -57,7 +58,7 @@ class OfficeRecords:
         self._lists: dict[bytes, WitnessLists] = {}
 
     def get_valid_records(self, author: bytes) -> dict[bytes, RawRecord]:
-        """Return a holder's valid records by digest."""
+        """Return an officeholder's records by hash. Once countersigned, only the confirmed ones are valid."""
         published, is_member = self._get_author_records(author), self._roster.is_member(author)
         if offices.is_office_holder(self._terms, author, self._now_ms) and is_member:
             return published
@@ -72,7 +73,7 @@ class OfficeRecords:
         )
 
     def build_countersignatures(self, author: bytes) -> Iterator[RecordChange]:
-        """Yield the countersignatures and archive copies that this node owes for a former holder."""
+        """Yield the records that this node must publish as a former officeholder's witness: hashes and copies."""
         own_id, lists = self._context.member_id, self._get_witness_lists(author)
         overdue_ms = self._now_ms - max(last_ms for _, last_ms in self._terms[author]) - GRACE_MS
         if overdue_ms < 0 and self._roster.is_member(author):
@@ -146,7 +147,7 @@ class OfficeRecords:
                 yield countersignatures.compute_record_digest(*row), row
 
     def _get_witness_lists(self, author: bytes) -> WitnessLists:
-        """Return the lists of the highest-ranked witnesses for an author. All others are ignored."""
+        """Return the record hashes that each of an author's top-ranked witnesses countersigned."""
         if author not in self._lists:
             lists: dict[bytes, frozenset[bytes]] = {}
             for witness in countersignatures.order_witnesses(author, self._witnesses):
@@ -164,7 +165,7 @@ class OfficeRecords:
         return countersignatures.merge_witness_lists(parts, self._office, author, term_start_ms).get(member_id)
 
     def _iter_list_parts(self, member_id: bytes, author: bytes) -> Iterator[WitnessList]:
-        """Yield the parts of one list by key, without scanning: a member can publish any number of lists."""
+        """Yield the parts of a witness's hash list by key; a scan could hit any number of other lists."""
         for number in range(countersignatures.MAX_LIST_PARTS):
             key = countersignatures.make_witness_list_key(self._office, author, number)
             value = self._get_record(member_id, COUNTERSIGNED, key)
@@ -186,7 +187,10 @@ class OfficeRecords:
         return self._tx.catalogs.get(StreamId(member_id, records.get_stream_number(collection)), collection, key)
 
     def _is_on_duty(self, author: bytes, list_count: int) -> bool:
-        """Return whether this node is in the first witness group, or in the rotating one if too few have signed."""
+        """Return whether it is this node's turn to countersign a former officeholder's records.
+
+        The top-ranked group of members always does; other groups take turns while too few have signed.
+        """
         ranking = countersignatures.order_witnesses(author, self._roster.current)
         group, groups = (
             ranking.index(self._context.member_id) // countersignatures.MAX_WITNESSES,
@@ -218,7 +222,7 @@ class OfficeRecords:
 
 
 def countersign_ended_terms(tx: Transaction, context: NodeContext) -> PostCommit:
-    """Countersign and archive the records of each former holder for whom this member is a witness."""
+    """Countersign and archive the records of each former officeholder for whom this member is a witness."""
     post_commit, now_ms = PostCommit(), context.env.now_ms()
     if context.membership is None or not context.is_member:
         return post_commit

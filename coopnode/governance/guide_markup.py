@@ -1,7 +1,7 @@
-"""Parser for the guides' minimal markup: headings, lists, links and images.
+"""Parser for the minimal markup of guides (the co-op's own web pages): headings, lists, links and images.
 
-Produces no HTML; the renderer must escape the text. Unrecognized markup is kept as text. Each line is parsed
-as Markdown on its own, so line breaks are kept and blocks never nest.
+Produces no HTML; the renderer must escape the text. Unrecognized markup is kept as text. Each line is parsed as
+Markdown on its own, so line breaks are kept and blocks never nest.
 """
 
 from __future__ import annotations

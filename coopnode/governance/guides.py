@@ -1,7 +1,7 @@
-"""Guides: the co-op's own pages, written by elected editors and served by every node.
+"""Guides: the co-op's own web pages, written by elected editors and served by every node.
 
 A guide has a list of versions per language, and the newest is shown. An empty version deletes it. Members-only versions
-are in the members' stream; guests see the newest public version.
+are in the non-public part of the editor's catalog; guests see the newest public version.
 """
 
 from __future__ import annotations
@@ -106,7 +106,7 @@ def find_guide_image_url(tx: Transaction, context: NodeContext, name: str, image
 
 
 def is_editor(tx: Transaction, context: NodeContext) -> bool:
-    """Return whether this member currently holds the editor office."""
+    """Return whether this member is currently an elected editor of the co-op's guides."""
     return offices.is_office_holder(
         offices.get_terms(tx, context.require_membership(), EDITOR), context.member_id, context.env.now_ms()
     )

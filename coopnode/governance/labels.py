@@ -29,7 +29,11 @@ _MINUTE_MS, _HOUR_MS = 60 * SECOND_MS, 3_600 * SECOND_MS
 
 
 def make_phrase(text: str, /, **values: str | bytes | int | Callable[[NameResolver], str | Message]) -> Phrase:
-    """Return a phrase for the message ID `text`. Bytes are member IDs, and callables are evaluated on display."""
+    """Return a translatable message that is filled in on display.
+
+    `text` is the gettext message ID. A bytes value is a member ID and is shown as that member's name; a callable is
+    evaluated on display.
+    """
 
     def build_message(get_name: NameResolver) -> Message:
         resolved = {
@@ -43,7 +47,7 @@ def make_phrase(text: str, /, **values: str | bytes | int | Callable[[NameResolv
 
 @dataclass(frozen=True, slots=True)
 class PhraseRenderer:
-    """Renders phrases using the members' current names."""
+    """Renders translatable messages (`Phrase`), replacing member IDs with current names."""
 
     get_name: NameResolver
     format_message: Callable[[Message], str] = Message.translate
@@ -58,7 +62,7 @@ class PhraseRenderer:
 
 
 def join_members(members: Sequence[bytes]) -> Callable[[NameResolver], str]:
-    """Return a phrase value that renders as "Anna, Bert, Carl"."""
+    """Return a `make_phrase` argument that displays these members as "Anna, Bert, Carl"."""
     return lambda get_name: ", ".join(map(get_name, members))
 
 
@@ -141,12 +145,12 @@ def serialize_rule(rule: VotingRule) -> VotingRuleSchema:
 
 
 def serialize_effect(fields: Mapping[str, Any], get_name: NameResolver) -> ProposalEffectSchema:
-    """Return the kind and description of a proposal's effect."""
+    """Return the kind and description of a proposal's effect (what happens if it passes)."""
     return ProposalEffectSchema(kind=fields["kind"], text=describe_effect(fields)(get_name).translate())
 
 
 def describe_effect(fields: Mapping[str, Any]) -> Phrase:
-    """Return a phrase describing a proposal's effect."""
+    """Return a translatable description of what a proposal does if it passes."""
     kind, member = fields["kind"], fields.get("member", b"")
     match kind:
         case "resolve":

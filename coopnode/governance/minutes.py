@@ -1,4 +1,4 @@
-"""The minutes: a readable view of the chain, with decisions and voters.
+"""The minutes: a readable view of the co-op's chain of blocks, with decisions and voters.
 
 Finalized blocks never change, so `MinutesCache` reads the chain incrementally. Member names are resolved at render
 time. See `audit` for verification.
@@ -24,7 +24,7 @@ from coopnode.protocol.governance.state import CoopState, create_genesis_state
 from coopnode.storage import Transaction
 
 BATCH_SIZE = 500
-"""Finality certificates loaded per query."""
+"""Finality certificates (finalized blocks with the tellers' signatures) loaded per query."""
 MAX_LISTED_VOTERS = 50
 """Voters are named in block lists only up to this number. The detail view names all."""
 
@@ -111,7 +111,7 @@ def find_last_tally(summaries: Sequence[BlockSummary], poll_id: bytes) -> tuple[
 def replay_certificate(
     certificate: FinalityCertificate, before: CoopState, identities: BlockContext
 ) -> Iterator[tuple[Block, CoopState, CoopState]]:
-    """Yield each block with the states before and after it. The certificate must already be verified."""
+    """Yield each block of a verified finality certificate, with the co-op's state before and after it."""
     state = epoch_state = before
     epoch_start = block_validation.find_reconvene_index(certificate)
     for index, block in enumerate(certificate.blocks):
@@ -144,7 +144,7 @@ def serialize_block(summary: BlockSummary, renderer: PhraseRenderer, *, all_vote
 
 
 def serialize_recorded_tally(change: BlockChange, get_name: NameResolver) -> TallySchema | None:
-    """Return the tally that a change records, if any."""
+    """Return the vote count that an entry of the minutes records, if any."""
     if change.poll is None or change.count is None:
         return None
     tally = polls.PollTally(change.count, len(change.poll.voters), change.poll.quorum)

@@ -1,4 +1,7 @@
-"""Office records: content that office holders publish on behalf of the co-op."""
+"""Office records: content, such as guides and brands, that elected officeholders publish for the co-op.
+
+A record's subject names what it is a version of, for example one brand.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,7 @@ from coopnode.storage import Transaction
 def load_office_records(
     tx: Transaction, context: NodeContext, office: str, collections: Iterable[str]
 ) -> dict[str, tuple[OfficeRecord, ...]]:
-    """Return the valid records of an office, grouped by subject, newest first."""
+    """Return the valid records of an elected office, grouped by subject (such as a brand), newest first."""
     terms = offices.get_terms(tx, context.require_membership(), office)
     source, selected = OfficeRecords(tx, context, office, terms), frozenset(collections)
     rows = (
@@ -32,7 +35,7 @@ def load_office_records(
 def publish_office_records(
     tx: Transaction, context: NodeContext, rows: Iterable[tuple[str, str, dict[str, Any]]], after_ms: int
 ) -> PostCommit:
-    """Publish (collection, subject, value) rows with a timestamp later than `after_ms`.
+    """Publish (collection, subject, value) rows as an officeholder, timestamped later than `after_ms`.
 
     The caller checks authorization. Raises InvalidInputError for an invalid value.
     """

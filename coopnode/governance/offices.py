@@ -1,4 +1,4 @@
-"""Current and past holders of elected offices, derived from the chain."""
+"""Current and past holders of elected offices (such as treasurer), derived from the finalized blocks."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def get_terms(tx: Transaction, membership: CoopMembership, office: str) -> dict[
 
 
 def is_office_holder(terms_by_member: Mapping[bytes, Sequence[OfficeTerm]], member_id: bytes, now_ms: int) -> bool:
-    """Return whether one of the member's terms covers `now_ms`."""
+    """Return whether one of the member's terms of office covers `now_ms`."""
     return any(start_ms <= now_ms <= end_ms for start_ms, end_ms in terms_by_member.get(member_id, ()))
 
 

@@ -89,7 +89,7 @@ def comment_on_proposal(
 def conclude_proposal(
     tx: Transaction, context: NodeContext, request: ConcludeProposal
 ) -> tuple[ProposalView, PostCommit]:
-    """Publish the proposer's statement on the outcome of a vote."""
+    """Publish the proposer's summary of the outcome of a vote."""
     statement = find_proposal(tx, context, request.proposal)
     post_commit = service.publish_outcome(tx, context, statement, request.text)
     return serialize_proposal(tx, context, statement), post_commit
@@ -192,7 +192,7 @@ def get_minutes(tx: Transaction, context: NodeContext, request: GetMinutes) -> M
 
 
 def verify_minutes(tx: Transaction, context: NodeContext, request: VerifyMinutes) -> MinutesVerification:
-    """Verify the whole chain."""
+    """Verify all blocks behind the minutes, including signatures and tallies."""
     return audit.audit_chain(tx, context).to_result()
 
 

@@ -14,7 +14,7 @@ from coopnode.storage import Transaction
 def get_parameter_history(
     tx: Transaction, membership: CoopMembership, name: str
 ) -> tuple[PolicyHistoryEntrySchema, ...]:
-    """Return the values of a parameter since genesis, oldest first. Empty if it was never set."""
+    """Return a policy parameter's values since the co-op was founded, oldest first. Empty if never set."""
     initial = membership.genesis.policy.get(name)
     parameter = parameters.PARAMETERS.get(name)
     if initial is None and parameter is not None:

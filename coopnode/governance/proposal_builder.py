@@ -1,7 +1,7 @@
 """Convert user input for a proposal (names, formatted values) into protocol IDs and numbers.
 
-Omitted fields are derived from the effect: an election's options are its candidates, and a numeric vote uses the
-median. Nothing is signed here.
+Omitted fields are derived from the proposal's effect (what it does if it passes): an election's options are its
+candidates, and a numeric vote uses the median. Nothing is signed here.
 """
 
 from __future__ import annotations
@@ -73,7 +73,7 @@ def get_pending_applications(tx: Transaction) -> list[SignedStatement]:
 
 
 def build_draft(tx: Transaction, context: NodeContext, request: CreateProposal) -> ProposalDraft:
-    """Return the proposal to sign, deriving omitted fields from its effect. Raises NodeError."""
+    """Return the proposal to sign, deriving omitted fields from what it proposes. Raises NodeError."""
     effect = _build_effect(tx, context, request.effect)
     method, options, seats = request.method, request.options, request.seats
     if isinstance(request.effect, ElectEffect):
@@ -96,7 +96,7 @@ def build_draft(tx: Transaction, context: NodeContext, request: CreateProposal) 
 
 
 def _build_effect(tx: Transaction, context: NodeContext, requested: ProposalEffect) -> dict[str, Any]:
-    """Return an effect in protocol form (protocol/spec/voting.md)."""
+    """Return what a proposal does if it passes, in protocol form (protocol/spec/voting.md)."""
     effect: dict[str, Any] = msgspec.to_builtins(requested)
     try:
         if effect["kind"] == "rekey" and "member" not in effect:
@@ -148,7 +148,7 @@ def _resolve_application(tx: Transaction, text: str) -> bytes:
 
 
 def _resolve_key_claim(context: NodeContext, text: str) -> tuple[bytes, bytes]:
-    """Return the member ID and identity statement of a key claim. Raises NodeError or InvalidInputError."""
+    """Return the member ID and signed key change in a request for a new key. Raises NodeError or InvalidInputError."""
     claim = keystore.parse_claim(text)
     for entry in context.require_membership().roster.members.values():
         if entry.identity_id == claim.prev and entry.is_current:
@@ -178,7 +178,7 @@ def _find_own_expulsion(context: NodeContext) -> bytes:
 
 
 def _find_sole_office(context: NodeContext, member_id: bytes) -> str:
-    """Return the only office that a member holds."""
+    """Return the only elected office that a member holds. Raises InvalidInputError for none or several."""
     roster = context.require_membership().roster
     offices = [name for name, holders in roster.offices.items() if member_id in dict(holders)]
     offices += [effects.TELLERS_OFFICE] if member_id in roster.elected else []

@@ -1,6 +1,7 @@
 """Public read-only views of governance data, shared by the API and the web pages.
 
-An instance is created per request and bound to one snapshot. Data that concerns only the node's operator is left out.
+An instance is created per request and reads one database snapshot. Data that concerns only the node's operator is left
+out.
 """
 
 from __future__ import annotations

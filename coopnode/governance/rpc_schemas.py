@@ -52,7 +52,7 @@ class RuleChanges(Struct, frozen=True, omit_defaults=True, forbid_unknown_fields
 
 
 class RuleEffect(BaseEffect, frozen=True, tag="set_rule"):
-    """Change the voting rule for a decision class."""
+    """Change the voting rule for one type of decision, such as expulsions."""
 
     decision: str
     rule: RuleChanges | list[int]
@@ -60,7 +60,7 @@ class RuleEffect(BaseEffect, frozen=True, tag="set_rule"):
 
 
 class ElectEffect(BaseEffect, frozen=True, tag="elect"):
-    """Fill an office."""
+    """Elect members to an office, such as treasurer or teller."""
 
     office: str
     candidates: list[str]
@@ -68,7 +68,7 @@ class ElectEffect(BaseEffect, frozen=True, tag="elect"):
 
 
 class RecallEffect(BaseEffect, frozen=True, tag="recall"):
-    """Remove a member from an office, by default the only one that they hold."""
+    """Remove a member from an elected office, by default the only one that they hold."""
 
     member: str
     office: str | None = None
@@ -118,7 +118,7 @@ class RekeyEffect(BaseEffect, frozen=True, tag="rekey"):
     """Assign a new key to a member."""
 
     statement: str
-    """A key claim or, if `member` is given, an identity statement in hex."""
+    """The member's key request from `keystore.format_claim` or, if `member` is given, the signed key change in hex."""
     member: str | None = None
 
 
@@ -167,12 +167,12 @@ class ProposalView(ProposalDetailSchema, frozen=True, kw_only=True):
 
     own_ballot: BallotStatus
     can_appeal: bool
-    """Whether it has decided to expel this member and is not yet in effect."""
+    """Whether the proposal expels this member, has passed and is not yet in effect."""
     last_count: RecordedTally | None
 
 
 class CreateProposal(RpcRequest[ProposalView], tag="vote.propose"):
-    """Submit a proposal. The method, options and seats are derived from the effect if omitted."""
+    """Submit a proposal. The voting method, options and number of winners (`seats`) are derived if omitted."""
 
     title: str
     text: str = ""
@@ -262,7 +262,7 @@ class OperatorAlert(Struct):
 
 
 class PolicyList(Struct):
-    """The policy parameters and the voting rule for each decision class."""
+    """The policy parameters and the voting rule for each type of decision."""
 
     policy: tuple[PolicyParameterSchema, ...]
     charter: tuple[CharterRuleSchema, ...]
@@ -312,12 +312,12 @@ class AuditFault(Struct):
 
     block: int
     reason: str
-    """A rejection reason code, or `state_mismatch` if the chain does not lead to the node's state."""
+    """A rejection reason code, or `state_mismatch` if replaying the blocks does not give the stored co-op state."""
     detail: str
 
 
 class UnverifiedTally(Struct):
-    """A closing tally that was accepted as signed because its ballots are unavailable."""
+    """A final tally that was accepted on the tellers' signatures because its ballots are unavailable."""
 
     block: int
     poll: str
@@ -325,7 +325,7 @@ class UnverifiedTally(Struct):
 
 
 class MinutesVerification(Struct):
-    """What was and was not verified."""
+    """The result of auditing the minutes: what was and was not verified."""
 
     is_valid: bool
     text: str

@@ -111,7 +111,7 @@ class VotingRuleSchema(ApiResponse, frozen=True, kw_only=True):
 
 
 class CharterRuleSchema(VotingRuleSchema, frozen=True, kw_only=True):
-    """The voting rule for one decision class."""
+    """The voting rule for one type of decision."""
 
     decision: str
 
@@ -235,7 +235,7 @@ class PolicyResponse(ApiResponse, frozen=True, kw_only=True):
 
 
 class CharterResponse(ApiResponse, frozen=True, kw_only=True):
-    """The voting rules for all decision classes."""
+    """The voting rules for all types of decision."""
 
     charter: tuple[CharterRuleSchema, ...]
 
@@ -269,7 +269,7 @@ class TellerSchema(ApiResponse, frozen=True, kw_only=True):
 
 
 class OfficeHolderSchema(ApiResponse, frozen=True, kw_only=True):
-    """An office holder."""
+    """A member who holds an elected office."""
 
     member: MemberId
     name: str
@@ -277,7 +277,7 @@ class OfficeHolderSchema(ApiResponse, frozen=True, kw_only=True):
 
 
 class TellersResponse(ApiResponse, frozen=True, kw_only=True):
-    """The current tellers and office holders."""
+    """The current tellers and other elected officeholders."""
 
     teller_epoch: int
     elected_until_ms: Annotated[int | None, describe_field("End of the elected tellers' term.")]

@@ -1,7 +1,7 @@
 """Governance actions of this member: propose, second, vote, comment, attest, leave and so on.
 
-Functions run in the writer's transaction and return the signed statements for broadcast. Protocol rules are checked up
-front so that the user gets a useful error.
+Each action is a signed statement. Functions run in a write transaction and return their statements for broadcast.
+Protocol rules are checked up front so that the user gets a useful error.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ class ProposalDraft:
 
 
 def submit_proposal(tx: Transaction, context: NodeContext, draft: ProposalDraft) -> tuple[SignedStatement, PostCommit]:
-    """Sign a proposal. Its poll opens with the next block once it has enough seconds."""
+    """Sign a proposal. Its poll opens with the next block once enough members have seconded it."""
     membership = context.require_membership()
     if draft.effect["kind"] != "appeal":
         require_voting_rights(context)
@@ -146,7 +146,7 @@ def add_comment(tx: Transaction, context: NodeContext, proposal_id: bytes, text:
 
 
 def publish_outcome(tx: Transaction, context: NodeContext, proposal: SignedStatement, text: str) -> PostCommit:
-    """Publish the proposer's outcome statement for a poll."""
+    """Publish the proposer's summary of the outcome of a poll."""
     if proposal.member_id != context.member_id:
         raise NodeError("Only the proposer can publish the outcome. Use `coopnode vote comment` instead.")
     return PostCommit(
@@ -173,7 +173,7 @@ def leave_coop(tx: Transaction, context: NodeContext, reason: str) -> PostCommit
 
 
 def reactivate_membership(tx: Transaction, context: NodeContext) -> PostCommit:
-    """Request reactivation of this dormant member."""
+    """Ask to restore the voting rights of this member, which is dormant after a period of inactivity."""
     membership = context.require_membership()
     entry = membership.roster.members.get(context.member_id)
     if entry is None or entry.status != DORMANT:

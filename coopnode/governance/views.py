@@ -47,7 +47,7 @@ ACTIVE_STATES = ("open", "notice", "proposed", "counting", "passed")
 
 
 class GovernanceView:
-    """Governance queries for the web UI, API and CLI. Create one per request; it is bound to one snapshot."""
+    """Governance queries for the web UI, API and CLI. Create one per request; it reads one database snapshot."""
 
     def __init__(self, tx: Transaction, context: NodeContext, catalog: CatalogReader | None = None) -> None:
         self._tx = tx
@@ -172,7 +172,7 @@ class GovernanceView:
         return [self.serialize_summary(poll.proposal) for poll in sorted(awaiting, key=lambda poll: poll.closes_at_ms)]
 
     def count_elapsed_deadlines(self) -> int:
-        """Count the opening and closing times that have passed. The view changes whenever this count does."""
+        """Count the poll opening and closing times that have passed; a new count means that cached views are stale."""
         moments = [ms for poll in self._state.polls.values() for ms in (poll.opens_at_ms, poll.closes_at_ms)]
         return sum(ms <= self._now_ms for ms in moments)
 
@@ -191,14 +191,14 @@ class GovernanceView:
         return PolicyHistoryResponse(**asdict(self._serialize_parameter(name)), history=history)
 
     def list_charter_rules(self) -> tuple[CharterRuleSchema, ...]:
-        """Return the rule for each decision class."""
+        """Return the voting rule for each type of decision."""
         return tuple(
             CharterRuleSchema(**asdict(labels.serialize_rule(rule)), decision=name)
             for name, rule in self._state.charter.items()
         )
 
     def get_tellers(self) -> TellersResponse:
-        """Return the tellers, their quorum and the other office holders."""
+        """Return the tellers, their quorum and the holders of other elected offices."""
         state, get_name = self._state, self.get_member_name
         quorum = quorum_size(len(state.tellers))
         return TellersResponse(
@@ -307,7 +307,7 @@ class GovernanceView:
         return frozenset(ballot.member_id for ballot in self._load_ballots(poll))
 
     def _load_ballots(self, poll: PollState) -> list[SignedStatement]:
-        """Return the locally stored ballots. Late ballots are rejected at ingest."""
+        """Return the locally stored ballots. Late ballots were already rejected on arrival."""
         if poll.due_ms is None:  # passed: the counted ballots are archived
             return [
                 statements.decode_statement(data)

@@ -86,14 +86,17 @@ def get_recovery_sheet(tx: Transaction, context: NodeContext, request: GetRecove
 
 
 def _next_key_epoch(epoch: int) -> int:
-    """Return the first epoch of the next key, skipping any that a lost node or an attacker may have used."""
+    """Return the epoch (the major part of signed version numbers) at which the next signing key starts.
+
+    Skips all epochs reserved for the current key, which a lost node or an attacker may have used.
+    """
     return (epoch // EPOCHS_PER_KEY + 1) * EPOCHS_PER_KEY
 
 
 def _get_rotation_base(context: NodeContext, *, is_recovery: bool) -> keystore.MemberKeys:
-    """Return our keys with the valid identity log, up to the fork if there is one.
+    """Return our keys with the key history that a rotation must extend, up to any conflicting rotations.
 
-    A key file restored from backup may lack later rotations. The recovery key overrides both sides of a fork.
+    A key file restored from backup may lack later rotations. The recovery key overrides both sides of a conflict.
     """
     identity = _get_replicated_identity(context)
     if context.membership is not None and context.publisher.is_awaiting_key_vote(context.membership):
@@ -117,7 +120,7 @@ def _get_rotation_base(context: NodeContext, *, is_recovery: bool) -> keystore.M
 
 
 def get_key(tx: Transaction, context: NodeContext, request: GetKey) -> KeyStatus:
-    """Return whether the co-op accepts this node's key, and a claim if a vote is needed."""
+    """Return whether the co-op accepts this node's key, and the request to put to a vote if one is needed."""
     identity, current = _get_replicated_identity(context), context.keys.identity.current
     state: KeyState = "valid"
     claim = own_statement = None
@@ -139,12 +142,12 @@ def _build_claim(statement: bytes) -> KeyClaim:
 
 
 def _get_replicated_identity(context: NodeContext) -> MemberIdentity | None:
-    """Return this member's identity as the co-op knows it."""
+    """Return this member's keys and key history as the co-op knows them."""
     return None if context.membership is None else context.membership.get_identity(context.member_id)
 
 
 def _find_successor_statement(context: NodeContext) -> IdentityStatement | None:
-    """Return our identity statement that follows the one in the roster, which a vote can approve."""
+    """Return our first signed key change that the roster does not record yet, which a vote can approve."""
     recorded = context.require_membership().roster.members[context.member_id].identity_id
     statements = (identity.decode_identity_statement(encoded) for encoded in context.keys.identity_log)
     return next((statement for statement in statements if statement.prev == recorded), None)
@@ -153,10 +156,11 @@ def _find_successor_statement(context: NodeContext) -> IdentityStatement | None:
 def recover_keys(
     tx: Transaction, context: NodeContext, request: RecoverKeys, member_names: dict[bytes, str]
 ) -> RecoveredIdentity:
-    """Create new keys in this data directory for a member who has lost their node. The chain must be fetched first.
+    """Create new keys in this data directory for a member who has lost their node.
 
-    With the recovery key they are valid immediately; otherwise the members must vote. The directory then belongs to
-    that member and must be reopened. Raises NotFoundError, InvalidInputError or NodeError.
+    The co-op's blocks must be fetched first. With the recovery key, the new keys are valid immediately; otherwise the
+    members must vote. The directory then belongs to that member and must be reopened. Raises NotFoundError,
+    InvalidInputError or NodeError.
     """
     membership = context.require_membership()
     members = membership.roster.members
@@ -203,7 +207,7 @@ def recover_keys(
 
 
 def _statement_chain(identity: MemberIdentity, last_id: bytes) -> list[IdentityStatement]:
-    """Return the identity statements from the first one to `last_id`."""
+    """Return a member's key history (signed identity statements) from the first entry to `last_id`."""
     by_id = {statement.statement_id: statement for statement in identity.branches}
     path = [by_id[last_id]]
     while path[0].prev is not None:

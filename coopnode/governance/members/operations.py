@@ -40,7 +40,7 @@ def get_roster(tx: Transaction, context: NodeContext, request: GetRoster) -> Mem
 
 
 def get_tellers(tx: Transaction, context: NodeContext, request: GetTellers) -> TellersResponse:
-    """Return the tellers and office holders."""
+    """Return the tellers and the holders of other elected offices."""
     return GovernanceView(tx, context).get_tellers()
 
 
@@ -100,7 +100,7 @@ def leave_coop(tx: Transaction, context: NodeContext, request: LeaveCoop) -> tup
 def reactivate_membership(
     tx: Transaction, context: NodeContext, request: ReactivateMembership
 ) -> tuple[MembershipChange, PostCommit]:
-    """Reactivate this dormant member."""
+    """Restore the voting rights of this member, which is dormant after a period of inactivity."""
     post_commit = governance_service.reactivate_membership(tx, context)
     post_commit.merge(context.process_pending(tx))
     return MembershipChange(context.require_membership().roster.name), post_commit
@@ -109,7 +109,7 @@ def reactivate_membership(
 def call_to_reconvene(
     tx: Transaction, context: NodeContext, request: CallToReconvene
 ) -> tuple[ReconveneStatus, PostCommit]:
-    """Call on the members to continue without the current tellers."""
+    """Sign a call to replace unresponsive tellers; it takes effect once enough members have signed one."""
     post_commit = governance_service.call_to_reconvene(tx, context)
     post_commit.merge(context.process_pending(tx))
     state = context.require_membership().roster

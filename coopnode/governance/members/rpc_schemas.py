@@ -61,7 +61,7 @@ class JoinResult(Struct):
 
 
 class JoinCoop(RpcRequest[JoinResult], tag="coop.join"):
-    """Fetch and verify a co-op's chain, then apply for membership."""
+    """Fetch and verify a co-op's blocks, then apply for membership."""
 
     is_long_running = True
 
@@ -102,7 +102,7 @@ class GetRoster(RpcRequest[MemberRoster], tag="coop.roster"):
 
 
 class GetTellers(RpcRequest[TellersResponse], tag="coop.tellers"):
-    """Return the tellers and office holders."""
+    """Return the tellers and the holders of other elected offices."""
 
 
 class MembershipApplication(Struct):
@@ -160,7 +160,7 @@ class LeaveCoop(RpcRequest[MembershipChange], tag="coop.leave"):
 
 
 class ReactivateMembership(RpcRequest[MembershipChange], tag="coop.reactivate"):
-    """Reactivate this dormant member."""
+    """Restore the voting rights of this member, which is dormant after a period of inactivity."""
 
 
 class ReconveneStatus(Struct):
@@ -173,17 +173,17 @@ class ReconveneStatus(Struct):
 
 
 class CallToReconvene(RpcRequest[ReconveneStatus], tag="coop.reconvene"):
-    """Call on the members to continue without the current tellers."""
+    """Sign a call to replace unresponsive tellers; it takes effect once enough members have signed one."""
 
 
 # Keys
 
 KeyState = Literal["valid", "pending", "contested", "replaced"]
-"""A pending key awaits a vote, and a contested one conflicts with another rotation."""
+"""Whether the co-op accepts a key. "pending" awaits a vote; "contested" conflicts with another rotation."""
 
 
 class KeyClaim(Struct):
-    """A request for a new key, which another member puts to a vote."""
+    """A member's request to have a new key recognized, which another member puts to a vote."""
 
     text: str
     fingerprint: str
@@ -197,7 +197,7 @@ class KeyStatus(Struct):
     epoch: int
     state: KeyState
     claim: KeyClaim | None
-    """Set if a vote is needed."""
+    """The request to put to a vote, if the members must approve this key."""
 
 
 class GetKey(RpcRequest[KeyStatus], tag="key.show"):
@@ -234,7 +234,7 @@ class SetKeyPassphrase(RpcRequest[KeyEncryption], tag="key.protect"):
 
 
 class RecoverySheet(Struct):
-    """The contents of a recovery sheet. The co-op is empty until the member has joined one."""
+    """The contents of the printable recovery key sheet. The co-op is empty until the member has joined one."""
 
     name: str
     member: str
@@ -244,16 +244,16 @@ class RecoverySheet(Struct):
 
 
 class GetRecoverySheet(RpcRequest[RecoverySheet], tag="key.recovery_sheet"):
-    """Verify a recovery key and return the contents of its sheet."""
+    """Verify a recovery key and return the contents of the printable sheet for it."""
 
     recovery_key: str
 
 
 class RecoveredIdentity(RecoverySheet):
-    """A recovered member with its new recovery key."""
+    """The result of recovering a member's keys, including the new recovery key."""
 
     claim: KeyClaim | None = None
-    """Set if a vote is needed."""
+    """The request to put to a vote, if the members must approve the new keys."""
 
 
 class RecoverKeys(RpcRequest[RecoveredIdentity], tag="key.recover"):
