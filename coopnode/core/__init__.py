@@ -1,1 +1,1 @@
-"""The synchronous state of a node: keys, publishing, ingestion, consensus and the RPC mechanism."""
+"""The node's core without networking: keys, catalog publishing, validation of peer data, consensus and RPC."""

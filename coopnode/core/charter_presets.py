@@ -31,7 +31,7 @@ def _build_worker_preset() -> CharterPreset:
 
 
 def _build_retail_preset() -> CharterPreset:
-    """Build the preset for many members with low turnout: lower quorums, more seconders, earlier dormancy."""
+    """Build the preset for many members with low turnout: lower quorums, more seconders, shorter inactivity limit."""
     quorums = {
         charter.ORDINARY: 1_000,
         charter.NUMBER: 1_500,

@@ -52,7 +52,7 @@ LAST_VERSION_KEY = "last_software_version"
 """Key in `meta`: the software version that last opened this data directory."""
 DAY_MS = 24 * 3600 * 1000
 NO_MESSAGING_FIELDS: Mapping[str, Any] = {"relays": []}
-"""Messaging fields in the contact statement of a node that accepts no direct messages."""
+"""Messaging fields in the published contact details of a node that accepts no direct messages."""
 
 
 class NodeContext:
@@ -81,7 +81,7 @@ class NodeContext:
         self.consensus_due_ms: int | None = None
         """Monotonic time at which the consensus engine must run next."""
         self.exhausted_bucket = ""
-        """The quota bucket that pending edits wait for: the name of a quota cost field."""
+        """Which publishing limit pending edits are waiting for: the name of a `QuotaCost` field."""
         self._quotas: tuple[CoopState | None, dict[QuotaTier, AuthorQuota]] = (None, {})
         self._account: AuthorRateLimiter | None = None
         self._was_member = False
@@ -118,11 +118,11 @@ class NodeContext:
         return self.scope_resolver.scope
 
     def resolve_scope(self, tx: Transaction) -> bool:
-        """Resolve the replica settings against the roster and contacts; return whether the scope changed."""
+        """Recompute which catalogs to replicate from the settings and the roster; return whether that changed."""
         return self.scope_resolver.resolve(tx, self.membership)
 
     def _ingest_own_identity_log(self, tx: Transaction) -> None:
-        """Ingest own identity statements that reached the key file but not the database before a crash."""
+        """Store our own key changes that reached the key file but not the database before a crash."""
         if self.membership is None:
             return
         for data in self.keys.identity_log:
@@ -185,7 +185,7 @@ class NodeContext:
     def ingest_items(
         self, tx: Transaction, items: Sequence[tuple[ItemKind, bytes]]
     ) -> tuple[list[IngestResult], PostCommit]:
-        """Validate and store items from peers, then process their consequences."""
+        """Validate and store signed gossip from peers, then process its consequences."""
         results = [self.ingest.ingest(tx, kind, data) for kind, data in items]
         for result in results:
             if (
@@ -202,9 +202,10 @@ class NodeContext:
     def import_blocks(
         self, tx: Transaction, blocks: Iterable[bytes], identity_statements: Iterable[bytes]
     ) -> tuple[PostCommit, ProtocolError | None]:
-        """Import finalized blocks, along with the identity statements needed to verify them.
+        """Import finalized blocks, along with the signed key changes needed to verify them.
 
-        Stops at the first invalid finality certificate and returns its error; earlier blocks stay imported.
+        Stops at the first invalid batch of blocks (finality certificate) and returns its error; earlier blocks stay
+        imported.
         """
         post_commit, rejection = PostCommit(), None
         for data in identity_statements:
@@ -220,9 +221,9 @@ class NodeContext:
         return post_commit, rejection
 
     def _import_certificate(self, tx: Transaction, certificate: bytes, post_commit: PostCommit) -> bool:
-        """Import one finality certificate; return whether it was new.
+        """Import one batch of finalized blocks; return whether it was new.
 
-        A member's later keys are deferred until a block admits the member, so deferred items are retried on failure.
+        A member's later keys are deferred until a block admits the member, so deferred gossip is retried on failure.
         """
         try:
             return self.consensus.import_certificate(tx, certificate)
@@ -234,7 +235,7 @@ class NodeContext:
             return self.consensus.import_certificate(tx, certificate)
 
     def process_pending(self, tx: Transaction) -> PostCommit:
-        """Run consensus, retry deferred items and publish pending edits."""
+        """Run consensus, retry deferred gossip and publish pending catalog edits."""
         post_commit = PostCommit()
         self.publisher.update_phase(tx, self.membership)
         if self.publisher.may_have_voted:
@@ -321,7 +322,7 @@ class NodeContext:
         return self._account
 
     def _is_over_quota(self, tx: Transaction) -> bool:
-        """Return whether the next head must wait for quota. Peers would delay it anyway and skip intermediate heads."""
+        """Return whether pending catalog edits must wait for the publishing quota. Peers would delay them anyway."""
         count = tx.pending_edits.count()
         if not count:
             return False
@@ -335,7 +336,7 @@ class NodeContext:
         return wait_ms > 0
 
     def mark_announced(self, post_commit: PostCommit) -> None:
-        """Write the high-water mark for the own heads in *post_commit*. They must not be sent before this."""
+        """Record our new catalog versions in the high-water mark file. They must not be sent before this."""
         for published in post_commit.published:
             self.database.read(self.publisher.mark_announced, published.head)
 
@@ -366,7 +367,7 @@ class NodeContext:
         return self.process_pending(tx)
 
     def import_genesis(self, tx: Transaction, bundle: bytes, coop_id: bytes) -> None:
-        """Verify and store the genesis bundle of *coop_id*, which comes from an invitation or from this node."""
+        """Verify and store the founding data (genesis) of *coop_id*, an ID from an invitation or from this node."""
         genesis = blocks.verify_genesis(bundle, coop_id)
         tx.meta.set("coop_id", coop_id)
         tx.blocks.append(0, coop_id, bundle)
@@ -436,7 +437,7 @@ class NodeContext:
         return PostCommit(own_items=[self.consensus.publish_statement(tx, statements.CONTACT, fields)])
 
     def rotate_key(self, tx: Transaction, new_keys: keystore.MemberKeys) -> PostCommit:
-        """Switch to a new signing key from the next epoch. The key file must already be written."""
+        """Switch to a new signing key for everything signed from now on. The key file must already be written."""
         self.keys = new_keys
         self.publisher.keys = new_keys
         if self.membership is None:
@@ -468,7 +469,7 @@ class NodeContext:
             )
 
     def sign_statement(self, tx: Transaction, kind: str, fields: dict[str, Any]) -> GossipItem:
-        """Sign a statement as this member. Raises InvalidInputError if the protocol rejects it."""
+        """Sign a statement (such as a ballot) as this member. Raises InvalidInputError if the protocol rejects it."""
         self.require_member()
         try:
             return self.consensus.publish_statement(tx, kind, fields)

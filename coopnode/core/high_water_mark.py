@@ -1,6 +1,6 @@
-"""The high-water mark: the latest version this node has announced, stored outside the database.
+"""The high-water mark: the latest catalog version that this node has announced, stored outside the database.
 
-The file is synced to disk before any head is sent, so it reveals a database restored from backup. See
+The file is synced to disk before a new version is sent to peers, so it reveals a database restored from backup. See
 protocol/spec/catalog.md.
 """
 

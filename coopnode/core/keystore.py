@@ -1,9 +1,10 @@
 """The member's private keys, stored in one file and optionally encrypted with a passphrase.
 
-There are three keys. The signing key signs heads, statements and sessions. The rotation key can replace the signing
-key. The recovery key is pre-rotated: it is printed once at `init` and never stored, so stealing the machine does not
-reveal it. A member who loses all three creates new keys in a *claim*, which takes effect after a vote. Keys never leave
-the data directory and are never logged.
+There are three keys. The signing key signs catalog versions, statements and sessions. The rotation key can replace the
+signing key. The recovery key is pre-rotated: it is printed once at `init` and never stored, so stealing the machine
+does not reveal it. Key changes are signed identity statements, which form the identity log. A member who loses all
+three keys creates new ones in a *claim*, which takes effect after a vote. Keys never leave the data directory and are
+never logged.
 """
 
 from __future__ import annotations
@@ -42,17 +43,17 @@ _MAX_ARGON2_COST = {"passes": 64, "lanes": 64, "memory_kib": 2 * 1024 * 1024}
 
 @dataclass(frozen=True, slots=True)
 class MemberKeys:
-    """The node's private key seeds and the member's identity log."""
+    """The node's private key seeds and the member's history of signed key changes (identity log)."""
 
     signing_seed: bytes
     rotation_seed: bytes
     identity_log: tuple[bytes, ...]
     claim_id: bytes | None = None
-    """ID of the statement in the log that needs a vote to take effect, if any."""
+    """ID of the key change in `identity_log` that needs a vote to take effect, if any."""
 
     @property
     def identity(self) -> MemberIdentity:
-        """The identity according to our own log, assuming that any claim is approved."""
+        """The member's public keys according to our own key history, assuming that any pending vote approves them."""
         return _reduce_identity(self.identity_log, self.claim_id)
 
 
@@ -92,7 +93,7 @@ def rotate_keys(
     recovery_seed: bytes | None = None,
     next_seed: bytes | None = None,
 ) -> MemberKeys:
-    """Return keys with a new signing key that is valid from *epoch*.
+    """Return keys with a new signing key, valid for versions from *epoch* (the major version number) onward.
 
     The change is signed with the rotation key, or with *recovery_seed* if given. In that case the rotation key is
     replaced too, because it may be compromised. A recovery key works once; *next_seed* is its successor.
@@ -128,7 +129,7 @@ def generate_claim_keys(
 ) -> tuple[MemberKeys, bytes]:
     """Generate keys for a member who has lost all of theirs; return them and the new recovery seed.
 
-    *log* ends with the statement on record. The new statement takes effect only after a `rekey` vote
+    *log* is the key history that the co-op has on record. The new keys take effect only after a `rekey` vote
     (protocol/spec/voting.md).
     """
     signing_seed, rotation_seed, recovery_seed = random_bytes(32), random_bytes(32), random_bytes(32)
@@ -242,12 +243,12 @@ def load_keys(path: Path, passphrase: str | None) -> MemberKeys:
 
 
 def format_claim(statement: bytes) -> str:
-    """Encode an identity statement as one line that another member can put to a vote."""
+    """Encode a signed key change as one line of text (a key claim) that another member can put to a vote."""
     return CLAIM_PREFIX + base64.urlsafe_b64encode(statement).decode().rstrip("=")
 
 
 def parse_claim(text: str) -> IdentityStatement:
-    """Parse a key claim, ignoring whitespace added by email. Raises NodeError if it is invalid."""
+    """Parse the output of `format_claim`, ignoring whitespace added by email. Raises NodeError if it is invalid."""
     payload = "".join(text.split()).removeprefix(CLAIM_PREFIX)
     try:
         return identity.decode_identity_statement(

@@ -1,6 +1,6 @@
-"""The local view of the co-op: genesis, state after the latest finalized block, and identities.
+"""The local view of the co-op: founding data (genesis), state after the latest block, and members' keys.
 
-The view is immutable, so any thread may read it. A new block or identity statement produces a new one.
+The view is immutable, so any thread may read it. A new finalized block or key change produces a new one.
 """
 
 from __future__ import annotations
@@ -22,12 +22,12 @@ from coopnode.storage import Transaction
 
 log = logging.getLogger(__name__)
 SNAPSHOT_INTERVAL_SLOTS = 32
-"""Number of slots between state snapshots."""
+"""Number of consensus rounds (slots) between snapshots of the co-op state."""
 
 
 @dataclass(frozen=True, slots=True)
 class CoopMembership:
-    """The context needed to validate any signed object."""
+    """The co-op's founding data, current state and members' keys: all that is needed to validate signed data."""
 
     genesis: CoopGenesis
     roster: CoopState
@@ -39,7 +39,7 @@ class CoopMembership:
         return self.genesis.coop_id
 
     def get_identity(self, member_id: bytes) -> MemberIdentity | None:
-        """Return a member's identity, or None if it is unknown."""
+        """Return a member's public keys and key history, or None if they are unknown."""
         return self.identities.get(member_id)
 
     def build_block_context(self, get_ballots: BallotLookup = no_ballots) -> BlockContext:
@@ -49,7 +49,7 @@ class CoopMembership:
     def apply_certificate(
         self, certificate: FinalityCertificate, get_ballots: BallotLookup = no_ballots
     ) -> CoopMembership:
-        """Verify the next finality certificate and return the resulting membership.
+        """Verify the next batch of finalized blocks and return the resulting view of the co-op.
 
         Raises ProtocolError as specified in protocol/spec/consensus.md.
         """
@@ -115,7 +115,7 @@ def _load_snapshot(tx: Transaction, initial: CoopMembership) -> CoopMembership:
 def load_identities(
     tx: Transaction, membership: CoopMembership, member_id: bytes | None = None
 ) -> dict[bytes, MemberIdentity]:
-    """Reduce the stored identity logs of one or all members, including those not yet on the roster."""
+    """Compute the current keys of one or all members from stored key changes, even if not yet on the roster."""
     return _reduce_identity_logs(_load_identity_logs(tx, member_id), membership)
 
 
@@ -136,6 +136,6 @@ def _reduce_identity_logs(
 
 
 def get_recorded_identity_id(state: CoopState, member_id: bytes) -> bytes | None:
-    """Return the ID of the identity statement that the chain records for a member, if any."""
+    """Return the ID of the member's latest key change that a block records, if any."""
     entry = state.members.get(member_id)
     return None if entry is None else entry.identity_id

@@ -1,4 +1,4 @@
-"""Read and write the member's own records. Reads include changes that are not yet published."""
+"""Read and write the records in this member's own catalog. Reads include changes that are not yet published."""
 
 from __future__ import annotations
 
@@ -88,7 +88,7 @@ def _own_stream(context: NodeContext, collection: str) -> StreamId:
 
 
 def get_own_records(tx: Transaction, context: NodeContext, collection: str) -> dict[bytes, bytes]:
-    """Return all records of a small collection in key order."""
+    """Return all of this member's records of one type (collection) in key order. For small collections only."""
     rows: dict[bytes, bytes | None] = dict(tx.catalogs.iter_records(_own_stream(context, collection), collection))
     rows |= tx.pending_edits.get_collection_edits(collection)
     return {key: value for key, value in sorted(rows.items()) if value is not None}

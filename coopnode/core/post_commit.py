@@ -17,11 +17,11 @@ class PostCommit:
     """The follow-up work produced by a transaction."""
 
     items: list[GossipItem] = field(default_factory=list)
-    """Newly accepted items from other members."""
+    """Newly accepted gossip items from other members."""
     own_items: list[GossipItem] = field(default_factory=list)
-    """Our own items. They go to all peers, including the one whose message triggered them."""
+    """Our own gossip items. They go to all peers, including the one whose message triggered them."""
     heads: list[SignedHead] = field(default_factory=list)
-    """New heads whose records may need syncing, including our own during recovery."""
+    """New signed catalog versions whose records may need syncing, including our own during recovery."""
     published: list[PublishedHead] = field(default_factory=list)
     roster_changed: bool = False
     has_outgoing_messages: bool = False

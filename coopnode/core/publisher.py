@@ -1,10 +1,12 @@
-"""Publish this member's catalog without ever signing two different states under one version.
+"""Publish this member's catalog without ever signing two different contents under one version.
+
+A catalog has a public and a members-only part, called streams. A head is a stream's signed root hash and version; the
+epoch is the major part of that version.
 
 Edits are queued durably and applied once enough peers (if there are any) have reported our latest head. A node restored
-from backup finds a newer own head at a peer, recovers that state, applies the queued edits on top and continues in the
-next epoch. If a duplicate node is live, both halt.
-
-Runs in the writer's transaction; the caller announces the results after `mark_announced`. See protocol/spec/catalog.md.
+from backup finds a newer own head at a peer, recovers those records, applies the queued edits on top and continues in
+the next epoch. If a duplicate node is live, both halt. Runs in a write transaction; the caller announces the results
+after `mark_announced`. See protocol/spec/catalog.md.
 """
 
 from __future__ import annotations
@@ -46,7 +48,7 @@ RECOVERY_REQUEST_TTL_MS = 60 * 24 * 3600 * 1000
 RESTORED_AT_KEY = "restored_ms"
 """Key in `meta`: when the restore was detected, by the local clock."""
 RESTORE_EPOCH_KEY = "restore_epoch"
-"""Key in `meta`: the epoch that began after a restore, unique to this store generation."""
+"""Key in `meta`: the epoch (major version number) that began after the latest restore from backup."""
 
 
 class HaltReason(Enum):
@@ -64,12 +66,12 @@ class HaltReason(Enum):
 
 
 class PublisherPhase(Enum):
-    """Whether this node may publish heads."""
+    """Whether this node may publish new versions of its catalog."""
 
     WAITING = "waiting"
-    """Too few peers have reported our latest head since startup."""
+    """Too few peers have reported the latest version of our catalog since startup."""
     BEHIND = "behind"
-    """A peer has a newer own head, and its state is being recovered."""
+    """A peer has a newer version of our own catalog, which is being recovered."""
     READY = "ready"
     HALTED = "halted"
     """Another live node publishes for this member; run `coopnode takeover` on one of them."""
@@ -77,7 +79,7 @@ class PublisherPhase(Enum):
 
 @dataclass(slots=True)
 class _StreamDraft:
-    """The changes being applied to one of our streams."""
+    """The changes being applied to the public or the members-only part of our catalog."""
 
     stream_state: StreamState
     ops: dict[str, dict[bytes, bytes | None]] = field(default_factory=dict)
@@ -86,7 +88,7 @@ class _StreamDraft:
 
 @dataclass(frozen=True, slots=True)
 class PublishedHead:
-    """A newly signed head and its changes."""
+    """A newly signed catalog version (head) and its changes."""
 
     head: SignedHead
     changed: Mapping[str, CollectionChanges]
@@ -99,19 +101,19 @@ PublisherSnapshot = tuple[
 
 
 class CatalogPublisher:
-    """Publishes this member's streams. Writer thread only, though any thread may read `phase`."""
+    """Publishes this member's catalog. Writer thread only, though any thread may read `phase`."""
 
     def __init__(self, data_dir: DataDirectory, keys: MemberKeys, env: Environment) -> None:
         self._data_dir = data_dir
         self.keys = keys
         self._env = env
         self.stream = StreamId(keys.identity.member_id, STREAM_PUBLIC)
-        """The public stream. Members-only collections go to a separate stream."""
+        """ID of the catalog's public part. Members-only records go to a separate part (stream)."""
         self.instance = env.random_bytes(8)
         self.phase = PublisherPhase.WAITING
         self.halt_reason: HaltReason | None = None
         self.recovery_targets: dict[int, SignedHead] = {}
-        """While BEHIND, the newer own heads to recover, by stream number."""
+        """While BEHIND, the newer signed versions of our catalog to recover, by catalog part (stream number)."""
         self._synced_peers: set[bytes] = set()
         self._overridden = False
         self._restored = False
@@ -120,22 +122,23 @@ class CatalogPublisher:
         """Whether message recovery was requested. Once per process is enough: an open database cannot be restored."""
         self._marked_versions: dict[int, StreamVersion] = {}
         self._last_known_ms = 0
-        """Arrival time of the newest item in the database at startup."""
+        """Arrival time of the newest gossip item in the database at startup."""
         self._head_cache: dict[int, tuple[bytes, SignedHead]] = {}
         self._key_match_cache: tuple[MemberIdentity | None, bool] = (None, False)
         """Our identity as the co-op records it, and whether our signing key is its current key."""
         self.needs_rebroadcast = False
         """Set after a detected restore, since peers may have ignored the statements published since."""
         self.may_have_voted = False
-        """Set after a restore, unless it is only reported by peers: a false report could silence all tellers.
+        """Whether consensus votes that this node signed may have been lost in a restore from backup.
 
-        Lost votes come back, signed, from the peers that received them.
+        Not set if only peers report the restore: a false report could silence all tellers. Lost votes come back,
+        signed, from the peers that received them.
         """
 
     # Startup and rollback detection
 
     def start(self, tx: Transaction) -> None:
-        """Compare the database with the high-water mark to detect a restore."""
+        """Detect a restore from backup by comparing the database with the high-water mark file."""
         run_history.record_id(tx.meta, run_history.RUN_IDS_KEY, self.instance)
         nonce = tx.meta.get("store_nonce")
         if nonce is None:
@@ -178,14 +181,14 @@ class CatalogPublisher:
         )
 
     def restore(self, saved_state: PublisherSnapshot) -> None:
-        """Roll back the in-memory state after a failed transaction, including any epoch change."""
+        """Roll back the in-memory state after a failed transaction, including any recovery that it started."""
         self.phase, self.halt_reason, self.recovery_targets, self._synced_peers, self._rollback_reporters, flags = (
             saved_state
         )
         self._overridden, self._restored, self._recovery_requested, self.needs_rebroadcast, self.may_have_voted = flags
 
     def get_own_head(self, tx: Transaction, number: int = STREAM_PUBLIC) -> SignedHead | None:
-        """Return our latest head of a stream, whether or not it has been announced."""
+        """Return the latest signed version of one part of our catalog, whether or not it has been announced."""
         data = tx.gossip_items.get_by_slot(ItemKind.HEAD, self.stream.member_id + bytes([number]))
         if data is None:
             return None
@@ -195,12 +198,12 @@ class CatalogPublisher:
         return cached[1]
 
     def get_own_heads(self, tx: Transaction) -> list[SignedHead]:
-        """Return the latest head of each stream we have published."""
+        """Return the latest signed version of each published part of our catalog (public and members-only)."""
         candidates = (self.get_own_head(tx, number) for number in OWN_STREAMS)
         return [head for head in candidates if head is not None]
 
     def record_peer_synced(self, tx: Transaction, member_id: bytes, membership: CoopMembership | None) -> None:
-        """Record that a peer has reported our latest head, which may allow publishing."""
+        """Record that a peer has reported the latest version of our catalog, which may allow publishing."""
         self._synced_peers.add(member_id)
         self.update_phase(tx, membership)
 
@@ -315,7 +318,7 @@ class CatalogPublisher:
         )
 
     def handle_own_head(self, tx: Transaction, head: SignedHead) -> None:
-        """Handle a verified own head that this database lacks, which indicates a restore or a duplicate node."""
+        """Handle a catalog version that we signed but this database lacks: a sign of a restore or a duplicate node."""
         number = head.stream.number
         own_head, marked = self.get_own_head(tx, number), self._marked_versions.get(number)
         if own_head is not None and head.version < own_head.version:
@@ -336,7 +339,7 @@ class CatalogPublisher:
         tx.meta.set("halted", reason.value.encode())
 
     def take_over(self, tx: Transaction, membership: CoopMembership | None) -> None:
-        """Make this the member's only node: recover any newer heads, then continue in the next epoch."""
+        """Make this the member's only node: recover any newer catalog versions, then resume above them."""
         tx.meta.set("halted", None)
         # Use a new instance ID, to distinguish this node from a duplicate that shared the old one.
         self.instance = self._env.random_bytes(8)
@@ -348,7 +351,7 @@ class CatalogPublisher:
         self.update_phase(tx, membership)
 
     def on_own_stream_synced(self, tx: Transaction, membership: CoopMembership | None) -> None:
-        """Finish recovery if all own streams have reached their targets; publishing resumes in the next epoch."""
+        """Finish recovery if our whole catalog has been fetched back from peers, so that publishing can resume."""
         if self.phase is not PublisherPhase.BEHIND or not self.recovery_targets:
             return
         for target in self.recovery_targets.values():
@@ -371,7 +374,7 @@ class CatalogPublisher:
     # Publishing
 
     def publish(self, tx: Transaction, coop_id: bytes) -> list[PublishedHead]:
-        """Apply all queued edits and sign a head for each stream that changed.
+        """Apply all queued edits and sign a new version (head) of each part of the catalog that changed.
 
         The caller must check that the phase is READY, announce the heads after `mark_announced`, and update the read
         models.
@@ -405,7 +408,7 @@ class CatalogPublisher:
         return published
 
     def mark_announced(self, tx: Transaction, head: SignedHead) -> None:
-        """Write the high-water mark if needed. The head must not be sent before this."""
+        """Record a catalog version in the high-water mark file if needed. It must not be sent before this."""
         number = head.stream.number
         if self._marked_versions.get(number) == head.version:
             return
@@ -416,7 +419,7 @@ class CatalogPublisher:
         self._marked_versions[number] = head.version
 
     def get_epoch(self, tx: Transaction) -> int:
-        """Return the epoch for signing our statements."""
+        """Return the epoch to sign with: the major version number, which grows after a restore or a key change."""
         own_epoch = max((head.version.epoch for head in self.get_own_heads(tx)), default=0)
         return max(own_epoch, tx.meta.get_int("own_epoch"), self.keys.identity.current.epoch)
 
@@ -475,13 +478,13 @@ class CatalogPublisher:
         return PublishedHead(head, draft.changed, seq)
 
     def _start_store_generation(self, tx: Transaction) -> None:
-        """Generate a new store nonce, which invalidates the cursors in both directions."""
+        """Give the database a new random ID (nonce), which makes this node and its peers resync with each other."""
         run_history.record_id(tx.meta, run_history.STORE_NONCES_KEY, tx.meta.get("store_nonce") or b"")
         tx.meta.set("store_nonce", self._env.random_bytes(8))
         tx.peers.clear_cursors()
 
     def _start_recovery(self, tx: Transaction) -> None:
-        """Start the next epoch, resync with all peers and request all direct messages again."""
+        """Recover from a restore: raise the major version (epoch), resync and request direct messages again."""
         self._advance_epoch(tx)
         self._start_store_generation(tx)
         now_ms, since_ms = self._env.now_ms(), self._last_known_ms - RECOVERY_MARGIN_MS

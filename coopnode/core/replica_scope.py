@@ -1,7 +1,7 @@
-"""Resolve the partial-replica settings against the roster and contact statements.
+"""Work out from the settings which members' catalogs, or parts of them, this node replicates.
 
-A member name in the settings may only match later, so resolve again after each block or contact statement. Fetching and
-dropping records is done by `p2p.sync`.
+A member name in the settings may only match later, so resolve again after each block or change of contact details.
+Fetching and dropping records is done by `p2p.sync`.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from coopnode.storage import Transaction
 
 
 class ReplicaScopeResolver:
-    """Turns a node's replica settings into its current scope."""
+    """Turns a node's replica settings into its scope: which catalogs it replicates."""
 
     def __init__(self, member_id: bytes, config: NodeConfig) -> None:
         self._config = config

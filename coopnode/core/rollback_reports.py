@@ -14,7 +14,7 @@ from coopnode.storage.meta import MetaTable
 REPORT_INTERVAL_MS = 60 * 24 * 3600 * 1000
 """How long a member's further reports are ignored after one was accepted, unless a loss is confirmed."""
 PENDING_REPORTS_KEY = "pending_rollback_reports"
-"""Key in `meta`: trusted reports not yet acted on, each a member ID and the store generation it knows."""
+"""Key in `meta`: trusted reports not yet acted on, each a member ID and the ID it knows our database by."""
 LOSS_CONFIRMED_KEY = "rollback_confirmed_ms"
 """Key in `meta`: when a reported loss was last confirmed."""
 _ROW_BYTES = MEMBER_ID_BYTES + run_history.ID_BYTES
@@ -27,7 +27,7 @@ def is_report_trusted(meta: MetaTable, member_id: bytes, now_ms: int) -> bool:
 
 
 def record_report(meta: MetaTable, member_id: bytes, store_generation: bytes) -> None:
-    """Store a report until it is acted on. *store_generation* is the nonce the peer knows, or empty."""
+    """Store a peer's report until it is acted on. *store_generation* is the ID it knows our database by, or empty."""
     if member_id not in get_reporters(meta):
         meta.set(
             PENDING_REPORTS_KEY,
@@ -41,7 +41,7 @@ def get_reporters(meta: MetaTable) -> set[bytes]:
 
 
 def accept_reports(meta: MetaTable, now_ms: int) -> None:
-    """Mark the pending reports as acted on and record their store generations as ours."""
+    """Mark the pending reports as acted on, and record the database IDs in them as former IDs of ours."""
     for row in _load_rows(meta):
         if any(row[MEMBER_ID_BYTES:]):
             run_history.record_id(meta, run_history.STORE_NONCES_KEY, row[MEMBER_ID_BYTES:])

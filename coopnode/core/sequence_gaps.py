@@ -1,8 +1,8 @@
 """Detect a database restored from backup.
 
-A peer's cursor is an arrival sequence number, and a restored database would soon reuse those numbers for other items.
-So each start skips a random range of sequence numbers; a peer whose cursor lies in a skipped range must have synced
-with a copy that has since been lost. The publisher decides how to react.
+Stored gossip is numbered in order of arrival, and a peer's cursor is the last number that it fetched. A restored
+database would soon reuse those numbers. So each start skips a random range of them; a peer whose cursor lies in a
+skipped range must have synced with a copy that has since been lost. The publisher decides how to react.
 """
 
 from __future__ import annotations
@@ -10,11 +10,11 @@ from __future__ import annotations
 from coopnode.storage import Transaction
 
 GAPS_KEY = "sequence_gaps"
-"""Key in `meta`: the store nonce, then for each start the last used and the last skipped number."""
+"""Key in `meta`: the database's random ID, then for each start the last used and the last skipped number."""
 MAX_GAPS = 512
 """Number of starts remembered. A peer that was offline for more of them reveals nothing."""
 MIN_GAP_SIZE = 1 << 12
-"""Most restores happen within this many arrivals of the backup."""
+"""Minimum sequence numbers skipped per start. Most restores lose fewer gossip items than this."""
 RANDOM_BYTES, DISCARDED_BITS = 3, 4
 """Adds up to a million numbers per gap, so that 8,000 starts fit into a four-byte cursor."""
 _NUMBER_BYTES = 8
@@ -34,16 +34,16 @@ def add_sequence_gap(tx: Transaction, instance: bytes) -> None:
 
 
 def get_latest_cursor(tx: Transaction) -> int:
-    """Return the sequence number of the latest arrival, or 0: the cursor of a fully synced peer.
+    """Return the sequence number of the newest stored gossip, or 0: the cursor of a fully synced peer.
 
-    A trailing gap is excluded, since a backup taken before it has lost nothing.
+    Numbers skipped since then are excluded, since a backup taken before the skip has lost nothing.
     """
     numbers, last = _load_gap_bounds(tx), tx.gossip_items.get_last_seq()
     return numbers[-2] if numbers and numbers[-1] == last else last
 
 
 def is_valid_cursor(tx: Transaction, cursor: int) -> bool:
-    """Return whether this database could have issued *cursor*, as opposed to a lost later copy."""
+    """Return whether a peer's sync *cursor* can come from this database, rather than from a lost later copy."""
     numbers = _load_gap_bounds(tx)
     in_gap = any(last < cursor <= until for last, until in zip(numbers[::2], numbers[1::2], strict=True))
     return cursor <= tx.gossip_items.get_last_seq() and not in_gap
@@ -57,7 +57,7 @@ def _load_gap_bounds(tx: Transaction) -> list[int]:
 
 
 def _load_gap_rows(tx: Transaction) -> bytes:
-    """Return the gaps recorded under the current store nonce; a new generation starts with none."""
+    """Return the skipped number ranges recorded under the database's current ID; a new ID starts with none."""
     stored, nonce = tx.meta.get(GAPS_KEY) or b"", _get_store_nonce(tx)
     return stored[len(nonce) :] if stored.startswith(nonce) else b""
 

@@ -1,8 +1,9 @@
 """Consensus engine: proposes blocks as leader, votes as a teller (validator) and finalizes blocks.
 
-Block validity and the Simplex voting rules are defined in the protocol package. The engine runs in the writer's
-transaction, so everything it signs is durable before the caller sends it. A node restored from backup may have lost
-votes that it already sent, so it abstains until a block records its return. See protocol/spec/consensus.md.
+Block validity and the Simplex voting rules are defined in the protocol package. A slot is one consensus round, and
+proposals and votes are signed statements. The engine runs in a write transaction, so everything it signs is durable
+before the caller sends it. A node restored from backup may have lost votes that it already sent, so it abstains until a
+block records its return. See protocol/spec/consensus.md.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from typing import Any
 from coopnode.common.environment import Environment
 from coopnode.core import membership
 from coopnode.core.consensus import mempool, pruning, resubmit, state_proofs
-from coopnode.core.consensus.recovery import ReconveneQuorum, find_reconvene_quorum
+from coopnode.core.consensus.reconvene import ReconveneQuorum, find_reconvene_quorum
 from coopnode.core.consensus.rounds import ConsensusRounds
 from coopnode.core.consensus.tally import NEVER_MS, BallotCounter
 from coopnode.core.ingest.pipeline import IngestPipeline, get_object_id
@@ -40,9 +41,9 @@ log = logging.getLogger(__name__)
 RECOVERY_NONCE_KEY = "teller_recovery_nonce"
 """Key in `meta`: the nonce that must appear in a block before this teller votes again after a restore."""
 RECOVERY_REVISION_KEY = "teller_recovery_revision"
-"""Key in `meta`: the revision after which this database holds every statement that the node signed."""
+"""Key in `meta`: the revision (timestamp) after which this database holds every statement that the node signed."""
 CONSENSUS_KINDS = frozenset({statements.BLOCK, statements.ACCEPT, statements.SKIP, statements.FINAL})
-"""Statement kinds that a teller signs at most once per slot."""
+"""Kinds of consensus message that a teller signs at most once per round (slot)."""
 MAX_UNANIMOUS_TELLERS = 3
 """Up to this many tellers, votes are unanimous and a restored teller recovers its votes from the others."""
 
@@ -54,7 +55,7 @@ class ConsensusOutput:
     statements: list[GossipItem] = field(default_factory=list)
     """Newly signed statements to broadcast."""
     finalized_count: int = 0
-    """Number of finality certificates applied."""
+    """Number of finality certificates (batches of finalized blocks) applied."""
 
 
 class ConsensusEngine:
@@ -66,7 +67,7 @@ class ConsensusEngine:
         self._env = env
         self._rounds: ConsensusRounds | None = None
         self._recovery_rounds: ConsensusRounds | None = None
-        """Rounds of the replacement tellers after the members have reconvened."""
+        """Consensus state of the replacement tellers, after the members have called to replace unresponsive ones."""
         self._last_seq = 0
         self._mempool_cache: tuple[object, bool] = (None, False)
         self._deadline_cache: tuple[CoopState | None, tuple[int, int]] = (None, (NEVER_MS, NEVER_MS))
@@ -79,7 +80,7 @@ class ConsensusEngine:
         self.ballot_counter.reset_cache()
 
     def advance(self, tx: Transaction) -> ConsensusOutput:
-        """Propose, vote and finalize as far as possible. Call after new items and at the next deadline."""
+        """Propose, vote and finalize as far as possible. Call after gossip arrives and at `next_deadline_ms`."""
         output = ConsensusOutput()
         try:
             while self._step(tx, output):
@@ -102,11 +103,11 @@ class ConsensusEngine:
         return min([*times, *([] if timer_ms is None else [timer_ms])], default=None)
 
     def get_tip_block_id(self, tx: Transaction) -> bytes:
-        """Return the ID of the latest notarized block, or else of the latest finalized block."""
+        """Return the ID of the latest block that a quorum has accepted, or else of the latest finalized block."""
         return self._sync_rounds(ValidationContext(tx, self._get_membership(), self._env.now_ms())).parent.block_id
 
     def import_certificate(self, tx: Transaction, data: bytes) -> bool:
-        """Apply a finality certificate from a peer and return whether it extended the chain.
+        """Apply a peer's finality certificate (blocks with the tellers' signatures); return whether it was new.
 
         Certificates that were already applied are ignored. Raises ProtocolError if the certificate is invalid.
         """
@@ -123,7 +124,7 @@ class ConsensusEngine:
         return True
 
     def publish_statement(self, tx: Transaction, kind: str, fields: dict[str, Any]) -> GossipItem:
-        """Sign and store a statement, and return it for broadcast."""
+        """Sign and store a statement (such as a proposal, ballot or consensus vote) and return it for broadcast."""
         identity = self._publisher.keys.identity
         statement = statements.sign_statement(
             kind,
@@ -153,7 +154,7 @@ class ConsensusEngine:
             self.suspend_voting(tx)
 
     def _step(self, tx: Transaction, output: ConsensusOutput) -> bool:
-        """Perform one step and return whether another may be possible."""
+        """Perform one consensus step and return whether another may be possible."""
         membership = self._ingest.membership
         if membership is None or not membership.roster.is_member(self._member_id):
             return False
@@ -179,7 +180,7 @@ class ConsensusEngine:
         return self._vote_or_propose(ctx, rounds, output)
 
     def _get_active_rounds(self, ctx: ValidationContext) -> ConsensusRounds | None:
-        """Return the rounds in which tellers vote now, or None during the handover to replacement tellers."""
+        """Return the consensus state in which tellers vote now, or None during the handover to replacement tellers."""
         rounds = self._sync_rounds(ctx)
         chain = [
             rounds.base_state,
@@ -197,7 +198,7 @@ class ConsensusEngine:
     def _get_recovery_rounds(
         self, ctx: ValidationContext, rounds: ConsensusRounds, calls: ReconveneQuorum
     ) -> ConsensusRounds | None:
-        """Return the rounds of the replacement tellers, rebuilt if the parent or the callers have changed."""
+        """Return the replacement tellers' consensus state, rebuilt if its parent block or its supporters changed."""
         if self._recovery_rounds is None or (
             self._recovery_rounds.base_state.block_id,
             self._recovery_rounds.callers,
@@ -259,7 +260,7 @@ class ConsensusEngine:
         return True
 
     def _sync_rounds(self, ctx: ValidationContext) -> ConsensusRounds:
-        """Return the rounds after the latest finalized block, updated with newly stored statements."""
+        """Return the consensus state after the latest finalized block, updated with new proposals and votes."""
         if self._rounds is None or self._rounds.base_state is not ctx.roster:
             base_state = ctx.roster
             self._rounds = ConsensusRounds(base_state, self._make_block_context(ctx), self._member_id)
@@ -282,7 +283,7 @@ class ConsensusEngine:
         )
 
     def _has_pending_actions(self, ctx: ValidationContext, rounds: ConsensusRounds) -> bool:
-        """Return whether any action is ready for a block. Cached until a statement arrives or a deadline passes."""
+        """Return whether there is anything to put in a block. Cached until gossip arrives or a deadline passes."""
         is_due = [
             deadline_ms <= max(ctx.now_ms, rounds.parent.time_ms)
             for deadline_ms in self._get_deadlines_ms(rounds.parent)
@@ -293,7 +294,7 @@ class ConsensusEngine:
         return self._mempool_cache[1]
 
     def _select_actions(self, ctx: ValidationContext, rounds: ConsensusRounds) -> list[Action]:
-        """Return the actions for the next block."""
+        """Return the actions (such as admissions and vote counts) to include in the next block."""
         block_context = ctx.membership.build_block_context(self.ballot_counter.make_ballot_lookup(ctx))
         now_ms = max(ctx.now_ms, rounds.parent.time_ms)
         state = scheduled_effects.begin_block(replace(rounds.parent, slot=rounds.simplex.slot, time_ms=now_ms))
@@ -306,7 +307,7 @@ class ConsensusEngine:
         )
 
     def _get_deadlines_ms(self, state: CoopState) -> tuple[int, int]:
-        """Return the times of the next scheduled effect and the next count. Cached: called for every statement."""
+        """Return when the next scheduled change and the next ballot count are due. Cached, as it is called often."""
         if self._deadline_cache[0] is not state:
             self._deadline_cache = (
                 state,
@@ -347,12 +348,12 @@ class ConsensusEngine:
         return tx.meta.get(RECOVERY_NONCE_KEY) is not None and not self._has_called_since_restore(tx, rounds.calls)
 
     def _has_called_since_restore(self, tx: Transaction, calls: Iterable[SignedStatement]) -> bool:
-        """Return whether this node signed one of the reconvene `calls` after it was restored."""
+        """Return whether this node signed one of the `calls` to replace the tellers after its restore from backup."""
         restore_revision = tx.meta.get_int(RECOVERY_REVISION_KEY)
         return any(call.member_id == self._member_id and call.revision > restore_revision for call in calls)
 
     def _announce_return(self, ctx: ValidationContext, rounds: ConsensusRounds, output: ConsensusOutput) -> bool:
-        """Announce once that this teller was restored. Unanimous teller sets need no announcement."""
+        """Announce once that this teller was restored from backup. Not needed if tellers must vote unanimously."""
         if len(rounds.base_state.tellers) > MAX_UNANIMOUS_TELLERS:
             nonce = ctx.tx.meta.get(RECOVERY_NONCE_KEY)
             announcements = ctx.iter_statements(statements.RETURN.encode(), statements.RETURN)
@@ -392,7 +393,7 @@ class ConsensusEngine:
         pruning.prune_statements(ctx, certificate, before.roster, self._member_id)
 
     def _confirms_return(self, tx: Transaction, certificate: FinalityCertificate) -> bool:
-        """Return whether the certificate contains a statement that this teller signed after its restore."""
+        """Return whether these finalized blocks contain a message that this teller signed after its restore."""
         actions = (
             action for block in certificate.blocks for action in block.actions if action["kind"] == statements.RETURN
         )
@@ -412,7 +413,7 @@ class ConsensusEngine:
         return self._ingest.membership
 
     def _next_revision(self, tx: Transaction) -> int:
-        """Return a timestamp-based revision higher than any this node has used."""
+        """Return a timestamp-based version number for a signed statement, higher than any this node has used."""
         revision = max(self._env.now_us(), tx.meta.get_int("last_revision") + 1)
         tx.meta.set_int("last_revision", revision)
         return revision

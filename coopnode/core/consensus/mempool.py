@@ -1,4 +1,4 @@
-"""Mempool: derives the actions for the next block from stored statements.
+"""Mempool: derives the next block's actions (its transactions) from the signed statements received so far.
 
 An action that is invalid now or does not fit is skipped and reconsidered for the next block, so it never blocks others.
 See protocol/spec/consensus.md.
@@ -24,7 +24,10 @@ MAX_ACTIONS_BYTES = MAX_STATEMENT_BYTES - 1_024
 
 
 def select_actions(state: CoopState, candidates: Iterable[Action], block_context: BlockContext) -> list[Action]:
-    """Return the candidates that apply in sequence and fit in one block. `state` has its slot and time."""
+    """Return the candidate actions that are valid in sequence and fit in one block.
+
+    `state` must already have the new block's number (slot) and time.
+    """
     selected: list[Action] = []
     remaining_bytes = MAX_ACTIONS_BYTES
     for action in candidates:
@@ -48,7 +51,7 @@ def iter_candidate_actions(
     evidence: Iterable[tuple[SignedStatement, SignedStatement]],
     get_count_actions: Callable[[], Iterable[Action]],
 ) -> Iterator[Action]:
-    """Yield all candidate actions in priority order."""
+    """Yield everything that the next block could include (key changes, counts, proposals, ...) in priority order."""
     yield from _iter_key_actions(ctx)
     for kind in (statements.RETURN, statements.REACTIVATE, statements.LEAVE):
         for statement in ctx.iter_statements(kind.encode(), kind):
@@ -68,7 +71,7 @@ def iter_candidate_actions(
 
 
 def _iter_key_actions(ctx: ValidationContext) -> Iterator[Action]:
-    """Yield unrecorded key changes, up to the first fork that needs a vote."""
+    """Yield the key changes that no block records yet, up to the first conflict that needs a vote."""
     for entry in ctx.roster.members.values():
         identity = ctx.membership.get_identity(entry.member_id)
         if identity is None or identity.current.statement_id == entry.identity_id:
@@ -80,7 +83,7 @@ def _iter_key_actions(ctx: ValidationContext) -> Iterator[Action]:
 
 
 def _get_valid_seconds(proposal: SignedStatement, ctx: ValidationContext) -> list[bytes]:
-    """Return only the valid seconds, because an invalid one would invalidate the action."""
+    """Return the valid endorsements (seconds) of a proposal; one invalid one would keep its poll from opening."""
     seconds = ctx.iter_statements(proposal.statement_id, statements.SECOND)
     valid_seconds = [
         second

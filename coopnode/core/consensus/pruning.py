@@ -1,4 +1,4 @@
-"""Pruning of gossip statements that finalized blocks have included or voided.
+"""Pruning of gossiped statements (ballots, proposals, votes) that finalized blocks have included or voided.
 
 Nodes with the same chain must prune the same statements, including those that a newly joined node would reject.
 Otherwise anti-entropy would never converge. Statements of lasting interest are archived first.
@@ -32,20 +32,20 @@ PENDING_KINDS = (
     statements.RECONVENE,
     statements.INVITATION,  # After the applications that depend on it.
 )
-"""Kinds that wait for inclusion in a block. Their topic is the kind's name."""
+"""Kinds of signed statement that wait for inclusion in a block. They are stored under the kind's name."""
 ARCHIVED_KINDS = (statements.COMMENT, statements.OUTCOME)
-"""Kinds that are archived permanently."""
+"""Kinds of signed statement that are archived permanently."""
 PROPOSAL_DEPENDENT_KINDS = (statements.SECOND, *ARCHIVED_KINDS)
-"""Kinds that require a known proposal. They become permanently invalid once it is pruned."""
+"""Kinds of signed statement that refer to a proposal. They become permanently invalid once it is pruned."""
 TRANSIENT_REASONS = frozenset(
     {RejectionReason.UNKNOWN_PROPOSAL, RejectionReason.UNKNOWN_AUTHOR, RejectionReason.COUNT_IN_PROGRESS}
 )
 
 
 def archive_polls(ctx: ValidationContext, certificate: FinalityCertificate, get_ballots: BallotLookup) -> None:
-    """Archive the proposals opened by `certificate` and the ballots of its final counts.
+    """Archive the proposals opened by newly finalized blocks, and the ballots of their final counts.
 
-    `ctx` holds the state after the certificate.
+    `ctx` holds the co-op state after the blocks in `certificate`.
     """
     for block in certificate.blocks:
         for action in block.actions:
@@ -61,7 +61,10 @@ def archive_polls(ctx: ValidationContext, certificate: FinalityCertificate, get_
 def prune_statements(
     ctx: ValidationContext, certificate: FinalityCertificate, before: CoopState, own_id: bytes
 ) -> None:
-    """Delete what `certificate` included or voided. `ctx` holds the new state and `before` the old one."""
+    """Delete the signed statements that newly finalized blocks included or voided.
+
+    `ctx` holds the new co-op state and `before` the old one.
+    """
     items, after = ctx.tx.gossip_items, ctx.roster
     topics = [CONSENSUS_TOPIC, *(kind.encode() for kind in PENDING_KINDS)]
     if after.tellers != before.tellers:  # Only ballot lists from current tellers count.
@@ -105,7 +108,7 @@ def _prune_invalid(items: Iterable[StoredItem], ctx: ValidationContext) -> None:
 
 
 def _iter_included_statements(action: dict[str, object]) -> Iterator[bytes]:
-    """Yield the statements included by an action, except key changes and reusable invitations."""
+    """Yield the signed statements embedded in a block's action, except key changes and reusable invitations."""
     for name, value in action.items():
         if name in ("log", "invitation"):
             continue

@@ -1,4 +1,4 @@
-"""Resubmission of pending statements after a key change.
+"""Sign this member's pending statements (such as proposals and ballots) again after a key change.
 
 Recording a key change voids all pending statements signed with the old key, because that key may have been stolen. Only
 statements that this node remembers signing itself are signed again. See protocol/spec/consensus.md.
@@ -25,14 +25,14 @@ ID_BYTES = 32
 
 
 def track_statement(tx: Transaction, statement: SignedStatement) -> None:
-    """Record that this node signed the statement."""
+    """Record that this node signed a statement, so that it can be signed again after a key change."""
     if statement.kind in RESUBMITTED_KINDS:
         pending_ids = [pending.statement_id for pending in _load_own_statements(tx)]
         tx.meta.set(OWN_PENDING_KEY, b"".join([*pending_ids, statement.statement_id]))
 
 
 def queue_voided_statements(tx: Transaction, epoch: int) -> None:
-    """Queue our statements from before `epoch`, the first epoch of the new key, before they are pruned."""
+    """Queue our statements signed with the old key before they are pruned. The new key starts at `epoch`."""
     voided = [statement.signed.to_bytes() for statement in _load_own_statements(tx) if statement.epoch < epoch]
     tx.meta.set(RESUBMIT_QUEUE_KEY, encode(voided) if voided else None)
 

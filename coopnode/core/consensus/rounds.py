@@ -1,4 +1,4 @@
-"""Consensus state after the latest finalized block: proposals, their resulting states and votes.
+"""Consensus state after the latest finalized block: block proposals, their resulting co-op states and votes.
 
 This is a cache, rebuilt from stored statements after a restart, a finalized block or a rollback. Signing is done by
 `ConsensusEngine`. See protocol/spec/consensus.md.
@@ -21,7 +21,7 @@ VOTE_KINDS = {ACCEPT: VoteKind.ACCEPT, SKIP: VoteKind.SKIP, FINAL: VoteKind.FINA
 
 
 class ConsensusRounds:
-    """The local view of the slots after one finalized block."""
+    """This node's view of the consensus rounds (slots) that follow one finalized block."""
 
     def __init__(
         self,
@@ -34,7 +34,7 @@ class ConsensusRounds:
     ) -> None:
         self.base_state = base_state
         self.calls = calls
-        """The reconvene calls, if these rounds belong to replacement tellers."""
+        """The members' calls to replace the tellers, if these rounds belong to the replacements."""
         self._inherited_blocks = unfinalized
         """Unfinalized blocks of the old tellers, finalized together with the first new block."""
         self._block_context = block_context
@@ -44,18 +44,18 @@ class ConsensusRounds:
         self._vote_statements: dict[ConsensusVote, SignedStatement] = {}
         self._own_id = own_id
         self.proposed_slots: set[int] = set()
-        """Slots in which this node has proposed a block, valid or not. It never proposes twice."""
+        """Rounds in which this node has proposed a block, valid or not. It never proposes twice in one round."""
         self._deferred: list[SignedStatement] = []
-        """Proposals with an unknown parent and statements not yet admitted; retried later."""
+        """Block proposals with an unknown parent, and votes that cannot be processed yet; retried later."""
 
     @property
     def callers(self) -> frozenset[bytes]:
-        """IDs of the members who called to reconvene; normally empty."""
+        """IDs of the members who called to replace the tellers; normally empty."""
         return frozenset(call.member_id for call in self.calls)
 
     @property
     def parent(self) -> CoopState:
-        """State on which the next proposal builds."""
+        """The co-op state on which the next block proposal builds."""
         return self._states[self.simplex.get_parent_id()]
 
     def get_unfinalized_blocks(self, block_id: bytes | None = None) -> tuple[Block, ...]:
@@ -68,11 +68,11 @@ class ConsensusRounds:
         return tuple(reversed(chain))
 
     def get_state_after(self, block_id: bytes) -> CoopState:
-        """Return the state after a known proposal."""
+        """Return the co-op state that a known block proposal would produce."""
         return self._states[block_id]
 
     def add_statements(self, new_statements: list[SignedStatement]) -> None:
-        """Add proposals and votes of this teller epoch in any order, and retry deferred ones."""
+        """Add block proposals and votes of the current set of tellers in any order, and retry deferred ones."""
         relevant = [
             statement
             for statement in new_statements
@@ -86,11 +86,11 @@ class ConsensusRounds:
             pending = self._deferred
 
     def get_block(self, block_id: bytes) -> Block:
-        """Return a known proposal."""
+        """Return a known block proposal by its ID."""
         return self._blocks[block_id]
 
     def build_certificate(self) -> bytes | None:
-        """Return the encoded finality certificate for newly finalized blocks, or None."""
+        """Return the newly finalized blocks with their signatures as an encoded finality certificate, or None."""
         finalized = self.simplex.get_finalized_chain()
         if finalized is None:
             return None
@@ -102,14 +102,14 @@ class ConsensusRounds:
         )
 
     def get_evidence(self) -> list[tuple[SignedStatement, SignedStatement]]:
-        """Return pairs of statements that prove equivocation by a teller."""
+        """Return pairs of signed messages that prove that a teller voted or proposed inconsistently (equivocation)."""
         pairs = [
             (self._vote_statements[first], self._vote_statements[second]) for first, second in self.simplex.evidence
         ]
         return [tuple(sorted(pair, key=lambda statement: statement.statement_id)) for pair in pairs]  # type: ignore[misc]
 
     def _add_statement(self, statement: SignedStatement) -> bool:
-        """Process a statement. Return False if it must be retried later."""
+        """Process a block proposal or vote. Return False if it must be retried later."""
         if statement.epoch < self.base_state.members[statement.member_id].epoch:
             return True  # Signed with a replaced key, so no certificate could use it.
         if statement.kind == BLOCK:

@@ -1,8 +1,9 @@
-"""Building state proofs for light clients.
+"""Build proofs of the co-op's state (such as members and policy) for clients that know only the co-op ID.
 
-A proof of a block must first establish its tellers. To keep proofs small, the shortest known path is stored for each
-teller epoch: an earlier epoch whose tellers form a quorum on one of its blocks, plus that block. Each step is checked
-with the protocol's verifier before use. See protocol/spec/consensus.md.
+A proof must first establish which tellers may sign its block. A teller epoch is a period with one set of tellers, and a
+proof path is the series of steps that leads a verifier from the genesis to that set. To keep proofs small, the shortest
+known path is stored for each epoch: an earlier epoch whose tellers form a quorum on one of its blocks, plus that block.
+Each step is checked with the protocol's verifier before use. See protocol/spec/consensus.md.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ EpochPaths = Mapping[int, TellerTermRow]
 
 
 def build_state_proof(tx: Transaction, membership: CoopMembership, keys: Sequence[bytes]) -> bytes:
-    """Return a proof of the presence or absence of `keys` in the state after the latest block."""
+    """Return a proof of the presence or absence of `keys` in the co-op state after the latest block."""
     paths, state = _load_epoch_paths(tx, membership), membership.roster
     steps = _collect_steps(paths, paths[state.teller_epoch])
     if steps and _step_reaches(steps[-1], state):
@@ -60,9 +61,9 @@ def build_state_proof(tx: Transaction, membership: CoopMembership, keys: Sequenc
 
 
 def update_epoch_path(tx: Transaction, before: CoopState, membership: CoopMembership) -> None:
-    """Store the proof path to the current tellers if it is the first or a shorter one.
+    """Store the proof of who the current tellers are, if it is the first or a shorter one.
 
-    Call after appending the latest block. `before` is the state that preceded it.
+    Call after appending the latest block. `before` is the co-op state that preceded it.
     """
     state, data = membership.roster, tx.blocks.get_by_slot(membership.roster.slot)
     assert data is not None
@@ -108,7 +109,7 @@ def update_epoch_path(tx: Transaction, before: CoopState, membership: CoopMember
 def _store_if_shorter(
     tx: Transaction, membership: CoopMembership, state: CoopState, certificate: FinalityCertificate
 ) -> None:
-    """Store the path through `certificate` to the tellers of `state` unless a shorter one exists."""
+    """Store a proof of who the tellers in `state` are, based on `certificate`, unless a shorter one exists."""
     paths = _load_epoch_paths(tx, membership)
     stored = paths.get(state.teller_epoch)
     min_size = len(_encode_steps([StateProofStep(certificate)]))
@@ -128,7 +129,7 @@ def _find_shortest_path(
     certificate: FinalityCertificate,
     keys: Iterable[bytes],
 ) -> tuple[TellerTermRow, list[StateProofStep]]:
-    """Return the best anchor epoch and the step from it that proves `keys` in `state`."""
+    """Return the proven teller set with the shortest usable proof, and the step from it to `keys` in `state`."""
     for anchor in _find_anchors(paths, certificate, state):
         verifier = _replay_path(membership, paths, anchor)
         step = _build_step(certificate, state, verifier, keys)
@@ -141,7 +142,7 @@ def _find_shortest_path(
 
 
 def _find_anchors(paths: EpochPaths, certificate: FinalityCertificate, state: CoopState) -> list[TellerTermRow]:
-    """Return the epochs whose tellers form a quorum on `certificate`, shortest path first."""
+    """Return the already proven teller sets of which a quorum signed `certificate`, shortest proof first."""
     signing_epoch, signers = certificate.blocks[-1].teller_epoch, {final.member_id for final in certificate.finals}
     anchors = []
     for path in paths.values():
@@ -155,7 +156,7 @@ def _find_anchors(paths: EpochPaths, certificate: FinalityCertificate, state: Co
 def _build_step(
     certificate: FinalityCertificate, state: CoopState, verifier: StateProofVerifier, keys: Iterable[bytes]
 ) -> StateProofStep:
-    """Return the step to the block of `state`, including any teller entries that the verifier lacks."""
+    """Return the proof step for the block of `state`, including any teller data that the verifier lacks."""
     proof_keys = [*keys]
     if verifier.teller_epoch != state.teller_epoch:
         proof_keys.append(TELLERS_KEY)
@@ -166,13 +167,13 @@ def _build_step(
 
 
 def _step_reaches(step: StateProofStep, state: CoopState) -> bool:
-    """Return whether the step ends at the block of `state`."""
+    """Return whether a proof step ends at the block that produced `state`."""
     blocks = step.certificate.blocks[:1] if step.parent_state is None else step.certificate.blocks
     return any(block.block_id == state.block_id for block in blocks)
 
 
 def _load_certificate(tx: Transaction, state: CoopState) -> FinalityCertificate:
-    """Return a certificate that starts at the block of `state` and includes the descendants that finalized it."""
+    """Return the block that produced `state`, with the later blocks and signatures that finalized it."""
     data = tx.blocks.get_by_slot(state.slot)
     assert data is not None
     certificate = blocks.decode_certificate(data)
@@ -201,13 +202,13 @@ def _is_authorized_successor(later: IdentityStatement, earlier: IdentityStatemen
 
 
 def _load_epoch_paths(tx: Transaction, membership: CoopMembership) -> dict[int, TellerTermRow]:
-    """Return the proof paths by teller epoch. Epoch 0 is defined by the genesis."""
+    """Return the stored proof of each set of tellers, by its number (epoch). Set 0 is the founding one."""
     tellers = state.create_genesis_state(membership.genesis).tellers
     return {0: TellerTermRow(0, 0, 0, b"".join(tellers), _encode_steps([]))} | tx.blocks.get_terms()
 
 
 def _collect_steps(paths: EpochPaths, anchor: TellerTermRow) -> list[StateProofStep]:
-    """Return the steps from the genesis to the tellers of an epoch."""
+    """Return all proof steps from the co-op's founding to the set of tellers in `anchor`."""
     steps = _decode_steps(anchor.proof_steps)
     while anchor.base_epoch != anchor.teller_epoch:
         anchor = paths[anchor.base_epoch]
@@ -216,7 +217,7 @@ def _collect_steps(paths: EpochPaths, anchor: TellerTermRow) -> list[StateProofS
 
 
 def _replay_path(membership: CoopMembership, paths: EpochPaths, anchor: TellerTermRow) -> StateProofVerifier:
-    """Return a verifier that has followed the path to the tellers of an epoch."""
+    """Return a verifier that has checked all proof steps up to the set of tellers in `anchor`."""
     verifier = StateProofVerifier(
         membership.genesis,
         {member_id: _get_identity_statements(membership, member_id) for member_id in membership.identities},
@@ -227,7 +228,7 @@ def _replay_path(membership: CoopMembership, paths: EpochPaths, anchor: TellerTe
 
 
 def _get_identity_statements(membership: CoopMembership, member_id: bytes) -> list[IdentityStatement]:
-    """Return a member's identity statements, including losing forks whose keys may have signed blocks."""
+    """Return a member's signed key changes, including overruled ones whose keys may have signed blocks."""
     return [*membership.identities[member_id].log, *membership.identities[member_id].branches]
 
 

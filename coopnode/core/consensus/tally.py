@@ -1,7 +1,8 @@
 """Official counting of polls from the tellers' ballot lists.
 
-There is no shared clock, so each teller lists the ballots it held when the poll closed by its own clock. A ballot
-counts if enough lists support it; that rule is in `ballot_lists`. See protocol/spec/voting.md.
+There is no shared clock, so each teller lists the IDs of the ballots it held when the poll closed by its own clock, and
+republishes ("exhibits") those that other tellers lack. A ballot counts if enough lists support it; that rule is in
+`ballot_lists`. The result enters a block as a count action. See protocol/spec/voting.md.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ from coopnode.storage import Transaction
 NEVER_MS = 2**62
 MAX_EXHIBIT_BYTES = MAX_STATEMENT_BYTES - 512
 MAX_CACHED_COUNTS = 16
-"""Count actions cached per poll; the engine requests them on every step."""
+"""Computed results cached per poll, because the consensus engine requests them on every step."""
 PublishStatement = Callable[[Transaction, str, dict[str, Any]], GossipItem]
 
 
@@ -41,22 +42,22 @@ class BallotBox:
     members: object = None
     """Roster that the ballots were validated against. A key change voids ballots cast with the old key."""
     timely_ids: set[bytes] = field(default_factory=set)
-    """IDs of the ballots received before this node published its list."""
+    """IDs of the ballots received before this node published its list of on-time ballots."""
     ballots: dict[bytes, SignedStatement] = field(default_factory=dict)
-    """Timely ballots and those exhibited by other tellers, by ID."""
+    """Ballots received in time or republished by other tellers, by ID."""
     ballot_refs: dict[bytes, BallotRef | None] = field(default_factory=dict)
     """The same ballots as `BallotRef`; None for those that cannot count."""
     list_statements: list[SignedStatement] = field(default_factory=list)
     lists: dict[bytes, BallotList] = field(default_factory=dict)
     """Complete ballot lists by teller."""
     exhibited_ids: set[bytes] = field(default_factory=set)
-    """IDs of the ballots that a teller has exhibited."""
+    """IDs of the ballots that a teller has republished for tellers that lack them."""
     count_actions: dict[frozenset[tuple[bytes, bytes]], Action] = field(default_factory=dict)
-    """Cached count actions, keyed by the set of (teller, list hash)."""
+    """Cached results, keyed by the set of (teller, list hash) that they were computed from."""
 
 
 class BallotCounter:
-    """Tracks all counts in progress. All state is a cache of the database."""
+    """Tracks all ballot counts in progress. All state is a cache of the database."""
 
     def __init__(self, publish: PublishStatement) -> None:
         self._publish = publish
@@ -77,7 +78,7 @@ class BallotCounter:
         return min(due, default=NEVER_MS)
 
     def publish_ballot_lists(self, ctx: ValidationContext, own_id: bytes) -> list[GossipItem]:
-        """Publish this teller's ballot lists and exhibit the ballots that other tellers' lists lack."""
+        """Publish which ballots this teller received in time, and republish those that other tellers lack."""
         items: list[GossipItem] = []
         for poll in self._get_due_polls(ctx):
             ballot_box = self._load_ballot_box(ctx, poll)
@@ -105,10 +106,10 @@ class BallotCounter:
         return items
 
     def iter_count_actions(self, ctx: ValidationContext) -> Iterator[Action]:
-        """Yield a count action for each due poll that has a quorum of lists whose ballots are all available.
+        """Yield the result to put in a block for each due poll that has a quorum of usable ballot lists.
 
-        Tellers that changed their list are left out if a quorum remains. Otherwise they could keep changing it and
-        prevent agreement.
+        A teller's list is usable if all its ballots are available. Tellers that changed their list are left out if a
+        quorum remains; otherwise they could keep changing it and prevent agreement.
         """
         needed = quorum_size(len(ctx.roster.tellers))
         for poll in self._get_due_polls(ctx):
@@ -129,7 +130,7 @@ class BallotCounter:
                 yield self._build_count_action(ctx, poll, ballot_box, lists)
 
     def is_valid_count(self, ctx: ValidationContext, action: Action) -> bool:
-        """Return whether the lists named by a count action are available, form a quorum and produce it."""
+        """Return whether a block's poll result follows from a quorum of locally available ballot lists."""
         poll = ctx.roster.polls.get(action["poll"])
         if poll is None or poll.count_index != action["count_index"]:
             return False
@@ -140,7 +141,7 @@ class BallotCounter:
         return self._build_count_action(ctx, poll, ballot_box, lists) == action
 
     def make_ballot_lookup(self, ctx: ValidationContext) -> BallotLookup:
-        """Return a function that finds the ballots of a count action, or None if some are missing."""
+        """Return a function that finds the ballots behind a block's poll result, or None if some are missing."""
 
         def find_ballots(action: Action) -> list[SignedStatement] | None:
             poll = ctx.roster.polls.get(action["poll"])
@@ -215,7 +216,7 @@ class BallotCounter:
     def _publish_list(
         self, ctx: ValidationContext, poll: PollState, ballot_box: BallotBox, bases: Iterable[BallotList]
     ) -> Iterator[GossipItem]:
-        """Publish the list of timely ballots. Later ballots are deferred with reason `count_in_progress`."""
+        """Publish this teller's list of on-time ballots. Later ones are deferred with reason `count_in_progress`."""
         ids = ballot_lists.select_latest_ballot_ids(
             filter(None, map(ballot_box.ballot_refs.get, sorted(ballot_box.timely_ids)))
         )
@@ -239,7 +240,7 @@ class BallotCounter:
             yield self._publish(ctx.tx, EXHIBIT, fields)
 
     def _get_named_lists(self, ballot_box: BallotBox, action: Action) -> dict[bytes, BallotList] | None:
-        """Return the lists named by a count action, or None if a list or one of its ballots is missing."""
+        """Return the ballot lists that a block's poll result cites, or None if a list or a ballot is missing."""
         lists = {}
         for teller, list_hash in action["lists"]:
             ballot_list = ballot_box.lists.get(teller)

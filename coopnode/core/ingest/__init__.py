@@ -1,1 +1,1 @@
-"""Validates and stores signed items received from peers. The entry point is `pipeline`."""
+"""Validates and stores signed gossip received from peers. The entry point is `pipeline`."""

@@ -1,6 +1,9 @@
-"""The ingest pipeline: validates and stores every incoming head, statement and identity statement.
+"""The ingest pipeline: validates and stores every incoming gossip item.
 
-Does no networking. Runs in the writer's transaction, so an item is either validated and durable or absent. An item that
+An item is a catalog head (a catalog's signed version and root hash), a signed statement (such as a ballot) or an
+identity statement (a key change). Its slot is its storage key; a newer item replaces the one in the same slot.
+
+Does no networking. Runs in a write transaction, so an item is either validated and durable or absent. An item that
 depends on a not yet known author, block or proposal is deferred in a bounded in-memory queue and retried later; that is
 never counted against the peer that sent it.
 """
@@ -34,7 +37,7 @@ MAX_DEFERRED_ITEMS = 2_000
 DEFERRED_RETRY_INTERVAL_MS = 3_000
 """How often deferred items are retried when nothing else has changed."""
 DEFERRED_KEY = "has_deferred_items"
-"""Key in `meta`: set if an item has been deferred since the peer cursors were last reset."""
+"""Key in `meta`: set if gossip was deferred since the last full resync. The queue is lost on exit."""
 DEFERRABLE_REASONS = frozenset(
     {
         RejectionReason.FUTURE,
@@ -49,7 +52,7 @@ DEFERRABLE_REASONS = frozenset(
 
 
 class IngestStatus(Enum):
-    """How the pipeline handled an item."""
+    """How the pipeline handled a gossip item."""
 
     ACCEPTED = "accepted"
     KNOWN = "known"
@@ -59,7 +62,7 @@ class IngestStatus(Enum):
 
 @dataclass(frozen=True, slots=True)
 class IngestResult:
-    """The result of ingesting one item."""
+    """The result of validating and storing one gossip item."""
 
     status: IngestStatus
     item: GossipItem | None = None
@@ -67,16 +70,16 @@ class IngestResult:
     head: SignedHead | None = None
     statement: SignedStatement | None = None
     identity_changed: bytes | None = None
-    """The member whose identity log was extended."""
+    """The member whose key history was extended."""
     reason: RejectionReason | None = None
     detail: str = ""
     newer_head: bytes | None = None
-    """Our newer head of the same stream, to send to a peer that had an older one."""
+    """Our newer signed version (head) of the same catalog, to send to a peer that had an older one."""
 
 
 @dataclass(frozen=True, slots=True)
 class HeadFunctions:
-    """The functions that decode and verify heads.
+    """The functions that decode and verify catalog heads (signed catalog versions).
 
     The simulator injects memoized ones, so that thousands of nodes in one process verify each head only once.
     """
@@ -86,7 +89,7 @@ class HeadFunctions:
 
 
 class IngestPipeline:
-    """Validates and stores items. One per node; writer thread only."""
+    """Validates and stores gossip items. One per node; writer thread only."""
 
     def __init__(
         self, member_id: bytes, now_ms: Callable[[], int], head_functions: HeadFunctions | None = None
@@ -97,7 +100,7 @@ class IngestPipeline:
         self._deferred: OrderedDict[tuple[ItemKind, bytes], bytes] = OrderedDict()
         self.membership: CoopMembership | None = None
         self.reconvened_state: CoopState | None = None
-        """The state used when members reconvene without lost tellers. Set by the consensus engine."""
+        """The co-op state with replacement tellers, while unresponsive ones are replaced. Set by `ConsensusEngine`."""
         self.change_count = 0
         """Number of statements received that a block could include.
 
@@ -111,7 +114,7 @@ class IngestPipeline:
         """Whether a proposal or invitation has arrived that deferred items may depend on."""
 
     def ingest(self, tx: Transaction, kind: ItemKind, data: bytes) -> IngestResult:
-        """Validate one item, store it if valid, and count it in the statistics."""
+        """Validate one gossip item, store it if valid, and count it in the statistics."""
         result = self.ingest_uncounted(tx, kind, data)
         self._record_stats(kind, result)
         return result
@@ -121,7 +124,7 @@ class IngestPipeline:
         self.stats.record(kind, result.status.value, result.reason, new_head, self._now_ms())
 
     def ingest_uncounted(self, tx: Transaction, kind: ItemKind, data: bytes) -> IngestResult:
-        """Ingest an item without counting it, for items that were counted on arrival."""
+        """Like `ingest`, but without updating the statistics, for items that were counted on arrival."""
         try:
             return self._process_item(tx, kind, data)
         except ProtocolError as rejection:
@@ -171,13 +174,13 @@ class IngestPipeline:
 
     @property
     def deferred_count(self) -> int:
-        """Number of deferred items."""
+        """Number of gossip items waiting for an unknown author, block or proposal."""
         return len(self._deferred)
 
     def reverify_member(self, tx: Transaction, member_id: bytes) -> list[bytes]:
-        """Reverify a member's stored items after an identity change and remove the invalid ones.
+        """Reverify a member's stored gossip items after a key change and remove the invalid ones.
 
-        Returns the IDs of the removed items. A state whose head is invalid is no longer served.
+        Returns the IDs of the removed items. A catalog whose signature is now invalid is no longer served.
         """
         membership = self._require_membership()
         identity = membership.get_identity(member_id)
@@ -207,7 +210,7 @@ class IngestPipeline:
         return dropped
 
     def store_identity(self, tx: Transaction, member_id: bytes, statement: IdentityStatement) -> None:
-        """Store an identity statement that was already verified as part of the genesis or a block."""
+        """Store a signed key change that was already verified as part of the genesis or a block."""
         if not tx.gossip_items.contains(statement.statement_id):
             data = statement.signed.to_bytes()
             self._store_item(tx, ItemKind.IDENTITY, statement.statement_id, statement.statement_id, member_id, data)
@@ -360,7 +363,7 @@ class IngestPipeline:
         member_id: bytes,
         topic: bytes | None = None,
     ) -> None:
-        """Store two conflicting items: the one with the lower ID is current, the other is evidence.
+        """Store two conflicting items signed by one author: the lower ID is current, the other is evidence.
 
         Of three or more, the two lowest IDs are kept, so that all nodes converge and relaying terminates.
         """
@@ -406,9 +409,10 @@ class IngestPipeline:
 
 
 def _can_exceed_identity_limit(recovery: IdentityStatement, stored: Sequence[StoredItem]) -> bool:
-    """Return whether to accept a recovery-key statement for a full identity log, which a thief may have filled.
+    """Return whether to accept a key change signed with the recovery key although the key history is full.
 
-    To stay bounded, only the first by this key is accepted, and it must follow a statement within the limit.
+    A thief may have filled it. To stay bounded, only the first change by this key is accepted, and it must follow an
+    entry within the limit.
     """
     if recovery.prev not in {item.item_id for item in stored[:MAX_IDENTITY_STATEMENTS]}:
         return False
@@ -419,12 +423,12 @@ def _can_exceed_identity_limit(recovery: IdentityStatement, stored: Sequence[Sto
 
 
 def get_head_slot(head: SignedHead) -> bytes:
-    """Return the slot key of a head's stream: member ID and stream number."""
+    """Return the storage key for a catalog's latest signed version: member ID and stream (catalog part) number."""
     return head.stream.member_id + bytes([head.stream.number])
 
 
 def get_evidence_slot(slot: bytes) -> bytes:
-    """Return the slot that stores the second of two conflicting items."""
+    """Return the storage key for the second of two conflicting gossip items."""
     return b"evidence/" + slot
 
 

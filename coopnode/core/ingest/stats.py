@@ -1,4 +1,4 @@
-"""Ingest metrics: item counts by kind and status, and the age of new heads on arrival.
+"""Metrics of incoming gossip: counts by kind and status, and the age of new catalog versions on arrival.
 
 Authors are not recorded. Ages depend on the authors' clocks, and are high after the node has been offline.
 """
@@ -25,7 +25,7 @@ class IngestStats:
     def record(
         self, kind: ItemKind, status: str, reason: RejectionReason | None, head: SignedHead | None, now_ms: int
     ) -> None:
-        """Count one item. Pass *head* if it is a newly accepted head."""
+        """Count one gossip item. Pass *head* if it is a newly accepted catalog version, to record its age."""
         self._items[kind, status, reason] += 1
         if head is not None:
             self._lag.observe(max(0, now_ms - head.signed_at_ms) / 1000)

@@ -1,7 +1,8 @@
-"""Per-kind statement validation beyond shape and signature, and the topic each is stored under.
+"""Rules for each kind of signed statement (proposal, ballot, ...) beyond shape and signature.
 
-Statements are validated against the state after the latest finalized block. Anything that a block already includes or
-could never include is rejected, since it would otherwise be relayed forever.
+Each validator returns the statement's topic, the key under which related statements are stored. Statements are
+validated against the co-op state after the latest finalized block. Anything that a block already includes or could
+never include is rejected, since it would otherwise be relayed forever.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Transaction
 
 OFF_CHAIN_KINDS = frozenset({statements.CONTACT, statements.COMMENT, statements.OUTCOME})
-"""Kinds that no block depends on; they stay valid after a key rotation."""
+"""Kinds of signed statement that no block depends on; they stay valid after a key rotation."""
 NON_ACTION_KINDS = frozenset(
     {
         statements.CONTACT,
@@ -36,34 +37,34 @@ NON_ACTION_KINDS = frozenset(
         statements.RECONVENE,
     }
 )
-"""Kinds that never become block actions, so their arrival does not require a new block proposal."""
+"""Kinds of signed statement that blocks never include, so their arrival needs no new block proposal."""
 
 
 @dataclass(frozen=True, slots=True)
 class ValidationContext:
-    """The state that a statement is validated against."""
+    """The transaction, co-op state and time that a signed statement is validated against."""
 
     tx: Transaction
     membership: CoopMembership
     now_ms: int
     reconvened_state: CoopState | None = None
-    """The state used when members reconvene without lost tellers, if any."""
+    """The co-op state with replacement tellers, while unresponsive ones are being replaced."""
     vote_limiter: ConsensusVoteLimiter | None = None
     """Limits on tellers' votes, if they are enforced."""
 
     @property
     def roster(self) -> CoopState:
-        """The state after the latest finalized block."""
+        """The co-op state after the latest finalized block."""
         return self.membership.roster
 
     def iter_statements(self, topic: bytes, kind: str) -> Iterable[SignedStatement]:
-        """Yield the statements of one kind stored under *topic*."""
+        """Yield the signed statements of one kind stored under *topic* (a poll ID or a keyword)."""
         stored = (statements.decode_statement(item.data) for item in self.tx.gossip_items.list_by_topic(topic))
         return (statement for statement in stored if statement.kind == kind)
 
 
 def validate_statement(statement: SignedStatement, validation: ValidationContext) -> bytes:
-    """Apply the rules for the statement's kind and return the topic to store it under.
+    """Check a signed statement against the rules for its kind; return the topic (index key) to store it under.
 
     Raises ProtocolError: superseded (a block has it or something newer), unknown_proposal (defer it), or a
     kind-specific reason.
@@ -119,7 +120,7 @@ def _validate_second(second: SignedStatement, validation: ValidationContext) -> 
 
 
 def _validate_comment(statement: SignedStatement, validation: ValidationContext) -> bytes:
-    """Validate a comment or the proposer's outcome statement."""
+    """Validate a comment on a proposal, or the proposer's summary of the outcome."""
     proposal_id = bytes(statement.fields["proposal"])
     _require_proposal(proposal_id, validation)
     return proposal_id
@@ -158,7 +159,7 @@ def get_ballot_list_time_ms(poll: PollState, state: CoopState) -> int:
 
 
 def _validate_ballot_list(statement: SignedStatement, validation: ValidationContext) -> bytes:
-    """Validate a teller's ballot list or an exhibit of ballots from it."""
+    """Validate a teller's list of on-time ballots, or ballots that it republishes from that list."""
     poll = validation.roster.require_open_poll(statement.fields["poll"])
     if statement.fields["count_index"] < poll.count_index:
         raise ProtocolError(RejectionReason.SUPERSEDED, "this tally is already in the chain")

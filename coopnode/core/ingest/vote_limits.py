@@ -1,8 +1,8 @@
 """Limit the block proposals and votes stored per teller since the latest finalized block.
 
-Tellers can advance through slots for days without finalizing a block, so the limit is relative to the slots that other
-tellers have reached, not a fixed count. Votes are interpreted by the consensus protocol, not here. See
-protocol/spec/consensus.md.
+Tellers can advance through consensus rounds (slots) for days without finalizing a block, so the limit is relative to
+the rounds that other tellers have reached, not a fixed count. Votes are interpreted by the consensus protocol, not
+here. See protocol/spec/consensus.md.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from coopnode.protocol.limits import MAX_SLOTS_AHEAD
 from coopnode.storage import Transaction
 
 CONSENSUS_TOPIC = b"consensus"
-"""Topic of block proposals and tellers' votes."""
+"""The index key (topic) under which block proposals and tellers' votes are stored."""
 
 
 class ConsensusVoteLimiter:
@@ -28,14 +28,14 @@ class ConsensusVoteLimiter:
         self.finalized_state = finalized_state
         self._seq = 0
         self._counts: Counter[tuple[bytes, str, int, int]] = Counter()
-        """(teller, kind, teller epoch, slot) -> number of stored proposals or votes."""
+        """(teller, kind, teller set number, round) -> number of stored proposals or votes."""
         self._accept_votes: Counter[bytes] = Counter()
         """Block ID -> number of accept votes."""
         self._latest_slots: dict[tuple[int, bytes], int] = {}
-        """(teller epoch, teller) -> highest slot seen from that teller."""
+        """(teller set number, teller) -> highest consensus round seen from that teller."""
 
     def check(self, statement: SignedStatement, tx: Transaction, state: CoopState) -> None:
-        """Raise ProtocolError (quota) if a statement exceeds the limits. *state* defines the tellers."""
+        """Raise ProtocolError (quota) if a block proposal or vote exceeds the limits. *state* defines the tellers."""
         self._update_counts(tx)
         epoch, slot, teller_count = state.teller_epoch, statement.fields["slot"], len(state.tellers)
         latest = sorted((self._latest_slots.get((epoch, teller), state.slot) for teller in state.tellers), reverse=True)

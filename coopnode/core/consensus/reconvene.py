@@ -1,4 +1,4 @@
-"""Reconvene calls, with which members replace unresponsive tellers.
+"""Replacement of unresponsive tellers, once a quorum of members has signed a "reconvene call" for it.
 
 Each node uses its own clock and its own copies of the calls. The old tellers stop after half of the waiting period and
 the new ones start after all of it, both from the same block. A call or an almost finalized block can therefore be
@@ -18,7 +18,7 @@ from coopnode.storage import Transaction
 
 @dataclass(frozen=True, slots=True)
 class ReconveneQuorum:
-    """A quorum of reconvene calls that name the same block."""
+    """A quorum of members' signed calls to replace the tellers, all naming the same block."""
 
     calls: tuple[SignedStatement, ...]
     """The calls that count. Later ones are excluded because nodes could disagree on whether they arrived in time."""
@@ -41,7 +41,7 @@ class ReconveneQuorum:
 
 
 def find_reconvene_quorum(tx: Transaction, state: CoopState) -> ReconveneQuorum | None:
-    """Return the reconvene calls for the block of `state`, or None if they are not a quorum."""
+    """Return the calls to replace the tellers after the block of `state`, or None if they are not a quorum."""
     topic = RECONVENE.encode()
     if not tx.gossip_items.get_last_topic_seq(topic):
         return None
