@@ -25,7 +25,7 @@ class AntiEntropy:
         self._visit = visit
 
     async def run(self) -> None:
-        """Run a round about every 30 s. Never returns."""
+        """Sync with a random member and replace an unproductive connection about every 30 s. Never returns."""
         while True:
             # Jitter, so that nodes started together do not run in lockstep.
             jitter = int.from_bytes(self._context.env.random_bytes(2)) / 2**16

@@ -1,4 +1,7 @@
-"""Plumtree broadcast: the sans-I/O state machine plus a timer and a seen cache."""
+"""Gossip broadcast with Plumtree: the sans-I/O state machine plus a timer and a cache of seen item IDs.
+
+Items (signed catalog versions and statements) are pushed along a spanning tree and announced by ID to other peers.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,7 @@ from coopnode.protocol.p2p.plumtree import LinkStats, PlumtreeBroadcast
 
 
 class GossipBroadcaster:
-    """Pushes and announces new items to a node's peers."""
+    """Pushes new gossip items to some of a node's peers and announces their IDs to the others."""
 
     def __init__(self, env: Environment) -> None:
         self._env = env
@@ -39,7 +42,7 @@ class GossipBroadcaster:
         self._reschedule_timer()
 
     def mark_suspect(self, connection: PeerConnection) -> None:
-        """Stop waiting for items from a silent connection."""
+        """Stop waiting for announced gossip from a peer that has gone silent."""
         self._broadcast.mark_suspect(connection, self._env.monotonic_ms())
         self._reschedule_timer()
 
@@ -56,7 +59,7 @@ class GossipBroadcaster:
         return self._broadcast.get_stats(connection)
 
     def reset_stats(self, connection: PeerConnection) -> None:
-        """Start a new evaluation period for a connection."""
+        """Reset a connection's delivery statistics, which decide whether it is replaced."""
         self._broadcast.reset_stats(connection, self._env.monotonic_ms())
 
     def next_message(self, connection: PeerConnection) -> WireMessage | None:
@@ -84,7 +87,7 @@ class GossipBroadcaster:
         return True
 
     def record_result(self, item_id: bytes, result: IngestResult, pushed_by: PeerConnection | None) -> None:
-        """Update the seen cache and the tree from the ingest result of a valid item."""
+        """Update the seen cache and the broadcast tree after a valid gossip item was processed."""
         if result.reason is None:
             self.mark_seen(item_id)
             if pushed_by is not None and result.status is IngestStatus.KNOWN:
@@ -114,7 +117,7 @@ class GossipBroadcaster:
         self._reschedule_timer()
 
     async def run_timer(self) -> None:
-        """Send announcements and grafts as they become due. Never returns."""
+        """Send announcements and requests for missing items (grafts) as they become due. Never returns."""
         while True:
             self._timer_wakeup.clear()
             self._deadline_ms = self._broadcast.next_deadline()

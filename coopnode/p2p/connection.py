@@ -88,9 +88,9 @@ class PeerConnection:
         self.peer: bytes | None = None
         self.instance: bytes | None = None
         self.store_nonce: bytes | None = None
-        """The peer's store generation, from its latest status."""
+        """The random ID of the peer's database, from its latest status message. It changes after a restore."""
         self.replica = ReplicaMode.FULL
-        """The peer's replica mode, from its latest status."""
+        """How much of the catalogs the peer replicates, from its latest status message."""
         self.opened_ms = 0
         self.admitted = asyncio.Event()
         """Set once the peer is confirmed as a member and receives broadcasts."""
@@ -300,7 +300,7 @@ class PeerConnection:
 
 
 def open_session(local_peer: LocalPeer, role: SessionRole, env: Environment) -> PeerSession:
-    """Create a session with a fresh challenge."""
+    """Create a peer protocol session with a fresh random challenge for the handshake."""
     return PeerSession(local_peer, role, env.random_bytes(32), env.monotonic_ms())
 
 

@@ -1,8 +1,8 @@
 """Outbound connections: which members to dial, at which address, and with what backoff.
 
-Addresses come from the invitation, contact statements, mDNS and inbound connections. None is trusted: the address
-policy limits what may be dialed, and the handshake proves who answered. A member's contact statement causes at most one
-attempt at a time and four failed attempts per minute.
+Addresses come from the invitation, contact statements (members' signed contact details), mDNS and inbound connections.
+None is trusted: the address policy limits what may be dialed, and the handshake proves who answered. A member's contact
+statement causes at most one attempt at a time and four failed attempts per minute.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ BLOCKED_TTL_MS = 3_600_000
 MAX_BLOCKED_ADDRESSES = 10_000
 MAX_FAILURES = 4
 FAILURE_WINDOW_MS = 60_000
-"""Window in which one member's contact statement may cause at most MAX_FAILURES failed attempts."""
+"""Window in which one member's published addresses may cause at most MAX_FAILURES failed attempts."""
 
 
 @dataclass(slots=True)
@@ -259,12 +259,12 @@ class PeerDialer:
 
 
 def _get_claim(address: PeerAddressRow) -> tuple[AddressSource, bytes | None]:
-    """Return the source and claimed member of an address. One attempt runs per claim at a time."""
+    """Return an address's source and the member it supposedly belongs to. One dial runs per such pair at a time."""
     return parse_address_source(address.source), address.member_id
 
 
 def load_peer_addresses(tx: Transaction) -> list[PeerAddressRow]:
-    """Return all peer addresses from the address table and from contact statements.
+    """Return all peer addresses from the address table and from members' published contact details.
 
     If several members claim one URL, each claim is kept, so that nobody can displace another's address.
     """
@@ -284,7 +284,7 @@ def load_peer_addresses(tx: Transaction) -> list[PeerAddressRow]:
 
 
 def load_contact_names(tx: Transaction) -> dict[bytes, str]:
-    """Return the display names from contact statements, including those of former members."""
+    """Return the display names from members' published contact details, including those of former members."""
     topic = statements.CONTACT.encode()
     archived = sorted(
         map(statements.decode_statement, tx.poll_archive.list_statements(topic, statements.CONTACT)),

@@ -1,4 +1,4 @@
-"""Join a co-op over HTTP: fetch and verify the genesis and blocks, then submit an application.
+"""Join a co-op over HTTP: fetch and verify its founding data (genesis) and blocks, then submit an application.
 
 The responding node is not trusted: everything is verified against the co-op ID in the invitation. See
 protocol/spec/gossip.md.
@@ -66,7 +66,7 @@ async def join_coop(context: NodeContext, text: str, *, associate: bool = False)
 
 
 async def fetch_chain(context: NodeContext, text: str) -> dict[bytes, str]:
-    """Use an invitation to fetch the chain without applying; return the members' names.
+    """Use an invitation to fetch the co-op's blocks without applying; return the members' names.
 
     The names are unverified; everything else is verified. Raises NodeError.
     """
@@ -79,9 +79,9 @@ async def fetch_chain(context: NodeContext, text: str) -> dict[bytes, str]:
 
 
 async def restore_chain(context: NodeContext, urls: Sequence[str]) -> bool:
-    """Refetch a lost chain from any of *urls*; return whether the node has a chain afterwards.
+    """Refetch the co-op's lost blocks from any of *urls*; return whether the node has a co-op afterwards.
 
-    A genesis is accepted only if this member has signed something for that co-op.
+    A co-op is accepted only if this member has signed something for it.
     """
     async with aiohttp.ClientSession(timeout=TIMEOUT) as client:
         for url in urls:

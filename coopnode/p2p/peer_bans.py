@@ -1,8 +1,8 @@
-"""Temporary bans for peers that send items no honest node would send.
+"""Temporary bans for peers that send gossip that no honest node would send.
 
 Bans are local and held in memory. The first lasts an hour; each further one doubles, up to a day. The protocol package
 defines what counts as proof of forgery. If a key rotation unknown to us could explain a bad signature, the peer is
-first asked for its identity statements.
+first asked for the signed key changes (identity statements) that it knows.
 """
 
 from __future__ import annotations
@@ -49,10 +49,10 @@ class PeerBanHost(Protocol):
         """Run *function* on a reader thread."""
 
     async def ingest_items(self, items: Sequence[IncomingItem], source: PeerConnection | None) -> list[IngestResult]:
-        """Validate and store items."""
+        """Validate and store gossip items."""
 
     async def import_blocks(self, blocks: Sequence[bytes], identity_statements: Sequence[bytes]) -> None:
-        """Import finalized blocks and identity statements."""
+        """Import finalized blocks and signed key changes."""
 
 
 @dataclass(slots=True)
@@ -66,7 +66,7 @@ class PeerBan:
 
 
 class PeerBanList:
-    """Tracks the peers that have sent forged items."""
+    """Tracks the peers that have sent forged gossip."""
 
     def __init__(self, host: PeerBanHost) -> None:
         self._host = host
@@ -77,7 +77,7 @@ class PeerBanList:
     def check_results(
         self, connection: PeerConnection, items: Sequence[IncomingItem], results: Sequence[IngestResult]
     ) -> None:
-        """Check the ingest results of a peer's items for evidence of forgery."""
+        """Check the validation results of a peer's gossip for evidence of forgery."""
         for (kind, data), result in zip(items, results, strict=True):
             if result.status is not IngestStatus.REJECTED or result.reason is None:
                 continue
@@ -125,7 +125,7 @@ class PeerBanList:
             raise ProtocolError(RejectionReason.FORGED, "temporarily banned for sending forged items; try again later")
 
     async def stop(self) -> None:
-        """Cancel running investigations."""
+        """Cancel the running checks of suspected forgeries."""
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
@@ -153,7 +153,7 @@ class PeerBanList:
             self._investigating.discard(connection)
 
     async def _fetch_identities(self, connection: PeerConnection) -> bool:
-        """Import the peer's identity statements; return whether the list was complete."""
+        """Import the signed key changes that the peer knows; return whether the list was complete."""
         slot = self._host.context.require_membership().roster.slot
         response = await connection.request(BlocksRequest(0, slot), BlocksResponse)
         await self._host.import_blocks(response.certificates, response.identities)
@@ -184,7 +184,7 @@ def _classify_bad_signature(
 
 
 def _load_identity_log(tx: Transaction, member_id: bytes) -> Iterable[IdentityStatement]:
-    """Return all stored identity statements of a member."""
+    """Return all stored signed key changes of a member."""
     return [
         identity.decode_identity_statement(item.data)
         for item in tx.gossip_items.list_by_kind(ItemKind.IDENTITY, member_id)

@@ -1,8 +1,9 @@
-"""Forward buyer queries to nodes that replicate more than this one, and verify the responses.
+"""Forward buyer queries to nodes that replicate more catalogs than this one, and verify the responses.
 
-Every record must come with a proof under a head signed by its author, and is marked stale if a newer head is known
-locally. A query goes to a few nodes at most, with bounded time and size, and carries `local_only=1` so that it is not
-forwarded again. Requests follow the address policy and use fixed paths. The buyer is never redirected.
+Every record must come with a Merkle proof under a head (the catalog's version and root hash, signed by its author), and
+is marked stale if a newer head is known locally. A query goes to a few nodes at most, with bounded time and size, and
+carries `local_only=1` so that it is not forwarded again. Requests follow the address policy and use fixed paths. The
+buyer is never redirected.
 
 Limitation: the responding node can omit records undetectably.
 """
@@ -80,7 +81,7 @@ class ForwardingHost(Protocol):
         """Run *function* on a reader thread."""
 
     async def write(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
-        """Run *function* in the writer's transaction."""
+        """Run *function* in a write transaction."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,7 +94,7 @@ class ForwardingTarget:
 
 @dataclass(frozen=True, slots=True)
 class VerifiedListing:
-    """A proof-verified listing and its stock. *is_stale* means that a newer head is known locally."""
+    """A verified listing and its stock. *is_stale* means that a newer version of its catalog is known locally."""
 
     sku: str
     listing: ProvedRecord
@@ -115,7 +116,7 @@ class ForwardedResult:
 
     @property
     def stale_count(self) -> int:
-        """Number of records older than the latest locally known head."""
+        """Number of records from an older catalog version than the latest one known locally."""
         return sum(listing.is_stale for listing in self.listings)
 
 
@@ -141,7 +142,7 @@ class QueryForwarder:
         """Forwarded, answered and failed queries since startup."""
 
     async def search(self, text: str, limit: int, offset: int) -> ForwardedResult | None:
-        """Search on a full replica; return None if no node gave a valid response."""
+        """Search on a node that stores all catalogs; return None if no node gave a valid response."""
         path = f"{SEARCH_PATH}?{urlencode({'q': text, 'limit': limit, 'offset': offset, 'here': 1})}"
         return await self._forward(path, None, partial(verify_search_response, limit=limit))
 
@@ -151,7 +152,7 @@ class QueryForwarder:
         return await self._forward(path, member_id, partial(verify_listing_response, requested=(member_id, sku)))
 
     async def search_products(self, params: Mapping[str, str | int], limit: int) -> ForwardedResult | None:
-        """Search products on a full replica and return at most *limit* of their first offers."""
+        """Search products on a node that stores all catalogs and return at most *limit* of their first offers."""
         return await self._forward(
             f"{PRODUCTS_PATH}?{urlencode(params)}", None, partial(verify_search_response, limit=limit)
         )
@@ -162,7 +163,7 @@ class QueryForwarder:
         return await self._forward(path, None, partial(verify_search_response, limit=MAX_PROVED_ROWS))
 
     async def iter_fetchers(self) -> AsyncIterator[Callable[[str], Awaitable[bytes | None]]]:
-        """Yield a fetch function for each of a few full replicas. It takes a path and returns bytes or None."""
+        """Yield a fetch function (path to bytes or None) for each of a few nodes that store all catalogs."""
         targets, invitation_urls = await self._select_targets(None)
         for target in targets[:MAX_NODES_PER_QUERY]:
             yield partial(self._fetch_from_target, target, invitation_urls)
@@ -324,8 +325,8 @@ def verify_search_response(
 ) -> ForwardedResult:
     """Return the verified listings of a search response. Raises ProtocolError if it is malformed.
 
-    A listing and its stock must be proved under the same head. Otherwise a responder could pair an old price with new
-    stock, or omit the stock.
+    A listing and its stock must be proved under the same signed catalog version. Otherwise a responder could pair an
+    old price with new stock, or omit the stock.
     """
     bundle = proved_records.decode_proved_records(data)
     verifier = _RowVerifier(tx, context)
@@ -365,7 +366,7 @@ def verify_listing_response(
 
 
 class _RowVerifier:
-    """Verifies rows within one snapshot, checking each head once."""
+    """Verifies the listings of a forwarded response, checking each catalog's signature only once."""
 
     def __init__(self, tx: Transaction, context: NodeContext) -> None:
         self._tx = tx
@@ -388,7 +389,7 @@ class _RowVerifier:
         return VerifiedListing(sku, listing, stock, staleness)
 
     def _is_stale(self, head: SignedHead) -> bool:
-        """Return whether a newer head is known. Raises ProtocolError for an invalid or equivocating head."""
+        """Return whether a newer catalog version is known. Raises ProtocolError if this one is invalid or conflicts."""
         membership = self._context.require_membership()
         identity = membership.get_identity(head.stream.member_id)
         if identity is None or not membership.roster.can_sell(head.stream.member_id):
@@ -407,7 +408,7 @@ class _RowVerifier:
 
 
 def _load_addresses_and_replicas(tx: Transaction) -> tuple[list[PeerAddressRow], dict[bytes, ReplicaMode]]:
-    """Return all peer addresses and each member's advertised replica mode."""
+    """Return all peer addresses, and how much of the catalogs each member says that it replicates."""
     contacts = (
         statements.decode_statement(item.data) for item in tx.gossip_items.list_by_topic(statements.CONTACT.encode())
     )

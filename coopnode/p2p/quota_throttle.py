@@ -1,5 +1,6 @@
-"""Enforce publishing quotas by delaying the relay and sync of excess items.
+"""Enforce publishing quotas by delaying the relay and sync of excess gossip items.
 
+Items are heads (signed versions of a stream, the public or members-only part of a catalog) and signed statements.
 Nothing is rejected: items are still validated, stored and displayed. Authors are charged only for verified items, so
 forgeries cannot use up their quota; the connection that delivers an item is always charged.
 
@@ -39,15 +40,15 @@ from coopnode.storage import StorageError
 
 log = logging.getLogger(__name__)
 MIN_COOLDOWN_MS = 1_000
-"""Minimum cooldown, and so the shortest interval between released heads of an author over quota."""
+"""Minimum cooldown, and so the shortest interval between relayed catalog updates of an author over quota."""
 MAX_DELAYED_STATEMENTS = 2_000
-"""Per author. Evicted statements remain stored and reach other nodes through anti-entropy."""
+"""Queue limit per author. Evicted statements remain stored and reach other nodes through anti-entropy."""
 REQUESTED_COST_DIVISOR = 8
-"""Requested items cost a connection this many times less, because a new node requests everything."""
+"""Gossip that we requested costs a connection this many times less, because a new node requests everything."""
 MAX_READ_PAUSE_MS = 10_000
-"""A connection that is not read for longer would be considered dead."""
+"""Longest pause in reading from a connection; after a longer one it would be considered dead."""
 IDLE_EXPIRY_MS = 10 * MINUTE_MS
-"""The state of an author idle for this long is dropped, since their buckets are full again."""
+"""The state of an author idle for this long is dropped, since their token buckets are full again."""
 
 
 class ThrottleHost(Protocol):
@@ -60,10 +61,10 @@ class ThrottleHost(Protocol):
     async def ingest_items(
         self, items: Sequence[tuple[ItemKind, bytes]], source: PeerConnection | None, *, pushed: bool
     ) -> list[IngestResult]:
-        """Validate and store items."""
+        """Validate and store gossip items."""
 
     def relay_items(self, post_commit: PostCommit, source: PeerConnection | None, *, pushed: bool) -> None:
-        """Broadcast items and schedule a sync for new heads."""
+        """Broadcast gossip items and schedule a sync for new catalog versions."""
 
     def skip_item(self, item_id: bytes) -> None:
         """Record that an item has arrived but will not be relayed soon."""
@@ -71,7 +72,7 @@ class ThrottleHost(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class DelayedItem:
-    """A validated and stored item that waits to be relayed and synced."""
+    """A validated and stored gossip item that waits for its author's quota before it is relayed and synced."""
 
     item: GossipItem
     head: SignedHead | None
@@ -100,13 +101,13 @@ class AuthorThrottleState:
     cooldown_started_ms: int = 0
     """Start of the current cooldown."""
     arrivals: Counter[PeerConnection] = field(default_factory=Counter)
-    """Heads received during this cooldown, per connection; each connection delivers a head once."""
+    """Catalog versions received during this cooldown, per connection; each connection delivers one only once."""
     unvalidated_heads: dict[StreamId, dict[PeerConnection, SignedHead]] = field(default_factory=dict)
-    """The newest head per stream and connection."""
+    """The newest signed version of each catalog from each connection, not yet validated."""
     delayed_heads: dict[bytes, DelayedItem] = field(default_factory=dict)
-    """Validated heads, by slot."""
+    """Validated catalog versions that wait to be relayed, by storage key."""
     delayed_statements: OrderedDict[bytes, DelayedItem] = field(default_factory=OrderedDict)
-    """Validated statements, by slot."""
+    """Validated statements that wait to be relayed, by storage key."""
 
     def get_next_release_ms(self, now_ms: int) -> int | None:
         """Return when the next item can be released, or None."""
@@ -131,18 +132,18 @@ class QuotaThrottle:
         self._connection_buckets: dict[PeerConnection, TokenBucket] = {}
         self._wake = asyncio.Event()
         self.oversized_streams: dict[StreamId, SignedHead] = {}
-        """Streams that are not synced because they exceed the size quota."""
+        """Catalogs that are not synced because they exceed the size quota."""
 
     # Incoming items
 
     async def admit(self, connection: PeerConnection, received: ReceivedItems, *, pushed: bool) -> ReceivedItems:
-        """Charge the connection and return the items to validate now. Only *pushed* heads are filtered."""
+        """Rate-limit the connection and return the gossip to validate now. If *pushed*, applies `filter_heads`."""
         count = len(received.heads) + len(received.statements) + len(received.identities)
         await self.pace_connection(connection, count if pushed else count // REQUESTED_COST_DIVISOR)
         return replace(received, heads=self.filter_heads(connection, received.heads)) if pushed else received
 
     async def pace_connection(self, connection: PeerConnection, items: int = 1) -> None:
-        """Charge a connection for *items* and sleep if it is over its rate, which applies backpressure.
+        """Count *items* against a connection's rate limit and sleep if it is exceeded, which applies backpressure.
 
         A peer is also slowed while its own statements are delayed: they supersede nothing and would pile up.
         """
@@ -167,10 +168,10 @@ class QuotaThrottle:
             await asyncio.sleep(min(wait_ms, MAX_READ_PAUSE_MS) / 1000)
 
     def filter_heads(self, connection: PeerConnection, new_heads: Sequence[bytes]) -> list[bytes]:
-        """Return the pushed heads to validate now: only the newest of each stream.
+        """Return the pushed catalog versions (heads) to validate now: only the newest of each catalog.
 
-        Heads of authors in cooldown are queued. Older ones are dropped, since no honest node sends two heads of a
-        stream in one message.
+        Those of authors over quota are queued. Older ones are dropped, since no honest node sends two versions of a
+        catalog in one message.
         """
         malformed: list[bytes] = []
         latest: dict[StreamId, list[SignedHead]] = {}
@@ -192,7 +193,7 @@ class QuotaThrottle:
         return [*malformed, *(head.signed.to_bytes() for candidates in latest.values() for head in candidates)]
 
     def charge_authors(self, post_commit: PostCommit, source: PeerConnection | None, *, pushed: bool) -> PostCommit:
-        """Charge the authors; return the part of *post_commit* to relay and sync now, and delay the rest."""
+        """Count new gossip against its authors' quotas; return what to relay and sync now, and delay the rest."""
         now_ms = self._now_ms()
         heads_by_data = {head.signed.to_bytes(): head for head in post_commit.heads}
         if post_commit.roster_changed:
@@ -214,7 +215,7 @@ class QuotaThrottle:
         )
 
     def can_fetch(self, head: SignedHead) -> bool:
-        """Return whether the records of *head* may be synced: within the size quota and not delayed."""
+        """Return whether this catalog version may be synced: within the size quota and not delayed."""
         author = head.stream.member_id
         if author == self._host.context.member_id:
             return True
@@ -277,7 +278,7 @@ class QuotaThrottle:
         return state
 
     def _charge_or_delay(self, delayed: DelayedItem, now_ms: int) -> bool:
-        """Charge the author of an accepted item and return True, or delay the item and return False."""
+        """Count an accepted gossip item against its author's quota and return True, or delay it and return False."""
         item = delayed.item
         if item.kind is ItemKind.IDENTITY or item.author == self._host.context.member_id:
             return True  # identity statements are rare and needed to validate everything else
@@ -332,7 +333,7 @@ class QuotaThrottle:
             del self._authors[author]
 
     async def _end_cooldown(self, state: AuthorThrottleState, now_ms: int) -> None:
-        """Release the newest head of each stream; restart the cooldown if the author is still over quota."""
+        """Release the author's newest catalog versions; restart the cooldown if they are still over quota."""
         queued, state.unvalidated_heads = state.unvalidated_heads, {}
         arrivals, elapsed_ms = max(state.arrivals.values(), default=0), now_ms - state.cooldown_started_ms
         skipped_heads = arrivals + len(state.delayed_heads) > 1
@@ -362,7 +363,7 @@ class QuotaThrottle:
             state.cooldown_until_ms = None
 
     async def _ingest_newest_head(self, heads_by_connection: dict[PeerConnection, SignedHead]) -> None:
-        """Ingest the newest valid head, falling back to older ones so that a forgery blocks nothing."""
+        """Store the newest valid catalog version, falling back to older ones so that a forgery blocks nothing."""
         for connection, head in sorted(heads_by_connection.items(), key=lambda entry: entry[1].version, reverse=True):
             try:
                 [result] = await self._host.ingest_items(

@@ -83,7 +83,7 @@ def _handle_since(tx: Transaction, request: ChangesRequest) -> ChangesResponse:
 
 
 def indicates_rollback(tx: Transaction, request: ChangesRequest) -> bool:
-    """Return whether a peer's cursor refers to data this store does not have, which implies a restore."""
+    """Return whether a peer's sync cursor refers to data that we lack, which implies a restore from backup."""
     if request.store_nonce == tx.meta.get("store_nonce"):
         return not sequence_gaps.is_valid_cursor(tx, request.cursor)
     return request.store_nonce not in {

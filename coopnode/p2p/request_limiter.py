@@ -66,9 +66,9 @@ class PeerRequestLimiter(Generic[ReceiverT]):
 
     @asynccontextmanager
     async def acquire(self, connection: ReceiverT) -> AsyncIterator[None]:
-        """Wait for a slot and hold it for the duration of the block. Raises QueueFullError.
+        """Wait for a turn to serve a request and hold it during the `async with` block. Raises QueueFullError.
 
-        A connection with a full send buffer waits without holding a slot.
+        A connection with a full send buffer waits without counting toward the concurrency limit.
         """
         while True:
             await connection.drain()

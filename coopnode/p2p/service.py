@@ -1,8 +1,9 @@
 """The gossip service: manages connections, serves peer requests and broadcasts new items.
 
-A connection is set up in stages. Both sides prove their keys, then compare chains, and the side that is behind catches
-up. Only then is membership checked. Finally each side fetches the items it missed and receives new ones by broadcast.
-Validation is left to the ingest pipeline.
+Items are signed catalog versions (heads), signed statements such as ballots, and key changes. A connection is set up in
+stages. Both sides prove their keys, then compare their chains of blocks, and the side that is behind catches up. Only
+then is membership checked. Finally each side fetches the items it missed and receives new ones by broadcast. Validation
+is left to the ingest pipeline.
 """
 
 from __future__ import annotations
@@ -94,7 +95,7 @@ class GossipHost(Protocol):
     async def ingest_items(
         self, items: Sequence[IncomingItem], source: PeerConnection | None, *, pushed: bool = False
     ) -> list[IngestResult]:
-        """Validate and durably store items, batched with concurrent arrivals, and relay the new ones."""
+        """Validate and durably store gossip items, batched with concurrent arrivals, and relay the new ones."""
 
     async def import_blocks(self, blocks: Sequence[bytes], identity_statements: Sequence[bytes]) -> None:
         """Import finalized blocks. Raises ProtocolError for an invalid block."""
@@ -106,7 +107,7 @@ class GossipHost(Protocol):
         """Run *function* in the writer's transaction."""
 
     async def record_peer_synced(self, member_id: bytes) -> None:
-        """Record that a peer has reported what it knows of our own stream."""
+        """Record that a peer has reported the latest version that it knows of our own catalog."""
 
     async def halt_publishing(self, reason: str, instance: bytes | None) -> None:
         """Stop publishing because a duplicate node was detected."""
@@ -139,7 +140,7 @@ class GossipService:
         visit: bool = False,
         on_admitted: Callable[[], None] = lambda: None,
     ) -> PeerConnection:
-        """Run a connection until it closes. A *visit* closes once both sides have caught up.
+        """Run a connection until it closes. With *visit*, it closes as soon as both sides have caught up.
 
         *on_admitted* is called when the peer is confirmed as a member.
         """
@@ -208,7 +209,7 @@ class GossipService:
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
     def get_neighbors(self) -> dict[bytes, OverlayConnection]:
-        """Return the overlay state of each connection by member ID, excluding visits."""
+        """Return each long-lived connection's state for peer selection, by member ID."""
         return {
             peer: OverlayConnection(
                 is_outbound=connection.url is not None, is_unresponsive=connection.session.is_unresponsive
@@ -246,7 +247,7 @@ class GossipService:
             other.probe()
 
     async def _on_opened(self, connection: PeerConnection, opened: SessionOpened) -> None:
-        """Send our status to an authenticated peer and wait for its admission."""
+        """Send our status to an authenticated peer and wait until it is confirmed as a member."""
         try:
             self._check_identity(opened.identity)
             self._host.peer_bans.require_not_banned(opened.identity.member_id)
@@ -289,7 +290,7 @@ class GossipService:
                 log.debug("%r: ignoring %s", connection, type(message).__name__)
 
     async def _on_status(self, connection: PeerConnection, status: StatusMessage) -> None:
-        """Handle a peer's status: catch up with its chain, check its membership, then sync items."""
+        """Handle a peer's status: fetch the blocks that we lack, check its membership, then sync gossip."""
         try:
             assert connection.peer is not None
             connection.store_nonce, connection.replica = status.store_nonce, parse_replica_mode(status.replica)
@@ -334,7 +335,7 @@ class GossipService:
         )
 
     async def _finish_visit(self, connection: PeerConnection) -> None:
-        """Close a visit once the peer has finished catching up too."""
+        """Close a connection that was opened for a single exchange, once the peer has caught up too."""
         idle_s = 0.0
         while connection.is_open and idle_s < VISIT_IDLE_TIMEOUT_S:
             await asyncio.sleep(VISIT_IDLE_TIMEOUT_S - idle_s)
@@ -350,7 +351,7 @@ class GossipService:
                 return
 
     async def _catch_up(self, connection: PeerConnection) -> None:
-        """Fetch all items that the peer has received since the last catch-up."""
+        """Fetch all gossip that the peer has received since the last catch-up."""
         try:
             await catch_up_with_peer(
                 self._host, connection, self._context.env.random_bytes(16), partial(self._ingest_received, connection)
@@ -361,7 +362,7 @@ class GossipService:
         await self._sync_lagging_streams(connection)
 
     async def _sync_lagging_streams(self, connection: PeerConnection) -> None:
-        """Schedule a sync for every head that is ahead of the local state."""
+        """Schedule a sync for every catalog whose latest known version is ahead of the local copy."""
         lagging_heads = await self._host.read(find_lagging_heads, self._context.scope)
         if self._context.publisher.phase is PublisherPhase.BEHIND:
             lagging_heads.extend(self._context.publisher.recovery_targets.values())
@@ -415,7 +416,7 @@ class GossipService:
     async def _ingest_received(
         self, connection: PeerConnection, received: ReceivedItems, *, pushed: bool = False
     ) -> None:
-        """Ingest unseen items in dependency order: identities, statements, heads."""
+        """Validate and store unseen gossip in dependency order: key changes, statements, catalog versions."""
         received = await self._host.throttle.admit(connection, received, pushed=pushed)
         incoming: list[IncomingItem] = []
         for kind, batch in (
@@ -440,7 +441,7 @@ class GossipService:
             self._spawn(self._try_fetch_blocks(connection), "blocks")
 
     def _send_newer_head(self, connection: PeerConnection, newer: bytes) -> None:
-        """Send our newer head to an author who sent an older one, so that a restored node can recover."""
+        """Send an author the newer version that we have of their own catalog, so that a restored node can recover."""
         if head.decode_head(newer).stream.member_id == connection.peer:
             connection.send(PushMessage([newer], [], []))
 

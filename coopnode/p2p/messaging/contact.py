@@ -1,7 +1,7 @@
-"""The messaging fields of contact statements: addresses, encryption key and relays.
+"""The messaging fields of a member's contact statement (signed contact details): addresses, key and relays.
 
-Relays are chosen by rendezvous hashing, which spreads members over all eligible relays and keeps choices stable when
-members join.
+Relays are members that store messages for an offline recipient. They are chosen by rendezvous hashing, which spreads
+members over all eligible relays and keeps choices stable when members join.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from coopnode.storage.tables.peers import PeerAddressRow
 
 
 def get_contact(tx: Transaction, member_id: bytes) -> SignedStatement | None:
-    """Return a member's latest contact statement, or None."""
+    """Return a member's latest signed contact details, or None."""
     data = tx.gossip_items.get_by_slot(ItemKind.STATEMENT, statements.compute_slot(statements.CONTACT, member_id))
     return None if data is None else statements.decode_statement(data)
 
@@ -36,7 +36,7 @@ def get_member_addresses(tx: Transaction, member_id: bytes) -> list[PeerAddressR
 
 
 def build_messaging_fields(tx: Transaction, context: NodeContext) -> dict[str, Any]:
-    """Return the messaging fields for our own contact statement."""
+    """Return the messaging fields for this node's published contact details."""
     fields: dict[str, Any] = {
         "encryption_key": keys.ensure_current_key(tx, context),
         "relays": select_relays(tx, context),

@@ -38,7 +38,7 @@ log = logging.getLogger(__name__)
 POLL_INTERVAL_S = 1.0
 MAX_CONCURRENT_DELIVERIES = 8
 RELAY_POLL_INTERVAL_S = 300.0
-"""For a publicly reachable node, whose relays only collect messages while it is offline."""
+"""How often a publicly reachable node polls its relays, which only collect messages while it is offline."""
 LONG_POLL_TIMEOUT_S = 25
 """How long a relay may hold a long-poll request open."""
 RETRY_DELAY_S = 5.0
@@ -46,7 +46,7 @@ MAINTENANCE_INTERVAL_S = 60.0
 STARTUP_MAINTENANCE_RUNS = 12
 """Number of maintenance runs at the short interval after startup."""
 STATUS_FAILED = "failed"
-"""Result for an envelope that hit an internal error; it does not mean that the envelope is invalid."""
+"""Result for an incoming message that hit an internal error; it does not mean that the message is invalid."""
 
 
 class DeliveryHost(Protocol):
@@ -61,7 +61,7 @@ class DeliveryHost(Protocol):
         """Run *function* on a reader thread."""
 
     async def run_action(self, action: Callable[[Transaction], tuple[T, PostCommit]]) -> T:
-        """Run *action* in the writer's transaction, then its post-commit work."""
+        """Run *action* in a write transaction, then its post-commit work."""
 
     async def write_without_sync(self, function: Callable[[Transaction], T]) -> T:
         """Write without waiting for fsync; a power failure may undo it."""
@@ -88,7 +88,7 @@ class MessageDeliveryService:
         self._urls: Sequence[str] = ()
 
     async def announce(self, urls: Sequence[str]) -> None:
-        """Publish this node's contact statement and trigger maintenance."""
+        """Publish this node's signed contact details and trigger maintenance."""
         self._urls = urls
         await self._publish_contact()
         self._run_maintenance.set()
@@ -201,7 +201,7 @@ class MessageDeliveryService:
             self.wake()
 
     async def _send_to_relays(self, batch: DeliveryBatch) -> list[int]:
-        """Send a batch to the relays; return how many of them stored each envelope."""
+        """Send a batch to the recipient's relays; return how many of them stored each encrypted message."""
         relay_counts = [0] * len(batch.envelopes)
         indexes = [index for index, envelope in enumerate(batch.envelopes) if outbox.needs_relay(envelope.entry)]
         if not indexes:
@@ -278,7 +278,7 @@ class MessageDeliveryService:
         return False
 
     async def receive(self, envelopes: list[bytes], *, from_relay: bool = False) -> list[DeliveryResult]:
-        """Durably store envelopes and return a result for each. On a database error, nothing is stored."""
+        """Durably store incoming messages and return a result for each. On a database error, nothing is stored."""
         try:
             return await self._receive_batch(envelopes, from_relay=from_relay)
         except StorageError:
@@ -309,7 +309,7 @@ class MessageDeliveryService:
 def run_message_maintenance(
     tx: Transaction, context: NodeContext, *, check_recovery_requests: bool = False
 ) -> PostCommit:
-    """Run the handlers' periodic work and, if requested, serve pending recovery requests."""
+    """Run the message handlers' periodic work and, if requested, resend messages to restored members."""
     if context.membership is None:
         return PostCommit()
     recovery.advance_cursor_for_messages(tx)

@@ -1,7 +1,7 @@
 """The registry of direct message handlers.
 
-Handlers are idempotent: each looks at the whole thread and does what its current state requires, so an extra call after
-a crash or a duplicate is harmless.
+Handlers are idempotent: each looks at the whole thread (a conversation, such as one order) and does what its current
+state requires, so an extra call after a crash or a duplicate is harmless.
 """
 
 from __future__ import annotations
@@ -27,9 +27,9 @@ class MessageHandler:
     process_pending: Callable[[MessageBox], None]
     """Handles threads left pending because the node could not send when their messages arrived."""
     should_resend: Callable[[DirectMessage], bool]
-    """Whether to resend one of our messages that a recovered one displaced.
+    """Whether to resend a message of ours whose number was taken by an older one recovered after a restore.
 
-    False for messages derived from thread state.
+    False for messages that the handler derives from the thread's state.
     """
     admit: Callable[[MessageBox, DirectMessage], None] = lambda _, __: None
     """Rejects a message that cannot be accepted at present; the sender keeps it and retries."""

@@ -26,13 +26,13 @@ MAX_BACKOFF_MS = 10 * 60 * 1000
 RELAY_RESEND_ATTEMPTS = 144
 """Resend to relays every this many attempts (about daily at maximum backoff), in case they lost the message."""
 MAX_RECEIPT_ATTEMPTS = 12
-"""Receipts can be given up on, because the sender resends the message and gets a new one."""
+"""Attempts to deliver a receipt. Giving up is safe: the sender resends the message and gets a new receipt."""
 MAX_ENVELOPES_PER_PASS = 4 * MAX_BATCH_PACKETS
 
 
 @dataclass(frozen=True, slots=True)
 class OutgoingEnvelope:
-    """An outbox entry and its encoded envelope or receipt."""
+    """An outbox entry and its encrypted message or receipt, ready to send."""
 
     entry: OutboxEntry
     data: bytes
@@ -40,7 +40,7 @@ class OutgoingEnvelope:
 
 @dataclass(frozen=True, slots=True)
 class DeliveryBatch:
-    """The envelopes due for one member, with the addresses of the member and their relays."""
+    """The encrypted messages due for one member, with the addresses of the member and their relays."""
 
     member_id: bytes
     addresses: tuple[PeerAddressRow, ...]
@@ -127,7 +127,7 @@ def _encrypt_message(
 def record_delivery_results(
     tx: Transaction, context: NodeContext, batch: DeliveryBatch, results: Sequence[tuple[str, bytes]]
 ) -> None:
-    """Record the recipient's per-envelope results. Raises ProtocolError if their number is wrong."""
+    """Record the recipient's result for each message of a batch. Raises ProtocolError if their number is wrong."""
     if len(results) != len(batch.envelopes):
         raise ProtocolError(RejectionReason.WRONG_SHAPE, "the response must have exactly one result per envelope")
     now_ms, retries = context.env.now_ms(), []
@@ -153,7 +153,7 @@ def record_delivery_results(
 def record_unreachable(
     tx: Transaction, context: NodeContext, batch: DeliveryBatch, error_message: str, relay_counts: Sequence[int]
 ) -> None:
-    """Record that a recipient was unreachable. *relay_counts* is how many relays hold each envelope."""
+    """Record that a recipient was unreachable. *relay_counts* is how many relays hold each message."""
     now_ms, retries = context.env.now_ms(), []
     for envelope, relay_count in zip(batch.envelopes, relay_counts, strict=True):
         entry = replace(envelope.entry, relay_count=max(envelope.entry.relay_count, relay_count))

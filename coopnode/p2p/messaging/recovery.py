@@ -1,7 +1,7 @@
-"""Recover direct messages lost in a database restore from the other parties' copies.
+"""Recover direct messages lost in a database restore from the other participants' copies.
 
-A node cannot tell by itself that its database is old. Its published heads reveal it, or else its peers' cursors do,
-which is why messages also advance the cursor. See protocol/spec/messaging.md.
+A node cannot tell by itself that its database is old. The catalog versions that it published reveal it, or else its
+peers' sync cursors do, which is why messages also advance the cursor. See protocol/spec/messaging.md.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ def _get_request_key(member_id: bytes) -> str:
 
 
 def load_recovery_requests(tx: Transaction) -> list[tuple[bytes, int]]:
-    """Return the recovery requests in all contact statements, in case a crash left some unserved."""
+    """Return the resend requests in all members' contact details, in case a crash left some unserved."""
     contacts = (
         statements.decode_statement(item.data) for item in tx.gossip_items.list_by_topic(statements.CONTACT.encode())
     )
@@ -52,7 +52,7 @@ def load_recovery_requests(tx: Transaction) -> list[tuple[bytes, int]]:
 
 
 def advance_cursor_for_messages(tx: Transaction) -> None:
-    """Advance the item sequence when messages were stored, so that peers can detect their loss."""
+    """Advance the gossip sequence number if messages were stored, so that peers' cursors reveal their loss."""
     last = tx.messages.get_last_seq()
     if last != tx.meta.get_int(LAST_COUNTED_KEY):
         tx.meta.set_int(LAST_COUNTED_KEY, last)

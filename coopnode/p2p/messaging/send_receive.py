@@ -1,7 +1,8 @@
 """Send and receive direct messages within one transaction.
 
-A message's effects, the replies to it and its receipt are committed together before anything is sent. After a crash, a
-message is therefore either fully processed or not received, in which case the sender retries. Does no networking. See
+Messages belong to a thread (a conversation, such as one order) and travel in encrypted envelopes. A message's effects,
+the replies to it and its receipt are committed together before anything is sent. After a crash, a message is therefore
+either fully processed or not received, in which case the sender retries. Does no networking. See
 protocol/spec/messaging.md.
 """
 
@@ -39,12 +40,12 @@ MAX_CACHED_MESSAGE_BYTES = 4_096
 
 @dataclass(frozen=True, slots=True)
 class MessageThread:
-    """The locally stored messages of one thread."""
+    """The locally stored messages of one conversation, such as an order."""
 
     by_author: Mapping[bytes, tuple[DirectMessage, ...]]
-    """Each party's messages in order, up to the first gap."""
+    """Each participant's messages in order, up to the first missing one."""
     next_numbers: Mapping[bytes, int]
-    """The next sequence number of each party."""
+    """The next message number of each participant."""
     first_message: DirectMessage | None
 
     @property
@@ -66,7 +67,7 @@ class MessageBox:
         """Set while messages are being received or handled; further handler calls are queued."""
         self._displaced: list[tuple[DirectMessage, Mapping[str, Any]]] = []
         self.recovered_threads: dict[bytes, int] = {}
-        """Threads with recovered messages, mapped to the arrival number of the first one recovered."""
+        """Threads with messages recovered after a restore, mapped to the local sequence number of the first."""
 
     @property
     def can_send(self) -> bool:
@@ -111,7 +112,7 @@ class MessageBox:
         seat: int = 0,
         private: Mapping[str, Any] | None = None,
     ) -> DirectMessage:
-        """Sign a message as this member, or as the guest at *seat*, and queue it for delivery on commit.
+        """Sign a message and queue it for delivery on commit. *seat* is 0 for this member, or a guest's number.
 
         Raises NodeError if this node may not sign now, and ProtocolError if the message is invalid.
         """
@@ -168,9 +169,9 @@ class MessageBox:
     # Receiving
 
     def receive(self, envelopes: Iterable[bytes], *, from_relay: bool = False) -> list[DeliveryResult]:
-        """Receive envelopes and return a result for each. With *from_relay*, receipts go to the outbox.
+        """Process encrypted messages and return a result for each. With *from_relay*, receipts go to the outbox.
 
-        Handlers run after all envelopes are stored, so a node that recovers ten messages of a thread answers only the
+        Handlers run after all messages are stored, so a node that recovers ten messages of a thread answers only the
         last.
         """
         results = []
@@ -286,7 +287,7 @@ class MessageBox:
     def _get_first_received_ms(
         self, envelope: MessagePacket, message: DirectMessage, membership: CoopMembership
     ) -> int | None:
-        """Return when this node first had a recovered message, by its own clock, or None for a new message.
+        """Return when this node first had a message that is resent after a restore, or None for a new message.
 
         Our own messages carry their send time. Others need our receipt; otherwise a buyer who orders and cancels could
         make us believe that the goods are back in stock. Raises ProtocolError (proof_mismatch) for a wrong receipt.
@@ -318,7 +319,7 @@ class MessageBox:
             self._displaced.append((message, messages.decode_private_part(message, stored.private)))
 
     def _resend_displaced(self) -> None:
-        """Send displaced messages again, numbered after the recovered ones."""
+        """Resend our messages that gave up their numbers to ones recovered after a restore, with new numbers."""
         displaced, self._displaced = self._displaced, []
         for message, private in displaced:
             self.send(
@@ -339,7 +340,7 @@ class MessageBox:
     # Recovery
 
     def resend_thread(self, thread_id: bytes, member_id: bytes) -> None:
-        """Resend all messages of a thread to a party that has lost some."""
+        """Resend all messages of a thread to a participant that has lost some."""
         now_ms = self.context.env.now_ms()
         for data in self.tx.messages.list_thread(thread_id):
             self.tx.messages.requeue(messages.decode_direct_message(data).message_id, member_id, now_ms)

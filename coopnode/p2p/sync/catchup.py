@@ -1,4 +1,4 @@
-"""Catch up with one peer by driving the protocol's catch-up state machine over a connection.
+"""Exchange missed gossip with one peer by driving the protocol's catch-up state machine over a connection.
 
 Received items go to the caller for validation. See protocol/spec/gossip.md.
 """
@@ -32,10 +32,10 @@ class CatchUpHost(Protocol):
 async def catch_up_with_peer(
     host: CatchUpHost, connection: PeerConnection, salt: bytes, on_received: ReceiveCallback
 ) -> None:
-    """Fetch every item we lack from the peer; after set reconciliation, also send what it lacks.
+    """Fetch all gossip items that we lack from the peer; after a full comparison, also send what it lacks.
 
-    The cursor advances only after the received items are stored. Raises ProtocolError (unsolicited) for unrequested
-    items and NoResponseError if the connection closes.
+    Our sync cursor advances only after the received items are stored. Raises ProtocolError (unsolicited) for
+    unrequested items and NoResponseError if the connection closes.
     """
     peer = connection.peer
     assert peer is not None
@@ -61,7 +61,7 @@ async def catch_up_with_peer(
 
 
 def start_catch_up(tx: Transaction, peer: bytes, peer_nonce: bytes | None, salt: bytes) -> CatchUpExchange:
-    """Create the catch-up exchange for *peer* from the stored cursor and items."""
+    """Create the catch-up state machine for *peer* from our saved sync cursor and stored gossip."""
     cursor = tx.peers.get_cursor(peer)
     arrived = tx.peers.count_items_since_cursor(peer)
     ids = tx.gossip_items.list_ids() if should_reconcile(cursor, peer_nonce, tx.gossip_items.count(), arrived) else None
@@ -73,7 +73,7 @@ def _set_cursor(tx: Transaction, peer: bytes, nonce: bytes, cursor: int) -> None
 
 
 def build_put_messages(tx: Transaction, ids: Sequence[bytes]) -> list[PushMessage]:
-    """Batch the items with these IDs into messages, skipping those no longer stored."""
+    """Batch the gossip items with these IDs into messages, skipping those no longer stored."""
     puts: list[PushMessage] = []
     count = size = 0
     for item in map(tx.gossip_items.get_by_id, ids):

@@ -1,7 +1,7 @@
-"""Delta sync for fully replicated streams: apply deltas and store them for other peers.
+"""Delta sync for fully replicated catalogs: apply the changes between versions and store them for other peers.
 
-Runs in the writer's transaction and does no networking. `partial_deltas` handles partial replicas. See
-protocol/spec/catalog.md.
+A head is a signed catalog version, and a segment holds the changes (deltas) of one version. Runs in a write transaction
+and does no networking. `partial_deltas` handles partial replicas. See protocol/spec/catalog.md.
 """
 
 from __future__ import annotations
@@ -20,9 +20,9 @@ from coopnode.storage.trie.collections import CollectionChanges
 MAX_INFLATED_DELTA_BYTES = 16 * MIB
 """Limit on the decompressed size of one delta response. Bounds memory; beyond it, trie sync is cheaper."""
 DeltaSegments = list[tuple[int, list[list[object]]]]
-"""[(rev, [[collection, deflated body], ...]), ...]"""
+"""Compressed changes per catalog revision: [(revision, [[collection, deflated body], ...]), ...]."""
 DeltaResult = tuple[dict[str, CollectionChanges], int]
-"""The changes per collection, and the change sequence number."""
+"""The result of applying deltas: the changes per collection, and the local change sequence number."""
 
 
 class DeltasTooLargeError(Exception):
@@ -30,16 +30,16 @@ class DeltasTooLargeError(Exception):
 
 
 def mark_desync(tx: Transaction, stream: StreamId) -> None:
-    """Record that an author's own deltas do not produce the root they signed."""
+    """Record that an author's own deltas do not produce the catalog root hash that they signed."""
     stream_state = tx.catalogs.get_or_create_stream(stream)
     tx.catalogs.set_desync(stream_state, "the author's deltas do not produce the signed root")
 
 
 def apply_deltas(tx: Transaction, head: SignedHead, current: SignedHead, segments: DeltaSegments) -> DeltaResult:
-    """Advance a full replica from *current* to *head* in the same epoch, and store the deltas for peers.
+    """Advance a fully replicated catalog from version *current* to *head*, and store the deltas for peers.
 
-    Raises ProtocolError (root_mismatch) if the deltas do not produce *head*, and DeltasTooLargeError if trie sync is
-    cheaper.
+    Both must have the same epoch (major version). Raises ProtocolError (root_mismatch) if the deltas do not produce
+    *head*, and DeltasTooLargeError if trie sync is cheaper.
     """
     stream_state = tx.catalogs.get_or_create_stream(head.stream)
     if stream_state.head != current.signed.to_bytes():
@@ -72,7 +72,7 @@ def apply_deltas(tx: Transaction, head: SignedHead, current: SignedHead, segment
 
 
 def inflate_segment(compressed: list[list[object]], exclude: Container[str] = ()) -> dict[str, bytes]:
-    """Decompress the bodies of one segment under a shared size limit, skipping collections in *exclude*.
+    """Decompress one catalog revision's deltas under a shared size limit, skipping collections in *exclude*.
 
     The shape was validated when the message was decoded.
     """
@@ -93,7 +93,7 @@ def _get_signed_summary(head: SignedHead) -> DeltaSummary:
 
 
 def matches_signed_deltas(head: SignedHead, current: SignedHead, segments: DeltaSegments) -> bool:
-    """Return whether *segments* are exactly the deltas that the author signed to follow *current*."""
+    """Return whether *segments* are exactly the changes that the author signed to follow version *current*."""
     if len(segments) != 1 or head.since_rev != current.version.rev:
         return False
     return chunks.summarize_delta(inflate_segment(segments[0][1])) == _get_signed_summary(head)

@@ -20,7 +20,7 @@ from coopnode.protocol.catalog.head import SignedHead
 
 @dataclass(frozen=True, slots=True)
 class SyncStatus:
-    """Progress of an on-demand sync. *missing_heads* are neither stored nor being fetched."""
+    """Progress of an on-demand sync. *missing_heads* are catalog versions neither stored nor being fetched."""
 
     peers_contacted: int
     peers_synced: int
@@ -32,7 +32,7 @@ class SyncStatus:
 
     @property
     def totals(self) -> SyncProgressTotals:
-        """Progress summed over all streams being synced."""
+        """Progress summed over all catalogs being synced."""
         return progress.sum_progress(self.streams)
 
     @property

@@ -1,8 +1,9 @@
 """Delta sync for partially replicated catalogs.
 
-Deltas cannot give the new root of a collection that is not stored here. So the signed state body (the list of
-collections) is fetched first, and the result of applying the deltas must match it. Runs in the writer's transaction;
-the sync scheduler does the networking. See protocol/spec/catalog.md and protocol/spec/gossip.md.
+Deltas cannot give the new root hash of a collection (the records of one type) that is not stored here. So the signed
+list of collections and their hashes, the "state body", is fetched first, and the result of applying the deltas must
+match it. Runs in a write transaction; the sync scheduler does the networking. See protocol/spec/catalog.md and
+protocol/spec/gossip.md.
 """
 
 from __future__ import annotations
@@ -25,17 +26,18 @@ MAX_INFLATED_BYTES = 8 * MIB
 
 
 def start_partial_sync(tx: Transaction, head: SignedHead, scope: ReplicaScope) -> tuple[TrieSync, TrieRequest]:
-    """Start a trie walk that fetches only the state body; return the walk and its request."""
+    """Start a trie sync that fetches only the catalog's list of collections; return it and its request."""
     walk = TrieSync(head, {}, lambda _collection, _prefix: EMPTY_SUMMARY, get_wanted_collections(tx, scope, head))
     (request,) = walk.next_requests()
     return walk, request
 
 
 def apply_partial_deltas(tx: Transaction, walk: TrieSync, current: SignedHead, segments: DeltaSegments) -> DeltaResult:
-    """Advance a partial replica from *current* to the head of *walk*, within one epoch.
+    """Advance a partially replicated catalog from version *current* to the one that *walk* is syncing.
 
-    *walk* must already hold the state body. ProtocolError with root_mismatch is nobody's fault and means that trie sync
-    is needed; any other reason means that the peer sent invalid deltas.
+    Both must have the same epoch (major version), and *walk* must already hold the list of collections. ProtocolError
+    with root_mismatch is nobody's fault and means that trie sync is needed; any other reason means that the peer sent
+    invalid deltas.
     """
     stream_state = tx.catalogs.get_or_create_stream(walk.head.stream)
     if (

@@ -39,7 +39,7 @@ class TransferRate:
 
 @dataclass(frozen=True, slots=True)
 class StreamSyncProgress:
-    """Sync progress of one stream. *records* is its total; *missing* is how many are not stored yet."""
+    """Sync progress of one catalog. *records* is its total; *missing* is how many are not stored yet."""
 
     stream: StreamId
     records: int
@@ -50,7 +50,7 @@ class StreamSyncProgress:
     rate: float
     """Records per second."""
     is_active: bool
-    """Whether the sync is running, as opposed to waiting for a slot or a peer."""
+    """Whether the sync is running, as opposed to waiting for its turn or for a peer."""
 
     @property
     def synced_records(self) -> int:
@@ -70,7 +70,7 @@ def estimate_remaining_s(missing: int, rate: float) -> int | None:
 
 @dataclass(frozen=True, slots=True)
 class SyncProgressTotals:
-    """Sync progress summed over all streams."""
+    """Sync progress summed over all catalogs."""
 
     streams: int
     active_streams: int
@@ -86,7 +86,7 @@ class SyncProgressTotals:
 
 
 def sum_progress(streams: Iterable[StreamSyncProgress]) -> SyncProgressTotals:
-    """Sum the progress of several streams."""
+    """Sum the sync progress of several catalogs."""
     rows = list(streams)
     return SyncProgressTotals(
         streams=len(rows),

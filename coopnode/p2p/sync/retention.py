@@ -1,7 +1,8 @@
-"""Replica retention: which collections to keep, which streams lag, and what to drop.
+"""Which parts of other members' catalogs to keep, which local copies are out of date, and what to drop.
 
-Runs in a transaction and does no networking. A stream is in sync when it is at the latest head and holds exactly the
-wanted collections. A newly fetched profile can extend what is wanted, because it gives the member's location.
+Runs in a transaction and does no networking. A copy is in sync when it is at the latest signed version (head) and holds
+exactly the wanted collections (record types). A newly fetched shop profile can extend what is wanted, because it gives
+the member's location.
 """
 
 from __future__ import annotations
@@ -25,15 +26,12 @@ from coopnode.storage.tables.catalogs import StreamState
 from coopnode.storage.trie.collections import CollectionChanges
 
 MAX_PROFILE_LAG_MS = 3_600_000
-"""How far a profile-only replica may lag.
-
-Otherwise every price change in an unreplicated catalog would cost a request.
-"""
+"""How stale a catalog may be if only its shop profile is stored. Otherwise each price change would cost a request."""
 
 
 @dataclass(frozen=True, slots=True)
 class TrimmedStream:
-    """Records dropped from a stream, for updating the read models."""
+    """Records dropped from the local copy of a catalog, for updating read models such as the search index."""
 
     stream: StreamId
     changed: Mapping[str, CollectionChanges]
@@ -41,13 +39,13 @@ class TrimmedStream:
 
 
 def get_wanted_collections(tx: Transaction, scope: ReplicaScope, head: SignedHead) -> CollectionFilter:
-    """Return which collections to replicate for the state at *head*."""
+    """Return which collections (record types) to replicate of the catalog version *head*."""
     profile = {} if scope.regions is None else _load_profile(tx, head.stream)
     return scope.get_collection_filter(head.stream.member_id, head.record_count, profile)
 
 
 def is_in_sync(tx: Transaction, scope: ReplicaScope, head: SignedHead) -> bool:
-    """Return whether exactly the wanted collections are stored for *head*."""
+    """Return whether the local copy of a catalog is at version *head* and has exactly the wanted collections."""
     if not scope.is_replicated(head.stream.member_id):
         return True
     stream_state = tx.catalogs.get_stream(head.stream)
@@ -64,7 +62,7 @@ def is_in_sync(tx: Transaction, scope: ReplicaScope, head: SignedHead) -> bool:
 
 
 def _can_lag(scope: ReplicaScope, stream_state: StreamState, head: SignedHead) -> bool:
-    """Return whether only a recent enough profile is replicated, and no region filter depends on it."""
+    """Return whether an update can be skipped: only a recent shop profile is stored, and no region filter uses it."""
     if (
         stream_state.head is None
         or scope.regions is not None
@@ -76,7 +74,7 @@ def _can_lag(scope: ReplicaScope, stream_state: StreamState, head: SignedHead) -
 
 
 def find_lagging_heads(tx: Transaction, scope: ReplicaScope) -> list[SignedHead]:
-    """Return other members' heads whose wanted collections are not in sync."""
+    """Return the latest signed versions of the other members' catalogs whose local copies are not in sync."""
     lagging_heads = []
     for item in tx.gossip_items.list_by_kind(ItemKind.HEAD):
         head = catalog_head.decode_head(item.data)
@@ -91,7 +89,7 @@ def find_lagging_heads(tx: Transaction, scope: ReplicaScope) -> list[SignedHead]
 
 
 def trim_replicas(tx: Transaction, scope: ReplicaScope) -> list[TrimmedStream]:
-    """Drop records that are out of scope; return the changes for the read models."""
+    """Drop the records that this node no longer replicates; return the changes for the read models."""
     trimmed = []
     for stream_state in tx.catalogs.list_streams(include_incomplete=True):
         if not scope.is_replicated(stream_state.stream.member_id):

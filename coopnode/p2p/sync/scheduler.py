@@ -1,7 +1,9 @@
-"""Schedule catalog sync: one task per stream, a few at a time, from any peers that have the data.
+"""Schedule catalog sync: one task per catalog, a few at a time, from any peers that have the data.
 
-The protocol verifies every chunk against the signed root. Fetched data survives a broken connection, and the sync
-resumes with other peers. A peer that lacks the data, is busy or does not respond is skipped and retried later.
+The public and members-only parts of a catalog (streams) are synced separately, each to its head: its latest signed
+version and root hash. A sync applies deltas if it can, and otherwise compares Merkle tries (trie sync). The protocol
+verifies every chunk against the signed root. Fetched data survives a broken connection, and the sync resumes with other
+peers. A peer that lacks the data, is busy or does not respond is skipped and retried later.
 """
 
 from __future__ import annotations
@@ -40,7 +42,7 @@ log = logging.getLogger(__name__)
 MAX_CONCURRENT_STREAMS = 4
 MAX_ROUNDS = 8
 MAX_TRIE_SYNCS_PER_HEAD = 3
-"""More than one is needed because the profile fetched by the first can extend what is wanted."""
+"""Trie syncs per catalog version. The shop profile fetched by the first can extend what is wanted."""
 INITIAL_BACKOFF_MS = 250
 MAX_BACKOFF_MS = 60_000
 HEDGE_DELAY_S = 1.0
@@ -60,7 +62,7 @@ class SyncHost(sync_trie_sync.TrieSyncHost, Protocol):
         """Run *function* on a reader thread."""
 
     def can_fetch(self, head: SignedHead) -> bool:
-        """Return whether the author's quota allows fetching the records of *head* now."""
+        """Return whether the author's quota allows fetching this catalog version now."""
 
     def rank_sync_peers(self, author: bytes, providers: list[PeerConnection]) -> list[PeerConnection]:
         """Return the open connections in the order in which to try them."""
@@ -68,12 +70,12 @@ class SyncHost(sync_trie_sync.TrieSyncHost, Protocol):
 
 @dataclass(slots=True)
 class StreamSyncJob:
-    """A stream to sync: its target head and the peers that announced it."""
+    """A catalog to sync: the signed version to reach and the peers that announced it."""
 
     head: SignedHead
     connections: list[PeerConnection] = field(default_factory=list)
     updated: asyncio.Event = field(default_factory=asyncio.Event)
-    """Set when a newer head or another provider appears, to cut the backoff short."""
+    """Set when a newer catalog version or another peer that has it appears, to cut the backoff short."""
 
 
 class DeltaSyncOutcome(Enum):
@@ -82,7 +84,7 @@ class DeltaSyncOutcome(Enum):
     SYNCED = auto()
     NEEDS_TRIE_SYNC = auto()
     PEER_BEHIND = auto()
-    """The peer does not seem to have this state yet; try others first."""
+    """The peer does not seem to have this catalog version yet; try others first."""
     UNAVAILABLE = auto()
 
 
@@ -102,7 +104,7 @@ class SyncScheduler:
         """Totals of finished syncs since startup."""
 
     def schedule(self, head: SignedHead, connection: PeerConnection | None) -> None:
-        """Schedule a sync to *head* if it is in scope and its author's quota allows it."""
+        """Schedule a sync to the catalog version *head*, if this node replicates it and its author's quota allows."""
         if not self._host.can_fetch(head) or not self._host.scope.is_replicated(head.stream.member_id):
             return
         job = self._jobs.setdefault(head.stream, StreamSyncJob(head))
@@ -117,11 +119,11 @@ class SyncScheduler:
 
     @property
     def pending_count(self) -> int:
-        """Number of streams that are syncing or queued."""
+        """Number of catalogs that are syncing or queued."""
         return len(self._tasks)
 
     async def get_progress(self) -> list[StreamSyncProgress]:
-        """Return the progress of each stream: running trie syncs first, then estimates for the rest."""
+        """Return the progress of each catalog: running trie syncs first, then estimates for the rest."""
         active = {
             stream: progress
             for stream, trie_sync in self.trie_syncs.items()
@@ -147,7 +149,7 @@ class SyncScheduler:
         )
 
     async def stop(self) -> None:
-        """Cancel all tasks. Staged data is kept."""
+        """Cancel all tasks. Data downloaded so far is kept."""
         tasks = list(self._tasks.values())
         for task in tasks:
             task.cancel()
@@ -192,7 +194,7 @@ class SyncScheduler:
         self._jobs.pop(stream, None)
 
     async def _run_round(self, target: SignedHead, connections: list[PeerConnection]) -> tuple[bool, int, bool]:
-        """Wait for a slot, then try to sync a stream to *target*.
+        """Wait until fewer than the maximum number of syncs run, then try to sync a catalog to version *target*.
 
         Returns whether it is synced, the retry delay that busy peers asked for, and whether any chunk arrived.
         """
@@ -222,7 +224,7 @@ class SyncScheduler:
             self._semaphore.release()
 
     async def _back_off(self, job: StreamSyncJob, rounds: int, retry_ms: int) -> None:
-        """Wait before the next round; a peer that relayed the head may still be syncing it, or be busy."""
+        """Wait before the next attempt; a peer that announced the version may still be syncing it, or be busy."""
         wait_ms = INITIAL_BACKOFF_MS * 2**rounds
         wait_ms = max(self._host.context.env.random_int(wait_ms // 2, wait_ms), retry_ms)
         try:
@@ -240,7 +242,7 @@ class SyncScheduler:
     ) -> tuple[DeltaSyncOutcome, list[PeerConnection]]:
         """Send a request to one peer after another, without waiting for slow ones, until a response is usable.
 
-        Returns the outcome and the peers that may still have the state.
+        Returns the outcome and the peers that may still have the catalog version.
         """
         now_ms = self._host.context.env.monotonic_ms()
         untried = deque(
@@ -275,7 +277,7 @@ class SyncScheduler:
     async def _sync_by_deltas(
         self, head: SignedHead, current: SignedHead, connections: Sequence[PeerConnection]
     ) -> tuple[DeltaSyncOutcome, list[PeerConnection]]:
-        """Advance a full replica from *current* to *head* with deltas."""
+        """Advance a fully replicated catalog from version *current* to *head* with deltas."""
 
         async def handle_deltas(connection: PeerConnection, response: DeltaResponse) -> DeltaSyncOutcome:
             return await self._apply_delta_response(head, current, connection, response)
@@ -287,7 +289,7 @@ class SyncScheduler:
     async def _sync_partial(
         self, head: SignedHead, current: SignedHead, connections: Sequence[PeerConnection]
     ) -> tuple[DeltaSyncOutcome, list[PeerConnection]]:
-        """Advance a partial replica from *current* to *head* with the state body, then deltas if needed."""
+        """Advance a partially replicated catalog to *head*: fetch its list of collections, then deltas if needed."""
         walk, request = await self._host.write(partial_deltas.start_partial_sync, head, self._host.scope)
 
         async def handle_state(connection: PeerConnection, response: TrieResponse) -> DeltaSyncOutcome:
@@ -318,7 +320,7 @@ class SyncScheduler:
     async def _apply_partial_deltas(
         self, walk: TrieSync, current: SignedHead, segments: DeltaSegments
     ) -> DeltaSyncOutcome:
-        """Apply deltas to the replicated collections and store the summaries of the others."""
+        """Apply deltas to the replicated collections, and store only the hashes and sizes of the others."""
         try:
             changed, change_seq = await self._host.write(partial_deltas.apply_partial_deltas, walk, current, segments)
         except ProtocolError as rejection:
@@ -331,7 +333,7 @@ class SyncScheduler:
     async def _get_delta_target(
         self, head: SignedHead, connection: PeerConnection, response: DeltaResponse
     ) -> SignedHead | DeltaSyncOutcome:
-        """Return the head that a response's deltas lead to, or an outcome if they are unusable."""
+        """Return the catalog version that a response's deltas lead to, or a `DeltaSyncOutcome` if they are unusable."""
         if response.head is None:
             # A partial replica serves no deltas but may still have the wanted collections.
             return (
@@ -385,7 +387,7 @@ class SyncScheduler:
         return False, 0, made_progress
 
     async def _run_trie_sync(self, head: SignedHead, connections: Sequence[PeerConnection]) -> tuple[bool, int, bool]:
-        """Run one trie sync to *head*. Returns the same as `_run_round`."""
+        """Run one trie sync to the catalog version *head*. Returns the same as `_run_round`."""
         if not connections:
             return False, 0, False
         trie_sync = await sync_trie_sync.start_trie_sync(
@@ -426,7 +428,7 @@ async def _process_response(
 
 
 def _count_records(tx: Transaction, streams: Sequence[StreamId]) -> list[tuple[int, int]]:
-    """Return, per stream, the number of stored records and the number that are out of scope."""
+    """Return, per catalog, the number of stored records and the number that this node does not replicate."""
     counts = []
     for stream_state in map(tx.catalogs.get_stream, streams):
         summary_maps = (
@@ -441,7 +443,7 @@ def _count_records(tx: Transaction, streams: Sequence[StreamId]) -> list[tuple[i
 
 
 def _load_sync_state(tx: Transaction, head: SignedHead, scope: ReplicaScope) -> tuple[StreamState, bool, bool]:
-    """Return the stream's state, whether it is in sync with *head*, and whether it is a full replica."""
+    """Return a catalog's stored state, whether it is at version *head*, and whether it is fully replicated."""
     stream_state = tx.catalogs.get_or_create_stream(head.stream)
     is_full_replica = (
         not stream_state.remote_summaries and get_wanted_collections(tx, scope, head) is accept_all_collections
@@ -450,5 +452,5 @@ def _load_sync_state(tx: Transaction, head: SignedHead, scope: ReplicaScope) -> 
 
 
 def _can_use_deltas(current: SignedHead, head: SignedHead) -> bool:
-    """Return whether deltas can lead from *current* to *head*."""
+    """Return whether deltas can lead from catalog version *current* to *head*: newer, with the same major part."""
     return current.version < head.version and current.version.epoch == head.version.epoch

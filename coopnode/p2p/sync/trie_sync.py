@@ -1,7 +1,8 @@
-"""Trie sync: download one catalog state from several peers in parallel.
+"""Trie sync: download the differing subtrees of a catalog's Merkle trie from several peers in parallel.
 
-The protocol package verifies each chunk against the signed root and assigns requests to peers. Staged chunks are kept
-when peers disconnect, so the next sync resumes from there.
+The protocol package verifies each chunk (a batch of records) against the signed root and assigns requests to peers.
+Chunks are staged: stored, but not visible until the sync completes. They are kept when peers disconnect, so the next
+sync resumes from there.
 """
 
 from __future__ import annotations
@@ -36,9 +37,9 @@ MAX_PARALLEL_PEERS = 4
 MAX_BUSY_RESPONSES = 4
 """Consecutive busy responses after which a peer is dropped from this sync."""
 MAX_BUSY_WAIT_MS = 1_000
-"""How long a sync keeps its slot while all remaining peers are busy."""
+"""How long a sync keeps waiting while all remaining peers are busy."""
 TIME_SLICE_MS = 30_000
-"""A slow sync yields its slot after this long, so that a trickling peer cannot block other streams."""
+"""A slow sync gives way to queued ones after this long, so that a trickling peer cannot block other catalogs."""
 POLL_INTERVAL_S = 5.0
 
 
@@ -47,22 +48,22 @@ class TrieSyncHost(Protocol):
 
     @property
     def scope(self) -> ReplicaScope:
-        """The replica scope."""
+        """Which parts of other members' catalogs this node replicates."""
 
     async def write(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
         """Run *function* in the writer's transaction."""
 
     async def on_stream_synced(self, result: StreamSyncResult) -> None:
-        """Update the read models after a synced state was committed."""
+        """Update read models, such as the search index, after a synced catalog was committed."""
 
     def start_preindexing(self, stream: StreamId) -> None:
-        """Prepare early indexing for a stream that has no stored listings yet."""
+        """Prepare to index listings while they download, for a catalog that has none stored yet."""
 
     async def stage_chunks(self, stream: StreamId, function: Callable[[Transaction], list[StagedListingChunk]]) -> None:
         """Run *function* in the writer's transaction; the listing chunks it returns may be indexed early."""
 
     async def ingest_head(self, data: bytes, connection: PeerConnection) -> SignedHead | None:
-        """Ingest a head received in a response; return it if it is valid."""
+        """Validate and store a signed catalog version (head) from a response; return it if it is valid."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,7 +77,7 @@ class StreamSyncResult:
 
 @dataclass(frozen=True, slots=True)
 class StagedListingChunk:
-    """A verified chunk of listings, staged until the rest of its state arrives."""
+    """A verified chunk of listings, held back until the rest of its catalog version arrives."""
 
     chunk_id: int
     chunk: RecordChunk
@@ -90,7 +91,7 @@ class TrieSyncDriver:
     env: Environment
     walk: TrieSync
     has_waiters: Callable[[], bool]
-    """Returns whether other streams are waiting for a slot."""
+    """Returns whether other catalogs are waiting for their turn to sync."""
     started_ms: int = 0
     records_in: int = 0
     bytes_in: int = 0
@@ -114,7 +115,7 @@ class TrieSyncDriver:
 
     @property
     def progress(self) -> StreamSyncProgress | None:
-        """The current progress, or None until the state body has arrived."""
+        """The current progress, or None until the catalog's list of collections has arrived."""
         if self.walk.collections is None:
             return None
         return StreamSyncProgress(
@@ -133,7 +134,7 @@ class TrieSyncDriver:
         )
 
     async def run(self, connections: Sequence[PeerConnection]) -> bool:
-        """Sync until all chunks are staged or no peer is left; return whether the sync is complete."""
+        """Sync until all chunks are downloaded or no peer is left; return whether the sync is complete."""
         self._standby = list(connections)
         try:
             while not self.walk.is_done:
@@ -160,7 +161,7 @@ class TrieSyncDriver:
     # Internals
 
     def _activate_peers(self) -> None:
-        """Fill free peer slots from the standby list, in order."""
+        """Start using standby peers, in order, up to the limit of parallel peers."""
         now_ms = self.env.monotonic_ms()
         for connection in list(self._standby):
             # Stalled peers do not count, so that they cannot crowd out the others.
@@ -273,7 +274,7 @@ class TrieSyncDriver:
 async def start_trie_sync(
     host: TrieSyncHost, env: Environment, head: SignedHead, has_waiters: Callable[[], bool]
 ) -> TrieSyncDriver:
-    """Prepare a trie sync from the stored state to the wanted collections of *head*."""
+    """Prepare a trie sync from the local copy of a catalog to the wanted collections of version *head*."""
     walk, is_initial = await host.write(_create_walk, head, host.scope)
     if is_initial:
         host.start_preindexing(head.stream)
@@ -281,7 +282,7 @@ async def start_trie_sync(
 
 
 async def commit_trie_sync(host: TrieSyncHost, trie_sync: TrieSyncDriver) -> bool:
-    """Commit the staged state; return whether it matched the signed root."""
+    """Make the downloaded chunks the local copy of the catalog; return whether they matched the signed root hash."""
     try:
         await host.on_stream_synced(await host.write(_commit_walk, trie_sync.walk))
     except ProtocolError:
@@ -299,7 +300,7 @@ def _discard_staged(tx: Transaction, stream: StreamId) -> None:
 
 
 def _create_walk(tx: Transaction, head: SignedHead, scope: ReplicaScope) -> tuple[TrieSync, bool]:
-    """Create a walk from the stored state; also return whether no listings are stored yet."""
+    """Create the sync state machine from the local copy; also return whether no listings are stored yet."""
     stream_state = tx.catalogs.get_or_create_stream(head.stream)
 
     def get_summary(collection: str, prefix: str) -> SubtreeSummary:
