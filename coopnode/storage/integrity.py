@@ -55,12 +55,12 @@ class SignedRow(NamedTuple):
 
     rowid: int
     kind: str
-    """The item kind for gossip items, otherwise the table name."""
+    """The kind of a gossip item (catalog version, statement or key change), otherwise the table name."""
     member_id: bytes
     """The author of a gossip item or direct message."""
     data: bytes
     private: bytes | None
-    """The private part bound to a direct message or goal room entry."""
+    """The erasable private content that belongs to a direct message or goal room entry."""
     has_valid_id: bool
     """Whether the object's hash matches its stored ID."""
 
@@ -148,7 +148,7 @@ def iter_signed_rows(tx: Transaction, table: str) -> Iterator[SignedRow]:
 
 
 def iter_corrupt_streams(tx: Transaction, is_expired: DeadlineCheck, first_member_id: bytes) -> Iterator[StreamState]:
-    """Yield the streams that do not match their signed heads, starting with those of *first_member_id*."""
+    """Yield the catalogs that do not match their signed root hashes, starting with those of *first_member_id*."""
     try:
         streams = tx.catalogs.list_streams()
     except CORRUPTION_ERRORS:
@@ -181,7 +181,7 @@ def _matches_head(tx: Transaction, state: StreamState, is_expired: DeadlineCheck
 def _recompute_outline(
     tries: CollectionStore, collection_id: int, root: bytes, is_expired: DeadlineCheck
 ) -> TrieOutline:
-    """Recompute a collection's outline from its records. Raises ValueError if they do not match the stored entries."""
+    """Recompute a collection's trie hashes from its records. Raises ValueError if they differ from the stored ones."""
     chunk_rows = {}
     for prefix in tries.list_chunk_prefixes(collection_id):
         if is_expired():

@@ -1,7 +1,7 @@
-"""History of this node's database nonces and run instance IDs.
+"""History of the random IDs that this node has used for its database (nonces) and for each process start.
 
-The IDs are random. One that is not recorded here belongs to another copy of this node, to a period that this database
-has lost, or to no node at all.
+An ID that is not recorded here belongs to another copy of this node, to a period that this database has lost, or to no
+node at all.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from coopnode.storage.meta import MetaTable
 STORE_NONCES_KEY = "store_nonces"
 RUN_IDS_KEY = "instances"
 DUPLICATE_RUN_IDS_KEY = "duplicate_instances"
-"""Runs of duplicate nodes for which this node has already halted."""
+"""Key in `meta`: the random per-start IDs of duplicate nodes for which this node has already halted."""
 ID_BYTES = 8
 MAX_HISTORY = 512
 """IDs retained per key. Older ones are dropped."""

@@ -1,7 +1,7 @@
 """Copies every readable row of a corrupt database into a new one.
 
-Rows are read in key order, skipping unreadable pages. The original is never modified. The doctor verifies the salvaged
-rows afterwards.
+Rows are read in key order, skipping unreadable pages. The original is never modified. `coopnode doctor` verifies the
+salvaged rows afterwards.
 """
 
 from __future__ import annotations
@@ -94,7 +94,7 @@ def delete_signed_rows(tx: Transaction, table: str, rowids: list[int]) -> None:
 
 
 def delete_stream(tx: Transaction, stream: StreamId) -> None:
-    """Delete a stream's records and its latest head, so that it is fetched from scratch."""
+    """Delete a catalog's records and its latest signed version, so that it is fetched from scratch."""
     state = tx.catalogs.get_stream(stream)
     if state is not None:
         tx.catalogs.delete_stream_data(state)

@@ -17,7 +17,7 @@ from coopnode.storage.migrations import migrations
 
 ROWID = "rowid"
 GAPLESS_SEQ_TABLE = "gossip_items"
-"""The table whose sequence peers use as a cursor. Unlike a PostgreSQL sequence, it must advance only on commit."""
+"""The table whose row numbers peers use as a sync cursor. Unlike a PostgreSQL sequence, they advance only on commit."""
 PRELUDE_SQL = """
 CREATE TABLE IF NOT EXISTS sqlite_sequence (name TEXT COLLATE "C" PRIMARY KEY, seq BIGINT NOT NULL);
 CREATE TABLE IF NOT EXISTS _sqlite_migrations (

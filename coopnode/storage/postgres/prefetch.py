@@ -17,7 +17,7 @@ from coopnode.protocol.catalog.trie import HASH_BYTES
 from coopnode.storage.trie.chunk_cache import ChunkCache, MissingChunkBodyError
 
 RecordLocator = tuple[StreamId, str, bytes]
-"""(stream, collection, key)."""
+"""Identifies a record: (catalog, collection name, key)."""
 MAX_FULL_CHUNKS = 2
 """Chunks fetched in full per batch while the cache has room, so that later requests find them cached."""
 _LOCATE_CHUNKS_SQL = """

@@ -1,6 +1,10 @@
-"""The local replica of each stream: its head, its collections and recent deltas.
+"""The local copies of members' catalogs: their signed versions, records and recent deltas.
 
-A partial replica stores only the signed summaries of the collections it omits (`remote_summaries`), so its state root
+A stream is the public or the members-only part of a catalog, and its head is its signed version and root hash. It
+consists of collections (records of one type), each a Merkle trie stored in chunks. A summary is a subtree's hash,
+record count and size.
+
+A partial replica stores only the signed summaries of the collections it omits (`remote_summaries`), so its root hash
 still equals the signed one. Heads are verified by the ingest and sync code, using the roots computed here.
 """
 
@@ -23,14 +27,14 @@ from coopnode.storage.trie.collections import CollectionChanges, CollectionStore
 from coopnode.storage.trie.scan import ScanBatch, scan_collection
 
 MAX_DELTA_BYTES = 8 * MIB
-"""Size of the deltas retained per stream. Peers that are further behind use trie sync."""
+"""Size of the deltas retained per catalog. Peers that are further behind compare Merkle tries instead."""
 MAX_DELTA_COUNT = 4_096
-"""Maximum number of heads for which deltas are retained."""
+"""Maximum number of catalog versions for which deltas are retained."""
 
 
 @dataclass(frozen=True, slots=True)
 class CollectionRow:
-    """A collection's row ID and summary, and whether its records are stored locally."""
+    """A collection's row ID, its summary (hash, count, size), and whether its records are stored locally."""
 
     collection_id: int
     summary: SubtreeSummary
@@ -38,13 +42,13 @@ class CollectionRow:
 
     @property
     def local_summary(self) -> SubtreeSummary:
-        """The summary of the locally stored records."""
+        """The hash, count and size of the locally stored records."""
         return self.summary if self.is_local else EMPTY_SUMMARY
 
 
 @dataclass(frozen=True, slots=True)
 class StreamState:
-    """The stored state of a stream. `head` is its signed head, or None before the first sync completes."""
+    """The local copy of a catalog. `head` is its signed version, or None before the first sync completes."""
 
     stream_id: int
     stream: StreamId
@@ -54,12 +58,12 @@ class StreamState:
 
     @property
     def all_summaries(self) -> dict[str, SubtreeSummary]:
-        """Summaries of all non-empty collections by name, whether local or remote."""
+        """Hash, count and size of each non-empty collection by name, whether or not it is stored locally."""
         return {name: collection.summary for name, collection in self.collections.items() if collection.summary.count}
 
     @property
     def local_summaries(self) -> dict[str, SubtreeSummary]:
-        """Summaries of the non-empty collections whose records are stored locally."""
+        """Hash, count and size of each non-empty collection whose records are stored locally."""
         return {
             name: collection.summary
             for name, collection in self.collections.items()
@@ -68,17 +72,17 @@ class StreamState:
 
     @property
     def remote_summaries(self) -> dict[str, SubtreeSummary]:
-        """Signed summaries of the collections whose records are not stored locally."""
+        """Signed hash, count and size of each collection whose records are not stored locally."""
         return {name: collection.summary for name, collection in self.collections.items() if not collection.is_local}
 
     @property
     def root(self) -> bytes:
-        """The state root over all collections, local and remote."""
+        """The catalog's root hash over all collections, whether or not they are stored locally."""
         return trie.compute_state_root(self.all_summaries)
 
 
 class CatalogTable:
-    """Access to streams and their records on one connection."""
+    """Access to members' catalogs and their records on one connection."""
 
     def __init__(self, connection: sqlite3.Connection, chunk_cache: ChunkCache | None = None) -> None:
         self._db = connection
@@ -92,7 +96,7 @@ class CatalogTable:
     # Reads
 
     def get_stream(self, stream: StreamId) -> StreamState | None:
-        """Return the stored state of *stream*, or None if it is unknown."""
+        """Return the stored state of a catalog (its public or members-only part), or None if it is unknown."""
         row = self._db.execute(
             "SELECT id, head, desync FROM streams WHERE member_id = ? AND number = ?", (stream.member_id, stream.number)
         ).fetchone()
@@ -107,7 +111,7 @@ class CatalogTable:
         return StreamState(row[0], stream, row[1], collections, row[2])
 
     def list_streams(self, *, include_incomplete: bool = False) -> list[StreamState]:
-        """Return all streams that have a head and, with *include_incomplete*, those still being fetched."""
+        """Return all synced catalogs and, with *include_incomplete*, those still being fetched for the first time."""
         rows = self._db.execute(
             "SELECT member_id, number FROM streams WHERE head IS NOT NULL OR ? = 1 ORDER BY id", (include_incomplete,)
         ).fetchall()
@@ -116,7 +120,7 @@ class CatalogTable:
         ]
 
     def iter_stream_totals(self) -> Iterator[tuple[StreamId, bytes, int, int, str | None]]:
-        """Yield (stream, head, record count, bytes, desync reason) for every stream that has a head."""
+        """Yield (ID, signed version, record count, bytes, reason from `set_desync`) for every synced catalog."""
         rows = self._db.execute(
             "SELECT s.member_id, s.number, s.head, coalesce(sum(c.count), 0), coalesce(sum(c.size), 0), s.desync"
             " FROM streams s LEFT JOIN collections c ON c.stream_id = s.id WHERE s.head IS NOT NULL GROUP BY s.id"
@@ -125,14 +129,14 @@ class CatalogTable:
             yield StreamId(member_id, number), head, count, size, desync
 
     def list_changed_since(self, seq: int) -> list[tuple[StreamId, int]]:
-        """Return (stream, sequence number) for each stream that changed after change *seq*."""
+        """Return (catalog ID, sequence number) for each catalog that changed after change number *seq*."""
         rows = self._db.execute(
             "SELECT member_id, number, changed_seq FROM streams WHERE changed_seq > ? ORDER BY changed_seq", (seq,)
         )
         return [(StreamId(member_id, number), changed_seq) for member_id, number, changed_seq in rows]
 
     def list_chunk_prefixes(self, stream: StreamId, collection: str) -> list[str]:
-        """Return the sorted prefixes of a collection's chunks."""
+        """Return the sorted key hash prefixes that identify a collection's chunks."""
         state = self.get_stream(stream)
         if state is None or collection not in state.collections:
             return []
@@ -146,14 +150,14 @@ class CatalogTable:
         return self._tries.get_records_by_prefix(state.collections[collection].collection_id, prefix)
 
     def scan(self, stream: StreamId, collection: str, start: str, batch_size: int) -> ScanBatch:
-        """Return about *batch_size* records of a complete state, from position *start*. Start with ""."""
+        """Return about *batch_size* records of a fully synced catalog, from position *start*. Start with ""."""
         state = self.get_stream(stream)
         if state is None or state.head is None or collection not in state.collections:
             return ScanBatch({}, None)
         return scan_collection(self._db, state.collections[collection].collection_id, start, batch_size)
 
     def get_chunk_outline(self, state: StreamState, collection: str) -> dict[str, tuple[int, int]]:
-        """Return {prefix: (chunk ID, overlay size)} for a collection's chunks."""
+        """Return {prefix: (chunk ID, number of changes not yet merged into it)} for a collection's chunks."""
         rows = self._db.execute(
             "SELECT prefix, chunks.id, recent FROM chunks JOIN collections ON collections.id = collection_id"
             " WHERE stream_id = ? AND name = ? AND staged = 0",
@@ -162,7 +166,7 @@ class CatalogTable:
         return {prefix: (chunk_id, overlay_count) for prefix, chunk_id, overlay_count in rows}
 
     def iter_overlay(self, state: StreamState, collection: str) -> Iterator[tuple[bytes, bytes | None]]:
-        """Yield (key, value) for all overlay changes of a collection. A value of None is a deletion."""
+        """Yield (key, value) for a collection's changes that are not yet merged into chunks. None is a deletion."""
         yield from self._db.execute(
             "SELECT key, value FROM recent_records JOIN collections ON id = collection_id WHERE stream_id = ? "
             "AND name = ?",
@@ -170,12 +174,12 @@ class CatalogTable:
         )
 
     def get_last_change_seq(self) -> int:
-        """Return the sequence number of the latest change to any stream."""
+        """Return the sequence number of the latest change to any catalog."""
         row = self._db.execute("SELECT coalesce(max(changed_seq), 0) FROM streams").fetchone()
         return int(row[0])
 
     def get_stream_change_seq(self, stream: StreamId) -> int:
-        """Return the sequence number of the latest change to one stream."""
+        """Return the sequence number of the latest change to one catalog."""
         row = self._db.execute("SELECT changed_seq FROM streams WHERE member_id = ? AND number = ?", stream).fetchone()
         return 0 if row is None else int(row[0])
 
@@ -245,7 +249,7 @@ class CatalogTable:
         return self._tries.get_chunk_records(chunk_id)
 
     def get_summary(self, state: StreamState, collection: str, prefix: str) -> SubtreeSummary:
-        """Return the summary of the subtree at *prefix*."""
+        """Return the hash, record count and size of the subtree at *prefix*."""
         stored = state.collections.get(collection)
         return (
             EMPTY_SUMMARY
@@ -254,7 +258,7 @@ class CatalogTable:
         )
 
     def get_entries(self, state: StreamState, collection: str, prefix: str) -> bytes:
-        """Return the trie entries under *prefix*."""
+        """Return the packed (key hash, value hash, size) entries of the records under *prefix*."""
         stored = state.collections.get(collection)
         return (
             b"" if stored is None else self._tries.get_entries(stored.collection_id, stored.local_summary.hash, prefix)
@@ -273,7 +277,7 @@ class CatalogTable:
     # Writes
 
     def get_or_create_stream(self, stream: StreamId) -> StreamState:
-        """Return the stored state of *stream*, creating an empty one if necessary."""
+        """Return the stored state of a catalog, creating an empty one if necessary."""
         self._db.execute("INSERT OR IGNORE INTO streams (member_id, number) VALUES (?, ?)", stream)
         state = self.get_stream(stream)
         assert state is not None
@@ -301,7 +305,7 @@ class CatalogTable:
         )
 
     def get_staged_summary(self, state: StreamState, collection: str, prefix: str) -> SubtreeSummary:
-        """Return the summary that a subtree will have once the staged subtrees are committed."""
+        """Return the hash, count and size that a subtree will have once the running sync is committed."""
         stored = state.collections.get(collection)
         if stored is None:
             return EMPTY_SUMMARY
@@ -311,9 +315,9 @@ class CatalogTable:
     def commit_staged(
         self, state: StreamState, remote_summaries: Mapping[str, SubtreeSummary] | None = None
     ) -> tuple[StreamState, dict[str, CollectionChanges]]:
-        """Commit the staged subtrees, and return the new state and the changes per collection.
+        """Commit the subtrees that a sync has downloaded; return the new state and the changes per collection.
 
-        For the collections in *remote_summaries*, only the signed summary is stored.
+        For the collections in *remote_summaries*, only the signed hash, count and size are stored.
         """
         remote_summaries = remote_summaries or {}
         state, changed = self.mark_remote(state, remote_summaries)
@@ -328,10 +332,7 @@ class CatalogTable:
     def mark_remote(
         self, state: StreamState, remote_summaries: Mapping[str, SubtreeSummary]
     ) -> tuple[StreamState, dict[str, CollectionChanges]]:
-        """Delete the records of these collections but keep their signed summaries.
-
-        Return the new state and the changes.
-        """
+        """Delete the records of these collections but keep their signed hashes. Return the new state and the changes."""
         changed: dict[str, CollectionChanges] = {}
         for name, signed in remote_summaries.items():
             collection = self._get_or_create_collection(state, name)
@@ -342,7 +343,7 @@ class CatalogTable:
         return (self._reload(state) if remote_summaries else state), changed
 
     def delete_stream_data(self, state: StreamState) -> dict[str, CollectionChanges]:
-        """Delete a stream's records, deltas and head, and return the changes."""
+        """Delete a catalog's records, deltas and signed version, and return the changes."""
         for collection in state.collections.values():
             self._delete_records(collection.collection_id)
         for table in ("deltas", "collections"):
@@ -351,16 +352,16 @@ class CatalogTable:
         return {name: CollectionChanges(is_reset=True) for name in state.collections}
 
     def delete_deltas(self, state: StreamState) -> None:
-        """Delete a stream's retained deltas. A partial replica cannot serve delta sync."""
+        """Delete a catalog's retained deltas. A partial replica cannot serve delta sync."""
         self._db.execute("DELETE FROM deltas WHERE stream_id = ?", (state.stream_id,))
 
     def discard_staged(self, state: StreamState) -> None:
-        """Discard all staged subtrees."""
+        """Discard the subtrees that an unfinished sync has downloaded."""
         for collection in state.collections.values():
             self._tries.discard_staged(collection.collection_id)
 
     def set_head(self, state: StreamState, head: bytes) -> int:
-        """Record that the stored state belongs to *head*, and return the sequence number of the change."""
+        """Record that the stored records are the signed catalog version *head*; return the change's sequence number."""
         seq = self.get_last_change_seq() + 1
         self._db.execute(
             "UPDATE streams SET head = ?, changed_seq = ?, desync = NULL WHERE id = ?", (head, seq, state.stream_id)
@@ -368,7 +369,7 @@ class CatalogTable:
         return seq
 
     def clear_head(self, stream: StreamId) -> None:
-        """Invalidate a stream's head. Its records are not served until a new head arrives."""
+        """Invalidate a catalog's signed version. Its records are not served until a new one arrives."""
         self._db.execute(
             "UPDATE streams SET head = NULL, changed_seq = ? WHERE member_id = ? AND number = ?",
             (self.get_last_change_seq() + 1, stream.member_id, stream.number),

@@ -95,7 +95,7 @@ class FeedTable:
         return [row[0] for row in rows]
 
     def remove_foreign_from_draft(self, name: str) -> int:
-        """Remove records owned by other feeds from the draft, and return how many were removed."""
+        """Remove records owned by other feeds from the running import's draft, and return how many were removed."""
         if self._db.execute("SELECT 1 FROM feed_records WHERE feed <> ? LIMIT 1", (name,)).fetchone() is None:
             return 0  # Fast path for a single feed.
         return self._db.execute(
@@ -105,7 +105,7 @@ class FeedTable:
         ).rowcount
 
     def list_missing_from_draft(self, name: str) -> list[tuple[str, bytes]]:
-        """Return (collection, key) for the records that a feed owns but the draft lacks."""
+        """Return (collection, key) for the records that a feed owns but the running import lacks."""
         missing: list[tuple[str, bytes]] = []
         for (collection,) in self._db.execute("SELECT DISTINCT collection FROM feed_records").fetchall():
             rows = self._db.execute(
@@ -117,9 +117,9 @@ class FeedTable:
         return missing
 
     def claim_draft(self, name: str, *, is_incremental: bool = False) -> None:
-        """Assign the draft's unowned records to this feed. Call `release_records` for missing ones first.
+        """Assign the running import's unowned records to this feed. Call `release_records` for missing ones first.
 
-        *is_incremental* means that the draft contains only changed records.
+        *is_incremental* means that the import contains only changed records.
         """
         sql = "SELECT (SELECT count(*) FROM draft_edits), (SELECT count(*) FROM feed_records WHERE feed = ?)"
         drafted, owned = self._db.execute(sql, (name,)).fetchone()

@@ -1,6 +1,8 @@
 """Goal room storage: entries, summaries, delivery tracking and guest links.
 
-Entries are opaque here and are interpreted by the goal rooms package. The `room_seats` table can be rebuilt from them.
+Entries are a room's signed events; they are opaque here and are interpreted by the goal rooms package. A seat numbers a
+participant on this node: 0 is the member, and others are guests. The `room_seats` table can be rebuilt from the
+entries.
 """
 
 from __future__ import annotations
@@ -26,7 +28,7 @@ class RoomSummaryRow:
 
     room_id: bytes
     seat: int
-    """0 for the member itself; other seats are guests."""
+    """The participant's number on this node: 0 for the member itself, others for guests."""
     title: str
     role: str
     status: str
@@ -56,7 +58,7 @@ class RoomOrderRow(NamedTuple):
 
     room_id: bytes
     key: bytes
-    """Key of the room item that represents the order."""
+    """Key under which the order appears in the room."""
     seat: int
     thread_id: bytes
     side: str
@@ -65,7 +67,7 @@ class RoomOrderRow(NamedTuple):
 
 
 class ArchivedTestimonialRow(NamedTuple):
-    """A testimonial that is retained after its room is deleted."""
+    """A buyer's testimonial that is retained after its goal room is deleted."""
 
     key: bytes
     data: bytes
@@ -228,7 +230,7 @@ class GoalRoomTable:
     # Guests
 
     def save_guest(self, guest: RoomGuestRow) -> None:
-        """Store a guest's access token, replacing an earlier one for the same seat."""
+        """Store a guest's access token, replacing an earlier one for the same participant."""
         self._db.execute("DELETE FROM room_guests WHERE room = ? AND seat = ?", (guest.room_id, guest.seat))
         self._db.execute("INSERT INTO room_guests VALUES (?, ?, ?, ?, ?)", astuple(guest))
 
@@ -291,7 +293,7 @@ class GoalRoomTable:
         return None if row is None else int(row[0])
 
     def list_due_reminders(self, now_ms: int) -> list[tuple[bytes, int, int]]:
-        """Return (room ID, seat, due time) for all due reminders."""
+        """Return (room ID, participant number, due time) for all due reminders."""
         rows = self._db.execute(
             "SELECT room, seat, at_ms FROM room_reminders WHERE at_ms <= ? ORDER BY at_ms", (now_ms,)
         )

@@ -1,7 +1,8 @@
-"""Gossip items (heads, statements and identity statements), with only the latest item per slot.
+"""Stored gossip items: signed catalog versions (heads), signed statements and key changes.
 
-Items are validated by ingest before they are stored. The arrival order (`seq`) is local to this database; peers keep a
-cursor into it together with the database nonce.
+An item's slot is its storage key, and only the latest item per slot is kept. Items are validated before they are
+stored. The arrival order (`seq`) is local to this database; peers keep a cursor into it together with the database's
+random ID.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ class StoredItem:
 
 
 class GossipItemTable:
-    """Access to the `gossip_items` and `equivocation_evidence` tables, and to the frontier hash that nodes compare."""
+    """Access to the `gossip_items` and `equivocation_evidence` tables, and to the hash of all item IDs."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._connection = connection
@@ -49,7 +50,10 @@ class GossipItemTable:
         received_ms: int,
         topic: bytes | None = None,
     ) -> int:
-        """Store an item, replacing the one in its slot, and return its seq. *topic* groups ballots by proposal."""
+        """Store an item, replacing any with the same kind and key (*slot*), and return its sequence number.
+
+        *topic* groups related items, such as the ballots on one proposal.
+        """
         self._connection.execute("DELETE FROM gossip_items WHERE kind = ? AND slot = ?", (kind.value, slot))
         cursor = self._connection.execute(
             "INSERT INTO gossip_items (kind, slot, item_id, member_id, topic, data, received_ms) VALUES "
@@ -64,7 +68,7 @@ class GossipItemTable:
         self._frontier = None
 
     def get_by_slot(self, kind: ItemKind, slot: bytes) -> bytes | None:
-        """Return the encoded item in a slot, or None."""
+        """Return the encoded item stored under the key *slot*, or None."""
         row = self._connection.execute(
             "SELECT data FROM gossip_items WHERE kind = ? AND slot = ?", (kind.value, slot)
         ).fetchone()
@@ -96,12 +100,12 @@ class GossipItemTable:
         return list(self._select("WHERE kind = ? AND member_id = ? ORDER BY seq", (kind.value, member_id)))
 
     def list_by_topic(self, topic: bytes, after: int = 0) -> list[StoredItem]:
-        """Return the statements under *topic* (a poll ID or a keyword) with a seq greater than *after*, in order."""
+        """Return the signed statements under *topic* (a poll ID or a keyword) that arrived after number *after*."""
         where = "WHERE kind = ? AND topic = ? AND seq > ? ORDER BY seq"
         return list(self._select(where, (ItemKind.STATEMENT.value, topic, after)))
 
     def get_last_topic_seq(self, topic: bytes) -> int:
-        """Return the seq of the latest statement under *topic*, or 0."""
+        """Return the sequence number of the latest signed statement under *topic* (a poll ID or a keyword), or 0."""
         row = self._connection.execute(
             "SELECT coalesce(max(seq), 0) FROM gossip_items WHERE kind = ? AND topic = ?",
             (ItemKind.STATEMENT.value, topic),
@@ -109,16 +113,16 @@ class GossipItemTable:
         return int(row[0])
 
     def get_last_seq(self) -> int:
-        """Return the highest seq ever assigned, or 0."""
+        """Return the highest sequence number ever assigned, or 0."""
         row = self._connection.execute("SELECT seq FROM sqlite_sequence WHERE name = 'gossip_items'").fetchone()
         return 0 if row is None else int(row[0])
 
     def advance_seq(self) -> None:
-        """Consume a seq for a change that is not an item, so that peers' cursors advance with all stored data."""
+        """Use up a sequence number for a change other than gossip, so that peers' cursors cover all stored data."""
         self._connection.execute("UPDATE sqlite_sequence SET seq = seq + 1 WHERE name = 'gossip_items'")
 
     def skip_seqs(self, count: int) -> None:
-        """Skip *count* sequence numbers without changing the age of our cursors into other nodes."""
+        """Skip *count* sequence numbers without counting them as arrivals in `PeerTable.count_items_since_cursor`."""
         self._connection.execute("UPDATE sqlite_sequence SET seq = seq + ? WHERE name = 'gossip_items'", (count,))
         self._connection.execute("UPDATE peer_cursors SET own_seq = own_seq + ?", (count,))
 
@@ -144,11 +148,11 @@ class GossipItemTable:
         return self._frontier[1]
 
     def list_ids(self) -> list[bytes]:
-        """Return the sorted IDs of all items, from which the frontier is computed."""
+        """Return the sorted IDs of all items, which `get_frontier` hashes."""
         return [row[0] for row in self._connection.execute("SELECT item_id FROM gossip_items ORDER BY item_id")]
 
     def add_evidence(self, slot: bytes, pair: Iterable[bytes], received_ms: int) -> None:
-        """Store two conflicting signed objects as evidence of equivocation."""
+        """Store two conflicting objects signed by one author as evidence of misbehavior (equivocation)."""
         first, second = sorted(pair)
         self._connection.execute(
             "INSERT OR IGNORE INTO equivocation_evidence VALUES (?, ?, ?, ?)", (slot, first, second, received_ms)

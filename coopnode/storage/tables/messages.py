@@ -1,7 +1,8 @@
 """Sent and received direct messages, and the outbox of unacknowledged ones.
 
-Messages are decrypted and validated by the messaging package. A message stays in the outbox until its receipt arrives
-or the member removes it.
+A thread is one conversation, such as an order. A message's private part holds personal data and can be erased
+separately. Messages are decrypted and validated by the messaging package. A message stays in the outbox until its
+receipt arrives or the member removes it.
 """
 
 from __future__ import annotations
@@ -35,7 +36,7 @@ MAX_INT64 = 2**63 - 1
 
 
 class StoredMessage(NamedTuple):
-    """A stored direct message and its private part."""
+    """A stored direct message and its private part (erasable personal data)."""
 
     data: bytes
     private: bytes | None
@@ -61,7 +62,7 @@ class MessageTable:
         private: bytes | None,
         at_ms: int,
     ) -> int:
-        """Insert a message at an unused position, and return its local sequence number."""
+        """Insert a message at an unused (thread, author, number), and return its local sequence number."""
         cursor = self._db.execute(
             "INSERT INTO messages (thread, author, number, message_id, data, private, at_ms) VALUES (?, ?, ?, "
             "?, ?, ?, ?)",
@@ -129,12 +130,12 @@ class MessageTable:
         return [row[0] for row in rows]
 
     def delete(self, message_id: bytes) -> None:
-        """Delete a message that the recipient rejected because another message has its position."""
+        """Delete a message that the recipient rejected because another one has its number in the thread."""
         for table in ("messages", "outbox"):
             self._db.execute(f"DELETE FROM {table} WHERE message_id = ?", (message_id,))
 
     def erase_private_parts(self, thread_id: bytes) -> int:
-        """Erase the private parts of a thread's messages, and return how many there were."""
+        """Erase the personal data attached to a thread's messages, and return how many messages had any."""
         return self._db.execute(
             "UPDATE messages SET private = NULL WHERE thread = ? AND private IS NOT NULL", (thread_id,)
         ).rowcount

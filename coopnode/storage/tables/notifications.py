@@ -37,7 +37,7 @@ _ALL_DELIVERED_SQL = " AND ".join(f"{channel.value} = 1" for channel in Delivery
 
 @dataclass(frozen=True, slots=True)
 class NotificationRow:
-    """A notification of an order event caused by the other party."""
+    """A notification to a buyer or seller of an order event that the other one caused."""
 
     notification_id: int
     thread_id: bytes
@@ -117,7 +117,7 @@ class NotificationTable:
         )
 
     def delete_for_order(self, thread_id: bytes, side: str) -> None:
-        """Delete one side's notifications for an order."""
+        """Delete the buyer's or the seller's notifications for an order."""
         self._db.execute("DELETE FROM notifications WHERE thread = ? AND side = ?", (thread_id, side))
 
     def delete_before(self, at_ms: int) -> None:

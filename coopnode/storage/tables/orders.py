@@ -33,13 +33,13 @@ _UPDATABLE_COLUMNS = (
 
 @dataclass(frozen=True, slots=True)
 class OrderRow:
-    """An order as seen from one side on this node."""
+    """An order as seen by its buyer or its seller on this node."""
 
     thread_id: bytes
     side: str
     """`buyer`, `seller` or GUEST_SIDE. A guest's order from this node's own member has a guest row and a seller row."""
     member_id: bytes
-    """The other party."""
+    """The member on the other side of the order."""
     status: str
     number: str
     title: str
@@ -57,7 +57,7 @@ class OrderRow:
     for_guest: bool = False
     """Whether the buyer's node ordered on behalf of a non-member."""
     notified_count: int = 0
-    """Number of the other party's messages that have been checked for notifications."""
+    """Number of the other side's messages that have been checked for notifications."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -152,7 +152,7 @@ class OrderTable:
         )
 
     def get(self, thread_id: bytes, side: str) -> OrderRow | None:
-        """Return an order as seen from one side, or None."""
+        """Return an order as seen from one side (buyer, seller or guest), or None."""
         row = self._db.execute("SELECT * FROM orders WHERE thread = ? AND side = ?", (thread_id, side)).fetchone()
         return None if row is None else _parse_row(row)
 
@@ -177,7 +177,7 @@ class OrderTable:
         return int(self._db.execute(f"SELECT count(*) FROM orders WHERE {condition}", values).fetchone()[0])
 
     def list_counterparties(self, side: str) -> list[bytes]:
-        """Return the members with which one side has orders."""
+        """Return the members with which this node has orders in the given role (buyer, seller or guest)."""
         return [row[0] for row in self._db.execute("SELECT DISTINCT member_id FROM orders WHERE side = ?", (side,))]
 
     def erase_customer(self, thread_id: bytes) -> None:
@@ -192,7 +192,7 @@ class OrderTable:
         return [_parse_row(row) for row in rows]
 
     def list_group_buy_shares(self, cart_id: bytes) -> list[OrderRow]:
-        """Return the share orders of a group buy that this member organizes, in arrival order."""
+        """Return the participants' orders in a group buy that this member organizes, in arrival order."""
         rows = self._db.execute("SELECT * FROM orders WHERE cart_id = ? AND side = 'seller' ORDER BY rowid", (cart_id,))
         return [_parse_row(row) for row in rows]
 
@@ -334,7 +334,7 @@ class OrderTable:
         return [row[0] for row in rows]
 
     def delete_guest_order(self, thread_id: bytes) -> None:
-        """Delete the guest side of an order."""
+        """Delete the row that represents a guest's view of an order; a seller's row is kept."""
         self._db.execute("DELETE FROM orders WHERE thread = ? AND side = 'guest'", (thread_id,))
 
 

@@ -1,4 +1,4 @@
-"""Known peer addresses and catch-up cursors."""
+"""Known peer addresses, and cursors that record how much of each peer's gossip this node has fetched."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ class PeerTable:
         return [PeerAddressRow(*row) for row in rows]
 
     def get_cursor(self, member_id: bytes) -> tuple[bytes, int] | None:
-        """Return (database nonce, cursor) up to which we have caught up with a peer, or None."""
+        """Return (the peer's database ID, sequence number) up to which we have fetched its gossip, or None."""
         row = self._connection.execute(
             "SELECT store_nonce, cursor FROM peer_cursors WHERE member_id = ?", (member_id,)
         ).fetchone()
@@ -73,7 +73,7 @@ class PeerTable:
         )
 
     def count_items_since_cursor(self, member_id: bytes) -> int:
-        """Return how many items have arrived since a peer's cursor was saved, or 0 if there is no cursor."""
+        """Return how many gossip items we have stored since saving our cursor for a peer, or 0 if there is none."""
         row = self._connection.execute(
             "SELECT coalesce((SELECT seq FROM sqlite_sequence WHERE name = 'gossip_items'), 0) - own_seq FROM "
             "peer_cursors"
@@ -83,5 +83,5 @@ class PeerTable:
         return 0 if row is None else int(row[0])
 
     def clear_cursors(self) -> None:
-        """Delete all cursors. Required after a restore, because items that were received may be missing."""
+        """Delete all sync cursors. Required after a restore, because gossip that was received may be missing."""
         self._connection.execute("DELETE FROM peer_cursors")

@@ -1,6 +1,6 @@
-"""The local member's unpublished records: the draft of a running import, and pending edits.
+"""This member's unpublished catalog records: the draft of a running import, and pending edits.
 
-The publisher applies pending edits to the member's state and then clears them.
+The publisher applies pending edits to the member's catalog and then clears them.
 """
 
 from __future__ import annotations
@@ -112,7 +112,10 @@ class PendingEditTable:
 
 
 def _find_subtree_boundary(hashes: list[bytes]) -> int:
-    """Return the index at which the largest subtree begins that contains the last hash but not the first."""
+    """Return where to split sorted key hashes so that the last Merkle subtree is not cut in two.
+
+    That is the start of the largest subtree that contains the last hash but not the first.
+    """
     first, last = hashes[0].hex(), hashes[-1].hex()
     depth = next(
         position

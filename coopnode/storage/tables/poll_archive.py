@@ -18,7 +18,7 @@ class PollArchiveTable:
         self._connection = connection
 
     def add_statements(self, poll_id: bytes, statements: Iterable[SignedStatement]) -> None:
-        """Archive statements about a poll, ignoring duplicates."""
+        """Archive a poll's signed proposal, ballots or comments, ignoring duplicates."""
         self._connection.executemany(
             "INSERT OR IGNORE INTO poll_archive (poll, kind, member_id, item_id, data) VALUES (?, ?, ?, ?, ?)",
             [
@@ -28,7 +28,7 @@ class PollArchiveTable:
         )
 
     def list_statements(self, poll_id: bytes, kind: str) -> list[bytes]:
-        """Return a poll's encoded statements of one kind, ordered by author."""
+        """Return a poll's archived proposal, ballots or comments (by *kind*), encoded and ordered by author."""
         rows = self._connection.execute(
             "SELECT data FROM poll_archive WHERE poll = ? AND kind = ? ORDER BY member_id, item_id", (poll_id, kind)
         )

@@ -30,7 +30,7 @@ class RelayTable:
     # Relayed envelopes
 
     def add_envelope(self, envelope_id: bytes, member_id: bytes, sender: bytes, data: bytes, now_ms: int) -> None:
-        """Store an envelope for *member_id*."""
+        """Store an encrypted message (envelope) for the offline member *member_id*."""
         self._db.execute(
             "INSERT OR IGNORE INTO relayed_envelopes VALUES (?, ?, ?, ?, ?)",
             (envelope_id, member_id, sender, data, now_ms),

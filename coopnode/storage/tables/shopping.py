@@ -44,7 +44,7 @@ class ShoppingTable:
         return self._connection.execute("DELETE FROM shopping_lists WHERE name = ?", (name,)).rowcount > 0
 
     def save_preference(self, key: str, preference: str) -> None:
-        """Save the product preference for a list line. An empty *preference* deletes it."""
+        """Save the product preference for a shopping list line. An empty *preference* deletes it."""
         self._connection.execute("DELETE FROM shopping_preferences WHERE line_key = ?", (key,))
         if preference:
             self._connection.execute("INSERT INTO shopping_preferences VALUES (?, ?)", (key, preference))

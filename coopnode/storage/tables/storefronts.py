@@ -35,11 +35,11 @@ class CommissionRow:
     """When the commission became due or, until then, when the order was accepted."""
     paid_minor: int = 0
     on_statement: bool = False
-    """Whether it is settled through the co-op's monthly statement rather than directly."""
+    """Whether it is settled through the co-op's monthly bill to each member rather than directly."""
 
 
 class LicenseRequestStatus(StrEnum):
-    """The status of a license request."""
+    """The status of a request to show a seller's products in a storefront."""
 
     OPEN = "open"
     GRANTED = "granted"

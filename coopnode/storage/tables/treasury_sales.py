@@ -1,6 +1,7 @@
-"""The local member's sales and purchases, and whether they are included in its published accounts.
+"""This member's sales and purchases, and whether it has reported them to the treasury.
 
-The table can be rebuilt from the direct messages.
+An account is the published total for one month, currency and counterparty. The table can be rebuilt from the direct
+messages.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ class TreasurySaleRow:
     fee_minor: int
     at_ms: int
     statement_minor: int = 0
-    """Amount added to the monthly statement. Negative for a credit."""
+    """Amount added to the co-op's monthly bill to this member. Negative for a credit."""
     share_fee_minor: int = 0
     group_buy_fee_minor: int = 0
     """Group buy fees, as defined in protocol/spec/treasury.md."""
@@ -84,7 +85,7 @@ class TreasurySaleTable:
         ).fetchall()
 
     def list_by_account(self, month: int, currency: str, counterparty: bytes) -> list[TreasurySaleRow]:
-        """Return the sales of one account."""
+        """Return the sales and purchases for one month, currency and counterparty."""
         rows = self._db.execute(
             "SELECT sale_id, thread, month, currency, counterparty, is_sold, net_minor, fee_minor, at_ms, "
             "statement_minor,"
@@ -95,7 +96,7 @@ class TreasurySaleTable:
         return [TreasurySaleRow(*row) for row in rows]
 
     def mark_published(self, month: int, currency: str, counterparty: bytes) -> None:
-        """Record that an account's published record is up to date."""
+        """Record that the published total for one month, currency and counterparty is up to date."""
         self._db.execute(
             "UPDATE treasury_sales SET published = 1 WHERE month = ? AND currency = ? AND counterparty = ?",
             (month, currency, counterparty),

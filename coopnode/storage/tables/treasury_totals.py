@@ -1,7 +1,8 @@
 """Materialized monthly totals of all members' trade reports, for the treasury.
 
-Derived from the catalogs and kept up to date by the treasury package. Totals are stored per month, so any period can be
-queried without rereading the records.
+An account record is a member's published total for one month, currency and counterparty. The tables are derived from
+the catalogs and kept up to date by the treasury package. Totals are stored per month, so any period can be queried
+without rereading the records.
 """
 
 from __future__ import annotations
@@ -41,11 +42,11 @@ class TreasuryTotalsTable:
     # Records as reported by members
 
     def get_roots(self) -> dict[bytes, bytes]:
-        """Return the collection hash at which each member's account records were last processed."""
+        """Return, per member, the root hash of its trade reports when they were last processed."""
         return dict(self._db.execute("SELECT member_id, root FROM treasury_roots ORDER BY member_id"))
 
     def get_member_entries(self, member_id: bytes) -> dict[AccountKey, AccountEntry]:
-        """Return all account records of one member."""
+        """Return all monthly trade reports of one member."""
         rows = self._db.execute(
             f"SELECT member_id, month, currency, counterparty, {_ENTRY_COLUMNS} FROM treasury_accounts WHERE "
             "member_id = ?"
@@ -55,7 +56,7 @@ class TreasuryTotalsTable:
         return {account_key: entry for _, account_key, entry in map(_parse_row, rows)}
 
     def get_entry(self, member_id: bytes, account_key: AccountKey) -> AccountEntry | None:
-        """Return one account record, or None."""
+        """Return one monthly trade report, or None."""
         row = self._db.execute(
             f"SELECT member_id, month, currency, counterparty, {_ENTRY_COLUMNS} FROM treasury_accounts"
             " WHERE member_id = ? AND month = ? AND currency = ? AND counterparty = ?",
@@ -64,7 +65,7 @@ class TreasuryTotalsTable:
         return None if row is None else _parse_row(row)[2]
 
     def list_entries(self, first_month: int, last_month: int) -> list[tuple[bytes, AccountKey, AccountEntry]]:
-        """Return all members' account records for an inclusive range of months."""
+        """Return all members' monthly trade reports for an inclusive range of months."""
         rows = self._db.execute(
             f"SELECT member_id, month, currency, counterparty, {_ENTRY_COLUMNS} FROM treasury_accounts WHERE month "
             "BETWEEN ? AND ?"

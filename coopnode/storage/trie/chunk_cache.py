@@ -1,4 +1,4 @@
-"""LRU cache of decoded chunk bodies, shared by all connections of a database.
+"""LRU cache of decoded chunk bodies (batches of catalog records), shared by all connections of a database.
 
 A body is immutable under its chunk ID, so entries never become stale. IDs can be reused after a rollback, which
 therefore clears the cache.
@@ -20,7 +20,7 @@ _RECORD_OVERHEAD_BYTES = 120
 
 
 class MissingChunkBodyError(sqlite3.DatabaseError):
-    """A chunk has no body, which must not be mistaken for an empty chunk.
+    """A chunk's stored records (its body) are missing, which must not be mistaken for an empty chunk.
 
     On a single server this indicates corruption. On a distributed database without global snapshots, a reader may see a
     chunk whose body the writer has just deleted.

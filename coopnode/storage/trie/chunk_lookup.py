@@ -1,6 +1,6 @@
-"""Reads one record from an uncached chunk by decompressing about a tenth of its body.
+"""Reads one record from an uncached chunk (a batch of catalog records) by decompressing about a tenth of it.
 
-The value is verified against the chunk's entries. Nothing is cached.
+The value is verified against its stored hash. Nothing is cached.
 """
 
 from __future__ import annotations

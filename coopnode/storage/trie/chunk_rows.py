@@ -19,7 +19,7 @@ HashedEdit = tuple[bytes, bytes, bytes | None]
 
 
 def build_entries(rows: Iterable[HashedRow]) -> bytes:
-    """Return the trie entries of sorted rows."""
+    """Return the packed trie entries (key hash, value hash, size) of sorted rows."""
     return b"".join(
         [
             key_hash + _sha256(value).digest() + (len(key) + len(value)).to_bytes(4, "big")

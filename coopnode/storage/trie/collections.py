@@ -1,10 +1,10 @@
-"""On-disk storage of collections, as immutable chunks plus an overlay of small changes.
+"""On-disk storage of collections (a catalog's records of one type), as immutable chunks plus small changes.
 
-A chunk body never changes under its ID. A single edit adds a row to the overlay (`recent_records`) and updates the
-chunk's entries; once a quarter of a chunk has changed, the body is rewritten. Replication can thus copy whole chunks,
-which is much faster than one row per record, while small edits stay cheap.
-
-Callers must verify the resulting roots against the signed head.
+A chunk's body, its compressed records, never changes under its ID. A single edit adds a row to the overlay
+(`recent_records`) and updates the chunk's entries (record hashes); once a quarter of a chunk has changed, the body is
+rewritten. Replication can thus copy whole chunks, which is much faster than one row per record, while small edits stay
+cheap. Chunks are staged while a sync runs and live afterward. Callers must verify the resulting root hashes against the
+signed ones.
 """
 
 from __future__ import annotations
@@ -70,7 +70,7 @@ class CollectionChanges:
 
 
 class StaleOutlineError(Exception):
-    """The cached outline refers to a chunk that another connection has rewritten."""
+    """The cached trie structure refers to a chunk that another connection has rewritten."""
 
 
 class CollectionStore:
@@ -82,7 +82,7 @@ class CollectionStore:
         self._chunk_cache = ChunkCache() if chunk_cache is None else chunk_cache
 
     def clear_cache(self) -> None:
-        """Discard cached outlines and bodies after a rollback."""
+        """Discard cached trie structures and chunks after a rollback."""
         self._outlines.clear()
         self._chunk_cache.clear()
 
@@ -136,12 +136,12 @@ class CollectionStore:
         return [(key, value) for _, key, value in self._load_rows(collection_id, prefix, *row)]
 
     def get_chunk_records(self, chunk_id: int) -> dict[bytes, bytes] | None:
-        """Return the records of a chunk's body without its overlay, or None if the chunk has been replaced."""
+        """Return a chunk's records without later edits (its overlay), or None if the chunk has been replaced."""
         row = self._db.execute("SELECT 1 FROM chunks WHERE id = ?", (chunk_id,)).fetchone()
         return None if row is None else self._load_body(chunk_id)
 
     def get_outline(self, collection_id: int, root: bytes) -> TrieOutline:
-        """Return the outline of a collection whose current root hash is *root*."""
+        """Return the trie structure (chunks and inner nodes) of a collection whose current root hash is *root*."""
         cached = self._outlines.get(collection_id)
         if cached is not None and cached[0] == root:
             self._outlines.move_to_end(collection_id)
@@ -157,7 +157,7 @@ class CollectionStore:
         return outline
 
     def get_summary(self, collection_id: int, root: bytes, prefix: str) -> SubtreeSummary:
-        """Return the summary of the subtree at *prefix*."""
+        """Return the hash, record count and size of the subtree at *prefix*."""
         outline = self.get_outline(collection_id, root)
         summary = outline.get_summary(prefix)
         if summary is not None:
@@ -165,7 +165,7 @@ class CollectionStore:
         return trie.summarize_entries(self.get_entries(collection_id, root, prefix), len(prefix))
 
     def get_entries(self, collection_id: int, root: bytes, prefix: str) -> bytes:
-        """Return the trie entries under *prefix*."""
+        """Return the packed (key hash, value hash, size) entries of the records under *prefix*."""
         return self._read_with_outline(collection_id, root, lambda outline: self._collect_entries(outline, prefix))
 
     def get_encoded_chunk(self, collection_id: int, root: bytes, prefix: str) -> bytes:
@@ -175,9 +175,9 @@ class CollectionStore:
         )
 
     def _read_with_outline(self, collection_id: int, root: bytes, read: Callable[[TrieOutline], T]) -> T:
-        """Call *read* with the cached outline, and retry with a fresh one if that is stale.
+        """Call *read* with the cached trie structure, and retry with a fresh one if that is stale.
 
-        An edit that is later reverted restores the same root over rewritten chunks.
+        An edit that is later reverted restores the same root hash over rewritten chunks.
         """
         try:
             return read(self.get_outline(collection_id, root))
@@ -215,7 +215,7 @@ class CollectionStore:
     def apply_changes(
         self, collection_id: int, root: bytes, changes: Mapping[bytes, bytes | None]
     ) -> tuple[SubtreeSummary, CollectionChanges]:
-        """Write and delete records, and return the new summary and the effective changes."""
+        """Write and delete records; return the collection's new hash, count and size, and the effective changes."""
         changed = CollectionChanges()
         outline = self.get_outline(collection_id, root)
         groups: dict[str, list[HashedEdit]] = {}
@@ -234,7 +234,7 @@ class CollectionStore:
         return self._insert_chunk(collection_id, prefix, summary, entries, body, staged=1)
 
     def get_staged_summary(self, collection_id: int, prefix: str) -> SubtreeSummary | None:
-        """Return the summary of the subtree staged at exactly *prefix*, or None."""
+        """Return the hash, count and size of the subtree that a running sync stored at exactly *prefix*, or None."""
         row = self._db.execute(
             "SELECT count, size, hash FROM chunks WHERE collection_id = ? AND staged = 1 AND prefix = ?",
             (collection_id, prefix),
@@ -242,11 +242,11 @@ class CollectionStore:
         return None if row is None else SubtreeSummary(*row)
 
     def discard_staged(self, collection_id: int) -> None:
-        """Discard all staged subtrees."""
+        """Discard the subtrees that an unfinished sync has downloaded."""
         self._delete_staged(collection_id, "")
 
     def commit_staged(self, collection_id: int, root: bytes) -> tuple[SubtreeSummary, CollectionChanges]:
-        """Replace live subtrees with the staged ones, and return the new summary and the changes."""
+        """Replace current subtrees with those that a sync downloaded; return the new root summary and the changes."""
         outline = self.get_outline(collection_id, root)
         staged = self._db.execute(
             "SELECT id, prefix, count, size, hash FROM chunks WHERE collection_id = ? AND staged = 1 ORDER BY prefix",
@@ -418,7 +418,7 @@ class CollectionStore:
         return self._load_rows(collection_id, prefix, row.chunk_id, row.overlay_count)
 
     def _load_rows(self, collection_id: int, prefix: str, chunk_id: int, overlay_count: int) -> list[HashedRow]:
-        """Return a chunk's rows in trie order, with its overlay applied."""
+        """Return a chunk's rows in key hash order, including edits that are not yet merged into it."""
         rows = [(_sha256(key).digest(), key, value) for key, value in self._load_body(chunk_id).items()]
         if not overlay_count:
             return rows
@@ -488,5 +488,5 @@ class CollectionStore:
 
 
 def needs_split(summary: SubtreeSummary) -> bool:
-    """Return whether a chunk with this summary must be split."""
+    """Return whether a chunk with this record count and size must be split."""
     return summary.count > CHUNK_ENTRIES or (summary.count > LEAF_ENTRIES and summary.size > SPLIT_BYTES)

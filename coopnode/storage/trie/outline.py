@@ -1,6 +1,7 @@
-"""In-memory outline of a collection's trie: its chunks and the summaries of the inner nodes.
+"""In-memory outline of a collection's Merkle trie: its chunks and inner nodes, without the records.
 
-A million records need about 4,400 nodes. The `collections` module reads and writes the rows.
+Each has a summary: its hash, record count and size. A million records need about 4,400 nodes. The `collections` module
+reads and writes the rows.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from coopnode.protocol.catalog.trie import EMPTY_SUMMARY, SubtreeSummary
 
 @dataclass(frozen=True, slots=True)
 class ChunkRow:
-    """The ID and summary of one chunk."""
+    """The ID and summary (hash, record count, size) of one chunk."""
 
     chunk_id: int
     summary: SubtreeSummary
@@ -45,7 +46,7 @@ class TrieOutline:
         return prefix
 
     def get_summary(self, prefix: str) -> SubtreeSummary | None:
-        """Return the summary at *prefix*, or None if the prefix lies inside a chunk."""
+        """Return the hash, record count and size of the subtree at *prefix*, or None if it lies inside a chunk."""
         row = self.chunks.get(prefix)
         if row is not None:
             return row.summary
@@ -77,5 +78,5 @@ class TrieOutline:
 
     @property
     def root(self) -> SubtreeSummary:
-        """The summary of the whole collection."""
+        """The hash, record count and size of the whole collection."""
         return self.get_summary("") or EMPTY_SUMMARY
