@@ -115,8 +115,8 @@ def _build_effect(tx: Transaction, context: NodeContext, requested: ProposalEffe
             effect["value"] = _parse_parameter_value(effect["name"], effect["value"])
         if effect["kind"] == "set_parameter":
             _check_parameter_range(context, effect["name"], effect["value"])
-        if effect["kind"] == "recall":
-            effect.setdefault("office", _find_sole_office(context, effect["member"]))
+        if effect["kind"] == "recall" and "office" not in effect:
+            effect["office"] = _find_sole_office(context, effect["member"])
         if effect["kind"] == "set_rule" and isinstance(effect["rule"], dict):
             current_rule = context.require_membership().roster.charter[effect["decision"]]
             effect["rule"] = replace(current_rule, **effect["rule"]).to_row()  # unspecified fields keep their values

@@ -112,6 +112,25 @@ def test_election_and_recall(net: InMemoryCoop, members: dict[str, NetworkCliRun
     assert "holds no office" in anna.run_failing("vote", "propose", "Again", "--recall", ids[1])
 
 
+def test_recall_from_one_of_several_offices(net: InMemoryCoop, members: dict[str, NetworkCliRunner]) -> None:
+    anna, bert, *_ = members.values()
+    bert_id = bert.run_json("status")["member"]
+
+    def pass_proposal(choice: str, *args: str) -> None:
+        poll = open_poll(net, anna, *args)
+        for member in members.values():
+            member.run_ok("vote", "cast", poll, choice)
+        advance_time(net)
+
+    for office in ("board", "chair"):
+        pass_proposal("1", "Election", "--elect", office, "--candidate", bert_id, "--term", "1d")
+    assert "holds 2 offices" in anna.run_failing("vote", "propose", "Enough", "--recall", bert_id)
+    pass_proposal("yes", "Enough", "--recall", bert_id, "--office", "chair")
+    offices = anna.run_json("coop", "tellers")["offices"]
+    assert [entry["member"] for entry in offices["board"]] == [bert_id]
+    assert not offices.get("chair")
+
+
 def test_hidden_results_are_shown_after_closing(net: InMemoryCoop, members: dict[str, NetworkCliRunner]) -> None:
     anna, bert, *_ = members.values()
     poll = open_poll(net, anna, "Logo", "--option", "Tree", "--option", "Bridge", "--hidden")
