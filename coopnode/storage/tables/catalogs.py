@@ -332,7 +332,7 @@ class CatalogTable:
     def mark_remote(
         self, state: StreamState, remote_summaries: Mapping[str, SubtreeSummary]
     ) -> tuple[StreamState, dict[str, CollectionChanges]]:
-        """Delete the records of these collections but keep their signed hashes. Return the new state and the changes."""
+        """Delete the records of these collections but keep their signed hashes. Return the new state and changes."""
         changed: dict[str, CollectionChanges] = {}
         for name, signed in remote_summaries.items():
             collection = self._get_or_create_collection(state, name)
