@@ -48,7 +48,7 @@ ROOM_ACTIONS: Mapping[str, RoomAction] = {
 
 
 def run_action(actor: RoomActor, name: str, form: object) -> list[ChangeDict]:
-    """Return the changes for an action and its raw input. Raises InvalidInputError or NotFoundError."""
+    """Run the named action on raw form input and return its room changes. Raises InvalidInputError or NotFoundError."""
     action = ROOM_ACTIONS.get(name)
     if action is None:
         raise NotFoundError(

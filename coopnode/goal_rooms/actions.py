@@ -1,7 +1,7 @@
-"""What participants can do in a goal room: chat, agree on a goal, and edit tasks and other items.
+"""What participants can do in a goal room: chat, agree on a goal, and edit items (tasks, offers, issues and so on).
 
-Each action parses its input fields and returns a list of changes. Nothing is written here. `action_registry` maps
-the action names to these functions.
+Each action parses the input fields that its docstring names and returns a list of changes to the room. Nothing is
+written here. `action_registry` maps the action names to these functions.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ ChangeDict = dict[str, Any]
 
 @dataclass(frozen=True, slots=True)
 class RoomActor:
-    """The participant performing an action, with the room and transaction."""
+    """The participant performing an action, with the room's state and the database transaction."""
 
     tx: Transaction
     context: NodeContext
@@ -65,7 +65,7 @@ class RoomActor:
 
 
 MAX_SCENARIO_ROWS = MAX_ROOM_ITEM_FIELDS - 4
-"""A scenario has four other fields."""
+"""Table rows are stored as fields of the scenario, which has four other fields."""
 MAX_LOGGED_HOURS = 24 * 31
 """Maximum hours of help in one time entry."""
 RENEWAL_DECISIONS = ("renew", "next_goal", "expire")
@@ -75,7 +75,7 @@ RENEWAL_DECISIONS = ("renew", "next_goal", "expire")
 
 
 def post_message(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
-    """Post a chat message: `text`, and optionally `item`, the key of an item."""
+    """Post the chat message `text`, optionally about the task or other room item whose key is `item`."""
     change: ChangeDict = {"type": ChangeKind.COMMENT, "text": require_text(form, "text", Message("Enter a message."))}
     if get_text(form, "item"):
         change["item"] = resolve_item(actor.room, get_text(form, "item")).key
@@ -83,7 +83,7 @@ def post_message(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
 
 
 def remove_participant(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
-    """Remove a participant: `participant` and `reason`."""
+    """Remove the named `participant` from the room, giving a `reason`."""
     party = parsing.resolve_participant(actor.room, require_text(form, "participant", Message("Choose a participant.")))
     if party == actor.room.buyer:
         raise InvalidInputError("The buyer owns the room and cannot be removed.")
@@ -91,7 +91,7 @@ def remove_participant(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
 
 
 def leave_room(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
-    """Leave the room: `reason`."""
+    """Leave the room, giving a `reason`."""
     if actor.party == actor.room.buyer:
         raise InvalidInputError("The buyer cannot leave. Close the room by recording the outcome instead.")
     return [{"type": ChangeKind.LEAVE, "reason": get_text(form, "reason")}]
@@ -127,12 +127,12 @@ def propose_goal(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
 
 
 def sign_proposal(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
-    """Sign the `proposal` with the given ID, or the one awaiting this participant."""
+    """Agree to the proposed goal with the ID `proposal`, or else to the one awaiting this participant's answer."""
     return [{"type": ChangeKind.AGREE, "proposal": _resolve_proposal(actor, form).proposal_id}]
 
 
 def decline_proposal(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
-    """Decline a proposal, giving a `reason`."""
+    """Decline a proposed goal, giving a `reason`."""
     reason = require_text(form, "reason", Message("Enter a reason for declining. The other participants will see it."))
     return [{"type": ChangeKind.DECLINE, "proposal": _resolve_proposal(actor, form).proposal_id, "reason": reason}]
 
@@ -153,7 +153,7 @@ def _resolve_proposal(actor: RoomActor, form: ActionInput) -> GoalProposal:
 
 
 def save_scenario(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
-    """Add a scenario, or edit one by `key`: `name`, `text` and a `table` of "name = value" lines.
+    """Add a what-if scenario, or edit one by `key`. Fields: `name`, `text` and a `table` of "name = value" lines.
 
     `rows` takes the same lines but changes only the rows named; "name =" deletes a row.
     """
@@ -229,7 +229,7 @@ def save_task(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
 
 
 def save_commitment(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
-    """Add a commitment, or edit one by `key`: `text`, `assignee` and `due`."""
+    """Add a commitment (a promised deliverable), or edit one by `key`. Fields: `text`, `assignee` and `due`."""
     existing = _get_edited_item(actor, form, COMMITMENT)
     fields: ChangeDict = {"text": _get_required_field(form, "text", existing, Message("Describe what was promised."))}
     if "assignee" in form:
@@ -264,7 +264,7 @@ def answer_commitment(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
 
 
 def add_reading(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
-    """Record a metric reading: `metric` (its name), `value`, `date` (default today) and `text`."""
+    """Record a measurement of a goal metric. Fields: `metric` (its name), `value`, `date` (default today), `text`."""
     terms = None if actor.room.adopted_proposal is None else actor.room.adopted_proposal.terms
     metric_names = [metric["name"] for metric in terms["metrics"]] if terms else []
     query = get_line(form, "metric") or (metric_names[0] if len(metric_names) == 1 else "")
@@ -338,7 +338,7 @@ def resolve_conflict(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
 
 
 def remove_item(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
-    """Delete the item `key`. It remains in the history."""
+    """Delete the task or other room item `key`. It remains in the room's history."""
     item = resolve_item(actor.room, require_text(form, "key", Message("Choose an item.")))
     return [{"type": ChangeKind.UPSERT, "kind": item.kind, "key": item.key, "set": {DELETED_FIELD: True}}]
 
@@ -365,7 +365,7 @@ def start_next_goal(_: RoomActor, form: ActionInput) -> list[ChangeDict]:
 
 
 def save_renewal(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
-    """Add a renewal, or edit one by `key`.
+    """Add a renewal (a contract, license or warranty that expires), or edit one by `key`.
 
     Fields: `title`, `expires` (last day), `notice_days` (notice period), `assignee` (provider) and `text`.
     """
@@ -386,10 +386,10 @@ def save_renewal(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
 
 
 def decide_renewal(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
-    """Decide on the renewal `key`: `decision` is renew, next_goal or expire, with a `reason`.
+    """Decide on the expiring contract `key`: `decision` is renew, next_goal or expire, with a `reason`.
 
-    With renew, `expires` is the new last day. With next_goal, it becomes the next goal, which starts at once if
-    the current one is closed.
+    With renew, `expires` is the new last day. With next_goal, the renewal becomes the room's next goal, which starts at
+    once if the current one is closed.
     """
     item = resolve_item(actor.room, require_text(form, "key", Message("Choose a renewal.")), RENEWAL)
     decision, expires_ms = get_text(form, "decision").lower(), item.get("expires_ms")
@@ -430,7 +430,7 @@ def _build_upsert(
     add: ChangeDict | None = None,
     remove: ChangeDict | None = None,
 ) -> list[ChangeDict]:
-    """Return the change that creates or updates an item. Raises InvalidInputError if it is empty."""
+    """Return the change that creates or updates a room item, such as a task. Raises InvalidInputError if it is empty."""
     lists = {
         name: nonempty
         for name, values in (("add", add), ("remove", remove))
@@ -443,7 +443,7 @@ def _build_upsert(
 
 
 def _get_edited_item(actor: RoomActor, form: ActionInput, kind: str) -> RoomItem | None:
-    """Return the item named by `key`, or None if the action creates a new one."""
+    """Return the room item that the form's `key` names, or None if the action creates a new one."""
     key = get_text(form, "key")
     return resolve_item(actor.room, key, kind) if key else None
 

@@ -1,11 +1,9 @@
-"""Admission control and quotas for incoming goal room entries.
+"""Admission control and quotas for the goal room log entries that other nodes send.
 
-Runs before a message is accepted and does not write to the database. Entries that others depend on are accepted from
-anyone, or the room could not progress. All others must come from current participants; invitations and removals count
-at once, even while their ancestors are missing.
-
-An entry with old parents is cheap to write but forces a full rebuild, so each member has an hourly work budget. See
-protocol/spec/goal-rooms.md.
+Runs before a message is accepted and does not write to the database. Missing ancestors of stored entries are accepted
+from anyone, or the room could not progress. All other entries must come from current participants; invitations and
+removals count at once, even while their ancestors are missing. An entry that branches off old history is cheap to write
+but forces a rebuild of the room's state, so each member has an hourly work budget. See protocol/spec/goal-rooms.md.
 """
 
 from __future__ import annotations
@@ -34,18 +32,18 @@ MAX_ROOTLESS_BYTES = 16 * KIB * KIB
 """Limit for a room whose first entry is missing, so that its participants are unknown."""
 DAY_MS = 24 * 3600 * 1000
 MAX_NEW_ROOMS_PER_DAY = 100
-"""Per sending member."""
+"""Maximum number of new rooms accepted from one member per day."""
 HOUR_MS = 3600 * 1000
 MAX_WORK_PER_HOUR = 1_000_000
-"""Changes reduced per hour on behalf of one member: about 30 seconds of work."""
+"""Room changes that one sender may make this node process per hour: about 30 seconds of work."""
 _work_by_member: dict[tuple[bytes, bytes], tuple[int, int]] = {}
-"""By (own member, sender): the hour and the changes reduced in it. Reset on restart."""
+"""(own member ID, sender ID) -> (hour, room changes processed for that sender in it). Reset on restart."""
 _pending_changes: WeakKeyDictionary[MessageBox, Counter[tuple[bytes, bytes]]] = WeakKeyDictionary()
-"""By (room, member): changes admitted in this transaction, which are processed together at its end."""
+"""(room ID, member ID) -> number of changes accepted in this transaction but not processed until its end."""
 
 
 class RoomMembership(IntEnum):
-    """A member's status in a room. With several participants, the lowest value applies."""
+    """A member's status in a room. If its node hosts several participants, the lowest value applies."""
 
     ACTIVE = 0
     REMOVED = 1
@@ -56,9 +54,10 @@ class RoomMembership(IntEnum):
 def get_room_membership(
     loaded: LoadedRoom, member_id: bytes, offered: Iterable[DecodedRoomEntry] = ()
 ) -> RoomMembership:
-    """Return a member's status in a room, also counting the buyer's orphaned and *offered* entries.
+    """Return a member's status in a room, counting invitations and removals that are not applied yet.
 
-    A removed member receives only the removal, without its ancestors.
+    These are the buyer's entries that lack ancestors or are in *offered* (received but not stored). They matter because
+    a removed member receives only the removal, without its ancestors.
     """
     room, statuses = loaded.room, dict[bytes, RoomMembership]()
     for participant in room.participants.values():
@@ -94,7 +93,7 @@ def _decode_changes(decoded: DecodedRoomEntry) -> Sequence[Mapping[str, Any]]:
 
 @contextmanager
 def charge_work_to(mailbox: MessageBox, member_id: bytes) -> Iterator[None]:
-    """Charge the reducer work done inside the block to a member's hourly budget."""
+    """Charge the room changes processed inside the `with` block to a member's hourly work budget."""
     before = REDUCER_WORK.changes
     try:
         yield
@@ -173,7 +172,7 @@ def _count_changes_by_member(entries: Iterable[DecodedRoomEntry]) -> Counter[byt
 
 
 def _decode_entries(message: DirectMessage) -> list[DecodedRoomEntry]:
-    """Return the decodable entries of a message. Errors are reported later, on ingest."""
+    """Return the room entries in a message, skipping malformed ones. Those are reported when the message is stored."""
     entries = []
     for data, payload in message.body["entries"]:
         try:

@@ -38,7 +38,7 @@ if TYPE_CHECKING:
 
 MEDIA_TYPE = calendar.MEDIA_TYPE
 CALENDAR_TOKEN_KEY = "calendar_token"  # noqa: S105 (the name of a key, not a secret)
-"""Key in `meta` for the encrypted calendar token."""
+"""Key in the `meta` table for the encrypted token of the calendar URL."""
 _ENCRYPTION_CONTEXT = "link of the member's calendar"
 
 
@@ -47,7 +47,7 @@ class RoomDueDate:
     """An all-day calendar event in a goal room."""
 
     uid: str
-    """Stable for the item's lifetime, so that rescheduling updates the same event."""
+    """The iCalendar UID. It never changes, so that rescheduling updates the same event."""
     day_ms: int
     title: str
     is_mine: bool
@@ -100,7 +100,7 @@ def render_member_calendar(tx: Transaction, context: NodeContext, token: str) ->
 
 
 def iter_due_dates(room: GoalRoom, party: bytes) -> Iterator[RoomDueDate]:
-    """Yield a participant's upcoming dates in a room. A closed room has only renewals."""
+    """Yield a participant's upcoming dates in a room. A closed room has only contract renewals."""
     if room.get_active_participant(party) is None:
         return
     for renewal in room.iter_items(RENEWAL):

@@ -85,7 +85,7 @@ def serialize_history(room: GoalRoom) -> Iterator[RoomHistoryEntry]:
 
 
 def _get_changed_item_label(room: GoalRoom, record: RoomHistoryRecord) -> str:
-    """Return the label of the item that a change refers to."""
+    """Return the label of the task or other room item that a change refers to."""
     key = (record.change or {}).get("key")
     item = room.items.get(key) if type(key) is bytes else None
     return "" if item is None else get_item_label(item)
@@ -97,7 +97,7 @@ def _get_participant_name(room: GoalRoom, party: bytes) -> str:
 
 
 def _to_json_value(room: GoalRoom, name: str, value: Any) -> Any:
-    """Convert a value for JSON: parties become names, and other bytes become hex."""
+    """Convert a value for JSON: participant IDs become names, and other bytes become hex."""
     if isinstance(value, bytes):
         return _get_participant_name(room, value) if name in ("party", "assignee") else value.hex()
     if isinstance(value, Mapping):
@@ -402,7 +402,7 @@ def _write_follow_up(writer: _MarkdownWriter, view: RoomResponse) -> None:
 
 
 def _describe_conflicts(item: RoomItemView) -> Iterator[tuple[str, object]]:
-    """Yield an item's conflicting edits."""
+    """Yield a description of each conflicting concurrent edit to a room item."""
     for conflict in item.conflicts:
         yield (
             _("Conflicting edit"),

@@ -24,7 +24,7 @@ MAX_SEAT = 255
 
 
 def find_free_seat(context: NodeContext, room: GoalRoom | None) -> int:
-    """Return a seat of this node never used in the room. Raises InvalidInputError if none is left."""
+    """Return a guest number (seat) that this node has never used in the room. Raises InvalidInputError if all are."""
     taken = {
         party[-1]
         for party in (() if room is None else room.participants)

@@ -1,7 +1,7 @@
-"""Replication of goal room entries to participants by direct message.
+"""Replication of a goal room's signed log entries to its participants by direct message.
 
-A node derives what it owes each peer from the room state, so replication tolerates duplicate messages, long outages and
-data loss. See protocol/spec/goal-rooms.md.
+A node derives from the room's state which entries it must send to each peer, so replication tolerates duplicate
+messages, long outages and data loss. See protocol/spec/goal-rooms.md.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from coopnode.protocol.messaging.messages import DirectMessage, get_party_member
 
 log = logging.getLogger(__name__)
 THREAD_PERIOD_MS = 24 * 3600 * 1000
-"""Each period starts a new thread, because writing a message reads its whole thread."""
+"""A new message thread starts after this period, because writing a message reads its whole thread."""
 UNJOINED_ROOM_TTL_MS = 30 * THREAD_PERIOD_MS
 MAX_MESSAGES_PER_PERIOD = 500
 """Requests for missing entries go unanswered after this many messages to a peer in one period."""
@@ -44,7 +44,7 @@ _IDS = validation.array(validation.binary(32), 1, MAX_BATCH_ENTRIES)
 
 
 def derive_thread_id(room_id: bytes, sender: bytes, recipient: bytes, now_ms: int) -> bytes:
-    """Return the ID of the current thread from one node to another for a room."""
+    """Return the ID of the message thread that currently carries a room's entries from one node to another."""
     period = (now_ms // THREAD_PERIOD_MS).to_bytes(4, "big")
     preimage = b"coopnode/room/v1\0" + room_id + sender + recipient + period
     return hashlib.sha256(preimage).digest()[: messages.THREAD_ID_BYTES]
@@ -101,7 +101,7 @@ def handle_new_entries(mailbox: MessageBox, room_id: bytes, new: Sequence[bytes]
 
 
 def _get_recipients(loaded: LoadedRoom) -> frozenset[bytes]:
-    """Return the members who may receive entries, excluding those removed by an orphaned entry."""
+    """Return the members who may receive a room's entries. A removal counts even while its ancestors are missing."""
     member_ids = visibility.get_active_members(loaded.room)
     return frozenset(
         member_id
@@ -111,7 +111,7 @@ def _get_recipients(loaded: LoadedRoom) -> frozenset[bytes]:
 
 
 def _get_newly_applied(causal_order: CausalOrder, new: Iterable[bytes]) -> frozenset[bytes]:
-    """Return the IDs that *new* entries made applicable: themselves and their descendants."""
+    """Return the IDs of the *new* entries and their descendants, except those that still lack an ancestor."""
     applied = set(new)
     for room_entry in causal_order.order if applied else ():
         if not applied.isdisjoint(room_entry.parents):
@@ -120,7 +120,7 @@ def _get_newly_applied(causal_order: CausalOrder, new: Iterable[bytes]) -> froze
 
 
 def _send_entries(mailbox: MessageBox, loaded: LoadedRoom, member_id: bytes, owed: Sequence[RoomEntry]) -> None:
-    """Send a member the entries it lacks, preceded by the invitations of both members."""
+    """Send a member the room entries it lacks, preceded by the entries that invited it and us."""
     rooms = mailbox.tx.goal_rooms
     invitations = [*_get_invitations(loaded, member_id), *_get_invitations(loaded, mailbox.context.member_id)]
     missing_ids = rooms.filter_undelivered(
@@ -150,7 +150,7 @@ def _send_entries(mailbox: MessageBox, loaded: LoadedRoom, member_id: bytes, owe
 
 
 def _get_invitations(loaded: LoadedRoom, member_id: bytes) -> list[RoomEntry]:
-    """Return the entries that added a member's participants."""
+    """Return the log entries that added a member and its guests to the room."""
     return [
         loaded.entries[participant.join_entry_id].entry
         for participant in loaded.room.participants.values()
@@ -231,7 +231,7 @@ def _ingest_entries(mailbox: MessageBox, room_id: bytes, message: DirectMessage)
 
 
 def _request_missing_entries(mailbox: MessageBox, room_id: bytes, member_id: bytes) -> None:
-    """Request missing ancestors from a member's node, rate-limiting repeated requests."""
+    """Ask a member's node for the room entries that we are missing, rate-limiting repeated requests."""
     rooms, now_ms = mailbox.tx.goal_rooms, mailbox.context.env.now_ms()
     causal_order = service.load_room(mailbox.tx, room_id)[1]
     if (

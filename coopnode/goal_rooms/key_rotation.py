@@ -1,7 +1,8 @@
-"""Announcement of this member's key rotation in its goal rooms.
+"""Announcement of this member's new signing key in its goal rooms.
 
-The announcement excludes old-key entries that it has not seen. It is therefore made once per room, and only when no
-ancestors are missing, so that own entries lost locally can be recovered first. See protocol/spec/goal-rooms.md.
+The announcement invalidates all room entries signed with the old key that are not among its ancestors. It is therefore
+made once per room, and only when no entries are missing, so that our own lost entries can be recovered from peers
+first. See protocol/spec/goal-rooms.md.
 """
 
 from __future__ import annotations
@@ -17,14 +18,14 @@ from coopnode.protocol.limits import EPOCHS_PER_KEY
 from coopnode.protocol.messaging.messages import get_party_member_id
 
 RECOVERY_GRACE_MS = 3600 * 1000
-"""Time allowed for lost entries to return before announcing in a newly received room."""
+"""Delay before announcing a new key in a newly received room, so that peers can send back entries that we lost."""
 MAX_ROOMS_PER_RUN = 20
 _checked_rooms: dict[tuple[bytes, int], set[bytes]] = {}
-"""By (member, key epoch): rooms that need no announcement. Rechecked after a restart."""
+"""(member ID, first epoch of its key) -> rooms that need no announcement of that key. Reset on restart."""
 
 
 def get_key_start_epoch(identity: MemberIdentity) -> int:
-    """Return the first epoch of a member's current key, or 0 for its first key."""
+    """Return the epoch (key and restore counter) at which a member's current key began, or 0 for its first key."""
     return max(
         (current.epoch for previous, current in pairwise(identity.log) if current.key != previous.key), default=0
     )

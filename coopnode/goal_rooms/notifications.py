@@ -25,11 +25,11 @@ from coopnode.storage.tables.goal_rooms import RoomSummaryRow
 from coopnode.storage.tables.notifications import DeliveryChannel
 
 NOTIFICATION_SCOPE = "room"
-"""Distinguishes room notifications from those of orders. A guest's scope has the seat appended."""
+"""Distinguishes room notifications from those of orders. For a guest, their number in the room is appended."""
 FINISHED_STATES = frozenset({"done", "canceled", "resolved"})
 DAY_MS = 24 * 3600 * 1000
 DEFAULT_NOTICE_DAYS = 30
-"""How many days before expiry the buyer is asked about a renewal, unless the item sets its own."""
+"""Days before a contract expires that the buyer is asked about renewing it, unless the renewal sets its own."""
 
 
 class PendingRoomAction(StrEnum):
@@ -60,7 +60,7 @@ class RoomNotificationKind(StrEnum):
 
 
 def get_notification_scope(seat: int) -> str:
-    """Return the scope under which a seat's notifications are stored."""
+    """Return the scope under which notifications are stored for the member (seat 0) or one of its guests."""
     return NOTIFICATION_SCOPE if seat == MEMBER_SEAT else f"{NOTIFICATION_SCOPE}{seat}"
 
 
@@ -100,7 +100,7 @@ def update_summaries(
 
 
 def get_pending_actions(room: GoalRoom, participant: RoomParticipant, now_ms: int) -> list[PendingRoomAction]:
-    """Return the actions needed from an active participant. A closed room has only renewals."""
+    """Return the actions needed from an active participant. In a closed room, only contract renewals need any."""
     pending = []
     if room.outcome is None:
         if participant.party in room.signers and any(
@@ -121,17 +121,17 @@ def get_pending_actions(room: GoalRoom, participant: RoomParticipant, now_ms: in
 
 
 def needs_renewal_decision(renewal: RoomItem) -> bool:
-    """Return whether the buyer has yet to decide on a renewal's current expiry date."""
+    """Return whether the buyer has yet to decide what happens when a contract reaches its current expiry date."""
     return renewal.get("expires_ms") is not None and renewal.get("decided_for_ms") != renewal.get("expires_ms")
 
 
 def get_notice_time_ms(renewal: RoomItem) -> int:
-    """Return when the buyer is first asked about a renewal."""
+    """Return when the buyer is first asked whether to renew an expiring contract."""
     return int(renewal.get("expires_ms") - renewal.get("notice_days", DEFAULT_NOTICE_DAYS) * DAY_MS)
 
 
 def get_pending_proposals(room: GoalRoom) -> list[GoalProposal]:
-    """Return the current goal's proposals that follow the adopted one and could still be adopted."""
+    """Return the goal proposals that are newer than the adopted one and could still be adopted."""
     since = (
         room.adopted_proposal.proposal_id
         if room.adopted_proposal is not None
@@ -151,12 +151,12 @@ def is_declined(room: GoalRoom, proposal: GoalProposal) -> bool:
 
 
 def is_unanswered_by(proposal: GoalProposal, party: bytes) -> bool:
-    """Return whether a party has neither signed nor declined a proposal."""
+    """Return whether a participant has neither signed nor declined a proposed goal."""
     return party not in proposal.agreed and party not in proposal.declined
 
 
 def iter_due_times(room: GoalRoom, party: bytes) -> Iterator[int]:
-    """Yield the due times of a party's unfinished tasks, commitments and issues."""
+    """Yield the due times of a participant's unfinished tasks, commitments and issues."""
     for kind in (TASK, COMMITMENT, ISSUE):
         for item in room.iter_items(kind):
             if item.get("assignee") == party and item.get("due_ms") and item.get("status", "") not in FINISHED_STATES:

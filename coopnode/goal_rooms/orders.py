@@ -223,7 +223,10 @@ def _build_order_change(key: bytes, fields: Mapping[str, Any]) -> dict[str, Any]
 
 
 def _get_value_by_author(item: RoomItem, name: str, author: bytes) -> Any:
-    """Return one author's last write to a field. Others' writes could trick the node into leaking an order."""
+    """Return the last value that *author* wrote to a field of a room item.
+
+    Other participants' writes are ignored, since they could trick the node into leaking an order.
+    """
     register = item.fields.get(name)
     values = [] if register is None else [write.value for write in register.writes if write.author == author]
     return values[-1] if values else None

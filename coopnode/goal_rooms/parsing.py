@@ -181,7 +181,7 @@ def parse_hours(hours: str, max_hours: int, min_minutes: int = 1) -> int:
 
 
 def resolve_participant(room: GoalRoom, query: str) -> bytes:
-    """Return the active party matching a name, name prefix or hex ID.
+    """Return the ID of the active participant with this name, name prefix or hex ID.
 
     Raises NotFoundError or InvalidInputError.
     """
@@ -209,13 +209,13 @@ def resolve_participant(room: GoalRoom, query: str) -> bytes:
 
 
 def resolve_assignee(room: GoalRoom, form: ActionInput) -> bytes | None:
-    """Return the party named in `assignee`, or None if it is empty."""
+    """Return the ID of the participant named in the `assignee` field, or None if it is empty."""
     value = get_text(form, "assignee")
     return resolve_participant(room, value) if value else None
 
 
 def resolve_item(room: GoalRoom, query: str, kind: str = "") -> RoomItem:
-    """Return the item, optionally of one kind, matching a prefix of its key or text.
+    """Return the room item (task, offer and so on) matching a prefix of its key or text, optionally of one kind.
 
     Raises NotFoundError or InvalidInputError.
     """
@@ -241,7 +241,7 @@ def resolve_item(room: GoalRoom, query: str, kind: str = "") -> RoomItem:
 
 
 def get_item_label(item: RoomItem) -> str:
-    """Return an item's title, name or text."""
+    """Return the title, name or text of a room item, such as a task."""
     return next((str(item.get(name)) for name in ("title", "name", "text") if item.get(name)), "")
 
 

@@ -1,4 +1,4 @@
-"""Reminders of due dates and upcoming renewals in goal rooms.
+"""Reminders of due dates and expiring contracts in goal rooms.
 
 Only the next reminder time is stored; what is due is then derived from the room. Reminders are queued like other
 notifications.
@@ -19,7 +19,7 @@ from coopnode.protocol.messaging.messages import get_party_member_id
 
 
 def iter_reminders(room: GoalRoom, party: bytes) -> Iterator[tuple[int, RoomNotificationKind]]:
-    """Yield the time and kind of each of a party's reminders."""
+    """Yield the time and kind of each of a participant's reminders."""
     if room.get_active_participant(party) is None:
         return
     if room.outcome is None:

@@ -233,7 +233,7 @@ def _find_rfq_room(tx: Transaction, context: NodeContext, key: str) -> service.L
 
 
 def _build_initial_goal(rfq: PublishedRfq) -> ActionInput | None:
-    """Return proposal fields from an RFQ's purpose, or None if it has none."""
+    """Return the form fields that propose an RFQ's purpose as the room's goal, or None if it has no purpose."""
     if not rfq.purpose:
         return None
     minor, currency = rfq.budget or (0, "")
@@ -292,7 +292,7 @@ def _admit_message(mailbox: MessageBox, message: DirectMessage) -> None:
 
 
 def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
-    """Store the latest response in a thread."""
+    """Store the latest RFQ response in a message thread."""
     thread_state = mailbox.load_thread(thread_id)
     if thread_state.first_message is None:
         return

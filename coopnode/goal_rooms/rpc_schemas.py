@@ -1,7 +1,7 @@
-"""Requests and results of the RPC operations on goal rooms, RFQ responses and testimonials.
+"""Requests and results of the RPC operations on goal rooms, requests for quotation (RFQs) and testimonials.
 
-`room` is a prefix of a room's ID or title. `seat` selects the local participant: 0 is the member, and guests have the
-seat that belongs to their link.
+`room` is a prefix of a room's ID or title. `seat` selects a participant hosted on this node: 0 is the member, and
+higher numbers are its guests.
 """
 
 from __future__ import annotations
@@ -148,7 +148,7 @@ class RoomHistoryEntry(Struct, kw_only=True):
     """As signed by its author. A rejected change can have any shape."""
     item_label: str
     old_values: dict[str, Any]
-    """The item fields that the change overwrote."""
+    """The previous values of the fields that the change overwrote."""
     rejection_reason: str
 
 
@@ -333,7 +333,7 @@ class ListedTestimonial(TestimonialSchema, frozen=True, kw_only=True):
 
     is_published: bool = True
     room: str | None = None
-    """Known only for the member's own testimonials, until the room is deleted."""
+    """The room that it was written in. Known only for the member's own testimonials, until the room is deleted."""
     room_title: str = ""
 
 
@@ -343,7 +343,7 @@ class MemberTestimonials(Struct):
     name: str
     testimonials: list[ListedTestimonial]
     help_minutes: int
-    """The total of the published ones."""
+    """Total minutes of help confirmed in the published testimonials."""
 
 
 class ListTestimonials(RpcRequest[MemberTestimonials], tag="testimonial.list"):

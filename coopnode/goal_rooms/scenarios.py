@@ -1,4 +1,4 @@
-"""Evaluation of scenario tables: low, likely and high estimates, and formulas over them.
+"""Evaluation of a goal room's what-if tables: low, likely and high estimates, and formulas over them.
 
 User input is never executed: simpleeval evaluates formulas with only numbers, arithmetic and four functions. Columns
 are independent, so a formula's low value uses the low value of every input. An error in one row does not affect
@@ -24,7 +24,7 @@ from coopnode.goal_rooms.schemas import ScenarioRowSchema
 COLUMNS = ("low", "likely", "high")
 MAX_FORMULA_CHARS = 300
 MAX_ROOM_FORMULA_CHARS = 60_000
-"""Evaluation budget per room, since it runs while the room is being loaded."""
+"""Total length of the formulas evaluated per room. Limited because evaluation delays loading the room."""
 SIGNIFICANT_DIGITS = 6
 _MAX_EXPONENT = 100
 _NUMERIC_CHARS = frozenset("0123456789.,'| %")

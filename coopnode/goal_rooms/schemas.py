@@ -78,14 +78,14 @@ class GoalMetricSchema(ApiResponse, frozen=True, kw_only=True):
 
 
 class TermsSignatureSchema(ApiResponse, frozen=True, kw_only=True):
-    """Who signed the terms, and when."""
+    """Who signed a proposed goal, and when."""
 
     name: str
     at_ms: TimestampMs
 
 
 class TermsDeclineSchema(ApiResponse, frozen=True, kw_only=True):
-    """Who declined the terms, and why."""
+    """Who declined a proposed goal, and why."""
 
     name: str
     reason: str
@@ -119,7 +119,7 @@ class ConflictingEditSchema(ApiResponse, frozen=True, kw_only=True):
 
 
 class RoomItemView(ApiResponse, frozen=True, kw_only=True):
-    """Fields common to all room items."""
+    """Fields common to tasks, offers and all other items in a room."""
 
     key: RoomItemKey
     author: str

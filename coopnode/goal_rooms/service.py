@@ -1,7 +1,7 @@
-"""Loading and writing of this node's goal room replicas.
+"""Loading and writing of this node's copies of goal rooms.
 
-Rooms can be read and written offline. Only entries are stored; the state is derived from them, so it is the same on
-every node and after a restore.
+Rooms can be read and written offline. Only a room's signed log entries are stored; its state is derived from them, so
+it is the same on every node and after a restore. An entry whose ancestors have not all arrived is an *orphan*.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ from coopnode.storage import Transaction
 from coopnode.storage.tables.goal_rooms import StoredRoomEntry
 
 MEMBER_SEAT = 0
-"""The member's own seat. All other seats are guests of its node."""
+"""The participant number (seat) of the member itself. All other numbers are guests hosted by its node."""
 MAX_MEMBER_ENTRIES = 10_000
 MAX_MEMBER_CHANGES = 20_000
 MAX_MEMBER_BYTES = 64 * KIB * KIB
@@ -42,7 +42,7 @@ MAX_CACHED_ENTRIES = 20_000
 
 
 class DecodedRoomEntry(NamedTuple):
-    """A decoded entry with its payload, if available."""
+    """A decoded entry of a room's log, with its payload (the encoded changes) if available."""
 
     entry: RoomEntry
     payload: bytes | None
@@ -55,7 +55,7 @@ class LoadedRoom:
     room: GoalRoom
     causal_order: CausalOrder
     entries: Mapping[bytes, DecodedRoomEntry]
-    """All entries by ID, including orphans."""
+    """All log entries by ID, including those whose ancestors are missing."""
 
     @property
     def room_id(self) -> bytes:
@@ -63,7 +63,7 @@ class LoadedRoom:
         return self.room.room_id
 
     def get_participant_name(self, party: bytes) -> str:
-        """Return a party's name in this room, or ""."""
+        """Return a participant's name in this room, or ""."""
         participant = self.room.participants.get(party)
         return "" if participant is None else participant.name
 
@@ -91,14 +91,14 @@ class _CachedRoom:
 
 
 class _WorkCounter(local):
-    """Per-thread count of changes processed by the reducer."""
+    """Per-thread count of the changes applied while building room states, for rate limiting."""
 
     changes = 0
 
 
 REDUCER_WORK = _WorkCounter()
 _room_cache: OrderedDict[bytes, _CachedRoom] = OrderedDict()
-"""By room ID. The state depends only on the entries, so transactions can share it."""
+"""Rooms by ID. A room's state depends only on its log entries, so transactions can share it."""
 _lock = Lock()
 
 
@@ -261,7 +261,7 @@ def create_room(
 def append_entry(
     mailbox: MessageBox, loaded: LoadedRoom, *new_changes: Mapping[str, Any], seat: int = MEMBER_SEAT
 ) -> LoadedRoom:
-    """Append one entry and return the updated room. The entry is sent on commit.
+    """Append one signed entry to a room's log and return the updated room. The entry is sent on commit.
 
     Raises InvalidInputError if any change is rejected; nothing is written then.
     """

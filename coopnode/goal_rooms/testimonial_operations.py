@@ -178,7 +178,7 @@ def _resolve_subject(loaded: LoadedRoom, text: str) -> RoomParticipant:
 
 
 class _ClosedGoal:
-    """The most recently closed goal, with the items created while it was open."""
+    """The most recently closed goal, with the room items (such as time entries) created while it was open."""
 
     def __init__(self, loaded: LoadedRoom) -> None:
         room = loaded.room
@@ -213,11 +213,11 @@ class _ClosedGoal:
         ]
 
     def sum_minutes(self, party: bytes) -> int:
-        """Return the minutes of help logged for a party."""
+        """Return the minutes of help logged for a participant."""
         return sum(item.get("minutes") for item in self._iter_items(TIME_ENTRY) if item.get("assignee") == party)
 
     def _iter_items(self, kind: str) -> Iterator[RoomItem]:
-        """Yield this goal's items of one kind, excluding those of earlier and later goals."""
+        """Yield the room items of one kind that belong to this goal, not to earlier or later ones."""
         has_seen = self._loaded.causal_order.has_seen
         for item in self._loaded.room.iter_items(kind):
             created_by = item.fields[ITEM_SCHEMAS[kind].required_field].writes[0].entry_id

@@ -1,6 +1,6 @@
 """Views of a goal room, shared by web pages, the CLI and the API.
 
-Due and overdue flags depend on the current time; everything else comes from the entries.
+Due and overdue flags depend on the current time; everything else comes from the room's log entries.
 """
 
 from __future__ import annotations
@@ -80,7 +80,7 @@ MAX_CHAT_MESSAGES = 500
 """Only the latest messages are shown."""
 MAX_PROPOSALS = 20
 MAX_REJECTED_CHANGES = 200
-"""Only the latest of each are shown, so that flooding cannot make a room unreadable."""
+"""Only the latest proposals and rejected changes are shown, so that flooding cannot make a room unreadable."""
 
 
 def serialize_room_summary(summary: RoomSummaryRow, unread: Iterable[str] = ()) -> RoomSummary:
@@ -173,7 +173,7 @@ class _RoomSerializer:
             self._orders_by_task[item.get("task")].append(item.key.hex())
 
     def get_name(self, party: bytes | None) -> str:
-        """Return a party's name: "" for None, or an ID prefix for a non-participant."""
+        """Return a participant's name, an ID prefix if they are unknown, or "" for None."""
         if party is None:
             return ""
         participant = self._room.participants.get(party)
@@ -341,7 +341,7 @@ class _RoomSerializer:
         )
 
     def serialize_renewal(self, item: RoomItem) -> RoomRenewalSchema:
-        """Serialize a renewal with the buyer's decision, if any."""
+        """Serialize an expiring contract with the buyer's decision on renewing it, if any."""
         is_open = needs_renewal_decision(item)
         return RoomRenewalSchema(
             **self._get_common_fields(item),
@@ -355,7 +355,7 @@ class _RoomSerializer:
         )
 
     def serialize_metrics(self) -> Iterator[TrackedMetricSchema]:
-        """Yield the adopted metrics with their readings."""
+        """Yield the metrics of the agreed goal with their measurements."""
         for metric in self._get_adopted_metrics():
             readings = sorted(
                 (
