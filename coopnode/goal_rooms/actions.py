@@ -430,7 +430,7 @@ def _build_upsert(
     add: ChangeDict | None = None,
     remove: ChangeDict | None = None,
 ) -> list[ChangeDict]:
-    """Return the change that creates or updates a room item, such as a task. Raises InvalidInputError if it is empty."""
+    """Return the change that creates or updates a room item, such as a task. Raises InvalidInputError if empty."""
     lists = {
         name: nonempty
         for name, values in (("add", add), ("remove", remove))

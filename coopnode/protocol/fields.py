@@ -1,4 +1,4 @@
-"""Field validators shared by records, orders and goal rooms.
+"""Field validators shared by catalog records, orders and goal rooms.
 
 Each raises ProtocolError for an invalid value. See protocol/spec/catalog.md.
 """

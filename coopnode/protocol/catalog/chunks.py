@@ -1,8 +1,8 @@
-"""Wire and storage format of record chunks and deltas.
+"""Wire and storage format of catalog records: chunks (subtrees) and deltas (changes between two versions).
 
-A chunk holds all records under one trie prefix as a deflated `[key, value, key, value, ...]` list ordered by
+A chunk holds all records under one Merkle trie prefix as a deflated `[key, value, key, value, ...]` list ordered by
 SHA-256(key). A delta has the same layout, ordered by key, with nil for deletions. Chunks are untrusted: the caller must
-check the decoded entries against the signed root. See protocol/spec/catalog.md.
+check the decoded records against the signed root hash. See protocol/spec/catalog.md.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ _OVERHEAD_BYTES = 8  # Maximum MessagePack overhead per key-value pair.
 
 @dataclass(frozen=True, slots=True)
 class RecordChunk:
-    """The records of one subtree in trie order, with their trie entries."""
+    """The records of one Merkle subtree, ordered by key hash, with their digests (trie entries)."""
 
     keys: list[bytes]
     values: list[bytes]
@@ -140,7 +140,7 @@ CatalogDelta = Mapping[str, Mapping[bytes, bytes | None]]
 
 @dataclass(frozen=True, slots=True)
 class DeltaSummary:
-    """Hash, operation count and size of a delta, as committed to by a head."""
+    """Hash, operation count and size of a catalog delta, as signed by the catalog's author."""
 
     root: bytes
     count: int

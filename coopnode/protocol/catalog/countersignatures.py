@@ -1,8 +1,8 @@
-"""Countersignatures that fix which office records existed when a term of office ended.
+"""Countersignatures that fix what an elected officer, such as a treasurer, had published when their term ended.
 
-Records state their own time, so a former office holder could backdate or delete one. Other members therefore list the
-records that existed at the end of the term, and some keep copies. Witnesses are chosen by a verifiable pseudorandom
-order, and no single witness can add or remove a record. See protocol/spec/catalog.md.
+Records state their own time, so a former officer could backdate or delete one. Other members, the *witnesses*,
+therefore list the records that existed at the end of the term, and some keep copies. Witnesses are chosen by a
+verifiable pseudorandom order, and no single witness can add or remove a record. See protocol/spec/catalog.md.
 """
 
 from __future__ import annotations
@@ -21,20 +21,20 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_COLLECTION_BYTES, MAX_KEY_BYTES, MAX_VALUE_BYTES
 
 COUNTERSIGNED = "countersigned"
-"""Collection of witnesses' lists of the records that an office holder had at the end of their term."""
+"""Catalog collection in which other members (witnesses) list what an elected officer had published in their term."""
 RECORD_COPIES = "record-copy"
-"""Collection of witnesses' copies of those records, which the author cannot delete."""
+"""Catalog collection in which witnesses keep copies of a former officer's records, so that they cannot be deleted."""
 MAX_WITNESSES = 7
-"""Only this many lists count, taken in witness order."""
+"""Only this many witnesses' lists count, chosen by `order_witnesses`."""
 MIN_WITNESSES = 2
-"""Fewer lists are ignored, so that no single member decides what another has written."""
+"""With fewer witnesses the lists are ignored, so that no single member decides what another has written."""
 COPY_HOLDERS = 3
-"""Number of witnesses that also keep copies."""
+"""Number of witnesses that also keep copies of the records that they list."""
 DIGEST_BYTES = 16
 _MAX_DIGESTS = 500
-"""Per record."""
+"""Maximum number of digests in one part of a witness list."""
 MAX_LIST_PARTS = 200
-"""Per list, to bound the work of reading it."""
+"""Maximum number of parts in one witness list, to bound the work of reading it."""
 _HEX = frozenset("0123456789abcdef")
 _LIST_FIELDS: dict[str, validation.FieldValidator] = {
     "at_ms": validation.integer(0, 2**53),
@@ -51,7 +51,7 @@ RawRecord = tuple[str, bytes, bytes]
 
 @dataclass(frozen=True, slots=True)
 class WitnessList:
-    """One part of a witness's list of another member's office records."""
+    """One part of a member's list of the records that an elected officer had published by the end of their term."""
 
     office: str
     author_id: bytes
@@ -71,7 +71,7 @@ def compute_record_digest(collection: str, key: bytes, value: bytes) -> bytes:
 def build_witness_list(
     office: str, author_id: bytes, digests: Sequence[bytes], at_ms: int
 ) -> list[tuple[bytes, dict[str, Any]]]:
-    """Return the (key, value) records that list the digests. An empty list still yields one record."""
+    """Return the (key, value) catalog records that publish a list of digests. An empty list still yields one record."""
     parts = [digests[offset : offset + _MAX_DIGESTS] for offset in range(0, max(1, len(digests)), _MAX_DIGESTS)]
     return [
         (make_witness_list_key(office, author_id, number), {"at_ms": at_ms, "digests": b"".join(part)})
@@ -80,12 +80,12 @@ def build_witness_list(
 
 
 def make_witness_list_key(office: str, author_id: bytes, number: int) -> bytes:
-    """Return the key of one part of a list. Parts are numbered from 0."""
+    """Return the record key of one part of a witness list. Parts are numbered from 0."""
     return f"{office}/{author_id.hex()}/{number}".encode()
 
 
 def decode_witness_list(key: bytes, value: bytes) -> WitnessList:
-    """Decode one part of a list. Raises ProtocolError (record_key, record_value) or for invalid encoding."""
+    """Decode one part of a witness list. Raises ProtocolError (record_key, record_value) or for invalid encoding."""
     office, _, rest = key.decode(errors="replace").partition("/")
     member, _, number = rest.partition("/")
     if not office or len(member) != 2 * MEMBER_ID_BYTES or not _HEX.issuperset(member) or not number:
@@ -134,7 +134,7 @@ def _decode_fields(
 
 
 def order_witnesses(author_id: bytes, members: Iterable[bytes]) -> list[bytes]:
-    """Return all members except the author, in witness order."""
+    """Return all members except the author, in the pseudorandom order in which they are chosen as witnesses."""
     by_hash = {
         hashlib.sha256(b"coopnode/witness/v1\0" + author_id + member_id).digest(): member_id
         for member_id in members
@@ -146,7 +146,7 @@ def order_witnesses(author_id: bytes, members: Iterable[bytes]) -> list[bytes]:
 def merge_witness_lists(
     parts_by_witness: Mapping[bytes, Iterable[WitnessList]], office: str, author_id: bytes, since_ms: int
 ) -> dict[bytes, frozenset[bytes]]:
-    """Return each witness's digests for an author and office, from lists made since the last term began."""
+    """Return, by witness, the digests listed since `since_ms` for the records of one holder of an elected office."""
     by_witness: defaultdict[bytes, set[bytes]] = defaultdict(set)
     for member_id, parts in parts_by_witness.items():
         for part in parts:

@@ -13,10 +13,10 @@ from typing import Any
 DISCOUNT = "discount"
 """Collection of discount rules, visible to members only."""
 MEMBERS, CRITERION, NAMED, MUTUAL = "members", "criterion", "named", "mutual"
-"""Audiences: all members, members attested for a criterion, named members, members who reciprocate."""
+"""Who gets a discount: all members, those certified to meet a criterion, named ones, or those who reciprocate."""
 BASIS_POINTS = 10_000
 MAX_DISCOUNT_RULES = 100
-"""Per seller, in key order. Buyers' nodes evaluate all of them for every displayed price."""
+"""Only a seller's first rules by key count, because buyers' nodes evaluate all of them for every displayed price."""
 _LISTING_FILTERS = ("category", "skus", "tag")
 DiscountRule = Mapping[str, Any]
 """A decoded discount record."""
@@ -28,7 +28,7 @@ class DiscountBuyer:
 
     member_id: bytes
     meets_criterion: Callable[[str], bool]
-    """Returns whether the buyer is attested for a criterion."""
+    """Returns whether other members have attested that the buyer meets a membership criterion."""
     reciprocal_bp: int
     """Store-wide discount that the buyer grants the seller."""
 

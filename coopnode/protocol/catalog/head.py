@@ -1,6 +1,8 @@
-"""Signed heads, which commit to one version of a member's catalog, and their ordering.
+"""Catalog heads: the signed version number and Merkle root hash of a member's catalog.
 
-Fetching the records behind a head is up to the caller. See protocol/spec/catalog.md.
+Each member has two catalogs, called streams: a public and a members-only one. A version is (epoch, rev), where the
+epoch increases when the member changes its key or restores a backup. Fetching the records behind a head is up to the
+caller. See protocol/spec/catalog.md.
 """
 
 from __future__ import annotations
@@ -47,14 +49,17 @@ _ROW: tuple[tuple[str, validation.FieldValidator], ...] = (
 
 
 class StreamId(NamedTuple):
-    """Identifies a catalog stream by author and number (0 is public, 1 is members only)."""
+    """Identifies one of a member's catalogs by member ID and number (0 is public, 1 is members only)."""
 
     member_id: bytes
     number: int
 
 
 class StreamVersion(NamedTuple):
-    """Position in a stream; the highest wins. `rev` is a hybrid logical clock in microseconds."""
+    """Version of a catalog; the highest wins.
+
+    `epoch` increases with each key change or restore. `rev` is a hybrid logical clock in microseconds.
+    """
 
     epoch: int
     rev: int
@@ -62,7 +67,10 @@ class StreamVersion(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class SignedHead:
-    """A decoded head. `signed` holds the original bytes for relaying; check them with `verify_head`."""
+    """A catalog's version and root hash, signed by its author.
+
+    `signed` holds the original bytes for relaying; check them with `verify_head`.
+    """
 
     signed: SignedObject
     stream: StreamId
@@ -102,7 +110,10 @@ def encode_head_body(
     delta_op_count: int = 0,
     delta_bytes: int = 0,
 ) -> bytes:
-    """Encode the body of a head. Without a delta `since_rev` is 0 and replicas use trie sync."""
+    """Encode the signed part of a catalog head (version, root hash and a summary of the latest changes).
+
+    With `since_rev` 0 there is no delta, and replicas sync by comparing Merkle tries.
+    """
     return encode(
         [
             1,
@@ -125,7 +136,7 @@ def encode_head_body(
 
 
 def decode_head(data: bytes) -> SignedHead:
-    """Decode a head without verifying it. Raises ProtocolError for invalid encoding or wrong_version."""
+    """Decode a catalog head without checking its signature. Raises ProtocolError (wrong_version, encoding errors)."""
     signed = signing.parse_signed_object(data, MAX_HEAD_BYTES)
     value = decode(signed.body, MAX_HEAD_BYTES)
     if type(value) is list and value and type(value[0]) is int and value[0] != 1:
@@ -142,7 +153,7 @@ def decode_head(data: bytes) -> SignedHead:
 
 
 def verify_head(head: SignedHead, coop_id: bytes, identity: MemberIdentity) -> None:
-    """Verify the author's signature with the key for the head's epoch.
+    """Verify the signature of a catalog head with the key that its author had at that version.
 
     Raises ProtocolError (epoch_not_fenced, identity_frozen, bad_signature).
     """
@@ -150,7 +161,7 @@ def verify_head(head: SignedHead, coop_id: bytes, identity: MemberIdentity) -> N
 
 
 def check_head_supersedes(new: SignedHead, current: SignedHead | None) -> None:
-    """Raise ProtocolError unless `new` is newer than `current`.
+    """Raise ProtocolError unless `new` is a newer catalog version than `current`.
 
     The reason is stale for an older or identical head, and equivocation for different content at the same version. On
     equivocation the caller keeps both as evidence and uses `wins_tie` until a newer head arrives.
@@ -170,7 +181,7 @@ def wins_tie(new: SignedHead, current: SignedHead) -> bool:
 
 
 def check_not_future(head: SignedHead, now_ms: int) -> None:
-    """Raise ProtocolError (future) if the head is over 5 minutes ahead. Defer such heads; do not relay them."""
+    """Raise ProtocolError (future) if a catalog head is dated over 5 minutes ahead. Retry it later; do not relay it."""
     ahead_ms = head.version.rev // 1000 - now_ms
     if ahead_ms > MAX_CLOCK_SKEW_MS:
         raise ProtocolError(
@@ -179,7 +190,7 @@ def check_not_future(head: SignedHead, now_ms: int) -> None:
 
 
 def next_version(current: StreamVersion | None, epoch: int, now_us: int) -> StreamVersion:
-    """Return the version for our next head: the current time, but always above `current`."""
+    """Return the next version of our own catalog: the current time, but always above `current`."""
     if current is None or epoch > current.epoch:
         return StreamVersion(epoch, max(now_us, 1))
     return StreamVersion(current.epoch, max(now_us, current.rev + 1))

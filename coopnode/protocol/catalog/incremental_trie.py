@@ -1,7 +1,7 @@
 """Persistent Merkle trie that rehashes only the paths affected by a change.
 
-It stores entries, not records. Updates return a new trie that shares unchanged subtrees. Hashes equal those computed by
-`trie`, regardless of update order. See protocol/spec/catalog.md.
+It stores the digests of records (entries), not the records. Updates return a new trie that shares unchanged subtrees.
+Hashes equal those computed by `trie`, regardless of update order. See protocol/spec/catalog.md.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ class IncrementalTrie:
         return _join_children(tuple(child.with_changes(part, depth + 1) for child, part in changed_children), depth)
 
     def get_entries(self) -> bytes:
-        """Return all entries, sorted and concatenated."""
+        """Return the digests (trie entries) of all records in the subtree, sorted and concatenated."""
         return self.entries + b"".join([child.get_entries() for child in self.children])
 
 

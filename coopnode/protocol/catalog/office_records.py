@@ -1,6 +1,6 @@
-"""Office records: shared content, such as guides and brands, published by office holders.
+"""Office records: shared content, such as guides and brands, published by the holders of an elected office.
 
-Records are never edited by others. An office holder publishes a newer version of the same subject in their own stream.
+Records are never edited by others. An office holder publishes a newer version of the same subject in their own catalog.
 A record is valid if its author held the office at the time that it states, so it outlasts their term. See
 protocol/spec/catalog.md.
 """
@@ -18,13 +18,13 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS, MAX_SKU_BYTES, MAX_TEXT_BYTES, MAX_TITLE_BYTES
 
 GUIDE, HANDBOOK = "guide", "handbook"
-"""Collections of guides: public, and members only."""
+"""Catalog collections of the co-op's guides: public, and members only."""
 EDITOR = "editor"
-"""The office that publishes guides."""
+"""The elected office whose holders publish guides."""
 BRAND, BRAND_LICENSE = "brand", "brand-license"
 """Collections of the co-op's brands and of the licenses to use them."""
 STEWARD = "steward"
-"""The office that publishes brands and their licenses."""
+"""The elected office whose holders publish the co-op's brands and their licenses."""
 PUBLIC_OFFICE_COLLECTIONS = frozenset({GUIDE, BRAND, BRAND_LICENSE})
 """Collections that every node shows publicly."""
 OfficeTerm = tuple[int, int]
@@ -62,7 +62,7 @@ _SCHEMAS = {
 
 @dataclass(frozen=True, slots=True)
 class OfficeRecord:
-    """A decoded office record."""
+    """One version of a guide, brand or other shared document, published by an elected officer."""
 
     collection: str
     subject: str
@@ -78,7 +78,10 @@ def make_office_record_key(subject: str, at_ms: int) -> bytes:
 
 
 def decode_office_record(author_id: bytes, collection: str, key: bytes, value: bytes) -> OfficeRecord:
-    """Decode a member's office record. Raises ProtocolError (record_key, record_value) or for invalid encoding."""
+    """Decode a catalog record published by an elected officer.
+
+    Raises ProtocolError (record_key, record_value) or for invalid encoding.
+    """
     subject, _, digits = key.decode(errors="replace").rpartition("/")
     if (
         not subject
@@ -105,7 +108,7 @@ def check_office_record(collection: str, fields: Mapping[str, Any]) -> None:
 def group_valid_records(
     office_records: Iterable[OfficeRecord], terms: Mapping[bytes, Sequence[OfficeTerm]], now_ms: int
 ) -> dict[str, tuple[OfficeRecord, ...]]:
-    """Return the valid records by subject, newest first.
+    """Return the records that their authors wrote while in elected office, by subject and newest first.
 
     `terms` maps each member to the periods in which they held the office.
     """

@@ -1,7 +1,7 @@
 """Merkle inclusion and exclusion proofs for records in a signed catalog (about 1 kB each).
 
-A proof cannot show that a search result is complete or that no newer head exists, so callers should report the head's
-age. See protocol/spec/catalog.md.
+A proof is checked against a head, the catalog's signed version and root hash. It cannot show that a search result is
+complete or that no newer version exists, so callers should report the head's age. See protocol/spec/catalog.md.
 """
 
 from __future__ import annotations
@@ -54,7 +54,7 @@ _ROW: tuple[tuple[str, validation.FieldValidator], ...] = (
 
 @dataclass(frozen=True, slots=True)
 class ProofResult:
-    """The proved trie entry for a key, or None if the key is proved absent."""
+    """What a proof shows about a key: the digest of its record, or None if the key is absent."""
 
     entry: bytes | None
 
@@ -111,7 +111,7 @@ def build_merkle_path(
 
 
 def verify_record_proof(proof: bytes, head: SignedHead, collection: str, key: bytes) -> ProofResult:
-    """Verify a proof against a head and return what it shows about `key`.
+    """Verify a proof against a catalog head (signed root hash) and return what it shows about `key`.
 
     The caller must have verified the head's signature. Raises ProtocolError (proof_mismatch) or for invalid encoding.
     """

@@ -1,7 +1,7 @@
-"""Bundles of records with Merkle proofs, for light nodes and buyers' clients.
+"""Bundles of catalog records with Merkle proofs, for buyers' clients and nodes that do not replicate catalogs.
 
-Each record is proved independently against a signed head, which the caller must verify. A relaying node can omit
-records but cannot alter, reattribute or invent them. See protocol/spec/catalog.md.
+Each record is proved independently against its catalog's head (signed version and root hash), which the caller must
+verify. A relaying node can omit records but cannot alter, reattribute or invent them. See protocol/spec/catalog.md.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ _BUNDLE: tuple[tuple[str, validation.FieldValidator], ...] = (
 
 @dataclass(frozen=True, slots=True)
 class ProvedRecord:
-    """A record with its proof against `head`. A `value` of None means that the key is absent."""
+    """A record with its Merkle proof against `head`, the catalog's signed root. A `value` of None means absent."""
 
     head: SignedHead
     collection: str
@@ -51,7 +51,7 @@ class ProvedRecord:
     proof: bytes
 
     def verify(self) -> None:
-        """Raise ProtocolError (proof_mismatch) if the proof fails. Does not verify the head's signature."""
+        """Raise ProtocolError (proof_mismatch) if the proof fails. Does not verify the catalog's signature."""
         proof.verify_record_proof(self.proof, self.head, self.collection, self.key).check(self.key, self.value)
 
 
@@ -64,7 +64,7 @@ class ProvedRecordBundle:
 
 
 def encode_proved_records(total: int, rows: Sequence[ProvedRecord]) -> bytes:
-    """Encode records, storing each head once. The caller must respect the size limits."""
+    """Encode records with their proofs, storing each signed catalog head once. The caller must respect size limits."""
     head_indexes: dict[bytes, int] = {}
     encoded_rows = [
         [

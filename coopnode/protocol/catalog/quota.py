@@ -1,7 +1,8 @@
 """Per-author publishing quotas and the token buckets that enforce them.
 
-Exceeding a quota delays relaying and fetching but never makes an item invalid, because nodes may apply different limits
-at a given moment. Buckets only report how long to wait. Times are monotonic milliseconds. See protocol/spec/gossip.md.
+Quotas cover heads (signed catalog versions) and statements (signed messages, such as ballots, that all nodes store).
+Exceeding a quota delays relaying and fetching but never makes data invalid, because nodes may apply different limits at
+a given moment. Buckets only report how long to wait. Times are monotonic milliseconds. See protocol/spec/gossip.md.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from coopnode.protocol.limits import MAX_DELTA_BYTES, MAX_DELTA_OPS, MIB
 
 MINUTE_MS = 60_000
 HEADS_BURST_MS = 10_000
-"""Burst window for heads. Shorter than a minute because every node must verify each head."""
+"""Burst window for new catalog versions. Shorter than a minute because every node must verify each one."""
 MIN_CONNECTION_RATE_PER_MINUTE = 30_000
 MAX_CONNECTION_RATE_PER_MINUTE = 120_000
 CONNECTION_BURST_MS = 10_000
@@ -42,15 +43,15 @@ class AuthorQuota:
     heads_per_minute: int
     statements_per_minute: int
     changes_per_minute: int
-    """Records changed by heads that have a delta."""
+    """Records changed by catalog updates that come with a delta."""
     bytes_per_minute: int
-    """Bytes of deltas and statements, plus the full state size for heads without a delta."""
+    """Bytes of catalog deltas and signed statements. An update without a delta counts as the whole catalog."""
     records: int
-    """Maximum records per stream. Larger streams are not fetched."""
+    """Maximum records per catalog. Larger catalogs are not fetched."""
     bytes: int
 
     def allows_head(self, head: SignedHead) -> bool:
-        """Return whether the state declared by `head` is within the per-stream limits."""
+        """Return whether the catalog size that `head` declares is within the limits on records and bytes."""
         return head.record_count <= self.records and head.record_bytes <= self.bytes
 
 
@@ -66,7 +67,7 @@ QUOTA_BOUNDS: dict[str, tuple[int, int]] = {
     "records": (1_000, 10**9),
     "bytes": (MAX_DELTA_BYTES, 10**13),
 }
-"""Range that a vote can set. The minimums ensure that any single head can always be published."""
+"""Range that a vote can set. The minimums ensure that any single catalog update can always be published."""
 
 
 def get_quota_parameter_name(tier: QuotaTier, field: str) -> str:
@@ -133,7 +134,7 @@ class TokenBucket:
 
 
 class QuotaCost(NamedTuple):
-    """Tokens that an item consumes from each bucket."""
+    """Tokens that a catalog update or signed statement consumes from each bucket."""
 
     heads: int = 0
     statements: int = 0
@@ -142,9 +143,9 @@ class QuotaCost(NamedTuple):
 
 
 def get_head_cost(head: SignedHead) -> QuotaCost:
-    """Return the cost of a head from its declared totals, which are known before fetching.
+    """Return the quota cost of a catalog update from the sizes declared in its signed head, before fetching it.
 
-    A head without a delta is charged for its full state, because the cost of trie sync is unknown.
+    An update without a delta is charged for the whole catalog, because the cost of syncing it is unknown.
     """
     if head.delta_op_count:
         return QuotaCost(heads=1, changes=head.delta_op_count, bytes=head.delta_bytes)
@@ -152,7 +153,7 @@ def get_head_cost(head: SignedHead) -> QuotaCost:
 
 
 def get_statement_cost(data: bytes) -> QuotaCost:
-    """Return the cost of an encoded statement."""
+    """Return the quota cost of an encoded signed statement, such as a ballot."""
     return QuotaCost(statements=1, bytes=len(data))
 
 
@@ -199,10 +200,10 @@ class AuthorRateLimiter:
 
 
 def make_connection_bucket(member_count: int, quota: AuthorQuota, now_ms: int) -> TokenBucket:
-    """Return the token bucket for a connection, charged one token per message and one per item.
+    """Return the token bucket for a connection, charged one token per message and one per signed object in it.
 
-    The rate allows all members' quotas combined at one item per message. It is clamped between what catch-up needs and
-    what a node can validate.
+    The rate allows all members' quotas combined at one object per message. It is clamped between what catch-up needs
+    and what a node can validate.
     """
     rate_per_minute = 2 * member_count * (quota.heads_per_minute + quota.statements_per_minute)
     rate_per_minute = min(max(rate_per_minute, MIN_CONNECTION_RATE_PER_MINUTE), MAX_CONNECTION_RATE_PER_MINUTE)

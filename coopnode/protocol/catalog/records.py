@@ -1,8 +1,8 @@
 """Catalog records: collections, keys and field schemas.
 
-A record is (collection, key, value). The trie commits to the raw bytes, so an invalid record does not invalidate its
-stream; it is counted and treated as absent. Unknown collections and fields are preserved and ignored for forward
-compatibility. See protocol/spec/catalog.md.
+A record is (collection, key, value), such as one listing. The Merkle trie commits to the raw bytes, so an invalid
+record does not invalidate its catalog; it is counted and treated as absent. Unknown collections and fields are
+preserved and ignored for forward compatibility. See protocol/spec/catalog.md.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ GROUP_BUY = "group-buy"
 MEMBERS_ONLY_COLLECTIONS = frozenset(
     {"account", "journal", "cost", "countersigned", "discount", "handbook", "record-copy", GROUP_BUY}
 )
-"""Collections that only members may see, stored in a separate stream."""
+"""Collections that only members may see, stored in a separate catalog (stream 1)."""
 PROFILE_KEY = b"self"
 """Key of a member's single profile record."""
 
@@ -54,7 +54,7 @@ _HEX = frozenset(b"0123456789abcdef")
 
 
 def get_stream_number(collection: str) -> int:
-    """Return the number of the stream that holds a collection."""
+    """Return which of a member's catalogs holds a collection: 0 (public) or 1 (members only)."""
     return STREAM_MEMBERS if collection in MEMBERS_ONLY_COLLECTIONS else STREAM_PUBLIC
 
 
@@ -156,7 +156,7 @@ def _is_valid_fast(collection: str, value: Any) -> bool:
 
 @lru_cache(maxsize=256)
 def _get_field_validators(collection: str, names: tuple[Any, ...]) -> tuple[validation.FieldValidator, ...] | None:
-    """Return each field's validator, or None if the names alone are invalid. Few distinct name sets occur."""
+    """Return a validator for each field name, or None if the names are unsorted, incomplete or inconsistent."""
     if any(type(name) is not str for name in names) or any(map(str.__ge__, names, names[1:])):
         return None
     required, optional = _SCHEMAS.get(collection, ({}, {}))

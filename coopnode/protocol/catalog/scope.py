@@ -1,8 +1,8 @@
 """Replica modes: a node stores all, some or none of the other members' catalog records.
 
-Every node stores all heads, statements and identities. Records are replicated by whole collection. A partial replica
-keeps the summaries of skipped collections, so its root still equals the signed root and it can serve proofs. See
-protocol/spec/gossip.md.
+Every node stores all catalogs' signed root hashes, all signed statements and all identities. Records are replicated by
+whole collection. A partial replica keeps the hashes of skipped collections, so its root still equals the signed root
+and it can serve proofs. See protocol/spec/gossip.md.
 """
 
 from __future__ import annotations
@@ -44,5 +44,5 @@ def parse_replica_mode(value: Any) -> ReplicaMode:
 def get_skipped_collections(
     state: Mapping[str, SubtreeSummary], collection_filter: CollectionFilter
 ) -> dict[str, SubtreeSummary]:
-    """Return the collections of a signed state that the filter excludes."""
+    """Return the collections of a catalog that the filter excludes from replication."""
     return {name: summary for name, summary in state.items() if not collection_filter(name, summary)}

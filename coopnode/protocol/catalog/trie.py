@@ -42,17 +42,17 @@ EMPTY_SUMMARY = SubtreeSummary(0, 0, EMPTY_HASH)
 
 
 def make_entry(key: bytes, value: bytes) -> bytes:
-    """Return the 68-byte trie entry for a record."""
+    """Return a record's trie entry: 68 bytes holding its key hash, value hash and size."""
     return _sha256(key).digest() + _sha256(value).digest() + (len(key) + len(value)).to_bytes(4, "big")
 
 
 def make_entries(records: Iterable[tuple[bytes, bytes]]) -> bytes:
-    """Return the sorted entries of (key, value) pairs with distinct keys."""
+    """Return the sorted trie entries (record digests) of (key, value) pairs with distinct keys."""
     return b"".join(sorted([make_entry(key, value) for key, value in records]))
 
 
 def count_entries(packed: bytes) -> int:
-    """Return the number of entries in `packed`."""
+    """Return the number of 68-byte trie entries in `packed`."""
     return len(packed) // ENTRY_BYTES
 
 
@@ -188,7 +188,7 @@ def compute_state_root(collections: Mapping[str, SubtreeSummary]) -> bytes:
 
 
 def encode_state_body(collections: Mapping[str, SubtreeSummary]) -> bytes:
-    """Encode the `[[collection, count, size, root], ...]` list that the state root hashes."""
+    """Encode the `[[collection, count, size, root], ...]` list from which a catalog's root hash is computed."""
     return encode(
         [
             [name, summary.count, summary.size, summary.hash]

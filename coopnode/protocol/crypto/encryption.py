@@ -20,7 +20,7 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 
 KEY_BYTES = 32
 WRAPPED_BYTES = 32 + KEY_BYTES + 16
-"""Ephemeral public key, content key and authentication tag."""
+"""Size of a wrapped key: ephemeral public key, encrypted content key and authentication tag."""
 TAG_BYTES = 16
 _SUITE = Suite(KEM.X25519, KDF.HKDF_SHA256, AEAD.CHACHA20_POLY1305)
 _NONCE = bytes(12)  # A fixed nonce is safe because each content key encrypts one plaintext.

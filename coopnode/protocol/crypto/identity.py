@@ -1,11 +1,13 @@
-"""Member identities, defined by a log of key changes.
+"""Member identities, defined by a log of signed key changes (*identity statements*).
 
-The result depends only on the set of statements, not on their arrival order or time. The log can fork, for example
-after key theft or a restore. The successor signed by the higher-priority key wins. On a tie the identity is frozen
-until a finalized block resolves the fork.
+Each statement starts an *epoch*, a per-member counter that increases with every key change or restore from backup.
+Signed data names its epoch, which selects the key that verifies it. The result depends only on the set of statements,
+not on their arrival order or time.
 
-The pre-rotated key (committed to by hash in `next` and kept offline) has priority 0, followed by the rotation keys in
-order. See protocol/spec/identity.md.
+The log can fork, for example after key theft or a restore. The successor signed by the higher-priority key wins. On a
+tie the identity is frozen until a finalized block resolves the fork by *recording* one statement. The pre-rotated key
+(committed to by hash in `next` and kept offline) has priority 0, followed by the rotation keys in order. See
+protocol/spec/identity.md.
 """
 
 from __future__ import annotations
@@ -42,7 +44,7 @@ _FIELDS: dict[str, validation.FieldValidator] = {
 
 @dataclass(frozen=True, slots=True)
 class IdentityStatement:
-    """An entry of an identity log whose own signature has been verified."""
+    """A signed entry in a member's log of key changes. Its signature is verified, but not its signer's authority."""
 
     signed: SignedObject
     statement_id: bytes
@@ -56,46 +58,46 @@ class IdentityStatement:
 
     @property
     def member_id(self) -> bytes:
-        """The 20-byte member ID, if this is the first statement of a log."""
+        """The 20-byte member ID, if this is the first entry of the member's key log."""
         return self.statement_id[:MEMBER_ID_BYTES]
 
 
 @dataclass(frozen=True, slots=True)
 class MemberIdentity:
-    """A resolved identity log, which determines the signing key for each epoch."""
+    """A member's log of key changes with forks resolved. It determines which key is valid for each epoch number."""
 
     member_id: bytes
     log: tuple[IdentityStatement, ...]
     is_frozen: bool
     branches: tuple[IdentityStatement, ...] = field(default=(), compare=False)
-    """All known authorized statements, including those on losing forks."""
+    """All known authorized key changes, including those on losing forks of the log."""
     accepts_any_branch: bool = False
-    """See `with_any_branch`."""
+    """Whether keys from losing forks are accepted too. See `with_any_branch`."""
     recorded_epoch: int = 0
-    """Epoch of the recorded key. Earlier keys are excluded when any branch is accepted."""
+    """Epoch of the latest key recorded by consensus. With `accepts_any_branch`, earlier keys are still rejected."""
 
     @property
     def current(self) -> IdentityStatement:
-        """The latest valid statement."""
+        """The latest valid entry of the key log."""
         return self.log[-1]
 
     def get_key_for_epoch(self, epoch: int) -> bytes:
-        """Return the signing key for `epoch`. Raises ProtocolError (epoch_not_fenced)."""
+        """Return the signing key valid in `epoch`. Raises ProtocolError (epoch_not_fenced) if it predates the log."""
         index = bisect_right([statement.epoch for statement in self.log], epoch) - 1
         if index < 0:
             raise ProtocolError(RejectionReason.EPOCH_NOT_FENCED, f"the identity begins at epoch {self.log[0].epoch}")
         return self.log[index].key
 
     def with_any_branch(self) -> MemberIdentity:
-        """Return a copy that accepts keys from any fork, for data that a quorum has already finalized."""
+        """Return a copy that accepts keys from any fork of the log, for data that consensus has already finalized."""
         return replace(self, accepts_any_branch=True)
 
     def with_recorded_epoch(self, epoch: int) -> MemberIdentity:
-        """Return a copy whose recorded key starts at `epoch`."""
+        """Return a copy that knows that the latest key recorded by consensus starts at `epoch`."""
         return replace(self, recorded_epoch=epoch)
 
     def verify(self, signed: SignedObject, domain: str, coop_id: bytes, epoch: int) -> None:
-        """Verify that the member signed an object of `epoch`.
+        """Verify that the member signed an object with the key that was valid in `epoch`.
 
         Raises ProtocolError (epoch_not_fenced; identity_frozen for an epoch after an unresolved fork; bad_signature,
         also for a key from another epoch).
@@ -111,7 +113,7 @@ class MemberIdentity:
         signing.verify_object(signed, domain, coop_id, self.get_key_for_epoch(epoch))
 
     def _verify_with_any_branch(self, signed: SignedObject, domain: str, coop_id: bytes, epoch: int) -> None:
-        """Accept any key from the recorded epoch up to `epoch`, since each may have been current for the signers."""
+        """Verify with any key from `recorded_epoch` to `epoch`, on any fork: each may once have seemed current."""
         candidate_keys = {
             statement.key
             for statement in (*self.log, *self.branches)
@@ -137,7 +139,7 @@ def encode_identity_body(
     next_hash: bytes | None,
     signer_key: bytes,
 ) -> bytes:
-    """Encode the body of an identity statement."""
+    """Encode the signed part of an identity statement (an entry in a member's log of key changes)."""
     return encode(
         {
             "v": 1,
@@ -154,7 +156,7 @@ def encode_identity_body(
 
 
 def decode_identity_statement(data: bytes) -> IdentityStatement:
-    """Decode an identity statement and verify its signature with the key that it names.
+    """Decode an entry of a member's key log and verify its signature with the key that it names.
 
     Whether that key was authorized depends on the whole log; see `resolve_identity`.
     """
@@ -184,7 +186,7 @@ def decode_identity_statement(data: bytes) -> IdentityStatement:
 
 
 def get_signer_priority(statement: IdentityStatement, previous: IdentityStatement) -> int:
-    """Return the priority of the statement's signer as a successor of `previous`; 0 is the highest.
+    """Return the priority of the key that signed a key change following `previous`; 0 is the highest.
 
     Raises ProtocolError (not_successor, epoch_not_fenced), or needs_vote for a wrong sequence number or unauthorized
     key, which a finalized block may still authorize.
@@ -208,7 +210,7 @@ def get_signer_priority(statement: IdentityStatement, previous: IdentityStatemen
 
 
 def check_first_statement(statement: IdentityStatement) -> None:
-    """Raise ProtocolError (not_successor) if the statement cannot start an identity log."""
+    """Raise ProtocolError (not_successor) if the identity statement cannot be the first entry of a key log."""
     if statement.seq != 0:
         raise ProtocolError(RejectionReason.NOT_SUCCESSOR, "the identity log does not begin with its first statement")
     if statement.signer_key not in statement.rotation:
@@ -220,7 +222,7 @@ def check_first_statement(statement: IdentityStatement) -> None:
 def resolve_identity(
     statements: Iterable[IdentityStatement], member_id: bytes | None = None, recorded_id: bytes | None = None
 ) -> MemberIdentity:
-    """Resolve one member's identity statements, in any order, into an identity.
+    """Build a member's identity from their signed key changes (identity statements), given in any order.
 
     `member_id` selects the first statement; without it there must be only one. `recorded_id` is a statement recorded by
     a finalized block, whose branch always wins. Statements with a missing predecessor are ignored. Raises ProtocolError
@@ -264,7 +266,7 @@ def _rank_successors(
 
 
 def _get_recorded_successors(path: Iterable[IdentityStatement], previous: IdentityStatement) -> list[IdentityStatement]:
-    """Return recorded successors regardless of signer and sequence number, which the block did not check."""
+    """Return the successors of `previous` on the branch chosen by consensus, whatever their signer and number."""
     return [
         statement for statement in path if statement.prev == previous.statement_id and statement.epoch > previous.epoch
     ]
@@ -273,7 +275,7 @@ def _get_recorded_successors(path: Iterable[IdentityStatement], previous: Identi
 def _collect_branches(
     statements: Iterable[IdentityStatement], first: IdentityStatement, path: Iterable[IdentityStatement]
 ) -> tuple[IdentityStatement, ...]:
-    """Return all statements that descend from `first` through authorized or recorded successors."""
+    """Return all key changes that descend from `first` and are properly signed or were recorded by consensus."""
     reachable = {first.statement_id: first}
     for previous in (queue := [first]):
         for statement in (
@@ -287,7 +289,7 @@ def _collect_branches(
 
 
 def _get_ancestry(by_id: dict[bytes, IdentityStatement], recorded_id: bytes | None) -> list[IdentityStatement]:
-    """Return the known statements from `recorded_id` back to the first one."""
+    """Return the known entries of a key log from `recorded_id` back to the first one."""
     path: list[IdentityStatement] = []
     while recorded_id is not None and recorded_id in by_id and len(path) < len(by_id):
         path.append(by_id[recorded_id])

@@ -15,7 +15,7 @@ from coopnode.protocol.errors import InternalError, ProtocolError, RejectionReas
 
 COOP_ID_BYTES = 32
 NO_COOP = bytes(COOP_ID_BYTES)
-"""Placeholder co-op ID for identity statements, which belong to no co-op."""
+"""Placeholder co-op ID for signing key changes, since a member's identity belongs to no co-op."""
 
 
 @dataclass(frozen=True, slots=True)

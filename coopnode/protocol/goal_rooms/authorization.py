@@ -1,8 +1,9 @@
-"""Write authorization: rejects entries by non-participants and entries signed with a replaced key.
+"""Write authorization for goal rooms: rejects log entries by non-participants or signed with a replaced key.
 
-A departed participant or the thief of an old key could keep writing on old parents, as if unaware of the change. A
-departure or key rotation therefore also excludes the entries concurrent with it. These events are indexed as bitmasks
-before any entry is checked, because one member can write thousands. See protocol/spec/goal-rooms.md.
+A departed participant or the thief of an old key could keep branching off old history, as if unaware of the change. A
+departure (leaving or removal) or key rotation therefore also excludes the entries concurrent with it. These events are
+indexed as bitmasks before any entry is checked, because one member can write thousands. See
+protocol/spec/goal-rooms.md.
 """
 
 from __future__ import annotations
@@ -20,10 +21,10 @@ from coopnode.protocol.messaging.messages import get_party_member_id
 
 
 class EntryAuthorizer:
-    """Checks the authors and keys of entries against an index of departures and key rotations."""
+    """Checks that the author of a room entry had not left the room or replaced the key that signed it."""
 
     def __init__(self, room: GoalRoom, causal_order: CausalOrder, entries: Sequence[RoomEntry]) -> None:
-        """Prepare to check *entries*, which are the whole order or a suffix of it."""
+        """Prepare to check *entries*, which are all of the room's entries in causal order, or the last ones."""
         self._room = room
         self._causal_order = causal_order
         self._first = len(causal_order.order) - len(entries)
@@ -31,9 +32,9 @@ class EntryAuthorizer:
         self._descendants: list[int] | None = None
 
     def index_events(self, payloads: Mapping[bytes, Any]) -> bool:
-        """Index departures and key rotations, and return whether each had seen all earlier entries.
+        """Index departures and key rotations, and return whether each descends from all entries ordered before it.
 
-        If not, they may exclude entries before this suffix, and the room must be rebuilt.
+        If not, they may invalidate entries that were already applied, and the room's state must be rebuilt.
         """
         is_sequential = self._index_keys(payloads)
         departures = [entry for entry in self._entries if self._index_departures(entry, payloads[entry.entry_id])]
@@ -65,7 +66,7 @@ class EntryAuthorizer:
         return is_sequential
 
     def _index_departures(self, entry: RoomEntry, payload: Any) -> bool:
-        """Index an entry's departures and return whether it has any. Entries with a replaced key have none."""
+        """Record who leaves or is removed in an entry, and return whether anyone does. Replaced keys are ignored."""
         buyer, departures = self._room.buyer, self._room.departures
         departed = {_get_departing_party(entry.author, buyer, change) for change in _get_changes(payload)} - {buyer}
         if not departed or self._find_key_error(entry) is not None:
@@ -75,7 +76,7 @@ class EntryAuthorizer:
         return True
 
     def _filter_excluded(self, member_id: bytes, key_number: int, mask: int) -> int:
-        """Clear from the bitmask the entries that a later key of the member excludes."""
+        """Return a bitmask of entries without those that a later key rotation of the member invalidates."""
         remaining = 0
         while mask:
             position = mask.bit_length() - 1
@@ -84,7 +85,7 @@ class EntryAuthorizer:
         return remaining
 
     def _is_excluded(self, member_id: bytes, key_number: int, position: int) -> bool:
-        """Return whether a later key was announced only by entries that had not seen this position."""
+        """Return whether the member announced a newer key and no such announcement descends from entry *position*."""
         rotations = self._room.key_rotations.get(member_id, {})
         return any(
             later > key_number and mask and not mask & self._get_descendants(position)
@@ -92,7 +93,7 @@ class EntryAuthorizer:
         )
 
     def _get_descendants(self, position: int) -> int:
-        """Return the descendant bitmask of a position in the checked suffix."""
+        """Return a bitmask of the entry at *position* in the causal order and its descendants."""
         if self._descendants is None:
             self._descendants = self._causal_order.compute_descendants(self._first)
         return self._descendants[position - self._first]
@@ -144,7 +145,7 @@ def _get_changes(payload: Any) -> Sequence[RoomChange]:
 
 
 def _get_departing_party(author: bytes, buyer: bytes, change: RoomChange) -> bytes:
-    """Return the party that a change removes, or the buyer (who cannot leave) if there is none."""
+    """Return the participant that a change removes, or the buyer (who cannot leave) if there is none."""
     if _is_valid_change(ChangeKind.REMOVE, change) and author == buyer:
         party: bytes = change["party"]
         return party

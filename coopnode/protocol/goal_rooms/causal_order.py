@@ -1,7 +1,8 @@
-"""Deterministic causal ordering of a goal room's entries.
+"""Deterministic causal ordering of a goal room's log entries.
 
 Entries form a hash DAG and are sorted by depth, then by ID. Each entry therefore follows its ancestors, and the order
-depends on neither clocks nor arrival order. See protocol/spec/goal-rooms.md.
+depends on neither clocks nor arrival order. Sets of entries are bitmasks, with one bit per position in the order. See
+protocol/spec/goal-rooms.md.
 """
 
 from __future__ import annotations
@@ -37,7 +38,7 @@ class CausalOrder:
         return bool(self._ancestors[self._positions[later]] >> self._positions[earlier] & 1)
 
     def has_seen_any(self, later: bytes, mask: int) -> bool:
-        """Return whether the bitmask contains *later* or any of its ancestors."""
+        """Return whether a set of entries, given as a bitmask, contains *later* or any of its ancestors."""
         return bool(self._ancestors[self._positions[later]] & mask)
 
     def filter_unseen(self, later: bytes, mask: int) -> int:
@@ -54,7 +55,7 @@ class CausalOrder:
         return descendants
 
     def get_bit(self, entry_id: bytes) -> int:
-        """Return the bitmask for an entry's position."""
+        """Return the single-bit mask that stands for an entry in sets of entries."""
         return 1 << self._positions[entry_id]
 
     def has_seen_all(self, later: bytes) -> bool:

@@ -1,7 +1,7 @@
-"""Schemas and validation for goal room changes and items.
+"""Schemas and validation for the changes to a goal room and for its items (tasks, offers, issues and so on).
 
-The reducer defines what a change does. Each field of an item is written independently, so concurrent edits conflict
-only on the same field. See protocol/spec/goal-rooms.md.
+`reducer` defines what a change does. Each field of an item is written independently, so concurrent edits conflict only
+on the same field. See protocol/spec/goal-rooms.md.
 """
 
 from __future__ import annotations
@@ -177,7 +177,7 @@ CHAT_KINDS = frozenset({ChangeKind.COMMENT})
 
 @dataclass(frozen=True, slots=True)
 class RoomItemSchema:
-    """The fields allowed for one kind of item."""
+    """The fields allowed for one kind of room item, such as a task."""
 
     required_field: str
     """The field that the change creating the item must set."""
@@ -190,7 +190,7 @@ class RoomItemSchema:
 
 ROW_PREFIX = "= "
 DEPENDENCIES_FIELD = "depends_on"
-"""The list of a task's prerequisites. No other kind has a list of this name."""
+"""Name of the field that lists a task's prerequisites. Only tasks have it."""
 DELETED_FIELD = "deleted"
 """Tombstone field of every item: true hides the item but keeps its history."""
 
@@ -306,7 +306,7 @@ def is_chat_only(changes: list[dict[str, Any]]) -> bool:
 
 
 def _check_upsert(change: Mapping[str, Any]) -> None:
-    """Validate an item change against the schema of its kind."""
+    """Validate a change that creates or edits a room item against the schema for that kind of item."""
     schema = ITEM_SCHEMAS.get(change["kind"])
     if schema is None:
         raise ProtocolError(RejectionReason.UNKNOWN_EVENT, "unknown item kind")

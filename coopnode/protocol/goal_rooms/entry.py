@@ -49,13 +49,13 @@ _PAYLOAD = validation.array(
 
 @dataclass(frozen=True, slots=True)
 class RoomEntry:
-    """A decoded entry without its payload. `verify_entry` checks the signature."""
+    """An entry of a room's log, without its payload (the changes). `verify_entry` checks the signature."""
 
     signed: SignedObject
     entry_id: bytes
     room_id: bytes
     author: bytes
-    """A party ID: a member, or a guest for whom the member's node writes."""
+    """The participant's ID: a member, or a guest for whom the member's node writes."""
     epoch: int
     parents: tuple[bytes, ...]
     """The DAG tips known to the author. Empty for the room's first entry."""
@@ -67,7 +67,7 @@ class RoomEntry:
 
     @property
     def key_number(self) -> int:
-        """The ordinal of the member's signing key, derived from the epoch. 0 is the first key."""
+        """Which of the member's successive signing keys signed the entry. 0 is the first key."""
         return self.epoch // EPOCHS_PER_KEY
 
 
@@ -128,10 +128,10 @@ def decode_entry(data: bytes) -> RoomEntry:
 
 
 def verify_entry(entry: RoomEntry, coop_id: bytes, identity: MemberIdentity) -> None:
-    """Verify that the author's member signed the entry.
+    """Verify that the entry was signed by its author or, for a guest, by the member who hosts them.
 
-    Raises ProtocolError: bad_signature, epoch_not_fenced or identity_frozen. An epoch reserved for the member's next
-    key counts as not fenced, since only a thief would choose it.
+    Raises ProtocolError: bad_signature, epoch_not_fenced or identity_frozen. An epoch number reserved for the member's
+    next key gives epoch_not_fenced, since only a key thief would choose it.
     """
     identity.verify(entry.signed, ROOM_ENTRY_KIND, coop_id, entry.epoch)
     if entry.key_number > identity.current.epoch // EPOCHS_PER_KEY:

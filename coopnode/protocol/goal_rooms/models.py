@@ -1,7 +1,7 @@
-"""State of a goal room: participants, goal, items, chat and outcome.
+"""State of a goal room: participants, goal, items (such as tasks), chat and outcome.
 
-The reducer builds this state from the room's entries. Fields keep every write, including overwritten and concurrent
-ones. See protocol/spec/goal-rooms.md.
+`reducer` builds this state from the room's log entries. Fields keep every write, including overwritten and concurrent
+ones. A party is a participant's ID. See protocol/spec/goal-rooms.md.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ class RoomParticipant:
 
 @dataclass(frozen=True, slots=True)
 class FieldWrite:
-    """One write to an item field."""
+    """One write to a field of a room item, such as a task's title."""
 
     value: Any
     author: bytes
@@ -49,7 +49,7 @@ class FieldWrite:
 
 @dataclass(slots=True)
 class FieldRegister:
-    """An item field, as a last-writer-wins register."""
+    """A field of a room item, such as a task's title, as a last-writer-wins register."""
 
     writes: list[FieldWrite]
     """All writes, in the room's total order."""
@@ -73,7 +73,10 @@ class RoomItem:
     at_ms: int
     fields: dict[str, FieldRegister] = field(default_factory=dict)
     lists: dict[str, dict[Any, int]] = field(default_factory=dict)
-    """Observed-remove sets by name. Maps each value to a bitmask of the entries whose additions are still live."""
+    """List fields by name, as observed-remove sets: each value maps to a bitmask of the log entries that added it.
+
+    Additions that were since removed are cleared from the bitmask.
+    """
     is_answered: bool = False
     """For a commitment, whether the assignee has answered its current version."""
 
@@ -118,9 +121,9 @@ class GoalProposal:
     terms: Mapping[str, Any]
     reason: str
     agreed: dict[bytes, int] = field(default_factory=dict)
-    """Signing time by party."""
+    """When each participant signed, by participant ID."""
     declined: dict[bytes, str] = field(default_factory=dict)
-    """Reason for declining by party."""
+    """Why each participant declined, by participant ID."""
     is_adopted: bool = False
     """Whether all required signers have signed it at some point."""
 
@@ -150,7 +153,7 @@ class RoomChatMessage:
     at_ms: int
     entry_id: bytes
     item_key: bytes | None
-    """Key of the item it refers to."""
+    """Key of the task or other room item that the message refers to."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -166,34 +169,34 @@ class RoomHistoryRecord:
 
 @dataclass(slots=True)
 class GoalRoom:
-    """The state of a goal room after reducing its entries."""
+    """The state of a goal room after applying its log entries."""
 
     room_id: bytes
     buyer: bytes
     title: str
     created_at_ms: int
     rfq_key: str = ""
-    """Key of the buyer's RFQ that the room is about."""
+    """Key of the buyer's request for quotation that the room is about."""
     participants: dict[bytes, RoomParticipant] = field(default_factory=dict)
     items: dict[bytes, RoomItem] = field(default_factory=dict)
     proposals: dict[bytes, GoalProposal] = field(default_factory=dict)
     adopted_proposal: GoalProposal | None = None
     """The latest proposal signed by all required signers."""
     last_signed: dict[bytes, bytes] = field(default_factory=dict)
-    """Last proposal signed, by party. A party can back only one pending proposal at a time."""
+    """The proposal that each participant signed last. A participant can back only one pending proposal at a time."""
     chat: list[RoomChatMessage] = field(default_factory=list)
     outcome: GoalOutcome | None = None
     past_outcomes: list[GoalOutcome] = field(default_factory=list)
     """Outcomes of earlier goals in this room."""
     testimonials: dict[bytes, list[bytes]] = field(default_factory=dict)
-    """Testimonials from the buyer, by the party they are about."""
+    """Testimonials from the buyer, by the participant they are about."""
     history: list[RoomHistoryRecord] = field(default_factory=list)
     item_counts: dict[bytes, int] = field(default_factory=dict)
-    """Number of items added, by member."""
+    """Number of tasks and other items that each member has added."""
     dependency_counts: dict[bytes, int] = field(default_factory=dict)
     """Number of task dependencies ever added, by member."""
     departures: dict[bytes, int] = field(default_factory=dict)
-    """By party, a bitmask of the entries in which they left or were removed, including ineffective ones."""
+    """By participant, a bitmask of the log entries in which they left or were removed, even if those had no effect."""
     key_uses: dict[bytes, dict[int, int]] = field(default_factory=dict)
     """By member and key number, a bitmask of the entries signed with that key. The first key is omitted."""
     key_rotations: dict[bytes, dict[int, int]] = field(default_factory=dict)
@@ -205,21 +208,21 @@ class GoalRoom:
         return participant if participant is not None and participant.is_active else None
 
     def iter_items(self, kind: str) -> Iterator[RoomItem]:
-        """Yield the visible items of one kind in creation order."""
+        """Yield the room's items of one kind, such as tasks, in creation order. Deleted ones are skipped."""
         return (item for item in self.items.values() if item.kind == kind and item.is_visible)
 
     @property
     def signers(self) -> Sequence[bytes]:
-        """The parties who must sign a goal: the buyer and all active sellers."""
+        """The participants who must sign a goal: the buyer and all active sellers."""
         return [party for party in self.participants if self.is_signer(party)]
 
     def is_signer(self, party: bytes) -> bool:
-        """Return whether a party must sign the goal."""
+        """Return whether a participant must sign the goal."""
         participant = self.get_active_participant(party)
         return participant is not None and participant.role in (RoomRole.BUYER, RoomRole.SELLER)
 
     def copy(self, keys: Collection[bytes]) -> GoalRoom:
-        """Return a copy for further reduction. Only the items in *keys* are copied; the rest are shared."""
+        """Return a copy to apply more entries to. Only the room items in *keys* are copied; the rest are shared."""
         proposals = {proposal_id: proposal.copy() for proposal_id, proposal in self.proposals.items()}
         return replace(
             self,

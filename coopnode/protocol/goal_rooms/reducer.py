@@ -82,9 +82,9 @@ class _ReducerStep:
 
 
 def reduce_room(causal_order: CausalOrder, payloads: Mapping[bytes, bytes]) -> GoalRoom | None:
-    """Build the room state from entries and their *payloads* by ID. Return None without the root entry.
+    """Build a room's state from its log entries and their *payloads* by ID. Return None without the first entry.
 
-    A missing payload is withheld chat. Invalid changes are recorded in the history, not raised.
+    A missing payload is chat that this node may not read. Invalid changes are recorded in the history, not raised.
     """
     if not causal_order.order:
         return None
@@ -103,10 +103,10 @@ def reduce_room(causal_order: CausalOrder, payloads: Mapping[bytes, bytes]) -> G
 def reduce_incrementally(
     previous: GoalRoom, causal_order: CausalOrder, payloads: Mapping[bytes, bytes], new: Sequence[RoomEntry]
 ) -> GoalRoom | None:
-    """Apply *new* entries, which come last in the order, to a copy of the previous state.
+    """Apply *new* entries, which come last in the causal order, to a copy of the previous room state.
 
-    The result equals that of `reduce_room`. Return None if a departure or key rotation that had not seen all entries
-    could invalidate earlier ones.
+    The result equals that of `reduce_room`. Return None if a full rebuild is needed, because a departure or key
+    rotation is concurrent with earlier entries and could invalidate them.
     """
     decoded = {
         room_entry.entry_id: _decode_changes(room_entry, payloads.get(room_entry.entry_id)) for room_entry in new
@@ -449,4 +449,4 @@ _CHANGE_HANDLERS: dict[ChangeKind, Callable[[_ReducerStep, RoomChange], None]] =
     ChangeKind.NEW_KEY: _apply_new_key,
 }
 _ADOPTION_TRIGGERS = frozenset({ChangeKind.PROPOSE, ChangeKind.AGREE, ChangeKind.REMOVE, ChangeKind.LEAVE})
-"""After these a proposal may have all signatures that it needs."""
+"""Kinds of change after which a proposed goal may have all the signatures that it needs."""

@@ -54,7 +54,7 @@ PROOF_FIELDS: tuple[tuple[str, validation.FieldValidator], ...] = (
     ("testimonial", validation.blob(65, MAX_TESTIMONIAL_BYTES + 64)),
     ("state_proof", _BYTES),
 )
-"""Fields of a testimonial proof. Offer proofs and state proofs have more."""
+"""Top-level fields of a testimonial proof. Their number distinguishes it from the other proof formats."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,7 +63,7 @@ class SignedTestimonial:
 
     signed: SignedObject
     buyer: bytes
-    """A party ID: a member, or a guest for whom the member's node signs."""
+    """The buyer's participant ID: a member, or a guest for whom the member's node signs."""
     epoch: int
     subject_id: bytes
     """The member who helped."""
@@ -117,7 +117,7 @@ def decode_testimonial(data: bytes) -> SignedTestimonial:
 
 
 def verify_testimonial(testimonial: SignedTestimonial, coop_id: bytes, identity: MemberIdentity) -> None:
-    """Verify that the buyer's member signed the testimonial.
+    """Verify that the testimonial was signed by the buyer or, for a guest, by the member who hosts them.
 
     Raises ProtocolError: bad_signature, epoch_not_fenced or identity_frozen.
     """
@@ -128,7 +128,7 @@ def verify_testimonial(testimonial: SignedTestimonial, coop_id: bytes, identity:
 
 
 def encode_testimonial_proof(data: bytes, state_proof: bytes) -> bytes:
-    """Bundle a testimonial with a state proof of the buyer's member."""
+    """Bundle a testimonial with a proof of its signer's membership and key (a state proof)."""
     return encode([data, state_proof])
 
 

@@ -1,7 +1,8 @@
-"""Visibility rules for goal room entries, and which entries a node must forward.
+"""Visibility rules for a goal room's log entries, and which entries a node must forward.
 
-Authors send their entries to all participants, and an inviter forwards the causal past of the invitation. Each direct
-message has its own key, so former participants cannot decrypt later entries. See protocol/spec/goal-rooms.md.
+Authors send their entries to all participants, and an inviter also forwards the history that precedes the invitation.
+Each direct message has its own key, so former participants cannot decrypt later entries. See
+protocol/spec/goal-rooms.md.
 """
 
 from __future__ import annotations
@@ -62,9 +63,9 @@ def _get_participant_visibility(
 def get_entries_to_forward(
     room: GoalRoom, causal_order: CausalOrder, sender: bytes, member_id: bytes
 ) -> list[RoomEntry]:
-    """Return the entries that *sender* owes a member: its own and the causal past of its invitations.
+    """Return the entries that *sender* must send a member: its own, and the history before it invited that member.
 
-    A departed member is owed only what preceded the departure, including the removal itself.
+    A departed member gets only what preceded the departure, including the removal itself.
     """
     if member_id == sender:
         return []

@@ -1,4 +1,4 @@
-"""Validation of applications, invitations and attestations.
+"""Validation of membership applications, invitations and attestations (that someone meets a membership criterion).
 
 Used for admission both by invitation and by vote. See protocol/spec/consensus.md.
 """
@@ -47,9 +47,9 @@ def check_invitation(
 ) -> SignedStatement:
     """Verify that an invitation admits `application`.
 
-    Newcomers may invite others before they have a vote. The application refers to the invitation's slot, so it stays
-    valid if the invitation is signed again with a new key. Raises ProtocolError (invitation_void) or for an invalid
-    signature.
+    Newcomers may invite others before they have a vote. The application refers to the invitation by a key that does not
+    depend on its signature (its slot), so it stays valid if the inviter signs again with a new key. Raises
+    ProtocolError (invitation_void) or for an invalid signature.
     """
     invitation = statements.decode_statement_as(data, INVITATION)
     inviter = state.members.get(invitation.member_id)
@@ -82,10 +82,10 @@ def apply_attestations(state: CoopState, data: Iterable[bytes], get_identity: Id
 
 
 def check_attestation(attestation: SignedStatement, state: CoopState) -> None:
-    """Validate an attestation against the state, without checking its signature.
+    """Validate a member's attestation that someone meets a membership criterion, without checking its signature.
 
-    Applicants are not in the state, so a member may attest for anyone. The number of non-members is capped to prevent
-    state bloat. Raises ProtocolError (not_entitled, unknown_criterion, bad_action).
+    Applicants are not in the co-op state, so a member may attest for anyone. The number of non-members is capped to
+    prevent state bloat. Raises ProtocolError (not_entitled, unknown_criterion, bad_action).
     """
     subject_id = attestation.fields["about"]
     if not state.is_active(attestation.member_id) or attestation.member_id == subject_id:

@@ -1,11 +1,11 @@
 """Ballot lists: deciding which ballots arrived in time without a shared clock.
 
-Each teller publishes the ballots it had received when the poll closed by its own clock. A ballot supported by f + 1
-lists was timely, because at least one of those tellers is honest. A list holds only each voter's latest ballot, so
-ballots reference their predecessors and support carries over to those. Revision numbers alone would not work, since a
-late voter could choose a low one.
+Each teller publishes the ballots it had received when the poll closed by its own clock. At most f tellers are faulty,
+so a ballot supported by f + 1 lists was timely.
 
-Eligibility is checked in `polls`, and the block names the lists to use. See protocol/spec/voting.md.
+A list holds only each voter's latest ballot, so ballots reference their predecessors and support carries over to those.
+Revision numbers alone would not work, since a late voter could choose a low one. Eligibility is checked in `polls`, and
+the block names the lists to use. See protocol/spec/voting.md.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ class BallotRef:
     ballot_id: bytes
     voter: bytes
     order: tuple[int, int]
-    """(epoch, revision) of the statement."""
+    """The ballot's version, as (key epoch, revision). A higher one replaces the voter's earlier ballot."""
     earlier: tuple[bytes, ...] = ()
     """IDs of the voter's previous ballots."""
 
@@ -52,11 +52,11 @@ class BallotSelection:
     counted: tuple[BallotRef, ...]
     """One per voter, sorted by member ID."""
     equivocators: tuple[bytes, ...]
-    """Sorted IDs of voters with two different ballots of the same order, neither of which counts."""
+    """Sorted IDs of voters who signed two different ballots with the same version, neither of which counts."""
 
 
 def make_ballot_ref(statement: SignedStatement) -> BallotRef:
-    """Return the metadata of a `ballot` statement."""
+    """Return the ID, voter, version and predecessors of a signed ballot."""
     earlier = _split_ids(statement.fields.get("earlier", b""))
     return BallotRef(statement.statement_id, statement.member_id, statement.order, earlier)
 
@@ -96,7 +96,7 @@ def make_ballot_list(ids: Iterable[bytes]) -> BallotList:
 def encode_list_parts(
     ids: Iterable[bytes], bases: Iterable[BallotList] = (), *, poll: bytes, count_index: int
 ) -> list[dict[str, Any]]:
-    """Return the fields of the `ballot_list` statements that publish a list, in signing order.
+    """Return the fields of the signed statements in which a teller publishes its ballot list, in signing order.
 
     A long list is sent as a diff against the closest of `bases` (other tellers' lists for the same count) if that fits
     in one statement.
@@ -161,7 +161,7 @@ def assemble_ballot_lists(statements: Iterable[SignedStatement], tellers: Collec
 
 
 def _sort_key(statement: SignedStatement) -> tuple[tuple[int, int], bytes]:
-    """Order one teller's statements. At equal revision the higher ID wins."""
+    """Return the sort key for the signed parts of one teller's ballot lists. At equal revision the higher ID wins."""
     return (statement.order, statement.statement_id)
 
 
@@ -241,7 +241,7 @@ def _get_supporting_ballots(ballots: list[BallotRef]) -> dict[bytes, list[bytes]
 
 
 def support_threshold(teller_count: int) -> int:
-    """Return f + 1, the number of tellers that includes at least one honest one."""
+    """Return how many tellers must list a ballot: one more than may be faulty, so that at least one is honest."""
     return (teller_count - 1) // 3 + 1
 
 

@@ -1,7 +1,8 @@
-"""Validation of blocks and finality certificates.
+"""Validation of consensus blocks and finality certificates (blocks with the votes that make them irreversible).
 
-A block that changes the tellers ends their epoch. Only empty blocks may follow it until it is finalized; the new
-tellers then continue from it. See protocol/spec/consensus.md.
+Only empty blocks may follow a block that changes the tellers until it is finalized; the new tellers then continue from
+it. If the tellers stop responding, members can replace them by signing *reconvene calls*. See
+protocol/spec/consensus.md.
 """
 
 from __future__ import annotations
@@ -88,7 +89,7 @@ def build_block(
     time_ms: int,
     block_context: BlockContext,
 ) -> dict[str, Any]:
-    """Return the fields of a block proposal, for the leader to sign as a statement of kind `block`.
+    """Return the fields of a new block, for the proposing teller to sign as a statement of kind `block`.
 
     The block is never dated before its parent. Raises ProtocolError for an invalid action.
     """
@@ -136,9 +137,9 @@ def verify_certificate(certificate: FinalityCertificate, before: CoopState, bloc
 
 
 def find_reconvene_index(certificate: FinalityCertificate) -> int | None:
-    """Return the index of the first block by replacement tellers, or None if there are no reconvene calls.
+    """Return the index of a certificate's first block by tellers who replaced unresponsive ones, or None.
 
-    Blocks notarized by the old tellers may precede it; the calls name the last of those.
+    Blocks accepted by the old tellers may precede it; the members' calls for replacement name the last of those.
     """
     if not certificate.calls:
         return None
@@ -163,7 +164,10 @@ def trim_certificate(certificate: FinalityCertificate, state: CoopState) -> Fina
 
 
 def verify_final_vote(final: SignedStatement, block: Block, base_state: CoopState, block_context: BlockContext) -> None:
-    """Verify a final vote for `block`. Raises ProtocolError (wrong_slot, not_entitled) or for a bad signature."""
+    """Verify a teller's vote to finalize `block`.
+
+    Raises ProtocolError (wrong_slot, not_entitled) or for a bad signature.
+    """
     target = (final.fields["teller_epoch"], final.fields["slot"], final.fields["block"])
     if target != (block.teller_epoch, block.slot, block.block_id):
         raise ProtocolError(RejectionReason.WRONG_SLOT, "the final vote is for a different block")
@@ -206,5 +210,5 @@ def apply_reconvene(
 
 
 def reconvene_quorum_size(active_count: int) -> int:
-    """Return the number of calls required: more than two thirds, or two of three."""
+    """Return how many active members it takes to replace unresponsive tellers: over two thirds, or two of three."""
     return 2 if active_count == 3 else active_count * 2 // 3 + 1

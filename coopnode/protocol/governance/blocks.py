@@ -1,7 +1,7 @@
-"""Encoding of the genesis, blocks and finality certificates.
+"""Encoding of the genesis (the co-op's founding document), consensus blocks and finality certificates.
 
-A quorum of final votes for a block also finalizes its ancestors, so a certificate holds one or more blocks and the
-final votes for the last. Validation is in `block_validation`. See protocol/spec/consensus.md.
+A quorum of tellers' final votes for a block also finalizes its ancestors, so a certificate holds one or more blocks and
+the final votes for the last. Validation is in `block_validation`. See protocol/spec/consensus.md.
 """
 
 from __future__ import annotations
@@ -95,7 +95,7 @@ def encode_genesis_body(
     policy: Mapping[str, int | str],
     charter: Mapping[str, Sequence[int]] | None = None,
 ) -> bytes:
-    """Encode the genesis body, whose SHA-256 is the co-op ID."""
+    """Encode the co-op's founding document (genesis), whose SHA-256 is the co-op ID."""
     return encode(
         {
             "v": 1,
@@ -157,7 +157,7 @@ def verify_genesis(bundle: bytes, coop_id: bytes) -> CoopGenesis:
 
 
 def resolve_identities(log: Iterable[bytes]) -> dict[bytes, MemberIdentity]:
-    """Decode the identity statements of several members and return their identities by member ID."""
+    """Decode the signed key changes of several members and return their identities by member ID."""
     by_statement = {statement.statement_id: statement for statement in map(identity.decode_identity_statement, log)}
     logs: dict[bytes, list[identity.IdentityStatement]] = {}
     for statement in by_statement.values():
@@ -198,13 +198,13 @@ class FinalityCertificate:
     blocks: tuple[Block, ...]
     """In chain order."""
     finals: tuple[SignedStatement, ...]
-    """Final votes for the last block."""
+    """The tellers' votes to finalize the last block."""
     calls: tuple[SignedStatement, ...] = ()
-    """Reconvene calls, if unresponsive tellers were replaced."""
+    """Members' signed calls to replace unresponsive tellers, if that happened."""
 
 
 def parse_block(statement: SignedStatement) -> Block:
-    """Return the block contained in a statement of kind `block`."""
+    """Return the block contained in a signed statement of kind `block`."""
     fields = statement.fields
     return Block(
         statement,
@@ -220,7 +220,7 @@ def parse_block(statement: SignedStatement) -> Block:
 def encode_certificate(
     blocks: Iterable[Block], finals: Iterable[SignedStatement], calls: Iterable[SignedStatement] = ()
 ) -> bytes:
-    """Encode a finality certificate, with votes and calls sorted by member ID."""
+    """Encode a finality certificate, with its signed votes and calls for new tellers sorted by member ID."""
     groups = [sorted(group, key=lambda statement: statement.member_id) for group in (finals, calls)]
     return encode(
         [

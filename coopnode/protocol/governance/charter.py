@@ -1,4 +1,4 @@
-"""The charter: one voting rule per class of decision, changeable by vote.
+"""The charter: one voting rule (periods, quorum, majority) for each class of decision, changeable by vote.
 
 A poll copies its rule when it opens, so charter changes do not affect open polls. See protocol/spec/voting.md.
 """

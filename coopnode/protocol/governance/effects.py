@@ -1,7 +1,8 @@
-"""Proposal effects, each with its fields, class of decision, validation and state change.
+"""Proposal effects: what a proposal changes if it passes, such as a fee or who holds an elected office.
 
-A passed proposal is enacted automatically when its timelock ends: every node derives both the result and the effect
-from the same blocks. See protocol/spec/voting.md.
+Each effect has its fields, class of decision (which selects the voting rule), validation and state change. A passed
+proposal is enacted automatically after a waiting period, the timelock: every node derives both the result and the
+effect from the same blocks. See protocol/spec/voting.md.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.protocol.limits import MAX_NAME_BYTES, MAX_OPTIONS, MAX_POLICY_PARAMETERS, MAX_PRICE_MINOR
 
 TELLERS_OFFICE = "tellers"
-"""The office whose holders validate blocks."""
+"""The elected office whose holders validate blocks."""
 MOTION, MEDIAN = "yes_no", "number"
 EffectFields = Mapping[str, Any]
 _MEMBER = validation.binary(MEMBER_ID_BYTES)
@@ -33,7 +34,7 @@ class EffectDefinition:
 
     fields: dict[str, validation.FieldValidator]
     decision: str | Callable[[EffectFields], str]
-    """Class of decision, or a function that derives it from the fields."""
+    """The class of decision, which selects the voting rule, or a function that derives it from the effect's fields."""
     enact: Callable[[EffectFields, PollState, CoopState], CoopState]
     check: Callable[[EffectFields, SignedStatement, CoopState], None] | None = None
     """Validates the effect against the state, both before the poll opens and before it is enacted."""
@@ -114,7 +115,10 @@ def _enact_set(effect: EffectFields, poll: PollState, state: CoopState) -> CoopS
 
 
 def _enact_number(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
-    """Set the parameter, clamped to one step from its current value, which other polls may have changed."""
+    """Set a policy parameter to the voted number, limited to its maximum change per vote.
+
+    The limit applies to the current value, which other polls may have changed since this one opened.
+    """
     low, high = parameters.get_allowed_range(state.policy, effect["name"])
     return _set_policy_value(state, effect["name"], min(max(poll.chosen[0], low), high))
 

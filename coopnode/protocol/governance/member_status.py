@@ -71,7 +71,7 @@ def _check_not_last_voter(member_id: bytes, state: CoopState) -> None:
 
 
 def enact_expel(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
-    """Mark the member as expelled. The entry is kept to verify their past statements."""
+    """Mark the member as expelled. Their roster entry is kept to verify what they signed earlier."""
     return state.with_member(
         replace(state.require_member(effect["member"]), status=EXPELLED, suspended_until_ms=0, since_slot=state.slot)
     )
@@ -96,7 +96,7 @@ def get_pending_expulsions(state: CoopState) -> frozenset[bytes]:
 
 
 def check_reinstate(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
-    """Require a suspended, associate or former member with no pending expulsion (else bad_action)."""
+    """Require a suspended, non-voting or former member with no pending expulsion (else bad_action)."""
     entry = state.members.get(effect["member"])
     if entry is None or (entry.status in (ACTIVE, NEWCOMER, DORMANT) and not entry.suspended_until_ms):
         raise ProtocolError(RejectionReason.BAD_ACTION, "the member does not need to be reinstated")
@@ -105,7 +105,7 @@ def check_reinstate(effect: EffectFields, proposal: SignedStatement, state: Coop
 
 
 def enact_reinstate(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
-    """End a suspension or, if there is none, make the associate or former member a newcomer."""
+    """End a suspension or, if there is none, readmit a non-voting or former member as a newcomer."""
     entry = state.members[effect["member"]]
     if entry.suspended_until_ms:
         return state.with_member(replace(entry, suspended_until_ms=0))
@@ -154,12 +154,12 @@ def enact_appeal(effect: EffectFields, poll: PollState, state: CoopState) -> Coo
 
 
 def check_rekey(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
-    """Require a successor of the recorded identity statement, signed by any key (else not_successor)."""
+    """Require that the key change follows the member's recorded one, whoever signed it (else not_successor)."""
     _decode_rekey_statement(effect, state)
 
 
 def enact_rekey(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
-    """Record the key change. The vote authorizes an otherwise unauthorized signer or resolves a fork."""
+    """Record a member's key change. The vote overrides an unauthorized signer or settles conflicting key changes."""
     return record_key_change(state, effect["member"], [_decode_rekey_statement(effect, state)])
 
 
@@ -174,7 +174,7 @@ def _decode_rekey_statement(effect: EffectFields, state: CoopState) -> IdentityS
 
 
 def record_key_change(state: CoopState, member_id: bytes, log: list[IdentityStatement]) -> CoopState:
-    """Return the state with the last statement of `log` recorded, overriding any conflicting fork."""
+    """Return the co-op state with the last key change in `log` as the member's key, overriding conflicting ones."""
     last = log[-1]
     entry = replace(state.members[member_id], identity_id=last.statement_id, key=last.key, epoch=last.epoch)
     return replace(

@@ -1,7 +1,8 @@
 """Offer proofs, which let a buyer verify a listing from the co-op ID alone.
 
-A state proof establishes the seller's membership and key; Merkle proofs establish the records that the seller signed.
-Neither the relaying node nor the seller is trusted. See protocol/spec/consensus.md.
+A proof of the co-op state (`state_proofs`) establishes the seller's membership and key; Merkle proofs establish the
+catalog records that the seller signed. Neither the relaying node nor the seller is trusted. See
+protocol/spec/consensus.md.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ OFFER_PROOF_FIELDS: tuple[tuple[str, validation.FieldValidator], ...] = (
     ("records", _BYTES),
     ("state_proof", _BYTES),
 )
-"""Top-level fields. A bare state proof has more, which tells the two formats apart."""
+"""Top-level fields of an offer proof. A state proof has more, which tells the two formats apart."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,14 +48,15 @@ class VerifiedOffer:
 
 
 def encode_offer_proof(rows: Sequence[ProvedRecord], state_proof: bytes) -> bytes:
-    """Encode an offer proof from the proved records and a state proof of the seller's entry."""
+    """Encode a listing's proof from its catalog records' Merkle proofs and a proof of the seller's membership."""
     return encode([1, proved_records.encode_proved_records(1, rows), state_proof])
 
 
 def verify_offer_proof(data: bytes, coop_id: bytes | None) -> VerifiedOffer:
-    """Verify an offer proof against `coop_id`, or against the proof's own ID if it is None.
+    """Verify that a member signed a listing, given the trusted `coop_id` (if None, the ID that the proof names).
 
-    Raises ProtocolError (proof_mismatch, not_member, unknown_author), or if a contained proof or head is invalid.
+    Raises ProtocolError (proof_mismatch, not_member, unknown_author), or if a contained proof or catalog signature is
+    invalid.
     """
     _, packed, state_proof = validation.check_row(decode(data, MAX_MESSAGE_BYTES), OFFER_PROOF_FIELDS)
     rows = proved_records.decode_proved_records(packed).rows

@@ -1,4 +1,4 @@
-"""Definitions of the policy parameters: defaults, bounds, maximum step and class of decision.
+"""Policy parameters: the settings that members decide by vote, with their defaults, bounds and voting rules.
 
 Current values are part of the co-op state. A vote may also set names not defined here; they are stored and provable but
 have no effect in software. See protocol/spec/consensus.md.
@@ -33,7 +33,7 @@ class PolicyParameter:
     choices: tuple[str, ...] = ()
     """Allowed values of a string parameter."""
     decision: str = CHARTER
-    """Class of decision required to change it."""
+    """The class of decision that selects the voting rule for changing this parameter."""
 
 
 def _build_quota_parameters() -> dict[str, PolicyParameter]:
@@ -168,7 +168,7 @@ def check_parameter_value(policy: Mapping[str, PolicyValue], name: str, value: P
 
 
 def get_decision_class(name: str) -> str:
-    """Return the class of decision required to set a parameter."""
+    """Return the class of decision that selects the voting rule for changing a parameter."""
     parameter = PARAMETERS.get(name)
     return CHARTER if parameter is None else parameter.decision
 

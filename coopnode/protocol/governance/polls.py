@@ -45,14 +45,14 @@ class InterimResult(NamedTuple):
 
 @dataclass(frozen=True)
 class PollState:
-    """A poll that is open, or has passed and is waiting for its timelock."""
+    """A poll that is open, or has passed and is waiting to take effect."""
 
     proposal: SignedStatement
     decision: str
-    """Class of decision, as defined by the charter."""
+    """The class of decision, which selects the voting rule in the charter."""
     rule: VotingRule
     slot: int
-    """Slot of the block that opened the poll."""
+    """Consensus round (slot) of the block that opened the poll."""
     opens_at_ms: int
     closes_at_ms: int
     extension_ms: int
@@ -79,7 +79,7 @@ class PollState:
 
     @property
     def effect(self) -> dict[str, Any]:
-        """The effect that the proposal enacts."""
+        """What the proposal changes if it passes."""
         effect: dict[str, Any] = self.proposal.fields["effect"]
         return effect
 
@@ -122,7 +122,7 @@ class PollState:
 
     @property
     def row(self) -> tuple[bytes, bytes]:
-        """The poll's key and encoded value in the state trie."""
+        """The poll's key and encoded value in the Merkle trie of the co-op state."""
         return b"poll/" + self.poll_id, encode(self.to_row())
 
     def to_row(self) -> list[Any]:
@@ -157,7 +157,7 @@ class PollTally:
     eligible_count: int
     quorum: int
     equivocator_count: int = 0
-    """Voters with two different ballots at the same (epoch, revision), neither of which counts."""
+    """Number of voters who signed two different ballots with the same version, neither of which counts."""
 
     @property
     def has_quorum(self) -> bool:
@@ -233,7 +233,7 @@ def tally_ballots(poll: PollState, ballots: Iterable[SignedStatement]) -> PollTa
 def advance_poll(poll: PollState, tally: PollTally, now_ms: int) -> tuple[PollState, PollResult | None]:
     """Return the poll after an official count, and its result if it has ended.
 
-    A passed poll has not ended: it has `enact_at_ms` set and waits for its timelock.
+    A passed poll has not ended: it waits until `enact_at_ms` to take effect.
     """
     last_count = InterimResult(tally.has_quorum, tally.is_passed, tally.count.chosen, tally.count.voters)
     counted = replace(poll, count_index=poll.count_index + 1, last_count=last_count)

@@ -16,7 +16,7 @@ from coopnode.protocol.governance.state import ACTIVE, CoopState
 
 
 def begin_block(state: CoopState) -> CoopState:
-    """Return the state seen by a block's first action. `state` must have the block's time."""
+    """Return the co-op state on which a block's first action runs. `state` must have the block's time."""
     return apply_due_effects(_remove_expired_attestations(state))
 
 
@@ -31,7 +31,7 @@ def apply_due_effects(state: CoopState) -> CoopState:
 
 
 def next_due_ms(state: CoopState) -> int | None:
-    """Return when a scheduled effect next requires a block, or None."""
+    """Return when a time-triggered change, such as the end of a suspension, next requires a block, or None."""
     pending_expulsions = member_status.get_pending_expulsions(state)
     times = [state.get_voting_start_ms(entry) for entry in state.members.newcomers[:1]]
     times.extend(
@@ -60,7 +60,7 @@ def _restore_voting_rights(state: CoopState) -> CoopState:
 
 
 def _end_terms(state: CoopState) -> CoopState:
-    """Remove office holders whose term has ended or who are no longer members.
+    """Remove elected officers whose term has ended or who are no longer members.
 
     The most senior members replace elected tellers, so the teller set is never empty.
     """

@@ -1,7 +1,9 @@
 """Simplex BFT consensus (Chan and Pass, 2023) as a sans-I/O state machine.
 
-Tellers are the validators. The accept, skip and final votes are Simplex's notarize, dummy-block and finalize votes.
-Proposals and votes may arrive in any order and repeatedly; replaying them rebuilds the same state.
+Tellers are the validators, of which up to f may be faulty. A *slot* is a numbered round in which one teller, the
+leader, may propose a block. The accept, skip and final votes are Simplex's notarize, dummy-block and finalize votes; a
+block with a quorum of accept votes is *notarized*. Proposals and votes may arrive in any order and repeatedly;
+replaying them rebuilds the same state.
 
 Safety: a teller that votes final in a slot never skips it, and a block may omit a slot only if a quorum skipped it. Any
 two quorums share an honest teller, so no later block omits a finalized one. See protocol/spec/consensus.md.
@@ -23,22 +25,23 @@ def max_faulty(teller_count: int) -> int:
 
 
 def quorum_size(teller_count: int) -> int:
-    """Return the quorum size: any two quorums share more than f tellers. Up to three tellers, all must vote."""
+    """Return how many tellers form a quorum, such that any two quorums share an honest one. Up to three, all do."""
     return teller_count if teller_count <= 3 else (teller_count + max_faulty(teller_count)) // 2 + 1
 
 
 def can_store_proposal(stored_count: int, accept_count: int, teller_count: int) -> bool:
-    """Return whether to store another proposal for a slot that already has `stored_count`.
+    """Return whether to store another block proposal for a consensus round that already has `stored_count`.
 
     This bounds the proposals of a Byzantine leader without harming liveness. An honest teller accepts one proposal and
-    that vote is always stored. A notarized proposal has more than f honest accepts, so every node eventually stores it.
-    Each proposal beyond the limit has its own honest vote, so there are at most `teller_count` of them.
+    that vote is always stored. A proposal accepted by a quorum has accept votes from honest tellers, more than may be
+    faulty, so every node eventually stores it. Each proposal beyond the limit has its own honest vote, so there are at
+    most `teller_count` of them.
     """
     return stored_count < MAX_PROPOSALS_PER_SLOT or accept_count > max_faulty(teller_count)
 
 
 def can_store_vote(has_block: bool, stored_count: int) -> bool:
-    """Return whether to store another vote, given `stored_count` with the same teller, kind and slot.
+    """Return whether to store another vote, given `stored_count` with the same teller, kind and consensus round.
 
     Dropped votes are gossiped again, so they count once the block has arrived.
     """
@@ -55,7 +58,7 @@ class VoteKind(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class ConsensusVote:
-    """A teller's vote in one slot. Skip votes have no block ID."""
+    """A teller's vote in one consensus round (slot). Votes to skip the round have no block ID."""
 
     teller: bytes
     kind: VoteKind
@@ -93,7 +96,7 @@ class FinalizedChain:
 
 @dataclass(slots=True)
 class _SlotState:
-    """Proposals and votes of one slot. Teller sets are bitmasks in which teller n is `1 << n`."""
+    """Proposals and votes of one consensus round. Teller sets are bitmasks in which teller n is `1 << n`."""
 
     proposals: list[BlockProposal] = field(default_factory=list)
     accepts: dict[bytes, int] = field(default_factory=dict)
@@ -106,12 +109,12 @@ class _SlotState:
 
 
 class SimplexConsensus:
-    """One node's consensus state since the latest finalized block, within one teller epoch.
+    """One node's consensus state since the latest finalized block, for one set of tellers (a teller epoch).
 
     Pass only proposals and votes of this epoch. A node that is not a teller passes `own_id=None` and only observes.
 
     A teller restored from backup may have forgotten votes, so it passes `is_abstaining=True` and never votes through
-    this instance. With more than three tellers it creates a voting instance once a block with its return action is
+    this instance. With more than three tellers it creates a voting instance once a block that records its return is
     finalized. With up to three it does so once all others have sent its votes back.
     """
 
@@ -198,7 +201,7 @@ class SimplexConsensus:
         return True
 
     def advance_to_finalized(self, slot: int, block_id: bytes) -> None:
-        """Advance past a finalized block of this epoch, whether finalized locally or proved by a peer.
+        """Advance past a block finalized by the current tellers, whether seen locally or proved by a peer.
 
         Call after appending the block. After a teller change, create a new instance instead.
         """
@@ -217,7 +220,7 @@ class SimplexConsensus:
 
     @property
     def slot(self) -> int:
-        """The first slot after the latest finalized block that has not ended."""
+        """The current consensus round: the first one after the latest finalized block that has not ended."""
         return self._slot
 
     @property
@@ -226,11 +229,11 @@ class SimplexConsensus:
         return tuple(self._evidence[teller] for teller in self._tellers if teller in self._evidence)
 
     def get_leader(self, slot: int) -> bytes:
-        """Return the leader of `slot`."""
+        """Return the teller who may propose a block in round `slot`."""
         return self._tellers[slot % len(self._tellers)]
 
     def get_parent_id(self) -> bytes:
-        """Return the parent for a proposal in the current slot: the latest notarized block."""
+        """Return the parent for a block proposed now: the latest block that a quorum has accepted."""
         for slot in range(self._slot - 1, self._finalized_slot, -1):
             notarized = self._slots[slot].notarized
             if notarized is not None:
@@ -304,10 +307,10 @@ class SimplexConsensus:
         return self._deadline_ms
 
     def can_propose(self, now_ms: int, *, is_pending: bool) -> bool:
-        """Return whether to propose a block in the current slot. Call after `next_vote` returns None.
+        """Return whether to propose a block in the current round. Call after `next_vote` returns None.
 
-        The block is empty if nothing is pending or a teller change is. An empty block only serves to finalize its
-        ancestors, so it is delayed to give their own final votes time to arrive.
+        The block is empty if no actions are waiting or the tellers are about to change. An empty block only serves to
+        finalize its ancestors, so it is delayed to give their own final votes time to arrive.
         """
         slot_state = self._slots[self._slot]
         if not self._is_ready_to_lead(slot_state):
@@ -345,7 +348,7 @@ class SimplexConsensus:
         self._evidence[vote.teller] = (ConsensusVote(vote.teller, kind, vote.slot, earlier), vote)
 
     def _check_quorums(self, slot_state: _SlotState, proposal: BlockProposal) -> None:
-        """Update notarization and finalization from the votes for a stored proposal."""
+        """Mark a stored block proposal as accepted (notarized) or finalized if a quorum has voted so."""
         if slot_state.notarized is None and self._is_notarized(proposal):
             slot_state.notarized = proposal
             if proposal.slot == self._slot:
@@ -359,7 +362,7 @@ class SimplexConsensus:
         return self._slots[proposal.slot].accepts.get(proposal.block_id, 0).bit_count() >= self._quorum
 
     def _advance_if_ended(self) -> None:
-        """Move to the next slot if the current one has ended."""
+        """Move to the next consensus round if the current one has ended."""
         if self._has_ended(self._slots[self._slot]):
             self._advance_slot()
 
@@ -376,7 +379,7 @@ class SimplexConsensus:
         return slot_state.skip_voters.bit_count() >= self._quorum
 
     def _is_justified(self, proposal: BlockProposal) -> bool:
-        """Return whether the parent is finalized or notarized and a quorum skipped every slot in between."""
+        """Return whether a quorum has accepted or finalized a proposal's parent, and skipped every round in between."""
         slot = self._finalized_slot
         if proposal.parent != self._finalized_id:
             parent = self._proposals.get(proposal.parent)
@@ -406,7 +409,7 @@ class SimplexConsensus:
         )
 
     def _has_timed_out(self, slot_state: _SlotState, now_ms: int, is_pending: bool) -> bool:
-        """Run the slot timer while there is work to do, and return whether it has expired."""
+        """Run the current round's timer while there is work to do, and return whether it has expired."""
         # A notarized but unfinalized block counts as work: its final votes may never arrive, and the next block
         # finalizes it. Votes count only from more than f tellers, or one Byzantine teller could keep the rest busy
         # forever.

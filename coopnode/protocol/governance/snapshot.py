@@ -1,6 +1,6 @@
-"""Restoring the co-op state from a snapshot of its entries.
+"""Restoring the co-op state (members, polls and policy) from a snapshot of its key-value entries.
 
-This lets a starting or joining node avoid replaying the chain. The entries are checked against a finalized block's
+This lets a starting or joining node avoid replaying all blocks. The entries are checked against a finalized block's
 state hash before they are parsed. See protocol/spec/consensus.md.
 """
 

@@ -1,8 +1,8 @@
-"""The replicated co-op state: members, polls, offices, charter and policy.
+"""The replicated co-op state: members (the roster), polls, elected offices, charter (voting rules) and policy.
 
-The state is immutable and changes only by applying blocks in order. Each block commits to the Merkle root of the
-resulting state, so nodes with the same block have the same state and single entries can be proved. See
-protocol/spec/consensus.md.
+The state is immutable and changes only by applying blocks in order. A block's *slot* is the consensus round that
+produced it. Each block commits to the Merkle root of the resulting state, so nodes with the same block have the same
+state and single entries can be proved. See protocol/spec/consensus.md.
 """
 
 from __future__ import annotations
@@ -43,26 +43,26 @@ TELLER_SEATS = (4, 7, 10, 13)
 
 @dataclass(frozen=True)
 class MemberEntry:
-    """A roster entry. Entries of former members are kept to verify their past statements."""
+    """A member's entry in the co-op state. Former members' entries are kept to verify what they signed earlier."""
 
     member_id: bytes
     status: str
     identity_id: bytes
-    """ID of the latest identity statement recorded by a block, which resolves earlier forks."""
+    """ID of the member's latest key change recorded by a block. It overrides conflicting key changes."""
     key: bytes
     epoch: int
     sponsor: bytes | None
     """The member who invited or proposed this one; None for founders."""
     since_slot: int
-    """Slot of the last status change or recorded self-statement. Older self-statements are void."""
+    """Consensus round of the member's last status change or request. Older requests, such as to leave, are void."""
     since_ms: int
     """Time of admission or reinstatement."""
     absent_since_ms: int = 0
     """Closing time of the first poll missed since the member last voted; 0 if they voted in the latest."""
     suspended_until_ms: int = 0
-    """Until then the member cannot sell or vote but can still send statements; 0 if not suspended."""
+    """Until then the member cannot sell or vote but can still publish signed statements; 0 if not suspended."""
     fault_slot: int = 0
-    """Latest slot with recorded evidence of equivocation by this teller."""
+    """Latest consensus round in which this teller is proved to have signed conflicting messages."""
 
     @property
     def is_current(self) -> bool:
@@ -76,7 +76,7 @@ class MemberEntry:
 
     @property
     def row(self) -> tuple[bytes, bytes]:
-        """The entry's key and encoded value in the state trie."""
+        """The entry's key and encoded value in the Merkle trie of the co-op state."""
         value = [self.status, self.key, self.epoch, self.identity_id, self.sponsor, self.since_slot, self.since_ms]
         return b"member/" + self.member_id, encode(
             [*value, self.absent_since_ms, self.suspended_until_ms, self.fault_slot]
@@ -91,7 +91,7 @@ class PollOutcome:
     decision: str
     result: PollResult
     slot: int
-    """Slot of the block that recorded the outcome."""
+    """Consensus round (slot) of the block that recorded the outcome."""
     time_ms: int
     voters: int
     eligible_count: int
@@ -100,7 +100,7 @@ class PollOutcome:
 
     @property
     def row(self) -> tuple[bytes, bytes]:
-        """The outcome's key and encoded value in the state trie."""
+        """The outcome's key and encoded value in the Merkle trie of the co-op state."""
         value = [self.decision, self.result.value, self.slot, self.time_ms, self.voters, self.eligible_count]
         return b"outcome/" + self.poll_id, encode([*value, list(self.chosen)])
 
@@ -137,7 +137,7 @@ class MemberRoster(dict[bytes, MemberEntry]):
 
     @cached_property
     def seniors(self) -> tuple[bytes, ...]:
-        """IDs of the active members first in line as tellers; enough to fill all seats besides elected ones."""
+        """IDs of the most senior active members, who serve as tellers where too few are elected."""
         active = (entry for entry in self.values() if entry.is_active)
         first = nsmallest(
             2 * MAX_TELLERS, active, key=lambda entry: (entry.fault_slot, entry.since_ms, entry.member_id)
@@ -163,7 +163,7 @@ class MemberRoster(dict[bytes, MemberEntry]):
 
 @dataclass(frozen=True, slots=True)
 class StateHashCache:
-    """The tables of a state and the trie of their entries."""
+    """The tables of an already hashed co-op state and their Merkle trie, for incremental rehashing."""
 
     tables: tuple[Mapping[Any, Any], ...]
     tree: IncrementalTrie
@@ -171,7 +171,7 @@ class StateHashCache:
 
 @dataclass(frozen=True)
 class CoopState:
-    """State of the co-op after a block. Slot 0 is the genesis."""
+    """Members, polls, elected offices and policy of the co-op after a block. `slot` is 0 at its founding."""
 
     coop_id: bytes
     name: str
@@ -185,16 +185,16 @@ class CoopState:
     elected: tuple[bytes, ...] = ()
     """Elected tellers in order of election."""
     elected_until_ms: int = 0
-    """End of their term; 0 if none are elected."""
+    """End of the elected tellers' term; 0 if none are elected."""
     offices: Mapping[str, tuple[tuple[bytes, int], ...]] = field(default_factory=dict)
-    """Office name -> (member ID, end of term in ms), sorted by member ID."""
+    """Elected office, such as treasurer -> its holders as (member ID, end of term in ms), sorted by member ID."""
     polls: Mapping[bytes, PollState] = field(default_factory=dict)
     outcomes: Mapping[bytes, PollOutcome] = field(default_factory=dict)
     attested: Mapping[tuple[bytes, str], tuple[AttestationEntry, ...]] = field(default_factory=dict)
     """(member ID, criterion) -> attestations, sorted by attester."""
     invitation_uses: Mapping[bytes, int] = field(default_factory=dict)
     new_identity_statements: tuple[tuple[bytes, IdentityStatement], ...] = field(default=(), compare=False)
-    """(member ID, identity statement) pairs introduced by the latest block. Not part of the hashed state."""
+    """(member ID, signed key change) pairs introduced by the latest block. Not part of the hashed state."""
     hashed: StateHashCache = field(
         default=StateHashCache(({},) * 8, incremental_trie.EMPTY_TRIE), compare=False, repr=False
     )
@@ -267,7 +267,7 @@ class CoopState:
         return self.members[member_id]
 
     def check_key_epoch(self, statement: SignedStatement) -> None:
-        """Raise ProtocolError (epoch_not_fenced) if the statement predates its author's recorded key.
+        """Raise ProtocolError (epoch_not_fenced) if a signed statement predates its author's last recorded key change.
 
         The old key may have been stolen, so no block may rely on it.
         """
@@ -278,7 +278,7 @@ class CoopState:
             )
 
     def verify_statement(self, statement: SignedStatement, get_identity: IdentityLookup) -> None:
-        """Verify that a statement is signed with its author's recorded key or a later one.
+        """Verify that a statement is signed with the author's key in this state, or a later one.
 
         Raises ProtocolError (unknown_author, bad_signature, epoch_not_fenced, identity_frozen).
         """
@@ -330,7 +330,7 @@ class CoopState:
         return replace(self, polls=polls, outcomes={**self.outcomes, poll.poll_id: outcome})
 
     def get_leader(self, slot: int) -> bytes:
-        """Return the teller who proposes the block for `slot`."""
+        """Return the teller who proposes the block in consensus round `slot`."""
         return self.tellers[slot % len(self.tellers)]
 
     @cached_property

@@ -74,15 +74,15 @@ class StateEntryProof:
 
 @dataclass(frozen=True, slots=True)
 class StateProofStep:
-    """A finalized block with its certificate and entries of the resulting state."""
+    """One step of a state proof: a finalized block, the votes for it and entries of the resulting co-op state."""
 
     certificate: FinalityCertificate
     """The block, followed by its descendants up to the one that the final votes are for."""
     entries: tuple[StateEntryProof, ...] = ()
     parent_state: tuple[tuple[bytes, bytes], ...] | None = None
-    """Full state before the certificate, for re-execution.
+    """The full co-op state before these blocks, to replay them.
 
-    Needed after a reconvene, where no known teller has signed.
+    Needed after the members replaced unresponsive tellers, because then no known teller has signed.
     """
 
 
@@ -99,7 +99,7 @@ class VerifiedState:
     is_complete: bool
     """Whether `entries` is the entire state."""
     identity_logs: Mapping[bytes, Sequence[IdentityStatement]]
-    """Identity statements of the signers and of the proved members, by member ID."""
+    """Signed key changes of the signing tellers and of the proved members, by member ID."""
 
     def get_entry(self, key: bytes) -> Any:
         """Return the decoded value of an entry, or None if it is proved absent.
@@ -117,7 +117,7 @@ class VerifiedState:
         return None if value is None else snapshot.parse_member_entry(member_id, value)
 
     def get_identity(self, member_id: bytes) -> MemberIdentity | None:
-        """Return a proved member's identity, or None if the recorded identity statement is not included."""
+        """Return a proved member's identity, or None if the proof lacks the key change that their entry names."""
         entry, log = self.get_member(member_id), self.identity_logs.get(member_id, ())
         if entry is None or all(statement.statement_id != entry.identity_id for statement in log):
             return None  # A partial log could contradict the missing statements.
@@ -133,12 +133,12 @@ class VerifiedState:
 
 
 def encode_state_proof(genesis: bytes, identity_log: Iterable[bytes], steps: Iterable[StateProofStep]) -> bytes:
-    """Encode a state proof from the genesis bundle, the signers' identity statements and the steps."""
+    """Encode a proof of co-op state from the signed founding document, the signers' key logs and the proof's steps."""
     return encode([1, genesis, list(identity_log), steps_to_rows(steps)])
 
 
 def steps_to_rows(steps: Iterable[StateProofStep]) -> list[Any]:
-    """Return the steps in their wire representation."""
+    """Return the steps of a state proof in their wire representation."""
     return [
         [
             blocks.encode_certificate(step.certificate.blocks, step.certificate.finals, step.certificate.calls),
@@ -150,7 +150,7 @@ def steps_to_rows(steps: Iterable[StateProofStep]) -> list[Any]:
 
 
 def parse_steps(value: Any) -> list[StateProofStep]:
-    """Parse steps without verifying them."""
+    """Parse the steps of a state proof without verifying them."""
     _STEPS(value, "steps")
     return [
         StateProofStep(
@@ -201,7 +201,7 @@ def verify_state_proof(data: bytes, coop_id: bytes | None) -> VerifiedState:
 
 
 def group_by_member(log: Iterable[IdentityStatement]) -> dict[bytes, list[IdentityStatement]]:
-    """Group identity statements by the member whose first statement they descend from."""
+    """Group signed key changes by member, following each back to the first entry of its key log."""
     by_id = {statement.statement_id: statement for statement in log}
     logs: dict[bytes, list[IdentityStatement]] = {}
     for statement in by_id.values():
@@ -213,16 +213,16 @@ def group_by_member(log: Iterable[IdentityStatement]) -> dict[bytes, list[Identi
 
 
 class StateProofVerifier:
-    """Light-client state while following a proof: the tellers of one epoch and their identities."""
+    """Light-client state while following a proof: the tellers known so far and their keys."""
 
     def __init__(self, genesis: CoopGenesis, log: Mapping[bytes, Sequence[IdentityStatement]]) -> None:
         start = create_genesis_state(genesis)
         self._genesis, self._identity_logs = genesis, log
         self.block: Block | None = None
-        """The last proved block, or None at the genesis."""
+        """The last proved block, or None before the first step."""
         self.teller_epoch, self.tellers = start.teller_epoch, start.tellers
         self.recorded_identities = {entry.member_id: entry.identity_id for entry in start.members.values()}
-        """Member ID -> ID of the recorded identity statement, as proved so far."""
+        """Member ID -> ID of their latest key change recorded by a block, as proved so far."""
         self.entries: dict[bytes, bytes | None] = dict(start.rows())
         """Entries proved by the last step."""
         self.is_complete = True

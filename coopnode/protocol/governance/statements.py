@@ -1,8 +1,9 @@
-"""Statements: individually signed messages that are gossiped to and stored by all nodes.
+"""Statements: individually signed messages, such as proposals and ballots, that all nodes gossip and store.
 
-Every statement is a map with `v`, `kind`, `member`, `epoch` (of the author's identity) and `revision`, signed with its
-kind as the domain. Each has a slot in which the highest (epoch, revision) wins, so authors can correct a statement
-without growing the set. See protocol/spec/gossip.md.
+Every statement is a map with `v`, `kind`, `member`, `epoch` (the author's key and restore counter) and `revision`,
+signed with its kind as the domain. Each has a *slot*, a key for its subject that is unrelated to consensus slots. In a
+slot the highest (epoch, revision) wins, so authors can correct a statement without growing the set. See
+protocol/spec/gossip.md.
 """
 
 from __future__ import annotations
@@ -70,7 +71,7 @@ def _validate_endpoint(value: Any, name: str) -> None:
 
 
 def _validate_choice(value: Any, name: str) -> None:
-    """Validate a string, an integer or a list of option indexes. The poll's method decides which applies."""
+    """Validate a ballot's choice: a string, an integer or a list of option indexes, depending on the voting method."""
     if type(value) is str:
         validation.text(1, 32)(value, name)
     elif type(value) is int:
@@ -80,17 +81,17 @@ def _validate_choice(value: Any, name: str) -> None:
 
 
 def _validate_effect(value: Any, name: str) -> None:
-    """Validate that an effect has a `kind` field. Its other fields are validated in `effects`."""
+    """Validate that a proposal's effect has a `kind` field. Its other fields are validated in `effects`."""
     validation.check_fields(value, {"kind": validation.text(1, 32)}, allow_extra=True)
 
 
 SLOT_BY_ID = "id"
-"""Slot field that stands for the statement's own ID, so that it is never superseded."""
+"""Used as a key field, makes a statement's own ID its key (slot), so that no later statement replaces it."""
 
 
 @dataclass(frozen=True, slots=True)
 class StatementSchema:
-    """The fields of one statement kind, and those that determine its slot."""
+    """The fields of one kind of signed statement, and those that form the key (slot) under which it is replaced."""
 
     required: Mapping[str, validation.FieldValidator]
     slot_fields: tuple[str, ...] = ()
@@ -230,7 +231,7 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
 
 @dataclass(frozen=True, slots=True)
 class SignedStatement:
-    """A decoded statement. Check its signature with `verify_statement`."""
+    """A member's signed message that all nodes store, such as a ballot. Check its signature with `verify_statement`."""
 
     signed: SignedObject
     statement_id: bytes
@@ -242,7 +243,7 @@ class SignedStatement:
 
     @property
     def order(self) -> tuple[int, int]:
-        """(epoch, revision). The highest wins within a slot."""
+        """The version, as (key epoch, revision). Of two statements on the same subject, the higher wins."""
         return (self.epoch, self.revision)
 
     @property
@@ -255,14 +256,14 @@ class SignedStatement:
 
 
 def compute_slot(kind: str, member_id: bytes, *values: Any) -> bytes:
-    """Return the slot for a statement kind, its author and the values of its slot fields."""
+    """Return the key (slot) under which a newer statement replaces an older one, from its kind, author and subject."""
     return hashlib.sha256(encode([kind, member_id, *values])).digest()
 
 
 def sign_statement(
     kind: str, *, member_id: bytes, epoch: int, revision: int, coop_id: bytes, seed: bytes, fields: dict[str, Any]
 ) -> SignedStatement:
-    """Create and sign a statement. Raises ProtocolError for invalid fields, which may be user input."""
+    """Create a signed statement, such as a ballot. Raises ProtocolError for invalid fields, which may be user input."""
     value = {"v": 1, "kind": kind, "member": member_id, "epoch": epoch, "revision": revision, **fields}
     return decode_statement(signing.sign_object(kind, coop_id, encode(value), seed).to_bytes())
 
@@ -303,10 +304,10 @@ def verify_statement(statement: SignedStatement, coop_id: bytes, identity: Membe
 
 
 def check_statement_supersedes(new: SignedStatement, current: SignedStatement | None) -> None:
-    """Raise ProtocolError unless `new` is newer than `current`.
+    """Raise ProtocolError unless the signed statement `new` is a newer version than `current`.
 
     The reason is superseded for an older or identical statement, and equivocation for different content at the same
-    epoch and revision.
+    version (epoch and revision).
     """
     if current is None or new.order > current.order:
         return

@@ -1,7 +1,8 @@
-"""Members' monthly trade accounts and their reconciliation.
+"""Members' monthly sales accounts and their reconciliation.
 
-A member publishes one record per month, currency and counterparty in its members-only stream. The seller's and the
-buyer's record cover the same sales, so an omission is exposed by the counterparty, which holds the signed messages. See
+A member publishes one record per month, currency and counterparty in its members-only catalog. A *trade* is all that
+one member sold to another in a month and currency. Both report it, so an omission is exposed by the counterparty, which
+holds the signed messages. A *share* is an order by which a member takes part of a group buy from its organizer. See
 protocol/spec/treasury.md.
 """
 
@@ -73,7 +74,7 @@ NO_SALES = SalesTotal()
 
 @dataclass(frozen=True, slots=True)
 class BilledAmounts:
-    """The amounts that sales add to a monthly statement, including tax and shipping."""
+    """The amounts that sales add to a member's monthly billing statement, including tax and shipping."""
 
     charged_minor: int = 0
     credited_minor: int = 0
@@ -90,12 +91,12 @@ NOT_BILLED = BilledAmounts()
 
 @dataclass(frozen=True, slots=True)
 class GroupBuyFees:
-    """The group buy fees in the trade between two members."""
+    """The co-op's fees related to group buys between two members in one month."""
 
     sold_minor: int = 0
-    """The fee that shares sold would owe as ordinary sales."""
+    """The fee that the group buy shares sold would incur as ordinary sales."""
     bought_minor: int = 0
-    """The same for shares bought."""
+    """The fee that the group buy shares bought would incur as ordinary sales."""
     goods_minor: int = 0
     """The fee on goods bought for the member's own group buys."""
 
@@ -214,13 +215,13 @@ def _sum_sales(items: Sequence[SaleAmounts]) -> SalesTotal:
 # Reconciliation
 
 _TradeReport = tuple[SalesTotal, GroupBuyFees]
-"""One party's report of a trade."""
+"""The seller's or the buyer's report of one month's sales between them."""
 _EMPTY_REPORT: _TradeReport = (NO_SALES, NO_GROUP_BUY_FEES)
 
 
 @dataclass(frozen=True, slots=True)
 class AccountDiscrepancy:
-    """A mismatch between the seller's and the buyer's report of their trade."""
+    """A mismatch between the seller's and the buyer's report of one month's sales between them."""
 
     month: int
     currency: str
@@ -242,14 +243,14 @@ class MemberTotals:
     guest_sales_minor: int = 0
     """Sales to guests on the member's own node, which no counterparty has signed."""
     patronage_sales_minor: int = 0
-    """Sales that count toward a patronage refund: reported by both sides, or subject to a fee."""
+    """Sales that count toward the member's share of the surplus: reported by both sides, or subject to a fee."""
     patronage_purchases_minor: int = 0
     shares_fee_minor: int = 0
-    """The fee that its group buy shares would owe had it not bought the goods for them."""
+    """The fee that the group buy shares sold by this member would incur as ordinary sales."""
     group_buy_fee_minor: int = 0
-    """The fee on those goods, as the member reports it."""
+    """The fee on the goods that the member bought for its group buys, as it reports it."""
     supplier_fee_minor: int = 0
-    """The fees that sellers owe on all its purchases; an upper bound for `group_buy_fee_minor`."""
+    """The fees that sellers owe on all of this member's purchases; an upper bound for `group_buy_fee_minor`."""
 
     def add(self, other: MemberTotals, sign: int = 1) -> None:
         """Add other totals of the same member, or subtract them with sign -1."""
@@ -300,10 +301,11 @@ def charge_uncovered_shares(
     first: int = 0,
     last: int = MAX_MONTH,
 ) -> AccountReconciliation:
-    """Charge the fee on group buy shares not covered by purchases, so sales cannot pose as shares.
+    """Charge group buy organizers the fee on the shares they sold, as far as no supplier owes it on the bulk order.
 
-    *group_buy_rows* holds the monthly totals up to *last* of everyone involved in group buys. Later purchases reverse
-    the charge. Months are accumulated before comparing, so returns of other goods do not reduce the cover.
+    This stops ordinary sales from posing as fee-free shares. *group_buy_rows* holds the monthly totals up to *last* of
+    everyone involved in group buys. Later purchases reverse the charge. Months are accumulated before comparing, so
+    returns of other goods do not increase it.
     """
     totals, fees = dict(reconciliation.totals), dict(reconciliation.fees)
     cumulative: defaultdict[tuple[bytes, str], MemberTotals] = defaultdict(MemberTotals)
@@ -320,15 +322,15 @@ def charge_uncovered_shares(
 
 
 def _compute_uncovered_fee(totals: MemberTotals) -> int:
-    """Return the fee on shares that is not covered by the fee on group buy purchases."""
+    """Return the fee on an organizer's group buy shares, less what suppliers already owe on the bulk orders."""
     return max(0, totals.shares_fee_minor - min(totals.group_buy_fee_minor, max(0, totals.supplier_fee_minor)))
 
 
 def compare_accounts(accounts: Mapping[bytes, Mapping[AccountKey, AccountEntry]]) -> AccountReconciliation:
-    """Compare accounts trade by trade, so that results for disjoint subsets add up.
+    """Compare sellers' and buyers' reports of their monthly sales. Results for disjoint sets of reports add up.
 
-    On a mismatch the higher fee is due and the lower amount counts as patronage, so neither omitting nor inventing a
-    sale pays off. A discrepancy is reported only once both members have published records for that month.
+    On a mismatch the higher fee is due and the lower amount counts toward patronage refunds, so neither omitting nor
+    inventing a sale pays off. A discrepancy is reported only once both members have published records for that month.
     """
     totals: defaultdict[tuple[bytes, str], MemberTotals] = defaultdict(MemberTotals)
     fees: defaultdict[tuple[int, str], int] = defaultdict(int)

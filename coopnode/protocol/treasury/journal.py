@@ -1,6 +1,6 @@
 """The treasury journal: income and expenses recorded by the treasurers.
 
-An entry is a record in an elected treasurer's members-only stream. Spending requires a passed vote; spending without
+An entry is a record in an elected treasurer's members-only catalog. Spending requires a passed vote; spending without
 one, or above the approved amount, is flagged. See protocol/spec/treasury.md.
 """
 
@@ -21,7 +21,7 @@ from coopnode.protocol.treasury.sales import to_month
 JOURNAL_COLLECTION = "journal"
 """The collection that holds journal entries."""
 TREASURER_OFFICE = "treasurer"
-"""The office whose holders may write them."""
+"""The elected office whose holders may write journal entries."""
 COST_COLLECTION = "cost"
 """The collection in which a member reports its node's running cost, under COST_KEY."""
 COST_KEY = b"self"
@@ -39,7 +39,7 @@ class JournalEntryKind(StrEnum):
     EXPENSE = "expense"
     PATRONAGE_REFUND = "patronage_refund"
     PAYMENT = "payment"
-    """A member pays its statement, excluding the fee."""
+    """A member pays its monthly billing statement, excluding the co-op's fee."""
     PAYOUT = "payout"
     """A member receives what others paid for its goods."""
 
@@ -114,7 +114,7 @@ class JournalSummary:
     fees_paid: Mapping[bytes, int]
     """Fees received for the period, by member, regardless of payment date."""
     refunded: Mapping[bytes, int]
-    """Patronage refunds paid for the period, likewise."""
+    """Shares of the surplus (patronage refunds) paid for the period, by member, regardless of payment date."""
     unapproved: tuple[JournalEntry, ...]
     """Spending in the period without a vote, or above the approved amount."""
     spent_by_poll: Mapping[bytes, int]

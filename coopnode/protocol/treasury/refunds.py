@@ -1,4 +1,4 @@
-"""Patronage refunds: distribute the annual surplus by the voted allocation basis.
+"""Patronage refunds: the annual surplus, distributed to members equally or by sales or purchases, as voted.
 
 See protocol/spec/treasury.md.
 """
@@ -34,9 +34,9 @@ def allocate_surplus(
     members: Collection[bytes],
     policy: Mapping[str, PolicyValue],
 ) -> PatronageRefund:
-    """Distribute a surplus among *members*, given the year's *totals* in its currency.
+    """Distribute a surplus among *members*, given the year's sales and purchase *totals* in its currency.
 
-    A loss is retained. So is a surplus if all weights are zero; there is no fallback basis.
+    A loss stays in the treasury. So does a surplus if every member's weight, such as their sales, is zero.
     """
     basis = parameters.get_choice_parameter(policy, REFUND_BASIS_PARAMETER)
     if surplus_minor <= 0 or basis == "none" or not members:

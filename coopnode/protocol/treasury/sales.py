@@ -1,7 +1,7 @@
 """Derive sales and their fees from an order's messages.
 
-Nothing extra is signed: both parties reduce the same messages and get the same dates and amounts. A later return is a
-negative sale. See protocol/spec/treasury.md.
+Nothing extra is signed: seller and buyer process the same messages and get the same dates and amounts. A later return
+is a negative sale. See protocol/spec/treasury.md.
 """
 
 from __future__ import annotations
@@ -24,9 +24,9 @@ BP_SCALE = 10_000
 DAY_MS = 24 * 3600 * 1000
 FULFILLED_STATUSES = frozenset({OrderStatus.RECEIVED, OrderStatus.COMPLETED})
 GROUP_BUY_LOOKBACK_DAYS = 8
-"""A share uses the lowest fee of this period, because the organizer's own quote may be that much older."""
+"""A group buy share uses the lowest fee rate of this period, since the bulk order's quote may be that much older."""
 ROUNDING_ALLOWANCE_MINOR = 2
-"""The part of a share that may be due to rounding alone."""
+"""The part of a group buy share's price that may be due to rounding alone and incurs no fee."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,11 +45,11 @@ class RecognizedSale:
     """Excludes tax and shipping; negative for returns."""
     fee_minor: int
     statement_minor: int = 0
-    """The amount for the monthly statement, including tax and shipping; negative for a credit."""
+    """The amount for the monthly billing statement, including tax and shipping; negative for a credit."""
     share_fee_minor: int = 0
-    """For a group buy share: the fee that would be due had the organizer not bought the goods."""
+    """For a member's share of a group buy: the fee that it would incur as an ordinary sale."""
     group_buy_fee_minor: int = 0
-    """For an organizer's group buy purchase: its fee, which also covers the shares."""
+    """For the bulk order of a group buy: its fee, which also covers reselling the goods to the participants."""
 
 
 def derive_order_sales(
@@ -115,7 +115,7 @@ def derive_order_sales(
 
 
 def derive_commission_sales(thread_id: bytes, messages: Iterable[DirectMessage]) -> list[RecognizedSale]:
-    """Return the statement amounts that result from a seller's commission messages for an order.
+    """Return the amounts for the monthly billing statement that result from an order's commission messages.
 
     A commission is a service sold by the storefront, so it has a billed amount but no goods and no fee.
     """

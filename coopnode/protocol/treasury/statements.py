@@ -1,4 +1,4 @@
-"""Monthly statements: each member's net position for its trade with other members.
+"""Monthly billing statements: what each member owes or is owed for its trade with other members.
 
 Every amount is a debit on one statement and a credit on another, so all balances and the co-op's fees sum to exactly
 zero. See protocol/spec/treasury.md.
@@ -23,14 +23,14 @@ from coopnode.protocol.treasury.accounts import (
 from coopnode.protocol.treasury.journal import MAX_MONTH, JournalEntry, JournalEntryKind
 
 CENTRAL_BILLING_PARAMETER = "central_billing"
-"""The policy parameter that enables central billing."""
+"""The policy parameter that makes members pay each other through the co-op's monthly billing statements."""
 SETTLEMENT_KINDS = frozenset({JournalEntryKind.FEE, JournalEntryKind.PAYMENT, JournalEntryKind.PAYOUT})
-"""Kinds of journal entry that settle a statement."""
+"""Kinds of journal entry that pay off a monthly billing statement."""
 
 
 @dataclass(frozen=True, slots=True)
 class StatementLine:
-    """One member's sales to another in a month, as far as both agree that they are centrally billed."""
+    """One member's sales to another in a month, as far as both report them as billed through the co-op."""
 
     month: int
     currency: str
@@ -41,7 +41,7 @@ class StatementLine:
 
 @dataclass(frozen=True, slots=True)
 class StatementDiscrepancy:
-    """Differing reports of a trade. Only the agreed part appears on a statement."""
+    """A seller's and a buyer's differing reports of a month's sales. Only the agreed part is billed."""
 
     month: int
     currency: str
@@ -53,7 +53,7 @@ class StatementDiscrepancy:
 
 @dataclass(slots=True)
 class MemberStatement:
-    """A member's statement in one currency. A positive balance is owed to the member."""
+    """A member's monthly billing statement in one currency. A positive balance is owed to the member."""
 
     sold_minor: int = 0
     sales_credits_minor: int = 0
@@ -84,7 +84,7 @@ class MemberStatement:
         return self.balance_minor + self.fee_paid_minor + self.net_paid_minor
 
     def get_settlement_entries(self) -> list[tuple[JournalEntryKind, int]]:
-        """Return the journal entries that settle the statement: the fee and the pass-through amount.
+        """Return the journal entries that settle this statement: the co-op's fee and the money due to or from members.
 
         A single transfer of `outstanding_minor` covers both.
         """
@@ -100,7 +100,7 @@ class MemberStatement:
 
 @dataclass(frozen=True, slots=True)
 class StatementRun:
-    """All members' statements for a period."""
+    """All members' billing statements for a period."""
 
     statements: Mapping[tuple[bytes, str], MemberStatement]
     """By member and currency."""
@@ -122,7 +122,7 @@ def build_statements(
     first: int = 0,
     last: int = MAX_MONTH,
 ) -> StatementRun:
-    """Build the statements for the months *first* to *last*.
+    """Build all members' billing statements for the months *first* to *last*.
 
     *accounts* and *reconciliation* cover these months; *journal* is the complete journal.
     """
@@ -168,7 +168,7 @@ def _apply_journal_entry(statement: MemberStatement, journal_entry: JournalEntry
 def _match_reports(
     accounts: Mapping[bytes, Mapping[AccountKey, AccountEntry]],
 ) -> tuple[list[StatementLine], list[StatementDiscrepancy]]:
-    """Return the agreed amounts of each trade, and the discrepancies."""
+    """Return the billed amounts on which each seller and buyer agree, and the discrepancies."""
     seller_reports: dict[TradeKey, BilledAmounts] = {}
     buyer_reports: dict[TradeKey, BilledAmounts] = {}
     for member_id, entries in accounts.items():

@@ -1,7 +1,7 @@
-"""Block actions: the state transitions that a block can contain.
+"""Block actions: the changes to the co-op state that a consensus block can contain.
 
-`poll_lifecycle` opens and counts polls; `membership_changes` has the other actions. Scheduled effects need no action
-and are applied after each one. See protocol/spec/consensus.md.
+`poll_lifecycle` opens and counts polls; `membership_changes` has the other actions. Time-triggered changes
+(`scheduled_effects`) need no action and are applied after each one. See protocol/spec/consensus.md.
 """
 
 from __future__ import annotations
@@ -31,10 +31,10 @@ ACTION_HANDLERS: dict[str, Callable[[Action, CoopState, BlockContext], CoopState
 
 
 def apply_actions(actions: Iterable[Action], state: CoopState, block_context: BlockContext) -> CoopState:
-    """Apply `actions` in order and return the new state.
+    """Apply a block's `actions` in order and return the new co-op state.
 
-    `state` must have the block's slot and time, with scheduled effects already applied. Raises ProtocolError
-    (bad_action) for an unknown or inapplicable action, and propagates errors from its statements.
+    `state` must have the block's slot (round number) and time, with scheduled effects already applied. Raises
+    ProtocolError (bad_action) for an unknown or inapplicable action, or if a signed statement in an action is invalid.
     """
     for action in actions:
         name = action.get("kind")

@@ -1,4 +1,4 @@
-"""External data needed to validate a block, besides the parent state."""
+"""Data that block validation needs besides the previous co-op state: members' keys and ballots."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ class BlockContext:
     get_ballots: BallotLookup = no_ballots
 
     def get_updated_identities(self, state: CoopState) -> dict[bytes, MemberIdentity]:
-        """Return the identities changed by the latest blocks, including their new statements."""
+        """Return the updated identities of members whose keys the latest blocks introduced or changed."""
         logs: dict[bytes, list[IdentityStatement]] = {}
         for member_id, statement in state.new_identity_statements:
             logs.setdefault(member_id, []).append(statement)
@@ -44,7 +44,7 @@ class BlockContext:
         return identities
 
     def with_block_identities(self, state: CoopState) -> BlockContext:
-        """Return a context that includes identities from the latest blocks, making the chain self-contained."""
+        """Return a context that also knows the keys introduced by the latest blocks, so no other source is needed."""
         updated = self.get_updated_identities(state)
         return (
             replace(self, get_identity=lambda member_id: updated.get(member_id) or self.get_identity(member_id))
@@ -53,7 +53,10 @@ class BlockContext:
         )
 
     def for_finalized_blocks(self) -> BlockContext:
-        """Return a context for finalized blocks, whose signers may have known a shorter or forked identity log."""
+        """Return a context that accepts keys from any fork of a member's key log, for blocks that are already final.
+
+        The tellers who signed those blocks may have known a shorter or different log.
+        """
 
         def get_identity(member_id: bytes) -> MemberIdentity | None:
             current = self.get_identity(member_id)

@@ -1,7 +1,7 @@
-"""Membership actions: admission, attestation, key change, leaving, reactivation and evidence.
+"""Block actions on membership: admission, attestation, key change, leaving, reactivation and misconduct evidence.
 
-Each action carries the signed statements it is based on, so a leader can delay an action but cannot forge one. See
-protocol/spec/consensus.md.
+Each action carries the signed statements it is based on, so the teller who proposes a block can delay an action but
+cannot forge one. See protocol/spec/consensus.md.
 """
 
 from __future__ import annotations
@@ -61,7 +61,7 @@ def apply_admit(action: Action, state: CoopState, block_context: BlockContext) -
 
 
 def apply_attest(action: Action, state: CoopState, block_context: BlockContext) -> CoopState:
-    """Record attestations. Raises ProtocolError if one is invalid."""
+    """Record attestations that members meet a membership criterion. Raises ProtocolError if one is invalid."""
     validation.check_fields(action, _ATTEST)
     return admission.apply_attestations(state, action["attestations"], block_context.get_identity)
 
@@ -101,7 +101,7 @@ def apply_leave(action: Action, state: CoopState, block_context: BlockContext) -
 
 
 def apply_reactivate(action: Action, state: CoopState, block_context: BlockContext) -> CoopState:
-    """Restore a dormant member's vote. Raises ProtocolError (bad_action) if they are not dormant."""
+    """Restore voting rights that a member lost by not voting. Raises ProtocolError (bad_action) if not dormant."""
     statement = _verify_self_statement(action, REACTIVATE, state, block_context)
     entry = state.require_member(statement.member_id)
     if entry.status != DORMANT:
@@ -110,16 +110,16 @@ def apply_reactivate(action: Action, state: CoopState, block_context: BlockConte
 
 
 def apply_teller_return(action: Action, state: CoopState, block_context: BlockContext) -> CoopState:
-    """Record the nonce of a restored teller, proving that this block is newer than the restore."""
+    """Record that a teller is back after a restore from backup. Its nonce proves that this block is newer than that."""
     statement = _verify_self_statement(action, RETURN, state, block_context)
     return state.with_member(replace(state.members[statement.member_id], since_slot=state.slot))
 
 
 def _verify_self_statement(action: Action, kind: str, state: CoopState, block_context: BlockContext) -> SignedStatement:
-    """Decode and verify a member's statement about their own status.
+    """Decode and verify a member's signed statement about their own status, such as a request to leave.
 
-    To prevent replay, it must name a past slot no earlier than the member's last status change. Raises ProtocolError
-    (not_member, bad_action).
+    To prevent replay, it must name a past consensus slot (round) no earlier than the member's last status change.
+    Raises ProtocolError (not_member, bad_action).
     """
     validation.check_fields(action, _SELF_STATEMENT_FIELDS[kind])
     statement = statements.decode_statement_as(action["statement"], kind)
@@ -134,10 +134,10 @@ def _verify_self_statement(action: Action, kind: str, state: CoopState, block_co
 
 
 def apply_evidence(action: Action, state: CoopState, block_context: BlockContext) -> CoopState:
-    """Record a teller's equivocation. They lose their seat and priority until elected again.
+    """Record that a teller signed conflicting consensus messages. They lose their post and seniority until reelected.
 
-    Raises ProtocolError for an invalid signature, or (bad_action) if the statements do not conflict or are not newer
-    than the recorded evidence.
+    Raises ProtocolError for an invalid signature, or (bad_action) if the messages do not conflict or are not newer than
+    the recorded evidence.
     """
     validation.check_fields(action, _EVIDENCE)
     first, second = (statements.decode_statement(action[name]) for name in ("first", "second"))
@@ -155,7 +155,10 @@ def apply_evidence(action: Action, state: CoopState, block_context: BlockContext
 
 
 def is_equivocation(first: SignedStatement, second: SignedStatement) -> bool:
-    """Return whether these are two different proposals, accepts or finals, or a skip and a final, in one slot."""
+    """Return whether two consensus messages for the same round contradict each other.
+
+    They do if they are proposals, accept votes or final votes for different blocks, or a skip vote and a final vote.
+    """
     kinds = {first.kind, second.kind}
     if not kinds <= {BLOCK, ACCEPT, SKIP, FINAL}:
         return False

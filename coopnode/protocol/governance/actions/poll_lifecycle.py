@@ -71,7 +71,7 @@ _COUNT: dict[str, validation.FieldValidator] = {
 
 
 def apply_open_poll(action: dict[str, Any], state: CoopState, block_context: BlockContext) -> CoopState:
-    """Open a poll. Raises ProtocolError as `create_poll` does, or (bad_action) for too few seconds."""
+    """Open a poll. Raises ProtocolError as `create_poll` does, or (bad_action) if too few members seconded it."""
     validation.check_fields(action, _OPEN)
     proposal = statements.decode_statement_as(action["proposal"], PROPOSAL)
     state.verify_statement(proposal, block_context.get_identity)
@@ -90,7 +90,7 @@ def apply_open_poll(action: dict[str, Any], state: CoopState, block_context: Blo
 
 
 def count_required_seconds(proposal: SignedStatement, state: CoopState) -> int:
-    """Return the number of seconds required, capped at the other active members. Appeals need none."""
+    """Return how many members must second a proposal, at most all other active members. Appeals need none."""
     if proposal.fields["effect"]["kind"] == "appeal":
         return 0
     return min(parameters.get_int_parameter(state.policy, "seconders"), len(state.active) - 1)
@@ -144,7 +144,7 @@ def _check_can_propose(proposer: bytes, state: CoopState) -> None:
 
 
 def apply_count(action: dict[str, Any], state: CoopState, block_context: BlockContext) -> CoopState:
-    """Record an official count and its consequences.
+    """Record the tellers' count of a poll's ballots and apply its consequences.
 
     Raises ProtocolError (bad_action if this count is not due; wrong_count if the ballots disagree), or if a ballot is
     invalid.
@@ -175,7 +175,7 @@ def apply_count(action: dict[str, Any], state: CoopState, block_context: BlockCo
 def build_count_action(
     poll: PollState, lists: list[tuple[bytes, bytes]], ballots: list[SignedStatement]
 ) -> dict[str, Any]:
-    """Return the count action for `ballots`, which must be one per voter and ordered by voter."""
+    """Return the block action that records the count of `ballots`, which must be one per voter, ordered by voter."""
     voters = {ballot.member_id for ballot in ballots}
     bits = bytearray(-(-len(poll.voters) // 8))
     for index, voter in enumerate(poll.voters):

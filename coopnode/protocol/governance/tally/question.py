@@ -22,7 +22,7 @@ The contents for each method are defined in protocol/spec/voting.md.
 """
 
 MethodResult = tuple[bool, tuple[int, ...], tuple[CountRound, ...]]
-"""The last three fields of a `CountResult`."""
+"""What a voting method returns: (passed, chosen options, rounds), as in `CountResult`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,7 +31,7 @@ class PollQuestion:
 
     method: str
     option_count: int
-    """0 for yes_no and number."""
+    """Number of options; 0 for yes/no and numeric polls."""
     seats: int
     """Number of winners; 1 for most methods."""
     tie_break_order: tuple[int, ...]

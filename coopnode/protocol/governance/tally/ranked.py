@@ -39,7 +39,7 @@ def check_ranking(question: PollQuestion, choice: BallotChoice) -> None:
 
 
 def count_stv(question: PollQuestion, ballots: Mapping[tuple[int, ...], int]) -> MethodResult:
-    """Fill the seats stage by stage, recording each stage as a round."""
+    """Elect the winners by single transferable vote, recording each stage of the count as a round."""
     stv = _StvCount(question, ballots)
     while len(stv.elected) < question.seats:
         stv.run_stage()
