@@ -1,8 +1,8 @@
 """Transport packets for direct messages: encrypted envelopes, receipts and relay fetch requests.
 
-Each packet is signed by its sender and names its recipient, so relays can enforce quotas. A relay learns only sender,
-recipient and size. Only the recipient's receipt proves delivery; a relay's acknowledgment does not. See
-protocol/spec/messaging.md.
+A relay is a member that holds packets for an offline recipient. Each packet is signed by its sender and names its
+recipient, so relays can enforce quotas. A relay learns only sender, recipient and size. Only the recipient's receipt
+proves delivery; a relay's acknowledgment does not. See protocol/spec/messaging.md.
 """
 
 from __future__ import annotations
@@ -148,7 +148,7 @@ def encrypt_envelope(
 
 
 def decrypt_envelope(envelope: MessagePacket, coop_id: bytes, private_key: bytes) -> tuple[DirectMessage, bytes | None]:
-    """Decrypt an envelope and return the unverified message with its private part.
+    """Decrypt an envelope and return the unverified message with its private part (erasable personal data).
 
     Raises ProtocolError (decryption_failed; proof_mismatch for a wrong message ID), or if the message is invalid.
     """

@@ -1,4 +1,4 @@
-"""Signed direct messages between parties.
+"""Signed direct messages between parties: members, or guests for whom a member's node signs.
 
 Within a thread, each author numbers their messages and states how many they have read from each other party. This
 vector clock reveals lost, duplicate and late messages and defines a causal order. Encryption and delivery are handled
@@ -25,7 +25,7 @@ MESSAGE_DOMAIN = "direct_message"
 THREAD_ID_BYTES = 16
 SALT_BYTES = 16
 PARTY_ID_BYTES = MEMBER_ID_BYTES + 1
-"""A party ID is a member ID plus a seat: 0 for the member, higher for guests hosted by its node."""
+"""A party ID is a member ID plus one byte, the seat: 0 for the member, higher for guests hosted by its node."""
 
 _PARTY = validation.binary(PARTY_ID_BYTES)
 _NUMBER = validation.integer(0, MAX_MESSAGES_PER_THREAD - 1)
@@ -50,14 +50,14 @@ _CONTENT: tuple[tuple[str, validation.FieldValidator], ...] = (
 
 
 def make_party_id(member_id: bytes, seat: int = 0) -> bytes:
-    """Return the 21-byte party ID for a member and seat."""
+    """Return the 21-byte ID of a sender or recipient: the member itself (`seat` 0) or one of its node's guests."""
     if len(member_id) != MEMBER_ID_BYTES:
         raise InternalError("a member ID must be 20 bytes long")
     return member_id + bytes([seat])
 
 
 def get_party_member_id(party_id: bytes) -> bytes:
-    """Return the ID of the member whose node signs for a party."""
+    """Return the member ID within a party ID: the member itself, or the one whose node signs for a guest."""
     return party_id[:MEMBER_ID_BYTES]
 
 
@@ -96,7 +96,7 @@ class DirectMessage:
         return self.number == 0 and not any(self.read_counts)
 
     def get_read_count(self, party_id: bytes) -> int:
-        """Return how many of a party's messages the author had read."""
+        """Return how many messages from another participant of the thread the author had read."""
         return self.read_counts[self.recipients.index(party_id)]
 
 
@@ -209,12 +209,12 @@ def decode_private_part(message: DirectMessage, private: bytes | None) -> dict[s
 
 
 def encode_plaintext(message: DirectMessage, private: bytes | None) -> bytes:
-    """Encode a message and its private part for encryption."""
+    """Encode a message and its private part (erasable personal data) for encryption."""
     return encode([message.signed.to_bytes(), private])
 
 
 def decode_plaintext(content: bytes) -> tuple[DirectMessage, bytes | None]:
-    """Decode a decrypted message and its private part. Raises ProtocolError if either is invalid."""
+    """Decode a decrypted message and its erasable personal data. Raises ProtocolError if either is invalid."""
     data, private = validation.check_row(decode(content, MAX_DIRECT_MESSAGE_BYTES), _CONTENT)
     message = decode_direct_message(data)
     decode_private_part(message, private)

@@ -1,7 +1,7 @@
 """Storefront licenses and commissions.
 
-A license covers only its author's own goods, so licenses cannot chain or form cycles. See protocol/spec/catalog.md and
-protocol/spec/orders.md.
+A seller's license lets another member show its listings in their storefront for a commission. It covers only its
+author's own goods, so licenses cannot chain or form cycles. See protocol/spec/catalog.md and protocol/spec/orders.md.
 """
 
 from __future__ import annotations
@@ -21,12 +21,12 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import compute_total
 
 LICENSE = "license"
-"""Kind of license policies and of the messages that request one."""
+"""Kind of the catalog records that grant a storefront license, and of the messages that request one."""
 COMMISSION = "commission"
 """Kind of the messages in which a seller reports a commission to a storefront."""
 BASIS_POINTS = 10_000
 LicenseRule = Mapping[str, Any]
-"""A decoded license record."""
+"""A seller's permission for storefronts to show its listings, decoded from its catalog record."""
 
 _KEY = validation.text(1, MAX_KEY_BYTES)
 _TEXT = validation.text(1, MAX_TEXT_BYTES, multiline=True)
@@ -80,7 +80,7 @@ def check_license_request(body: LicenseRule) -> None:
 
 
 def check_license_denial(body: LicenseRule) -> None:
-    """Validate the body of a denial. Approval needs no message: the seller publishes the license."""
+    """Validate the body of a license denial. Approval needs no message: the seller publishes the license."""
     validation.check_fields(dict(body), {"reason": _TEXT}, allow_extra=True)
 
 

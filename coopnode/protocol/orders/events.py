@@ -82,7 +82,7 @@ class ShipmentStatus(StrEnum):
 _MS = validation.integer(0, 2**53)
 _MINOR = validation.integer(0, MAX_PRICE_MINOR)
 _AMOUNT_DELTA = validation.integer(-MAX_PRICE_MINOR, MAX_PRICE_MINOR)
-"""A change to a running total. A negative value corrects an earlier mistake."""
+"""Validator for a change to a running total, such as the amount paid. A negative value corrects a mistake."""
 _QUANTITY = validation.integer(1, 10**9)
 _LINE = validation.integer(0, MAX_ORDER_LINES - 1)
 _SHORT_TEXT = validation.text(1, 100)
@@ -114,7 +114,7 @@ def _map_schema(
 
 
 STOREFRONT_REF = _map_schema({"member": _MEMBER, "storefront": validation.text(1, MAX_KEY_BYTES)}, {})
-"""A storefront's member and record key."""
+"""Validator for a reference to a storefront: its member's ID and its record key."""
 _COMMISSION = _map_schema(
     {"member": _MEMBER, "storefront": validation.text(1, MAX_KEY_BYTES)},
     {"on_statement": validation.boolean},  # settled through the monthly statement

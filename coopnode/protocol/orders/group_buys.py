@@ -1,7 +1,8 @@
 """Group buys: order quantities and the allocation of goods and costs to participants.
 
-Participants need not trust the organizer on price. Each share is a regular order, which the buyer's node confirms
-automatically only if the price per piece is within the limit stated on joining. See protocol/spec/orders.md.
+An organizer buys in bulk and resells a *share* to each participant, who need not trust the organizer on price. Each
+share is a regular order, which the buyer's node confirms automatically only if the price per piece is within the limit
+stated on joining. See protocol/spec/orders.md.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ GROUP_BUY = "group_buy"
 FOR_GROUP_BUY = "for_group_buy"
 """The `request_quote` field that marks the organizer's order with the seller."""
 ROUNDING_MINOR = 1
-"""Maximum excess of a share over its exact cost, because goods and shipping are rounded separately."""
+"""How much a participant's price may exceed their exact cost, because goods and shipping are rounded separately."""
 
 
 class GroupBuyStatus(StrEnum):
@@ -29,7 +30,7 @@ class GroupBuyStatus(StrEnum):
     BUYING = "buying"
     """Closed; a quote has been requested from the seller."""
     BOUGHT = "bought"
-    """Purchased; every share has its price."""
+    """Purchased; the price of every participant's share is known."""
     CANCELED = "canceled"
     """Nothing was bought and nothing is owed."""
 
@@ -68,7 +69,7 @@ class GroupBuy:
     cancel_reason: str = ""
     """Cancellation reason code."""
     shares: tuple[bytes, ...] = ()
-    """Identifiers of the included shares."""
+    """Identifiers of the participants' orders (shares) that the group buy includes."""
 
     def to_record(self) -> dict[str, Any]:
         """Return the record value, omitting optional fields that are empty."""
@@ -132,7 +133,7 @@ def split_amount(pieces: int, amount_minor: int) -> list[tuple[int, int]]:
 
 
 def is_quote_within_limit(request: Mapping[str, Any], quote: Mapping[str, Any], max_total_minor: int) -> bool:
-    """Return whether a quote for a share is within what the buyer agreed to.
+    """Return whether the quote for a share of a group buy is within what the buyer agreed to.
 
     `max_total_minor` covers the full requested quantity. The quote may offer fewer pieces, but not other SKUs or a
     higher price per piece.

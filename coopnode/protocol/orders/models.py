@@ -102,7 +102,7 @@ class OrderState:
     """The current state of an order."""
 
     buyer: bytes
-    """Party ID (member and seat), as for `seller`."""
+    """The buyer's party ID: a member ID plus one byte, 0 for the member or higher for its guests. Likewise `seller`."""
     seller: bytes
     status: OrderStatus = OrderStatus.NEW
     request: EventBody | None = None
@@ -162,7 +162,7 @@ class OrderState:
 
     @property
     def is_centrally_billed(self) -> bool:
-        """Whether the order is between two members and settled through the monthly statement."""
+        """Whether the order is between two members and paid through the co-op's monthly billing statement."""
         is_between_members = not self.buyer[-1] and get_party_member_id(self.buyer) != get_party_member_id(self.seller)
         return is_between_members and self.quote is not None and bool(self.quote.get("on_statement"))
 
@@ -173,7 +173,7 @@ class OrderState:
         return EXPORT if quote.get("export") else str(quote.get("tax_exemption", ""))
 
     def get_side(self, author: bytes) -> OrderSide:
-        """Return which side a party is on."""
+        """Return whether a participant's ID is that of the order's buyer or its seller."""
         return OrderSide.BUYER if author == self.buyer else OrderSide.SELLER
 
 

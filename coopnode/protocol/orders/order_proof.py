@@ -1,7 +1,8 @@
 """Order proofs: self-contained records of an order that anyone can verify.
 
-A proof holds both parties' signed messages without their private parts, so it shows what was agreed but no name or
-address. Verification is pure and trusts neither party nor the node that supplied it. See protocol/spec/orders.md.
+A proof holds the buyer's and seller's signed messages without the customer's personal data, so it shows what was agreed
+but no name or address. Verification is pure and trusts neither side nor the node that supplied it. See
+protocol/spec/orders.md.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ FIELDS: tuple[tuple[str, validation.FieldValidator], ...] = (
     ("receipts", _BYTES_LIST),
     ("extract", _BYTES),
 )
-"""The row layout. Its length differs from that of every other proof kind."""
+"""Top-level fields of an order proof. Their number distinguishes it from the other proof formats."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,7 +50,7 @@ class OrderProof:
 def encode_order_proof(
     encoded_messages: Iterable[bytes], receipts: Iterable[bytes], encoded_state_proof: bytes
 ) -> bytes:
-    """Encode both parties' messages, their receipts, and a state proof covering both members."""
+    """Encode an order's messages, their delivery receipts, and a proof of both sides' membership and keys."""
     return encode([1, PROOF_KIND, list(encoded_messages), list(receipts), encoded_state_proof])
 
 

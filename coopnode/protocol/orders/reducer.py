@@ -1,8 +1,8 @@
-"""Reduce an order's messages to its state.
+"""Derive an order's state by applying its messages one by one.
 
-The reducer is pure and has no clock, so both parties get the same result; the seller signals quote expiry by sending a
-new quote. An invalid event raises no error: it stays in the history with its rejection reason and has no effect. See
-protocol/spec/orders.md.
+The reducer is pure and has no clock, so buyer and seller get the same result; when a quote has expired, the seller
+sends a new one. An invalid event raises no error: it stays in the history with its rejection reason and has no effect.
+See protocol/spec/orders.md.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ from coopnode.protocol.orders.transitions import OrderSide, OrderStatus, StatusR
 
 
 def reduce_order(messages: Sequence[DirectMessage]) -> OrderState:
-    """Reduce messages, given in canonical thread order, to an order. The first must be the buyer's.
+    """Build an order from its messages, given in the order that both sides agree on. The first must be the buyer's.
 
     Raises ProtocolError (not_a_party) if the first message has more than one recipient.
     """
@@ -304,7 +304,7 @@ _HANDLERS: dict[OrderEventKind, Callable[[OrderState, EventBody, bytes], OrderSt
 
 
 def _select_quantities(body: EventBody, available: Sequence[int]) -> dict[int, int]:
-    """Return quantities by line: those in the body, or all of *available*.
+    """Return the quantities by order line that an event names, or all of *available* if it names none.
 
     Raises ProtocolError (out_of_range, limit_exceeded).
     """

@@ -1,8 +1,9 @@
-"""Anti-entropy with one peer, by change cursor or by set reconciliation (sans-I/O).
+"""Anti-entropy: fetching the gossip items (signed catalog versions and statements) that a peer has and we lack.
 
-A cursor is only valid for one generation of the peer's database. The fallback is set reconciliation, whose cost depends
-on the difference between the sets rather than their size. The caller validates the received items. See
-protocol/spec/gossip.md.
+We normally ask for everything after a cursor, a position in the order in which the peer stored its items. A cursor
+becomes invalid when the peer's database is restored or rebuilt. The fallback is set reconciliation, whose cost depends
+on the difference between the sets rather than their size. The code is sans-I/O, and the caller validates the received
+items. See protocol/spec/gossip.md.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ from coopnode.protocol.p2p.messages import (
 from coopnode.protocol.p2p.reconciliation import SetReconciler
 
 SyncCheckpoint = tuple[bytes, int]
-"""(store nonce, cursor): the position up to which a peer's changes have been received."""
+"""(random ID of the peer's database, position in it): how far we have received that peer's changes."""
 
 
 class _Phase(Enum):
@@ -39,7 +40,7 @@ class _Phase(Enum):
 
 @dataclass(frozen=True, slots=True)
 class ReceivedItems:
-    """Unvalidated items from a response."""
+    """The signed objects in a peer's response, not yet validated."""
 
     identities: list[bytes] = field(default_factory=list)
     statements: list[bytes] = field(default_factory=list)
@@ -49,29 +50,30 @@ class ReceivedItems:
 def should_reconcile(
     checkpoint: SyncCheckpoint | None, peer_nonce: bytes | None, item_count: int, arrived_count: int
 ) -> bool:
-    """Return whether to use set reconciliation: the checkpoint is invalid or old, and we hold many items.
+    """Return whether to compare whole ID sets with a peer instead of fetching its changes since the checkpoint.
 
-    `arrived_count` is the number of items received since the checkpoint was saved; the peer has probably received
-    mostly the same ones. It is low for a node that was offline, which therefore uses the cursor.
+    This pays off if the checkpoint is invalid or old and we hold many gossip items. `arrived_count` is the number of
+    items received since the checkpoint was saved; the peer has probably received mostly the same ones. It is low for a
+    node that was offline, which therefore uses the checkpoint.
     """
     is_stale = checkpoint is None or checkpoint[0] != peer_nonce or arrived_count > RECON_AFTER_ITEMS
     return is_stale and item_count > RECON_MIN_ITEMS
 
 
 class CatchUpExchange:
-    """One catch-up exchange. Send `next_requests` and pass each response to `receive` until `is_done`.
+    """Fetches the gossip items that one peer has and we lack.
 
-    `frontier` is the hash of our item IDs. `ids` are all of those IDs if `should_reconcile`, else None. `salt` is 16
-    random bytes.
+    Send `next_requests` and pass each response to `receive` until `is_done`. `frontier` is the hash of our item IDs.
+    `ids` are all of those IDs if `should_reconcile`, else None. `salt` is 16 random bytes.
     """
 
     def __init__(
         self, checkpoint: SyncCheckpoint | None, frontier: bytes, ids: Iterable[bytes] | None, salt: bytes
     ) -> None:
         self.checkpoint = checkpoint
-        """Current position. Persist it only after the items received before it."""
+        """Our position in the peer's changes. Persist it only after storing everything received up to it."""
         self.local_only_ids: list[bytes] = []
-        """IDs that the peer lacks. When done, send those that are still stored."""
+        """IDs of our gossip items that the peer lacks. When done, send those that are still stored."""
         self.rounds = 0
         """Number of completed request rounds."""
         self._frontier = frontier

@@ -23,7 +23,7 @@ _TRANSCRIPT = (
 
 
 def verify_duplicate_proof(proof: bytes, coop_id: bytes, identity: MemberIdentity) -> bytes:
-    """Verify a handshake signed with the identity's current key and return the signer's instance ID.
+    """Verify a handshake signed with a member's current key, and return the random ID of the process that sent it.
 
     Raises ProtocolError (bad_signature, wrong_shape) or for invalid encoding.
     """

@@ -1,4 +1,8 @@
-"""Gossip items: heads, statements and identity statements. Only the latest item per slot is kept."""
+"""Gossip items: the signed objects that nodes broadcast.
+
+An item is a head (a catalog's version and root hash), a statement (such as a ballot) or an identity statement (a key
+change). Its slot is a key for its subject; only the latest item per slot is kept.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +22,7 @@ class ItemKind(Enum):
 
 @dataclass(frozen=True, slots=True)
 class GossipItem:
-    """A signed object to broadcast. A newer item with the same `slot` supersedes it."""
+    """A signed object to broadcast. A newer one with the same `slot` (a key for its subject) replaces it."""
 
     kind: ItemKind
     slot: bytes

@@ -58,7 +58,7 @@ def validate_prefix(value: Any, name: str) -> None:
 
 
 def validate_trie_node(value: Any, name: str) -> None:
-    """Validate `[prefix, 0, sixteen summaries]` or `[prefix, 1, chunk]`."""
+    """Validate a Merkle trie node: `[prefix, 0, 16 child summaries]` or `[prefix, 1, compressed records]`."""
     if type(value) is not list or len(value) != 3:
         raise ProtocolError(RejectionReason.WRONG_SHAPE, f"'{name}' must contain lists of three items")
     validate_prefix(value[0], name)
@@ -70,7 +70,10 @@ def validate_trie_node(value: Any, name: str) -> None:
 
 
 def make_ranges_validator(*payloads: validation.FieldValidator) -> validation.FieldValidator:
-    """Return a validator for `[bound, mode, payload]` rows with ascending bounds. `payloads` is indexed by mode."""
+    """Return a validator for the key ranges of set reconciliation: `[bound, mode, payload]` rows, ascending by bound.
+
+    `payloads` is indexed by mode.
+    """
     rows = validation.array(
         validation.tuple_of(
             ("bound", validation.blob(0, RECON_KEY_BYTES)),

@@ -59,7 +59,7 @@ class HelloMessage:
     instance: bytes
     nonce: bytes
     log: list[bytes]
-    """The sender's identity log, so that a node that does not know the sender can verify its proof."""
+    """The sender's signed key changes, so that a node that does not know the sender can verify its handshake."""
     number: ClassVar[int] = 1
     checks: ClassVar[tuple[validation.FieldValidator, ...]] = (
         validation.integer(0, 255),
@@ -82,9 +82,9 @@ class AuthMessage:
 
 @dataclass(frozen=True, slots=True)
 class StatusMessage:
-    """First message of an open session: the sender's chain tip and its copies of the recipient's heads.
+    """First message of an open session: the sender's latest block and its versions of the recipient's catalogs.
 
-    `replica` is the sender's replica mode and may be omitted by full replicas.
+    `replica` says how much of others' catalogs the sender stores; nodes that store everything may omit it.
     """
 
     slot: int
@@ -104,7 +104,7 @@ class StatusMessage:
 
 @dataclass(frozen=True, slots=True)
 class PushMessage:
-    """Unsolicited heads, statements and identity statements."""
+    """Pushes new signed objects: catalog heads (versions), statements such as ballots, and key changes."""
 
     heads: list[bytes]
     statements: list[bytes]
@@ -115,7 +115,7 @@ class PushMessage:
 
 @dataclass(frozen=True, slots=True)
 class ChangesRequest:
-    """Request for the items added after `cursor` in the store generation `store_nonce`."""
+    """Request for the gossip items that the peer has stored since position `cursor` in its database `store_nonce`."""
 
     request: int
     store_nonce: bytes
@@ -127,7 +127,7 @@ class ChangesRequest:
 
 @dataclass(frozen=True, slots=True)
 class ChangesResponse:
-    """Items in arrival order up to `cursor`. `is_in_sync` is set if both frontiers are equal."""
+    """Gossip items in the order stored, up to `cursor`. `is_in_sync` is set if both nodes hold the same items."""
 
     request: int
     store_nonce: bytes
@@ -152,7 +152,7 @@ class ChangesResponse:
 
 @dataclass(frozen=True, slots=True)
 class DeltaRequest:
-    """Request for a stream's deltas since `from_rev` in `epoch`."""
+    """Request for the changes to a member's catalog since the version (`epoch`, `from_rev`)."""
 
     request: int
     member_id: bytes
@@ -165,9 +165,10 @@ class DeltaRequest:
 
 @dataclass(frozen=True, slots=True)
 class DeltaResponse:
-    """The responder's head and the segments `[rev, [[collection, deflated body], ...]]` leading to it.
+    """The responder's signed version (`head`) of a catalog, and the changes that lead to it.
 
-    Without segments the requester must use trie sync. Without a head the responder does not have the stream.
+    Each segment is `[rev, [[collection, deflated body], ...]]`. Without segments the requester must sync by comparing
+    Merkle tries. Without a head the responder does not have the catalog.
     """
 
     request: int
@@ -183,7 +184,7 @@ class DeltaResponse:
 
 @dataclass(frozen=True, slots=True)
 class TrieRequest:
-    """Request for the trie nodes at `prefixes`. An empty collection name requests the list of collections."""
+    """Request for a catalog's Merkle trie nodes at `prefixes`. An empty collection name lists the collections."""
 
     request: int
     member_id: bytes
@@ -204,9 +205,9 @@ class TrieRequest:
 
 @dataclass(frozen=True, slots=True)
 class TrieResponse:
-    """Trie nodes as `[prefix, 0, 16 summaries]` or `[prefix, 1, chunk]`, possibly fewer than requested.
+    """Merkle trie nodes as `[prefix, 0, 16 summaries]` or `[prefix, 1, chunk]`, possibly fewer than requested.
 
-    If the responder does not have the requested state, it returns only its own `head`.
+    If the responder does not have the requested catalog version, it returns only its own signed version, `head`.
     """
 
     request: int
@@ -224,7 +225,7 @@ class TrieResponse:
 
 @dataclass(frozen=True, slots=True)
 class BlocksRequest:
-    """Request for the finalized blocks after `after_slot`."""
+    """Request for the finalized blocks after consensus round `after_slot`."""
 
     request: int
     after_slot: int
@@ -234,7 +235,7 @@ class BlocksRequest:
 
 @dataclass(frozen=True, slots=True)
 class BlocksResponse:
-    """Finality certificates and the identity statements needed to verify them."""
+    """Blocks with the votes that finalized them, and the signed key changes needed to verify those votes."""
 
     request: int
     has_more: bool
@@ -327,7 +328,7 @@ class ReconcileResponse:
 
 @dataclass(frozen=True, slots=True)
 class ItemsRequest:
-    """Request for items by ID."""
+    """Request for gossip items (signed catalog versions, statements and key changes) by ID."""
 
     request: int
     ids: list[bytes]
@@ -337,7 +338,7 @@ class ItemsRequest:
 
 @dataclass(frozen=True, slots=True)
 class ItemsResponse:
-    """The requested items that the responder still has, possibly truncated."""
+    """The requested gossip items that the responder still has, possibly not all of them."""
 
     request: int
     heads: list[bytes]
@@ -349,7 +350,7 @@ class ItemsResponse:
 
 @dataclass(frozen=True, slots=True)
 class HaveMessage:
-    """Plumtree IHAVE: announces items by short ID."""
+    """Plumtree IHAVE: announces gossip items by their shortened IDs instead of sending them."""
 
     ids: bytes
     number: ClassVar[int] = 28
@@ -358,7 +359,7 @@ class HaveMessage:
 
 @dataclass(frozen=True, slots=True)
 class GraftMessage:
-    """Plumtree GRAFT: requests items by short ID and makes the link eager."""
+    """Plumtree GRAFT: requests announced gossip items, and asks for future ones in full (eager push)."""
 
     ids: bytes
     number: ClassVar[int] = 29
@@ -367,7 +368,7 @@ class GraftMessage:
 
 @dataclass(frozen=True, slots=True)
 class PruneMessage:
-    """Plumtree PRUNE: makes the link lazy."""
+    """Plumtree PRUNE: asks the peer to only announce future gossip instead of sending it in full (lazy push)."""
 
     number: ClassVar[int] = 30
     checks: ClassVar[tuple[validation.FieldValidator, ...]] = ()

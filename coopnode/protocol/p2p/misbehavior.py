@@ -1,8 +1,9 @@
-"""Deciding whether a rejected item proves misbehavior by the peer that sent it.
+"""Deciding whether a rejected gossip item (a signed object) proves misbehavior by the peer that sent it.
 
-Honest nodes validate items before relaying them, so a context-free violation is the sender's fault. Most rejections
-prove nothing because honest nodes can differ in blocks, identities, clocks and versions. In particular, a signature is
-checked against an identity log, and the peer's may be longer or shorter than ours. See protocol/spec/gossip.md.
+Honest nodes validate items before relaying them, so a violation that every node would detect is the sender's fault.
+Most rejections prove nothing because honest nodes can differ in blocks, identities, clocks and versions. In particular,
+a signature is checked against the author's log of key changes, and the peer's copy may be longer or shorter than ours.
+See protocol/spec/gossip.md.
 """
 
 from __future__ import annotations
@@ -36,11 +37,11 @@ IDENTITY_FAULTS = ENCODING_FAULTS | {
     RejectionReason.NOT_SUCCESSOR,  # The predecessor is named by hash, so all nodes use the same one.
     RejectionReason.EPOCH_NOT_FENCED,  # Likewise.
 }
-"""Reasons that prove misbehavior for identity statements, which are self-contained."""
+"""Rejection reasons that prove misbehavior for signed key changes, which can be checked without other data."""
 
 
 class PeerVerdict(Enum):
-    """What a rejected item implies about its sender."""
+    """What rejected gossip implies about the peer that sent it."""
 
     EXCUSED = "excused"
     """An honest node could have sent it."""
@@ -59,13 +60,13 @@ def classify_bad_signature(
     *,
     has_peer_log: bool,
 ) -> PeerVerdict:
-    """Classify a peer that sent an object of `epoch` with a rejected signature.
+    """Decide whether a peer misbehaved by relaying an object whose signature we rejected.
 
-    `log` holds all known identity statements of the author, including losing forks. `has_peer_log` says that the peer's
-    have been merged in.
+    `epoch` is the key epoch that the object names. `log` holds all known key changes of its author, including losing
+    forks. `has_peer_log` says that the peer's have been merged in.
 
     The peer is excused if any key in the log verifies the signature, since it may lag behind or follow another fork. Up
-    to the first statement's epoch only one key can exist, so a failure there is conclusive.
+    to the log's first epoch only one key can exist, so a failure there is conclusive.
     """
     log = list(log)
     for key in {statement.key for statement in log}:

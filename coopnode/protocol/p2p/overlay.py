@@ -1,7 +1,7 @@
 """Overlay topology: a full mesh for small co-ops and random peer sampling for larger ones.
 
-The roster is known, so no peer discovery is needed. Each node always chooses some outbound peers itself, which prevents
-eclipse attacks. See protocol/spec/gossip.md.
+All members are known, so no peer discovery is needed. Each node always chooses some outbound peers itself, which
+prevents eclipse attacks. See protocol/spec/gossip.md.
 """
 
 from __future__ import annotations
@@ -66,7 +66,7 @@ def can_accept_connection(member_count: int, connection_count: int) -> bool:
 
 
 def is_evaluation_complete(stats: LinkStats, now_ms: int) -> bool:
-    """Return whether enough items and time have passed to judge a link's usefulness."""
+    """Return whether enough gossip and time have passed to judge whether a connection is useful."""
     return stats.items_seen >= ROTATE_AFTER_ITEMS and now_ms - stats.since_ms >= ROTATE_AFTER_MS
 
 

@@ -1,10 +1,10 @@
-"""Plumtree epidemic broadcast (sans-I/O).
+"""Plumtree epidemic broadcast of gossip items, such as signed catalog versions and ballots (sans-I/O).
 
 Each link is eager (full items are pushed) or lazy (only short IDs are announced). Links start eager and are pruned when
 they deliver duplicates, so the eager links form a spanning tree. If an announced item does not arrive in time, it is
-requested from the announcer and that link is grafted, which repairs the tree.
-
-See Leitao, Pereira and Rodrigues, "Epidemic Broadcast Trees" (2007), and protocol/spec/gossip.md.
+requested from the announcer and that link is grafted (made eager), which repairs the tree. Methods return the
+connections to *wake*: those on which the caller should now call `pop_message`. See Leitao, Pereira and Rodrigues,
+"Epidemic Broadcast Trees" (2007), and protocol/spec/gossip.md.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ _NEVER_MS = 1 << 63
 
 @dataclass(slots=True)
 class _MissingItem(Generic[ConnectionT]):
-    """An item that was announced but has not arrived."""
+    """A gossip item that a peer has announced but that has not arrived."""
 
     due_ms: int
     announced_at_ms: int
@@ -53,7 +53,7 @@ class _MissingItem(Generic[ConnectionT]):
 
 @dataclass(slots=True)
 class _DeferredItem(Generic[ConnectionT]):
-    """An item received outside the tree. Forwarding waits until the tree delivers it too."""
+    """A gossip item received outside the broadcast tree. Forwarding waits until the tree delivers it too."""
 
     due_ms: int
     received_at_ms: int
@@ -64,7 +64,7 @@ class _DeferredItem(Generic[ConnectionT]):
 
 @dataclass(frozen=True, slots=True)
 class LinkStats:
-    """Usefulness of a link: it relayed `items_relayed` of the `items_seen` new items since `since_ms`."""
+    """Usefulness of a connection: it relayed `items_relayed` of the `items_seen` new gossip items since `since_ms`."""
 
     since_ms: int
     eager: bool
@@ -102,7 +102,7 @@ class PlumtreeBroadcast(Generic[ConnectionT]):
         return connection in self._links
 
     def remove_connection(self, connection: ConnectionT, now_ms: int) -> None:
-        """Remove a connection and its queue. Anti-entropy delivers the dropped items later."""
+        """Remove a connection and its send queue. The periodic sync (anti-entropy) delivers what was dropped."""
         link_state = self._links.pop(connection, None)
         if link_state is not None and link_state.eager:
             self._start_fast_repair(now_ms)
@@ -131,7 +131,7 @@ class PlumtreeBroadcast(Generic[ConnectionT]):
             link_state.since_ms, link_state.items_seen, link_state.items_relayed = now_ms, 0, 0
 
     def get_queue_length(self, connection: ConnectionT) -> int:
-        """Return the number of items queued for the connection."""
+        """Return the number of gossip items queued for the connection."""
         link_state = self._links.get(connection)
         return 0 if link_state is None else len(link_state.queue)
 
@@ -140,7 +140,7 @@ class PlumtreeBroadcast(Generic[ConnectionT]):
     def broadcast(
         self, item: GossipItem, sender: ConnectionT | None, now_ms: int, *, pushed: bool = True
     ) -> list[ConnectionT]:
-        """Forward a new, persisted item and return the connections to wake.
+        """Forward a new, persisted gossip item and return the connections that now have something to send.
 
         `sender` is None for our own items, which are pushed in full on all connections. Items that were not `pushed`
         came from anti-entropy and are only announced, because other nodes are catching up too.
@@ -187,7 +187,7 @@ class PlumtreeBroadcast(Generic[ConnectionT]):
         return to_wake
 
     def on_duplicate(self, item_id: bytes, connection: ConnectionT, now_ms: int) -> list[ConnectionT]:
-        """Handle a pushed item that was already known, and return the connections to wake."""
+        """Handle a pushed gossip item that we already had. Return the connections that now have something to send."""
         link_state = self._links.get(connection)
         short_id = item_id[:SHORT_ID_BYTES]
         if link_state is None or short_id not in self._seen:
@@ -209,7 +209,7 @@ class PlumtreeBroadcast(Generic[ConnectionT]):
         return [] if had_pending else [connection]
 
     def mark_seen(self, item_id: bytes) -> None:
-        """Stop waiting for an item that arrived but will not be forwarded now."""
+        """Stop waiting for an announced gossip item that arrived but will not be forwarded now."""
         short_id = item_id[:SHORT_ID_BYTES]
         self._missing.pop(short_id, None)
         self._add_seen(short_id)
@@ -217,7 +217,7 @@ class PlumtreeBroadcast(Generic[ConnectionT]):
     def receive(
         self, connection: ConnectionT, message: HaveMessage | GraftMessage | PruneMessage, now_ms: int
     ) -> list[ConnectionT]:
-        """Handle a Plumtree control message and return the connections to wake."""
+        """Handle a Plumtree control message. Return the connections that now have something to send."""
         link_state = self._links.get(connection)
         if link_state is None:
             return []
@@ -255,7 +255,7 @@ class PlumtreeBroadcast(Generic[ConnectionT]):
         return None if deadline_ms == _NEVER_MS else deadline_ms
 
     def tick(self, now_ms: int) -> list[ConnectionT]:
-        """Flush announcements, graft for overdue items and return the connections to wake."""
+        """Send due announcements and request overdue gossip items. Return the connections with something to send."""
         to_wake: dict[ConnectionT, None] = {}
         if now_ms >= self._flush_ms:
             self._flush_ms = _NEVER_MS
@@ -271,7 +271,7 @@ class PlumtreeBroadcast(Generic[ConnectionT]):
     def _forward_deferred(
         self, deferred: _DeferredItem[ConnectionT], sender: ConnectionT, now_ms: int
     ) -> list[ConnectionT]:
-        """Forward a deferred item now that the tree has delivered it."""
+        """Forward a held-back gossip item now that the broadcast tree has delivered it too."""
         self._tree_delay_ms = max(self._tree_delay_ms, now_ms - deferred.received_at_ms)
         to_wake = []
         for connection, link_state in self._links.items():
@@ -284,7 +284,7 @@ class PlumtreeBroadcast(Generic[ConnectionT]):
         return to_wake
 
     def _cache_item(self, short_id: bytes, item: GossipItem) -> bytes | None:
-        """Cache an item and return the short ID of the item that it supersedes, if any."""
+        """Cache a gossip item and return the short ID of the older item that it replaces, if any."""
         self._add_seen(short_id)
         cached = self._recent.pop(short_id, None)  # An item can become current again if its successor is invalidated.
         if cached is not None:
@@ -341,7 +341,7 @@ class PlumtreeBroadcast(Generic[ConnectionT]):
             missing.announcers.append(connection)
 
     def _get_graft_timeout_ms(self, now_ms: int) -> int:
-        """Return how long to wait for the tree, based on twice its recent delay after an announcement."""
+        """Return how long to wait for an announced item before requesting it, based on twice the recent delay."""
         if now_ms < self._fast_repair_until_ms:
             return FAST_GRAFT_TIMEOUT_MS
         return min(MAX_GRAFT_TIMEOUT_MS, MIN_GRAFT_TIMEOUT_MS + 2 * self._tree_delay_ms)
@@ -356,7 +356,10 @@ class PlumtreeBroadcast(Generic[ConnectionT]):
         return pending is not None and pending.due_ms == due_ms
 
     def _on_timeout(self, short_id: bytes, now_ms: int) -> list[ConnectionT]:
-        """Graft or announce after the tree failed to deliver an item, and return the connections to wake."""
+        """Request or announce a gossip item that the broadcast tree failed to deliver in time.
+
+        Return the connections that now have something to send.
+        """
         deferred = self._deferred.pop(short_id, None)
         if deferred is None:
             connection = self._choose_announcer(short_id, now_ms)
@@ -371,7 +374,7 @@ class PlumtreeBroadcast(Generic[ConnectionT]):
         return [connection]
 
     def _choose_announcer(self, short_id: bytes, now_ms: int) -> ConnectionT | None:
-        """Choose the announcer to request the item from and schedule the next attempt."""
+        """Choose which of the peers that announced a gossip item to request it from, and schedule the next attempt."""
         missing = self._missing[short_id]
         previous = None if missing.requested_from is None else self._links.get(missing.requested_from)
         if previous is not None:
@@ -389,7 +392,7 @@ class PlumtreeBroadcast(Generic[ConnectionT]):
         return missing.requested_from
 
     def _start_fast_repair(self, now_ms: int) -> None:
-        """Shorten graft timeouts for a while after an eager link is lost."""
+        """Request missing gossip items sooner for a while, after a link of the broadcast tree is lost."""
         self._fast_repair_until_ms = now_ms + FAST_REPAIR_MS
         self._flush_ms = (
             min(self._flush_ms, now_ms + FAST_GRAFT_TIMEOUT_MS) if self._flush_ms < _NEVER_MS else _NEVER_MS

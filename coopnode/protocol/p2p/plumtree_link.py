@@ -1,7 +1,8 @@
 """Per-connection state and send queue for Plumtree broadcast (sans-I/O).
 
-The queue is keyed by item slot and newer items replace older ones, so a slow peer costs memory in proportion to the
-number of streams, not their update rate. See protocol/spec/gossip.md.
+An eager link sends gossip items in full, and a lazy one only announces their IDs. In the queue a newer item replaces an
+older one on the same subject, so a slow peer costs memory in proportion to the number of catalogs, not their update
+rate. See protocol/spec/gossip.md.
 """
 
 from __future__ import annotations
@@ -26,17 +27,17 @@ class PlumtreeLink:
     eager: bool = True
     suspect: bool = False
     prune_pending: bool = False
-    """Whether a prune message must be sent."""
+    """Whether we must send a Plumtree PRUNE, which asks the peer to send only announcements."""
     graft_pending: bool = False
-    """Whether a graft message must be sent for `graft_ids`."""
+    """Whether we must send a Plumtree GRAFT, which requests `graft_ids` and all future items in full."""
     failed_grafts: int = 0
-    """Items announced but not delivered since the peer's last delivery."""
+    """Number of gossip items that the peer announced but failed to deliver, since its last delivery."""
     score: int = 0
     """Increases with each new item delivered and decreases with each duplicate."""
     items_seen: int = 0
     items_relayed: int = 0
     queue: OrderedDict[ItemSlot, tuple[GossipItem, bool]] = field(default_factory=OrderedDict)
-    """Queued items, each with a flag that forces a full push even if the link becomes lazy."""
+    """Queued gossip items, each with a flag to send it in full even if the link switches to announcements."""
     announcements: dict[bytes, None] = field(default_factory=dict)
     graft_ids: dict[bytes, None] = field(default_factory=dict)
 
@@ -46,7 +47,7 @@ class PlumtreeLink:
         return bool(self.prune_pending or self.graft_pending or self.queue)
 
     def enqueue_item(self, item: GossipItem, *, force_eager: bool) -> bool:
-        """Queue an item and return whether the link was idle before."""
+        """Queue a gossip item and return whether the link was idle before."""
         had_pending = self.has_pending
         self.announcements.pop(item.item_id[:SHORT_ID_BYTES], None)
         # A replacement keeps its queue position, so a busy stream is not starved.
@@ -56,7 +57,7 @@ class PlumtreeLink:
         return not had_pending
 
     def enqueue_announcement(self, short_id: bytes) -> None:
-        """Queue a short ID for lazy push."""
+        """Queue the announcement of a gossip item by its short ID."""
         self.announcements[short_id] = None
         if len(self.announcements) > MAX_QUEUED_ITEMS:
             del self.announcements[next(iter(self.announcements))]
@@ -69,13 +70,13 @@ class PlumtreeLink:
         return self.announcements.pop(short_id, short_id) is None
 
     def make_lazy(self) -> list[bytes]:
-        """Switch to lazy push. Dequeue the items that are not forced and return their short IDs."""
+        """Switch to sending only announcements. Dequeue the items that need not go in full; return their short IDs."""
         self.eager, self.score = False, 0
         slots = [slot for slot, (_, force_eager) in self.queue.items() if not force_eager]
         return [self.queue.pop(slot)[0].item_id[:SHORT_ID_BYTES] for slot in slots]
 
     def request_graft(self, short_id: bytes | None) -> None:
-        """Switch to eager push and queue a graft, requesting `short_id` if given."""
+        """Switch to sending gossip in full and ask the peer to do the same, also requesting `short_id` if given."""
         self.eager, self.prune_pending, self.graft_pending = True, False, True
         if short_id is not None:
             self.graft_ids[short_id] = None

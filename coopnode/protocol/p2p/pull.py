@@ -1,9 +1,9 @@
-"""Syncing a stream to a signed head, by deltas where possible and otherwise by trie sync (sans-I/O).
+"""Updating the local copy of a member's catalog to a head, its signed version and root hash (sans-I/O).
 
-Every returned chunk is verified against the signed root, so it can be stored immediately and an interrupted sync can
-resume. Trie sync descends only into subtrees that differ, so it serves initial replication, repair and catch-up alike.
-A partial replica syncs only the wanted collections and keeps the signed summaries of the rest. See
-protocol/spec/gossip.md.
+A node fetches deltas where possible. Otherwise it uses *trie sync*, which descends only into the Merkle subtrees that
+differ and so serves initial replication, repair and catch-up alike. Every chunk (the records of one subtree) is
+verified against the signed root, so it can be stored immediately and an interrupted sync can resume. A partial replica
+syncs only the wanted collections and keeps the signed summaries of the rest. See protocol/spec/gossip.md.
 """
 
 from __future__ import annotations
@@ -64,12 +64,15 @@ class SubtreeReplacement:
 
 
 def make_delta_request(head: SignedHead, from_rev: int) -> DeltaRequest:
-    """Return a request for the deltas from our `from_rev` to `head`, within the same epoch."""
+    """Return a request for a catalog's changes from our revision `from_rev` up to `head`, its newer signed version.
+
+    Both versions must have the same epoch.
+    """
     return DeltaRequest(0, head.stream.member_id, head.stream.number, head.version.epoch, from_rev)
 
 
 def describe_head_mismatch(head: SignedHead, records: int, size: int) -> str | None:
-    """Return an error message if the head's totals differ from its verified state, else None."""
+    """Return an error message if a catalog's record count or size differs from what its author signed, else None."""
     if (records, size) == (head.record_count, head.record_bytes):
         return None
     return (
@@ -79,7 +82,7 @@ def describe_head_mismatch(head: SignedHead, records: int, size: int) -> str | N
 
 
 class TrieSync:
-    """Descends from a signed state root to the chunks that differ from the local copy.
+    """Walks a catalog's Merkle trie from the signed root and fetches the subtrees that differ from the local copy.
 
     Send `next_requests` and pass each response to `receive` until `is_done`. `local` summarizes the collections stored
     here; `collection_filter` selects those to replicate.
@@ -97,10 +100,10 @@ class TrieSync:
         self.skipped_collections: dict[str, SubtreeSummary] = {}
         """Signed summaries of the collections that are not replicated. Set together with `collections`."""
         self.author_fault: str | None = None
-        """Set if the head's totals contradict its collections.
+        """Set if the record count or size that the author signed contradicts the catalog's contents.
 
-        The signed root is authoritative, so the data is kept, but the stream is marked as desynced and the peer is not
-        blamed.
+        The signed root hash is authoritative, so the data is kept, but the catalog is marked as desynced and the peer
+        is not blamed.
         """
         self._local = dict(local)
         self._get_summary = get_summary

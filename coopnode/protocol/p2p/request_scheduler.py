@@ -1,8 +1,8 @@
-"""Scheduling the requests of one trie sync across several peers (sans-I/O).
+"""Scheduling the requests of one catalog download (a Merkle trie sync) across several peers (sans-I/O).
 
 Any peer with spare capacity takes the next request. Requests of peers that disconnect, lack the data or are busy are
-reassigned. Idle peers hedge slow requests and the first response wins, so a slow peer delays only its own share. See
-protocol/spec/gossip.md.
+reassigned. Slow requests are *hedged*: also sent to an idle peer, and the first response wins. A slow peer thus delays
+only its own share. See protocol/spec/gossip.md.
 """
 
 from __future__ import annotations
@@ -156,7 +156,7 @@ class RequestScheduler(Generic[ConnectionT]):
         return min((deadline for deadline in deadlines if deadline > now_ms), default=None)
 
     def next_deadline(self) -> int | None:
-        """Return when a request can next be hedged to an idle peer, or None."""
+        """Return when a slow request can next be sent to an idle peer as well, or None."""
         unhedged = self._get_unhedged()
         has_idle_peer = any(not peer.in_flight for peer in self._peers.values())
         return (

@@ -166,7 +166,7 @@ class LocalPeer:
     seed: bytes
     instance: bytes
     get_recorded_identity_id: Callable[[bytes], bytes | None] = lambda member_id: None
-    """Returns the ID of a member's identity statement recorded in the chain, which may be set by vote."""
+    """Returns the ID of a member's latest key change recorded by consensus, which overrides conflicting ones."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -206,7 +206,7 @@ class PeerSession:
         self.is_unresponsive = False
         """Whether a ping is overdue."""
         self.handshake_proof = b""
-        """The peer's signed handshake, which can prove its existence to a duplicate node."""
+        """The peer's signed handshake. Shown to another node with the same identity, it proves that there are two."""
         self._deadline_ms = now_ms + HANDSHAKE_TIMEOUT_MS
         self._remote_hello: HelloMessage | None = None
         self._remote_identity: MemberIdentity | None = None
