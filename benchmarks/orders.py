@@ -24,7 +24,7 @@ CONCURRENCY = 16
 """Number of concurrent commands, each standing for one buyer."""
 TIMEOUT_S = 600.0
 FLOUR_LISTING = {"title": "Flour 1 kg", "price_minor": 250, "currency": "EUR", "tax_bp": 700}
-PRICE_LIMIT = {"max_minor": 10_000, "currency": "EUR"}
+PRICE_LIMIT = {"max_total_minor": 10_000, "currency": "EUR"}
 MESSAGE_BYTES = 500
 EVENT_TIMES_SQL = "SELECT at_ms FROM messages WHERE thread = ? ORDER BY id"
 """Selects when the request, quote, order and acceptance were written or received."""
@@ -78,8 +78,8 @@ async def _place_orders(members: list[NodeProcess], count: int) -> tuple[float, 
     await _wait_for_listing(buyer, seller)
 
     async def place_order() -> str:
-        response = await buyer.call("order.buy", member=seller.member_id, items=[["flour", 2]], agreed=PRICE_LIMIT)
-        return str(response["thread"])
+        response = await buyer.call("order.buy", member=seller.member_id, items=[["flour", 2]], price_limit=PRICE_LIMIT)
+        return str(response["id"])
 
     def count_accepted() -> int:
         return _query_count(buyer, "SELECT count(*) FROM orders WHERE side = 'buyer' AND status = 'accepted'")

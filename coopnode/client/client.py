@@ -114,11 +114,11 @@ class ApiClient(HttpTransport):
 
     def get_orders(self, access_token: str) -> CheckoutResponse:
         """Return the current state of the orders that `check_out` placed."""
-        return self.get(endpoints.CHECKOUT_ORDERS, link=access_token)
+        return self.get(endpoints.CHECKOUT_ORDERS, access_token=access_token)
 
     def submit_order_event(self, access_token: str, request: OrderEventRequest) -> CheckoutResponse:
         """Act on an order from `check_out` as its buyer, for example to cancel it."""
-        return self.post(endpoints.ORDER_EVENT, request, link=access_token)
+        return self.post(endpoints.ORDER_EVENT, request, access_token=access_token)
 
     def open_room(self, request: OpenRoomRequest) -> OpenRoomResponse:
         """Open a goal room (a private space to plan a project with sellers) as a guest.
@@ -129,11 +129,11 @@ class ApiClient(HttpTransport):
 
     def get_room(self, access_token: str) -> RoomResponse:
         """Return a goal room (a private project-planning space) as its guest sees it."""
-        return self.get(endpoints.ROOM, link=access_token)
+        return self.get(endpoints.ROOM, access_token=access_token)
 
     def submit_room_action(self, access_token: str, request: RoomActionRequest) -> RoomActionResponse:
         """Perform an action as the guest of a goal room (a private project-planning space)."""
-        return self.post(endpoints.ROOM_ACTION, request, link=access_token)
+        return self.post(endpoints.ROOM_ACTION, request, access_token=access_token)
 
     def list_rfqs(self) -> Iterator[RfqSchema]:
         """Yield members' requests for quotation, newest first."""

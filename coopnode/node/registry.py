@@ -30,7 +30,9 @@ from coopnode.sales.group_buys import operations as group_buy_operations
 from coopnode.sales.invoices import operations as invoice_operations
 from coopnode.sales.orders import (
     commissions,
-    pick_lists,
+    csv_export,
+    pick_list,
+    saved_replies,
 )
 from coopnode.sales.orders import handlers as order_handlers
 from coopnode.sales.orders import operations as order_operations
@@ -69,7 +71,9 @@ OPERATIONS: Mapping[str, LegacyOperation | RpcOperation] = {
         *group_buy_operations.OPERATIONS,
         *invoice_operations.OPERATIONS,
         *order_operations.OPERATIONS,
-        *pick_lists.OPERATIONS,
+        *pick_list.OPERATIONS,
+        *csv_export.OPERATIONS,
+        *saved_replies.OPERATIONS,
         *shipping_operations.OPERATIONS,
         *pickup_operations.OPERATIONS,
         *earnings.OPERATIONS,

@@ -1,7 +1,7 @@
 """API schemas for carts, checkout and orders.
 
 An estimate is computed locally from the sellers' published records and is not binding. Checkout sends the orders to the
-sellers; anyone with the resulting link can then act as the buyer.
+sellers; anyone with the resulting access token can then act as the buyer.
 """
 
 from __future__ import annotations
@@ -49,7 +49,9 @@ class CartEstimateRequest(ApiRequest, frozen=True, kw_only=True):
     ] = field(default_factory=dict)
     near: LatLonText = ""
     country: CountryCode = ""
-    together: Annotated[bool, describe_field("Whether to use the consolidated delivery that saves the most.")] = False
+    consolidate: Annotated[bool, describe_field("Whether to use the consolidated delivery that saves the most.")] = (
+        False
+    )
 
 
 class CartLineSchema(ApiResponse, frozen=True, kw_only=True):
@@ -58,23 +60,23 @@ class CartLineSchema(ApiResponse, frozen=True, kw_only=True):
     sku: str
     title: str
     unit: Annotated[str, describe_field("Unit of measure for goods not sold by the piece (UN/ECE Recommendation 20).")]
-    wanted: int
+    requested_quantity: int
     quantity: Annotated[int, describe_field("Quantity that can be supplied; 0 if none.")]
-    unavailable: Annotated[
+    unavailable_reason: Annotated[
         str,
         describe_field(
             "Why the line differs from the request: unknown_sku, no_price, sold_out, limited_stock, minimum_quantity, "
             "other_currency. Empty if it does not."
         ),
     ]
-    each: PriceSchema | None
+    unit_price: PriceSchema | None
     amount: PriceSchema | None
     tax_included: Annotated[bool, describe_field("Whether the line prices include tax. Totals always do.")]
     discounts: Annotated[tuple[str, ...], describe_field("Names of the applied discounts.")]
     tier_quantity: Annotated[int | None, describe_field("Minimum quantity of the applied price tier.")]
 
 
-class CartShippingOptionSchema(ApiResponse, frozen=True, kw_only=True):
+class ShippingOptionSchema(ApiResponse, frozen=True, kw_only=True):
     """An available shipping method."""
 
     name: str
@@ -91,14 +93,14 @@ class SellerCartSchema(ApiResponse, frozen=True, kw_only=True):
     member: MemberId
     member_name: str
     currency: str
-    asks_first: Annotated[
+    needs_quote: Annotated[
         bool, describe_field("This node does not replicate the seller's listings, so prices require a quote.")
     ]
     lines: tuple[CartLineSchema, ...]
-    shipping_methods: tuple[CartShippingOptionSchema, ...]
+    shipping_methods: tuple[ShippingOptionSchema, ...]
     selected_method: Annotated[int, describe_field("Index of the selected method in `shipping_methods`.")]
-    sends: Annotated[bool, describe_field("Whether the seller offers shipping.")]
-    collector: Annotated[MemberId | None, describe_field("With `together`: the member that collects the goods.")]
+    offers_shipping: Annotated[bool, describe_field("Whether the seller offers shipping.")]
+    collector: Annotated[MemberId | None, describe_field("With `consolidate`: the member that collects the goods.")]
     total: PriceSchema | None
     tax: Annotated[PriceSchema | None, describe_field("Tax included in the total.")]
 
@@ -108,7 +110,7 @@ class PickupStopSchema(ApiResponse, frozen=True, kw_only=True):
 
     member: MemberId
     member_name: str
-    grams: int
+    weight_g: int
     share: Annotated[
         PriceSchema, describe_field("This stop's share of the route cost, under the rule voted by the members.")
     ]
@@ -126,16 +128,16 @@ class ConsolidatedDeliverySchema(ApiResponse, frozen=True, kw_only=True):
         ),
     ]
     cost: PriceSchema
-    saved: Annotated[PriceSchema, describe_field("Savings compared with separate shipments.")]
-    metres: Count
+    savings: Annotated[PriceSchema, describe_field("Savings compared with separate shipments.")]
+    distance_m: Count
     stops: tuple[PickupStopSchema, ...]
 
 
 class CartEstimateResponse(ApiResponse, frozen=True, kw_only=True):
     """The estimated cost of a cart."""
 
-    parts: tuple[SellerCartSchema, ...]
-    tour: Annotated[
+    seller_carts: tuple[SellerCartSchema, ...]
+    consolidated_delivery: Annotated[
         ConsolidatedDeliverySchema | None,
         describe_field(
             "The consolidated delivery that saves the most; null if none saves money or the location is unknown."
@@ -155,7 +157,7 @@ class PickupStopInput(ApiRequest, frozen=True, kw_only=True):
     """A seller to collect goods from."""
 
     member: MemberId
-    grams: Annotated[int, Meta(ge=0, le=10**9)]
+    weight_g: Annotated[int, Meta(ge=0, le=10**9)]
 
 
 class StorefrontRefInput(ApiRequest, frozen=True, kw_only=True):
@@ -170,7 +172,7 @@ class SellerOrderInput(ApiRequest, frozen=True, kw_only=True):
 
     member: MemberId
     items: Annotated[tuple[OrderItemInput, ...], Meta(min_length=1, max_length=100)]
-    most: Annotated[
+    max_total: Annotated[
         MoneyInput | None,
         describe_field(
             "Price limit: the order is placed automatically if everything is available and the total with "
@@ -194,7 +196,7 @@ class SellerOrderInput(ApiRequest, frozen=True, kw_only=True):
             description="The sellers to collect from, if this order books a pickup route. That order must come last.",
         ),
     ] = ()
-    via: Annotated[
+    referrer: Annotated[
         StorefrontRefInput | None, describe_field("The referring storefront, which earns a commission from the seller.")
     ] = None
 
@@ -223,10 +225,10 @@ class CheckoutRequest(ApiRequest, frozen=True, kw_only=True):
     """The orders to place and the customer's details."""
 
     orders: Annotated[tuple[SellerOrderInput, ...], Meta(min_length=1, max_length=20)]
-    person: CustomerInput
+    customer: CustomerInput
     near: LatLonText = ""
     country: CountryCode = ""
-    link: Annotated[
+    access_token: Annotated[
         str,
         Meta(
             pattern="^([A-Za-z0-9_-]{28})?$",
@@ -245,7 +247,7 @@ class OrderLineSchema(ApiResponse, frozen=True, kw_only=True):
     sku: str
     title: str
     quantity: Annotated[int, describe_field("Quantity currently billable.")]
-    each: PriceSchema
+    unit_price: PriceSchema
     amount: PriceSchema
     accepted: int
     canceled: int
@@ -253,15 +255,6 @@ class OrderLineSchema(ApiResponse, frozen=True, kw_only=True):
     received: int
     returning: int
     returned: int
-
-
-class QuotedShippingSchema(ApiResponse, frozen=True, kw_only=True):
-    """A shipping method offered in a quote."""
-
-    name: str
-    kind: ShippingKindName
-    fee: PriceSchema
-    total: PriceSchema
 
 
 class QuoteSchema(ApiResponse, frozen=True, kw_only=True):
@@ -275,7 +268,7 @@ class QuoteSchema(ApiResponse, frozen=True, kw_only=True):
     unavailable: Annotated[
         tuple[tuple[str, str], ...], describe_field("(SKU, reason) for items that cannot be supplied as requested.")
     ]
-    shipping_methods: tuple[QuotedShippingSchema, ...]
+    shipping_methods: tuple[ShippingOptionSchema, ...]
 
 
 class ShipmentSchema(ApiResponse, frozen=True, kw_only=True):
@@ -285,6 +278,7 @@ class ShipmentSchema(ApiResponse, frozen=True, kw_only=True):
     status: Literal["ready", "shipped", "delivered"]
     received: bool
     lines: Annotated[tuple[tuple[int, int], ...], describe_field("(line number, quantity)")]
+    eta_ms: Annotated[TimestampMs | None, describe_field("Expected arrival.")] = None
     carrier: str = ""
     tracking_number: str = ""
     location: str = ""
@@ -296,46 +290,46 @@ class OrderEventSchema(ApiResponse, frozen=True, kw_only=True):
 
     side: Literal["buyer", "seller"]
     action: str | None
-    sent_ms: TimestampMs
-    text: str | None
-    reason: Annotated[str | None, describe_field("Why the event was ignored.")]
+    sent_at_ms: TimestampMs
+    text: str
+    rejection_reason: Annotated[str | None, describe_field("Why the event was ignored.")]
 
 
 class PendingMessageSchema(ApiResponse, frozen=True, kw_only=True):
     """A message not yet delivered to the seller."""
 
     since_ms: TimestampMs
-    next_ms: Annotated[TimestampMs, describe_field("Time of the next attempt.")]
-    tries: Count
+    next_attempt_ms: Annotated[TimestampMs, describe_field("Time of the next attempt.")]
+    attempts: Count
 
 
 class BuyerOrderSchema(ApiResponse, frozen=True, kw_only=True):
     """The buyer's view of an order."""
 
-    thread: OrderId
+    id: OrderId
     member: MemberId
     member_name: str
     status: Literal[
         "requested", "quoted", "ordered", "accepted", "shipped", "received", "completed", "rejected", "canceled"
     ]
     number: Annotated[str, describe_field("The seller's order number; empty until the order is accepted.")]
-    waits_for: Annotated[str, describe_field("The event expected next from the buyer.")]
-    may: Annotated[tuple[str, ...], describe_field("The events that the buyer can currently submit.")]
-    agreed: Annotated[PriceSchema | None, describe_field("The buyer's price limit, while it applies.")]
+    next_action: Annotated[str, describe_field("The event expected next from the buyer.")]
+    allowed_actions: Annotated[tuple[str, ...], describe_field("The events that the buyer can currently submit.")]
+    max_total: Annotated[PriceSchema | None, describe_field("The buyer's price limit, while it applies.")]
     lines: tuple[OrderLineSchema, ...]
     quote: QuoteSchema | None
     total: Annotated[PriceSchema | None, describe_field("Null until there is a quote.")]
-    owed: Annotated[PriceSchema | None, describe_field("Balance due; negative if a refund is due.")]
-    parcels: tuple[ShipmentSchema, ...]
+    balance_due: Annotated[PriceSchema | None, describe_field("Balance due; negative if a refund is due.")]
+    shipments: tuple[ShipmentSchema, ...]
     history: tuple[OrderEventSchema, ...]
-    outgoing: tuple[PendingMessageSchema, ...]
+    pending_messages: tuple[PendingMessageSchema, ...]
 
 
 class CheckoutResponse(ApiResponse, frozen=True, kw_only=True):
     """The current state of a checkout's orders."""
 
-    link: str
-    page: Annotated[str, describe_field("URL of the order status page. Anyone who has it can act as the buyer.")]
+    access_token: str
+    status_url: Annotated[str, describe_field("URL of the order status page. Anyone who has it can act as the buyer.")]
     orders: tuple[BuyerOrderSchema, ...]
 
 

@@ -20,8 +20,14 @@ from coopnode.p2p.messaging.contact import get_contact
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.cart.seller_terms import SellerTerms as PriceList
 from coopnode.sales.discounts.rpc_schemas import SetDiscount
-from coopnode.sales.invoices import operations as invoice_operations
+from coopnode.sales.invoices.rpc_schemas import (
+    SetInvoiceSettings,
+)
 from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.orders.rpc_schemas import (
+    ListOrders,
+    SubmitOrderAction,
+)
 from coopnode.sales.shipping.rpc_schemas import SetPickupRoute, SetShippingMethod
 from coopnode.storage import Transaction
 from coopnode.web.middleware import sessions
@@ -139,14 +145,12 @@ async def test_guest_orders_from_three_shops_at_once(browser: Browser, shops: li
     await fill_cart(page, mill)
     await check_out(page)
     await expect(page.get_by_text("accepted", exact=True)).to_have_count(3)
-    (order_row,) = (await corner.perform(order_operations.list_orders))["orders"]
-    assert (order_row["total"]["minor"], order_row["person"], order_row["for_guest"]) == (534, "Gil Guest", True)
-    await corner.perform(
-        invoice_operations.update_invoice_settings, data={"automatic": True, "iban": "DE89 3704 0044 0532 0130 00"}
-    )
+    (order_row,) = (await corner.perform(rpc(ListOrders)))["orders"]
+    assert (order_row["total"]["minor"], order_row["customer_name"], order_row["for_guest"]) == (534, "Gil Guest", True)
+    await corner.perform(rpc(SetInvoiceSettings), automatic=True, iban="DE89 3704 0044 0532 0130 00")
     fields = {"status": "ready", "location": "At the till"}
-    await corner.perform(order_operations.submit_order_event, order=order_row["thread"], action="shipment", data=fields)
-    await wait_until(lambda: _has_invoice(mill, bytes.fromhex(order_row["thread"])))
+    await corner.perform(rpc(SubmitOrderAction), order=order_row["id"], action="shipment", data=fields)
+    await wait_until(lambda: _has_invoice(mill, bytes.fromhex(order_row["id"])))
     await page.get_by_role("link", name="Refresh").click()
     tomatoes = page.get_by_role("region", name="Corner Shop")
     await expect(tomatoes.get_by_text("At the till")).to_be_visible()
@@ -177,7 +181,7 @@ async def test_member_buys_at_member_price(page: Page, shops: list[RunningNode])
     await page.get_by_role("button", name="Check out").click()
     await page.get_by_role("button", name="Buy now for €4.50").click()
     await expect(page.get_by_text("accepted", exact=True)).to_be_visible()
-    (order_row,) = (await corner.perform(order_operations.list_orders))["orders"]
+    (order_row,) = (await corner.perform(rpc(ListOrders)))["orders"]
     assert (order_row["total"]["minor"], order_row["for_guest"]) == (450, False)
 
 
@@ -219,11 +223,9 @@ async def test_consolidated_order_waits_for_offline_shop(browser: Browser, shipp
     await shipping_network.start(2)
     await refresh_until_shown(page, re.compile("^accepted$"), 4)
     hardware = shipping_network.nodes[1]
-    (order_row,) = (await hardware.perform(order_operations.list_orders))["orders"]
+    (order_row,) = (await hardware.perform(rpc(ListOrders)))["orders"]
     fields = {"status": "ready", "lines": [[0, 1]]}
-    await hardware.perform(
-        order_operations.submit_order_event, order=order_row["thread"], action="shipment", data=fields
-    )
+    await hardware.perform(rpc(SubmitOrderAction), order=order_row["id"], action="shipment", data=fields)
     await refresh_until_shown(page, re.compile("Shipment 1: ready for pickup"), 1)
     await expect(page.get_by_text("accepted", exact=True)).to_have_count(4)  # one of the two boxes has not shipped yet
     await context.close()

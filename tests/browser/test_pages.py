@@ -253,7 +253,7 @@ async def all_page_paths(shop: RunningNode) -> dict[str, str]:
         "own-pools": "/admin/group-buys",
         "own-orders": "/admin/orders",
         "own-order": f"/admin/orders/{order}",
-        "own-pick": "/admin/orders/pick",
+        "own-pick": "/admin/orders/pick-list",
         "own-replies": "/admin/orders/replies",
         "admin-invoice-settings": "/admin/invoice-settings",
         "invoice": f"/admin/orders/{order}/invoice/{invoice}",

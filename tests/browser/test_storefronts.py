@@ -11,7 +11,9 @@ from pathlib import Path
 import pytest
 from playwright.async_api import Browser, BrowserContext, Page, expect
 
-from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.orders.rpc_schemas import (
+    ListOrders,
+)
 from coopnode.sales.storefronts.rpc_schemas import GrantLicense, ListCommissions
 from coopnode.web.middleware import sessions
 from tests.browser.test_checkout import ShopNetwork
@@ -82,7 +84,7 @@ async def test_guest_buys_licensed_products_from_two_sellers(browser: Browser, n
     assert not await accessibility_violations(guest)
     SCREENSHOT_DIR.mkdir(parents=True, exist_ok=True)
     await guest.screenshot(path=SCREENSHOT_DIR / "storefront-phone.png", full_page=True)
-    await guest.goto(f"{corner.url}/cart/send")
+    await guest.goto(f"{corner.url}/cart/checkout")
     await guest.get_by_label("Name").fill("Gil Guest")
     await guest.get_by_role("button", name="Buy now").click()
     await expect(guest.get_by_text("accepted", exact=True)).to_have_count(2)
@@ -96,6 +98,6 @@ async def test_guest_buys_licensed_products_from_two_sellers(browser: Browser, n
     for node, earned in zip((mill, hardware), sorted(rows, key=lambda row: ids.index(row["member"])), strict=True):
         (owed,) = (await node.perform(rpc(ListCommissions)))["owed"]
         assert owed["pending"] == earned["pending"]
-        (order,) = (await node.perform(order_operations.list_orders, side="seller"))["orders"]
+        (order,) = (await node.perform(rpc(ListOrders), side="seller"))["orders"]
         assert order["status"] == "accepted"
     await context.close()

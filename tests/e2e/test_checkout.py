@@ -89,13 +89,13 @@ async def test_multi_seller_checkout_with_consolidated_delivery(
         lambda: list_sales(wheels) and list_sales(wheels)[0]["status"] == "accepted",
         "the delivery to be ordered after all other orders",
     )
-    delivery = wheels.rpc("order.show", order=list_sales(wheels)[0]["thread"])
+    delivery = wheels.rpc("order.show", order=list_sales(wheels)[0]["id"])
     assert sorted(pickup["member_name"] for pickup in delivery["pickups"]) == ["corner", "hardware", "mill"]
 
-    order_id = list_sales(corner)[0]["thread"]
-    corner.rpc("order.do", order=order_id, action="shipment", data={"status": "ready", "lines": [[0, 4]]})
-    corner.rpc("order.do", order=order_id, action="shipment", data={"status": "ready"})
-    corner.rpc("order.do", order=order_id, action="invoice")
+    order_id = list_sales(corner)[0]["id"]
+    corner.rpc("order.submit_action", order=order_id, action="shipment", data={"status": "ready", "lines": [[0, 4]]})
+    corner.rpc("order.submit_action", order=order_id, action="shipment", data={"status": "ready"})
+    corner.rpc("order.submit_action", order=order_id, action="invoice")
     tomatoes = page.get_by_role("region", name="corner")
     async with asyncio.timeout(60):
         while not await tomatoes.get_by_role(

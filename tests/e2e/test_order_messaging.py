@@ -28,9 +28,11 @@ def get_stock_quantity(shop: ShopProcess) -> int:
 
 def place_order(buyer: ShopProcess, seller: str, quantity: int = 1) -> str:
     """Order from the member with the given ID and return the thread ID."""
-    price_limit = {"max_minor": quantity * 250, "currency": "EUR"}
-    order = buyer.rpc("order.buy", member=seller, items=[["flour", quantity]], person={"name": "B"}, agreed=price_limit)
-    return str(order["thread"])
+    price_limit = {"max_total_minor": quantity * 250, "currency": "EUR"}
+    order = buyer.rpc(
+        "order.buy", member=seller, items=[["flour", quantity]], customer={"name": "B"}, price_limit=price_limit
+    )
+    return str(order["id"])
 
 
 def get_order(shop: ShopProcess, order: str) -> Any:
@@ -54,8 +56,8 @@ def wait_for_order_sync(buyer: ShopProcess, seller: ShopProcess, order: str, sta
         buyer_view, seller_view = get_order(buyer, order), get_order(seller, order)
         if not buyer_view or not seller_view or not buyer_view["status"] == seller_view["status"] == status:
             return False
-        messages = [[entry["letter"] for entry in side["history"]] for side in (buyer_view, seller_view)]
-        return messages[0] == messages[1] and not buyer_view["outgoing"] and not seller_view["outgoing"]
+        messages = [[entry["message_id"] for entry in side["history"]] for side in (buyer_view, seller_view)]
+        return messages[0] == messages[1] and not buyer_view["pending_messages"] and not seller_view["pending_messages"]
 
     wait_until(is_synced, f"both sides to agree on {order[:8]}", 120)
 
@@ -72,7 +74,7 @@ def test_order_reaches_offline_seller_and_survives_buyer_crash(
     seller.stop()
     order = place_order(buyer, member, quantity=3)
     wait_until(
-        lambda: any(message["relayed"] for message in get_order(buyer, order)["outgoing"]),
+        lambda: any(message["relay_count"] for message in get_order(buyer, order)["pending_messages"]),
         "a relay to store the message",
     )
     buyer.kill()
@@ -111,7 +113,7 @@ def test_two_unreachable_nodes_trade_through_relay(start_proxied_shops: ShopFact
     wait_for_relays([seller, buyer], 1)
     order = place_order(buyer, seller.rpc("status")["member"], quantity=2)
     wait_for_order_sync(buyer, seller, order)
-    seller.rpc("order.do", order=order, action="shipment")
+    seller.rpc("order.submit_action", order=order, action="shipment")
     wait_for_order_sync(buyer, seller, order, "shipped")
     assert get_stock_quantity(seller) == INITIAL_STOCK - 2
 

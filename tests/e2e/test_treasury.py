@@ -46,7 +46,7 @@ async def buy_in_storefront(page: Page, url: str, *titles: str) -> None:
     for title in titles:
         await page.goto(f"{url}/shop/corner")
         await page.get_by_role("button", name=f"Add to cart {title}").click()
-    await page.goto(f"{url}/cart/send")
+    await page.goto(f"{url}/cart/checkout")
     await page.get_by_label("Name").fill("Gil Guest")
     await page.get_by_role("button", name="Buy now").click()
     await expect(page.get_by_text("accepted", exact=True)).to_have_count(len(titles))
@@ -55,7 +55,7 @@ async def buy_in_storefront(page: Page, url: str, *titles: str) -> None:
 def list_sales(seller: ShopProcess) -> list[Any]:
     """Return the seller's orders, oldest first."""
     rows = seller.rpc("order.list", side="seller")["orders"]
-    return [seller.rpc("order.show", order=row["thread"]) for row in sorted(rows, key=lambda row: row["number"])]
+    return [seller.rpc("order.show", order=row["id"]) for row in sorted(rows, key=lambda row: row["number"])]
 
 
 def get_treasury(shop: ShopProcess) -> Any:
@@ -116,14 +116,14 @@ async def test_all_nodes_agree_on_fees_and_patronage_refunds(
         policy_change("refund_basis", "trade"),
         {"effect": election, "options": ["till"], "method": "ranked", "seats": 1},
     )
-    price_limit = {"max_minor": 10_000, "currency": "EUR"}
-    buyer.rpc("order.buy", member=ids["mill"], items=[["a", 1]], person={"name": "Buyer"}, agreed=price_limit)
+    price_limit = {"max_total_minor": 10_000, "currency": "EUR"}
+    buyer.rpc("order.buy", member=ids["mill"], items=[["a", 1]], customer={"name": "Buyer"}, price_limit=price_limit)
     wait_until(lambda: [row["status"] for row in list_sales(mill)] == ["accepted"] * 2, "the second order")
     assert [(row["coop_fee"] or {"minor": 0})["minor"] for row in list_sales(mill)] == [0, 100]
 
     for seller, order in ((mill, list_sales(mill)[1]), (dairy, list_sales(dairy)[0])):
-        seller.rpc("order.do", order=order["thread"], action="shipment")
-        seller.rpc("order.do", order=order["thread"], action="complete")
+        seller.rpc("order.submit_action", order=order["id"], action="shipment")
+        seller.rpc("order.submit_action", order=order["id"], action="complete")
     year = datetime.now(UTC) + timedelta(days=365)
     treasurer.rpc("treasury.record", kind="contribution", amount="250", name=SPONSOR, until=f"{year:%Y-%m-%d}")
     expected_sales = {"mill": 10_000, "dairy": 10_000}

@@ -157,9 +157,9 @@ class BuyerLoad:
             "member": self._member,
             "items": items,
             "shipping_method": "pick-up",
-            "most": {"minor": 500, "currency": "EUR"},
+            "max_total": {"minor": 500, "currency": "EUR"},
         }
-        checkout = {"person": GUEST, "orders": [order], "link": token}
+        checkout = {"customer": GUEST, "orders": [order], "access_token": token}
         async with session.post("/api/v1/checkout", json=checkout, headers=self._random_client_headers()) as response:
             error = await _describe_error(response)
         if not error:

@@ -174,7 +174,7 @@ def capture_state(market: OrderEnvironment, orders: tuple[str, ...]) -> Any:
 
 def get_message_ids(order: Any) -> list[str]:
     """Return the messages of an order, oldest first."""
-    return [entry["letter"] for entry in order["history"]]
+    return [entry["message_id"] for entry in order["history"]]
 
 
 def diagnose(folder: DataDirectory, clock: FakeClock) -> DoctorReport:

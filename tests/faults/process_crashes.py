@@ -87,10 +87,10 @@ def _propose(anna: ShopProcess, bert: ShopProcess, member: str, name: str) -> Ac
 
 
 def _place_order(anna: ShopProcess, bert: ShopProcess, member: str, name: str) -> AcknowledgedWrites:
-    price_limit = {"max_minor": 250, "currency": "EUR"}
-    bert.rpc("order.buy", member=member, items=[["bread", 1]], person={"name": "B"}, agreed=price_limit)
+    price_limit = {"max_total_minor": 250, "currency": "EUR"}
+    bert.rpc("order.buy", member=member, items=[["bread", 1]], customer={"name": "B"}, price_limit=price_limit)
     orders = anna.rpc("order.list")["orders"]
-    return {("order.show", "order", str(order["thread"])) for order in orders}
+    return {("order.show", "order", str(order["id"])) for order in orders}
 
 
 def _open_room(anna: ShopProcess, bert: ShopProcess, member: str, name: str) -> AcknowledgedWrites:

@@ -29,7 +29,10 @@ from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import LISTING
 from coopnode.protocol.p2p.items import ItemKind
-from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.orders.rpc_schemas import (
+    BuyItems,
+    GetOrder,
+)
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from coopnode.storage import Transaction
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_for_sync, wait_until
@@ -82,11 +85,11 @@ class RestoreScenario:
 
     def place_order(self, name: str) -> None:
         seller = self.rng.choice([candidate for candidate in NAMES if candidate != name])
-        price_limit = {"max_minor": 100_000, "currency": "EUR"}
+        price_limit = {"max_total_minor": 100_000, "currency": "EUR"}
         arguments = {"member": self.net[seller].member_id.hex(), "items": [["flour", self.rng.randint(1, 3)]]}
-        thread_id = self.post.execute(
-            name, order_operations.buy_from_member, person=CUSTOMER, agreed=price_limit, **arguments
-        )["thread"]
+        thread_id = self.post.execute(name, rpc(BuyItems), customer=CUSTOMER, price_limit=price_limit, **arguments)[
+            "id"
+        ]
         self.orders.append((name, seller, thread_id))
 
     def add_room_task(self, name: str) -> None:
@@ -255,8 +258,8 @@ class RestoreScenario:
         return int(proposal["tally"]["voters"]) if proposal["is_final"] else 0
 
     def get_order_messages(self, name: str, thread_id: str) -> Any:
-        order = self.net.run_operation(name, order_operations.show_order, order=thread_id)
-        return [entry["letter"] for entry in order["history"]]
+        order = self.net.run_operation(name, rpc(GetOrder), order=thread_id)
+        return [entry["message_id"] for entry in order["history"]]
 
     def check_recovery(self, name: str, before: dict[str, Any]) -> None:
         """Raise RestoreViolationError if the member has not fully recovered."""

@@ -143,12 +143,12 @@ class SoakWorkload:
             "searches", lambda: [buyer.get(f"/api/v1/listings?q={word}") for word in ("oak", f"a{turn % 90}")]
         )
         if turn % 5 == 0:
-            price_limit = {"max_minor": 1_000, "currency": "EUR"}
+            price_limit = {"max_total_minor": 1_000, "currency": "EUR"}
             items = [[sku, 1]]
             member, customer = self._ids[seller.home.name], {"name": "Buyer"}
             self._run_counted(
                 "orders",
-                lambda: buyer.rpc("order.buy", member=member, items=items, person=customer, agreed=price_limit),
+                lambda: buyer.rpc("order.buy", member=member, items=items, customer=customer, price_limit=price_limit),
             )
         if turn % 4 == 0:
             fields = {"text": f"What we know after {turn} rounds."}

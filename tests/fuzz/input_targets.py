@@ -164,8 +164,11 @@ _REQUEST_BODIES: tuple[dict[str, Any], ...] = (
         "max_stops": 3,
         "budget_minor": 5000,
     },
-    {"items": [_ITEM], "shipping_methods": {_MEMBER: "parcel"}, "country": "CH", "together": True},
-    {"orders": [{"member": _MEMBER, "items": [{"sku": "FLOUR", "quantity": 2}], "most": 700}], "person": _CUSTOMER},
+    {"items": [_ITEM], "shipping_methods": {_MEMBER: "parcel"}, "country": "CH", "consolidate": True},
+    {
+        "orders": [{"member": _MEMBER, "items": [{"sku": "FLOUR", "quantity": 2}], "max_total": 700}],
+        "customer": _CUSTOMER,
+    },
     {"order": "7" * 64, "action": "comment", "data": {"text": "When do you come?"}},
     {
         "name": "Anna",

@@ -87,15 +87,15 @@ async def test_single_resources_are_fetched_by_id(node: RunningNode) -> None:
 async def test_cart_is_estimated_ordered_and_cancelled(node: RunningNode) -> None:
     member = (await call_client(node, lambda api: api.get_status())).member
     items = (CartItemInput(member=member, sku="s30", quantity=2),)
-    (part,) = (await call_client(node, lambda api: api.estimate_cart(CartEstimateRequest(items=items)))).parts
+    (part,) = (await call_client(node, lambda api: api.estimate_cart(CartEstimateRequest(items=items)))).seller_carts
     assert part.total is not None
-    order = SellerOrderInput(member=member, items=items, most=MoneyInput(minor=part.total.minor, currency="EUR"))
-    checkout = CheckoutRequest(orders=(order,), person=CustomerInput(name="Gil"))
+    order = SellerOrderInput(member=member, items=items, max_total=MoneyInput(minor=part.total.minor, currency="EUR"))
+    checkout = CheckoutRequest(orders=(order,), customer=CustomerInput(name="Gil"))
     result = await call_client(node, lambda api: api.check_out(checkout))
     assert result.orders[0].status == "accepted"
-    cancel = OrderEventRequest(order=result.orders[0].thread, action="cancel")
-    await call_client(node, lambda api: api.submit_order_event(result.link, cancel))
-    assert (await call_client(node, lambda api: api.get_orders(result.link))).orders[0].status == "canceled"
+    cancel = OrderEventRequest(order=result.orders[0].id, action="cancel")
+    await call_client(node, lambda api: api.submit_order_event(result.access_token, cancel))
+    assert (await call_client(node, lambda api: api.get_orders(result.access_token))).orders[0].status == "canceled"
 
 
 async def test_response_cache_is_bounded(node: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:

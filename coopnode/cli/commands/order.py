@@ -6,7 +6,6 @@ Commands that add events to an existing order are in `order_actions`.
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Any
 
 import click
 
@@ -16,58 +15,75 @@ from coopnode.cli.commands.order_actions import (
     order,
     parse_amount_option,
     parse_sku_quantity,
-    print_event_result,
+    print_action_result,
     print_order,
 )
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.common.errors import InvalidInputError
+from coopnode.common.i18n import Message
+from coopnode.sales.invoices.rpc_schemas import (
+    ExportOrderDocument,
+)
+from coopnode.sales.orders.rpc_schemas import (
+    BuyItems,
+    CustomerDetails,
+    ExportOrders,
+    GetOrder,
+    GetPickList,
+    ListOrders,
+    ListOutbox,
+    OrderPriceLimit,
+    SubmitOrderAction,
+)
 
-ORDER_FILTERS = ("all", "orders", "open", "closed", "offers")
+ORDER_FILTERS = ("all", "placed", "open", "closed", "quotes")
 
 
 # Viewing
 
 
 @order.command("list")
-@click.option("--bought", is_flag=True, help="Show purchases instead of sales.")
-@click.option("--waiting", is_flag=True, help="Only orders that need your action.")
+@click.option("--purchases", is_flag=True, help="Show purchases instead of sales.")
+@click.option("--needs-action", is_flag=True, help="Only orders that need your action.")
 @click.option(
-    "--show", "shown", type=click.Choice(ORDER_FILTERS), default="orders", show_default=True, help="Filter by state."
+    "--status", type=click.Choice(ORDER_FILTERS), default="placed", show_default=True, help="Filter by status."
 )
-@click.option("--find", "text", default="", help="Search by order number, name or product.")
+@click.option("--search", "query", default="", help="Search by order number, name or product.")
 @click.option("--limit", type=click.IntRange(1, 1_000), default=50, show_default=True, help="Maximum number of orders.")
 @json_option
-@with_examples("coopnode order list --waiting", "coopnode order list --bought --find mill")
+@with_examples("coopnode order list --needs-action", "coopnode order list --purchases --search mill")
 @pass_state
 def list_orders(
-    state: CliContext, *, bought: bool, waiting: bool, shown: str, text: str, limit: int, as_json: bool
+    state: CliContext, *, purchases: bool, needs_action: bool, status: str, query: str, limit: int, as_json: bool
 ) -> None:
     """List orders, starting with those that need your action."""
-    side = "buyer" if bought else "seller"
-    response = state.call("order.list", side=side, waiting=waiting, show=shown, text=text, limit=limit)
+    side = "buyer" if purchases else "seller"
+    response = state.execute(ListOrders(side, needs_action, status, query, limit))
     if as_json:
         output.print_json(response)
         return
-    if not response["orders"]:
-        output.print_line("No orders need your action." if waiting else "No orders found.")
+    if not response.orders:
+        output.print_line("No orders need your action." if needs_action else "No orders found.")
         return
-    from coopnode.sales.orders import labels as order_labels
+    from coopnode.sales.orders import descriptions as order_descriptions
 
     rows = [
         (
-            entry["number"] or entry["thread"][:SHORT_ID_LENGTH],
-            order_labels.get_status_label(entry["status"]),
-            order_labels.get_next_action_label(entry["waits_for"]),
-            entry["person"]
-            or (f"guest of {entry['member_name']}" if entry["for_guest"] and not bought else entry["member_name"]),
-            "" if entry["total"] is None else entry["total"]["text"],
-            output.format_time(entry["changed_ms"])[:16],
+            entry.number or entry.id[:SHORT_ID_LENGTH],
+            order_descriptions.get_status_label(entry.status),
+            order_descriptions.get_next_action_label(entry.next_action),
+            entry.customer_name
+            or (f"guest of {entry.member_name}" if entry.for_guest and not purchases else entry.member_name),
+            "" if entry.total is None else entry.total.text,
+            output.format_time(entry.updated_at_ms)[:16],
         )
-        for entry in response["orders"]
+        for entry in response.orders
     ]
-    output.print_table(("order", "status", "you", "seller" if bought else "buyer", ">total", "changed"), rows)
-    if response["total"] > len(rows):
-        output.print_note(f"{response['total'] - len(rows):,} more. Raise --limit to see them.")
+    output.print_table(
+        ("order", "status", "next action", "seller" if purchases else "buyer", ">total", "updated"), rows
+    )
+    if response.total > len(rows):
+        output.print_note(f"{response.total - len(rows):,} more. Raise --limit to see them.")
 
 
 @order.command("show")
@@ -77,7 +93,7 @@ def list_orders(
 @pass_state
 def show_order(state: CliContext, name: str, *, as_json: bool) -> None:
     """Show an order with its lines, shipments and history."""
-    response = state.call("order.show", order=name)
+    response = state.execute(GetOrder(name))
     if as_json:
         output.print_json(response)
     else:
@@ -90,14 +106,14 @@ def show_order(state: CliContext, name: str, *, as_json: bool) -> None:
 @pass_state
 def show_pick_list(state: CliContext, *, as_json: bool) -> None:
     """Show the pick list for all accepted orders."""
-    response = state.call("order.pick")
+    response = state.execute(GetPickList())
     if as_json:
         output.print_json(response)
-    elif response["articles"]:
+    elif response.items:
         rows = []
-        for entry in response["articles"]:
-            breakdown = ", ".join(f"{demand['quantity']} for {demand['number']}" for demand in entry["orders"])
-            rows.append((entry["quantity"], entry["sku"], entry["title"], breakdown))
+        for entry in response.items:
+            breakdown = ", ".join(f"{demand.quantity} for {demand.number}" for demand in entry.orders)
+            rows.append((entry.quantity, entry.sku, entry.title, breakdown))
         output.print_table((">quantity", "sku", "product", "orders"), rows)
     else:
         output.print_line("Nothing to pick.")
@@ -105,24 +121,24 @@ def show_pick_list(state: CliContext, *, as_json: bool) -> None:
 
 @order.command("export")
 @click.argument("file", type=click.Path(path_type=Path, dir_okay=False, writable=True))
-@click.option("--bought", is_flag=True, help="Export purchases instead of sales.")
+@click.option("--purchases", is_flag=True, help="Export purchases instead of sales.")
 @click.option(
-    "--show", "shown", type=click.Choice(ORDER_FILTERS), default="orders", show_default=True, help="Filter by state."
+    "--status", type=click.Choice(ORDER_FILTERS), default="placed", show_default=True, help="Filter by status."
 )
-@click.option("--find", "text", default="", help="Search by order number, name or product.")
+@click.option("--search", "query", default="", help="Search by order number, name or product.")
 @json_option
-@with_examples("coopnode order export orders.csv --show closed")
+@with_examples("coopnode order export orders.csv --status closed")
 @pass_state
-def export_orders(state: CliContext, file: Path, *, bought: bool, shown: str, text: str, as_json: bool) -> None:
+def export_orders(state: CliContext, file: Path, *, purchases: bool, status: str, query: str, as_json: bool) -> None:
     """Export orders to FILE as CSV, one row per order line."""
-    arguments = {"side": "buyer" if bought else "seller", "show": shown, "text": text}
+    side = "buyer" if purchases else "seller"
     written = 0
-    with state.open_client() as client, file.open("w", encoding="utf-8", newline="") as table:
+    with state.open_client() as client, file.open("w", encoding="utf-8", newline="") as stream:
         while True:
-            batch = client.call("order.table", **arguments, offset=written)
-            table.write(batch["csv"])
-            written += batch["orders"]
-            if not batch["orders"]:
+            batch = client.execute(ExportOrders(side, status, query, offset=written))
+            stream.write(batch.csv)
+            written += batch.order_count
+            if not batch.order_count:
                 break
     if as_json:
         output.print_json({"file": str(file), "orders": written})
@@ -142,11 +158,11 @@ def export_orders(state: CliContext, file: Path, *, bought: bool, shown: str, te
 @pass_state
 def save_document(state: CliContext, name: str, kind: str, *, number: str, file: Path | None, as_json: bool) -> None:
     """Save an order document as UBL 2.1 for accounting."""
-    response = state.call("order.paper", order=name, paper=kind, number=number)
-    path = file or Path(response["file"])
-    path.write_text(response["ubl"], "utf-8")
+    response = state.execute(ExportOrderDocument(name, kind, number))
+    path = file or Path(response.filename)
+    path.write_text(response.ubl, "utf-8")
     if as_json:
-        output.print_json({"file": str(path), "number": response["number"]})
+        output.print_json({"file": str(path), "number": response.number})
     else:
         output.print_line(f"Written to {path}.")
 
@@ -157,18 +173,18 @@ def save_document(state: CliContext, name: str, kind: str, *, number: str, file:
 @pass_state
 def show_outbox(state: CliContext, *, as_json: bool) -> None:
     """Show undelivered messages, which are being retried."""
-    response = state.call("outbox.list")
+    response = state.execute(ListOutbox())
     if as_json:
         output.print_json(response)
         return
-    for entry in response["letters"]:
-        output.print_line(entry["said"])
-    if response["total"] > len(response["letters"]):
-        output.print_note(f"And {response['total'] - len(response['letters']):,} more.")
-    if not response["letters"]:
+    for entry in response.messages:
+        output.print_line(str(entry.description))
+    if response.total > len(response.messages):
+        output.print_note(f"And {response.total - len(response.messages):,} more.")
+    if not response.messages:
         output.print_line("All messages have been delivered.")
-    if response["relays"]:
-        names = ", ".join(entry["member_name"] for entry in response["relays"])
+    if response.relays:
+        names = ", ".join(entry.member_name for entry in response.relays)
         output.print_note(f"While this node is offline, your messages are held by: {names}.")
     else:
         output.print_note("No relay is available to hold your messages while this node is offline.")
@@ -180,16 +196,16 @@ def show_outbox(state: CliContext, *, as_json: bool) -> None:
 @order.command("buy")
 @click.argument("member")
 @click.argument("items", nargs=-1, required=True)
-@click.option("--max-total", "most", help="Order immediately if the total, including shipping, is at most this amount.")
+@click.option("--max-total", help="Order immediately if the total, including shipping, is at most this amount.")
 @click.option("--currency", help="Currency of --max-total. Default: the configured currency.")
-@click.option("--shipping", "way", default="", help="Shipping method. Default: the cheapest.")
-@click.option("--name", help="Recipient's name, visible only to the seller.")
-@click.option("--address", help="Street and number.")
-@click.option("--postcode", help="Postcode.")
-@click.option("--city", help="City.")
-@click.option("--country", help="Two-letter country code (ISO 3166-1).")
-@click.option("--email", help="Contact email address.")
-@click.option("--phone", help="Contact phone number.")
+@click.option("--shipping", "shipping_method", default="", help="Shipping method. Default: the cheapest.")
+@click.option("--name", default="", help="Recipient's name, visible only to the seller.")
+@click.option("--address", default="", help="Street and number.")
+@click.option("--postcode", default="", help="Postcode.")
+@click.option("--city", default="", help="City.")
+@click.option("--country", default="", help="Two-letter country code (ISO 3166-1).")
+@click.option("--email", default="", help="Contact email address.")
+@click.option("--phone", default="", help="Contact phone number.")
 @json_option
 @with_examples(
     "coopnode order buy 'Harbour Mill' flour-1kg=6 salt --max-total 25",
@@ -202,11 +218,11 @@ def buy_items(
     member: str,
     items: tuple[str, ...],
     *,
-    most: str | None,
+    max_total: str | None,
     currency: str | None,
-    way: str,
+    shipping_method: str,
     as_json: bool,
-    **person: str | None,
+    **details: str,
 ) -> None:
     """Buy ITEMS (SKU or SKU=QUANTITY) from MEMBER.
 
@@ -214,54 +230,50 @@ def buy_items(
     """
     from coopnode.common import config
 
-    details = {name: text for name, text in person.items() if text}
-    if "country" in details:
-        details["country"] = details["country"].upper()
-    arguments: dict[str, Any] = {
-        "member": member,
-        "items": [[sku, 1 if quantity is None else quantity] for sku, quantity in map(parse_sku_quantity, items)],
-        "person": details,
-    }
-    arguments["where"] = {name: details[name] for name in ("country", "postcode") if name in details}
-    if most is not None:
-        currency_code = (currency or config.load_config(state.data_dir.config).currency).upper()
-        arguments["agreed"] = {
-            "max_minor": parse_amount_option(most, currency_code),
-            "currency": currency_code,
-            "way": way,
-        }
-    response = state.call_and_broadcast("order.buy", **arguments)
+    customer = CustomerDetails(**details)
+    customer.country = customer.country.upper()
+    destination = {"country": customer.country, "postcode": customer.postcode}
+    price_limit = None
+    if max_total is not None:
+        currency = (currency or config.load_config(state.data_dir.config).currency).upper()
+        price_limit = OrderPriceLimit(parse_amount_option(max_total, currency), currency, shipping_method)
+    response = state.execute_and_broadcast(
+        BuyItems(
+            member,
+            [(sku, 1 if quantity is None else quantity) for sku, quantity in map(parse_sku_quantity, items)],
+            {name: value for name, value in destination.items() if value},
+            customer,
+            price_limit,
+        )
+    )
     if as_json:
         output.print_json(response)
     else:
         output.print_line(
-            f"Request sent to {response['member_name']}. Follow it with `coopnode order show "
-            f"{response['thread'][:SHORT_ID_LENGTH]}`."
+            f"Request sent to {response.member_name}. Follow it with `coopnode order show "
+            f"{response.id[:SHORT_ID_LENGTH]}`."
         )
 
 
 @order.command("confirm")
 @click.argument("name", metavar="ORDER")
-@click.option("--shipping", "way", default="", help="Shipping method. Default: the first one offered.")
+@click.option("--shipping", "shipping_method", default="", help="Shipping method. Default: the first one offered.")
 @click.option("--reference", help="Your own order reference.")
 @json_option
 @with_examples("coopnode order confirm 7c1f --shipping parcel")
 @pass_state
-def confirm_quote(state: CliContext, name: str, *, way: str, reference: str | None, as_json: bool) -> None:
+def confirm_quote(state: CliContext, name: str, *, shipping_method: str, reference: str | None, as_json: bool) -> None:
     """Accept a seller's quote and place the order."""
-    details = state.call("order.show", order=name, side="buyer")
-    shipping_methods = [entry["name"] for entry in (details["quote"] or {"shipping_methods": []})["shipping_methods"]]
-    if way and way not in shipping_methods:
+    quote = state.execute(GetOrder(name, "buyer")).quote
+    methods = [] if quote is None else [method.name for method in quote.shipping_methods]
+    if shipping_method and shipping_method not in methods:
         raise InvalidInputError(
-            "'{way}' is not an available shipping method: {shipping_methods}.",
-            way=way,
-            shipping_methods=", ".join(shipping_methods) or "there is no offer yet",
+            "'{name}' is not an available shipping method: {choices}.",
+            name=shipping_method,
+            choices=", ".join(methods) or Message("there is no quote yet"),
         )
-    fields = {"shipping_method": shipping_methods.index(way) if way else 0} | (
-        {"reference": reference} if reference else {}
-    )
-    print_event_result(
-        state.call_and_broadcast("order.do", order=name, side="buyer", action="place_order", data=fields),
-        "place_order",
-        as_json=as_json,
-    )
+    data: dict[str, object] = {"shipping_method": methods.index(shipping_method) if shipping_method else 0}
+    if reference:
+        data["reference"] = reference
+    view = state.execute_and_broadcast(SubmitOrderAction(name, "place_order", data, "buyer"))
+    print_action_result(view, "place_order", as_json=as_json)

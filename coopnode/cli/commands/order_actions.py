@@ -2,14 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from typing import Any
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass
 
 import click
 
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, F, json_option, pass_state, with_examples
 from coopnode.common.errors import InvalidInputError
+from coopnode.sales.invoices.rpc_schemas import VoidInvoice
+from coopnode.sales.orders.rpc_schemas import (
+    EraseCustomerData,
+    GetOrder,
+    OrderLineView,
+    OrderView,
+    SubmitOrderAction,
+)
+from coopnode.sales.schemas import QuoteSchema
 
 SHORT_ID_LENGTH = 8
 """Length of the ID prefix that identifies an order without a number."""
@@ -63,7 +72,15 @@ def _payment_options(function: F) -> F:
 @pass_state
 def accept_order(state: CliContext, name: str, *, lines: tuple[str, ...], text: str | None, as_json: bool) -> None:
     """Accept an order in full or in part."""
-    _submit_event(state, name, "accept", SELLER, as_json=as_json, lines=lines, quantity_key="ordered", text=text)
+    _submit_action(
+        state,
+        name,
+        "accept",
+        SELLER,
+        {"text": text},
+        lines=_LineSelection(lines, lambda line: line.ordered),
+        as_json=as_json,
+    )
 
 
 @order.command("reject")
@@ -74,7 +91,7 @@ def accept_order(state: CliContext, name: str, *, lines: tuple[str, ...], text: 
 @pass_state
 def reject_order(state: CliContext, name: str, *, reason: str, as_json: bool) -> None:
     """Reject an order."""
-    _submit_event(state, name, "reject", SELLER, as_json=as_json, reason=reason)
+    _submit_action(state, name, "reject", SELLER, {"reason": reason}, as_json=as_json)
 
 
 @order.command("ship")
@@ -82,9 +99,7 @@ def reject_order(state: CliContext, name: str, *, reason: str, as_json: bool) ->
 @_lines_option
 @click.option("--carrier", help="Name of the carrier.")
 @click.option("--tracking-number", help="Tracking number or link.")
-@click.option(
-    "--shipment", "shipment", type=click.IntRange(1), help="Number of an already packed shipment. Default: a new one."
-)
+@click.option("--shipment", type=click.IntRange(1), help="Number of an already packed shipment. Default: a new one.")
 @_text_option
 @json_option
 @with_examples(
@@ -92,18 +107,33 @@ def reject_order(state: CliContext, name: str, *, reason: str, as_json: bool) ->
     "coopnode order ship 2027-00012 --line salt",
 )
 @pass_state
-def ship_order(state: CliContext, /, name: str, *, lines: tuple[str, ...], as_json: bool, **options: Any) -> None:
+def ship_order(
+    state: CliContext,
+    name: str,
+    *,
+    lines: tuple[str, ...],
+    carrier: str | None,
+    tracking_number: str | None,
+    shipment: int | None,
+    text: str | None,
+    as_json: bool,
+) -> None:
     """Mark all or part of an order as shipped."""
-    _submit_event(
+    data = {
+        "status": "shipped",
+        "carrier": carrier,
+        "tracking_number": tracking_number,
+        "shipment": shipment,
+        "text": text,
+    }
+    _submit_action(
         state,
         name,
         "shipment",
         SELLER,
+        data,
+        lines=_LineSelection(lines, lambda line: line.unfulfilled),
         as_json=as_json,
-        lines=lines,
-        quantity_key="open",
-        shipment_state="shipped",
-        **options,
     )
 
 
@@ -115,18 +145,19 @@ def ship_order(state: CliContext, /, name: str, *, lines: tuple[str, ...], as_js
 @json_option
 @with_examples("coopnode order ready 2027-00012 --location 'At the back door'")
 @pass_state
-def mark_ready(state: CliContext, /, name: str, *, lines: tuple[str, ...], as_json: bool, **options: Any) -> None:
+def mark_ready(
+    state: CliContext, name: str, *, lines: tuple[str, ...], location: str | None, text: str | None, as_json: bool
+) -> None:
     """Mark items as ready for pickup."""
-    _submit_event(
+    data = {"status": "ready", "location": location, "text": text}
+    _submit_action(
         state,
         name,
         "shipment",
         SELLER,
+        data,
+        lines=_LineSelection(lines, lambda line: line.unfulfilled),
         as_json=as_json,
-        lines=lines,
-        quantity_key="open",
-        shipment_state="ready",
-        **options,
     )
 
 
@@ -139,8 +170,14 @@ def mark_ready(state: CliContext, /, name: str, *, lines: tuple[str, ...], as_js
 @pass_state
 def receive_return(state: CliContext, name: str, *, lines: tuple[str, ...], text: str | None, as_json: bool) -> None:
     """Receive returned items and restock them."""
-    _submit_event(
-        state, name, "receive_return", SELLER, as_json=as_json, lines=lines, quantity_key="unreturned", text=text
+    _submit_action(
+        state,
+        name,
+        "receive_return",
+        SELLER,
+        {"text": text},
+        lines=_LineSelection(lines, lambda line: line.unreturned),
+        as_json=as_json,
     )
 
 
@@ -152,7 +189,7 @@ def receive_return(state: CliContext, name: str, *, lines: tuple[str, ...], text
 @pass_state
 def confirm_payment(state: CliContext, name: str, *, amount: str | None, method: str | None, as_json: bool) -> None:
     """Confirm the buyer's payment."""
-    _submit_event(state, name, "confirm_payment", SELLER, as_json=as_json, amount=amount, method=method)
+    _submit_action(state, name, "confirm_payment", SELLER, {"method": method}, amount=amount, as_json=as_json)
 
 
 @order.command("refund")
@@ -163,7 +200,7 @@ def confirm_payment(state: CliContext, name: str, *, amount: str | None, method:
 @pass_state
 def record_refund(state: CliContext, name: str, *, amount: str | None, method: str | None, as_json: bool) -> None:
     """Record a refund. This does not transfer any money."""
-    _submit_event(state, name, "refund", SELLER, as_json=as_json, amount=amount, method=method)
+    _submit_action(state, name, "refund", SELLER, {"method": method}, amount=amount, as_json=as_json)
 
 
 @order.command("complete")
@@ -173,7 +210,7 @@ def record_refund(state: CliContext, name: str, *, amount: str | None, method: s
 @pass_state
 def complete_order(state: CliContext, name: str, *, as_json: bool) -> None:
     """Complete a delivered order."""
-    _submit_event(state, name, "complete", SELLER, as_json=as_json)
+    _submit_action(state, name, "complete", SELLER, {}, as_json=as_json)
 
 
 @order.command("invoice")
@@ -185,46 +222,49 @@ def complete_order(state: CliContext, name: str, *, as_json: bool) -> None:
 @pass_state
 def issue_invoice(state: CliContext, name: str, *, lines: tuple[str, ...], text: str | None, as_json: bool) -> None:
     """Issue an invoice for all or some uninvoiced items."""
-    _submit_event(state, name, "invoice", SELLER, as_json=as_json, lines=lines, quantity_key="uninvoiced", text=text)
+    _submit_action(
+        state,
+        name,
+        "invoice",
+        SELLER,
+        {"text": text},
+        lines=_LineSelection(lines, lambda line: line.uninvoiced),
+        as_json=as_json,
+    )
 
 
 @order.command("credit")
 @_order_argument
 @_lines_option
-@click.option("--invoice", "bill", help="Number of the invoice to credit. Default: the matching one.")
-@click.option("--whole", is_flag=True, help="Credit the whole invoice, including shipping, so it can be reissued.")
+@click.option("--invoice", help="Number of the invoice to credit. Default: the matching one.")
+@click.option("--void", is_flag=True, help="Credit the whole invoice, including shipping, so it can be reissued.")
 @_text_option
 @json_option
-@with_examples("coopnode order credit 2027-00012", "coopnode order credit 2027-00012 --whole")
+@with_examples("coopnode order credit 2027-00012", "coopnode order credit 2027-00012 --void")
 @pass_state
 def issue_credit_note(
     state: CliContext,
     name: str,
     *,
     lines: tuple[str, ...],
-    as_json: bool,
-    bill: str | None,
-    whole: bool,
+    invoice: str | None,
+    void: bool,
     text: str | None,
+    as_json: bool,
 ) -> None:
     """Issue a credit note for returned or canceled items."""
-    if whole:
-        print_event_result(
-            state.call_and_broadcast("order.retract", order=name, invoice=bill or "", text=text or ""),
-            "credit_note",
-            as_json=as_json,
-        )
+    if void:
+        view = state.execute_and_broadcast(VoidInvoice(name, invoice or "", text or ""))
+        print_action_result(view, "credit_note", as_json=as_json)
         return
-    _submit_event(
+    _submit_action(
         state,
         name,
         "credit_note",
         SELLER,
+        {"invoice": invoice, "text": text},
+        lines=_LineSelection(lines, lambda line: line.returned),
         as_json=as_json,
-        lines=lines,
-        quantity_key="returned",
-        invoice=bill,
-        text=text,
     )
 
 
@@ -234,14 +274,24 @@ def issue_credit_note(
 @order.command("receive")
 @_order_argument
 @_lines_option
-@click.option("--shipment", "shipment", type=click.IntRange(1), help="Limit to this shipment.")
+@click.option("--shipment", type=click.IntRange(1), help="Limit to this shipment.")
 @_text_option
 @json_option
 @with_examples("coopnode order receive 2027-00012")
 @pass_state
-def mark_received(state: CliContext, /, name: str, *, lines: tuple[str, ...], as_json: bool, **options: Any) -> None:
+def mark_received(
+    state: CliContext, name: str, *, lines: tuple[str, ...], shipment: int | None, text: str | None, as_json: bool
+) -> None:
     """Mark items as received."""
-    _submit_event(state, name, "receive", BUYER, as_json=as_json, lines=lines, quantity_key="underway", **options)
+    _submit_action(
+        state,
+        name,
+        "receive",
+        BUYER,
+        {"shipment": shipment, "text": text},
+        lines=_LineSelection(lines, lambda line: line.in_transit),
+        as_json=as_json,
+    )
 
 
 @order.command("return")
@@ -253,17 +303,8 @@ def mark_received(state: CliContext, /, name: str, *, lines: tuple[str, ...], as
 @pass_state
 def request_return(state: CliContext, name: str, *, lines: tuple[str, ...], reason: str, as_json: bool) -> None:
     """Request a return."""
-    _submit_event(
-        state,
-        name,
-        "request_return",
-        BUYER,
-        as_json=as_json,
-        lines=lines,
-        quantity_key="returnable",
-        explicit_lines=True,
-        reason=reason,
-    )
+    selection = _LineSelection(lines, lambda line: line.returnable, is_required=True)
+    _submit_action(state, name, "request_return", BUYER, {"reason": reason}, lines=selection, as_json=as_json)
 
 
 @order.command("report-payment")
@@ -274,7 +315,7 @@ def request_return(state: CliContext, name: str, *, lines: tuple[str, ...], reas
 @pass_state
 def report_payment(state: CliContext, name: str, *, amount: str | None, method: str | None, as_json: bool) -> None:
     """Report a payment. This does not transfer any money."""
-    _submit_event(state, name, "report_payment", BUYER, as_json=as_json, amount=amount, method=method)
+    _submit_action(state, name, "report_payment", BUYER, {"method": method}, amount=amount, as_json=as_json)
 
 
 @order.command("dispute")
@@ -285,7 +326,7 @@ def report_payment(state: CliContext, name: str, *, amount: str | None, method: 
 @pass_state
 def open_dispute(state: CliContext, name: str, text: str, *, as_json: bool) -> None:
     """Report a problem to the seller."""
-    _submit_event(state, name, "dispute", BUYER, as_json=as_json, text=text)
+    _submit_action(state, name, "dispute", BUYER, {"text": text}, as_json=as_json)
 
 
 @order.command("close-dispute")
@@ -296,7 +337,7 @@ def open_dispute(state: CliContext, name: str, text: str, *, as_json: bool) -> N
 @pass_state
 def close_dispute(state: CliContext, name: str, *, text: str | None, as_json: bool) -> None:
     """Close a dispute and withdraw pending returns."""
-    _submit_event(state, name, "close_dispute", BUYER, as_json=as_json, text=text)
+    _submit_action(state, name, "close_dispute", BUYER, {"text": text}, as_json=as_json)
 
 
 # Actions of either party
@@ -311,7 +352,15 @@ def close_dispute(state: CliContext, name: str, *, text: str | None, as_json: bo
 @pass_state
 def cancel_order(state: CliContext, name: str, *, lines: tuple[str, ...], reason: str | None, as_json: bool) -> None:
     """Cancel items that have not shipped."""
-    _submit_event(state, name, "cancel", "", as_json=as_json, lines=lines, quantity_key="open", reason=reason)
+    _submit_action(
+        state,
+        name,
+        "cancel",
+        "",
+        {"reason": reason},
+        lines=_LineSelection(lines, lambda line: line.unfulfilled),
+        as_json=as_json,
+    )
 
 
 @order.command("comment")
@@ -322,7 +371,7 @@ def cancel_order(state: CliContext, name: str, *, lines: tuple[str, ...], reason
 @pass_state
 def add_comment(state: CliContext, name: str, text: str, *, as_json: bool) -> None:
     """Send a message to the other party."""
-    _submit_event(state, name, "comment", "", as_json=as_json, text=text)
+    _submit_action(state, name, "comment", "", {"text": text}, as_json=as_json)
 
 
 @order.command("erase")
@@ -332,62 +381,57 @@ def add_comment(state: CliContext, name: str, text: str, *, as_json: bool) -> No
 @pass_state
 def erase_customer(state: CliContext, name: str, *, as_json: bool) -> None:
     """Erase an order's customer details, keeping its items."""
-    response = state.call("order.erase", order=name)
+    response = state.execute(EraseCustomerData(name))
     if as_json:
         output.print_json(response)
     else:
-        output.print_line(f"Erased the name and address of order {response['order']} from this node.")
+        output.print_line(f"Erased the name and address of order {response.order} from this node.")
 
 
 # Helpers
 
 
-def _submit_event(
+@dataclass(frozen=True, slots=True)
+class _LineSelection:
+    """The --line options of a command."""
+
+    items: tuple[str, ...]
+    """SKU or SKU=QUANTITY"""
+    get_default_quantity: Callable[[OrderLineView], int]
+    is_required: bool = False
+    """Whether the event must list its lines even if it covers all of them."""
+
+    def resolve(self, lines: list[OrderLineView]) -> Iterable[list[int]]:
+        """Yield [line number, quantity] for each item. Raises InvalidInputError for an unknown SKU."""
+        by_sku = {line.sku: line for line in lines}
+        items = self.items or [line.sku for line in lines if self.get_default_quantity(line)]
+        for sku, quantity in map(parse_sku_quantity, items):
+            if sku not in by_sku:
+                raise InvalidInputError(
+                    "'{sku}' is not in this order. Its SKUs are: {skus}.", sku=sku, skus=", ".join(by_sku)
+                )
+            yield [by_sku[sku].line, self.get_default_quantity(by_sku[sku]) if quantity is None else quantity]
+
+
+def _submit_action(
     state: CliContext,
     name: str,
-    event_kind: str,
+    action: str,
     side: str,
+    options: Mapping[str, object],
     *,
     as_json: bool,
-    lines: tuple[str, ...] = (),
-    quantity_key: str = "",
-    explicit_lines: bool = False,
-    shipment_state: str | None = None,
+    lines: _LineSelection | None = None,
     amount: str | None = None,
-    **texts: Any,
 ) -> None:
-    """Add an event to an order.
-
-    `quantity_key` names the line field that gives the default quantity. With `explicit_lines`, the lines are listed
-    even if the event covers all of them.
-    """
-    fields = {field: value for field, value in {**texts, "status": shipment_state}.items() if value is not None}
-    if lines or explicit_lines or amount is not None:
-        details = state.call("order.show", order=name, side=side)
-        if lines or explicit_lines:
-            fields["lines"] = list(_resolve_lines(details["lines"], lines, quantity_key))
-        if amount is not None:
-            fields["amount_minor"] = parse_amount_option(amount, details["currency"])
-    print_event_result(
-        state.call_and_broadcast("order.do", order=name, side=side, action=event_kind, data=fields),
-        event_kind,
-        as_json=as_json,
-    )
-
-
-def _resolve_lines(
-    order_lines: list[dict[str, Any]], requested: Iterable[str], quantity_key: str
-) -> Iterable[list[int]]:
-    """Yield [line number, quantity] for each requested line. Raises InvalidInputError for an unknown SKU."""
-    by_sku = {line["sku"]: line for line in order_lines}
-    for sku, quantity in map(
-        parse_sku_quantity, requested or [line["sku"] for line in order_lines if line[quantity_key]]
-    ):
-        if sku not in by_sku:
-            raise InvalidInputError(
-                "'{sku}' is not in this order. Its SKUs are: {by_sku}.", sku=sku, by_sku=", ".join(by_sku)
-            )
-        yield [by_sku[sku]["line"], by_sku[sku][quantity_key] if quantity is None else quantity]
+    """Send an order event whose fields are the options that were given, and print the result."""
+    data = {field: value for field, value in options.items() if value is not None}
+    if lines is not None and (lines.items or lines.is_required):
+        data["lines"] = list(lines.resolve(state.execute(GetOrder(name, side)).lines))
+    if amount is not None:
+        data["amount_minor"] = parse_amount_option(amount, state.execute(GetOrder(name, side)).currency)
+    view = state.execute_and_broadcast(SubmitOrderAction(name, action, data, side))
+    print_action_result(view, action, as_json=as_json)
 
 
 def parse_sku_quantity(text: str) -> tuple[str, int | None]:
@@ -407,92 +451,87 @@ def parse_amount_option(text: str, currency: str) -> int:
         raise InvalidInputError("{reason:sentence}", reason=error) from error
 
 
-def print_event_result(response: dict[str, Any], event_kind: str, *, as_json: bool) -> None:
+def print_action_result(view: OrderView, action: str, *, as_json: bool) -> None:
     """Print the recorded event and the order's new status."""
     if as_json:
-        output.print_json(response)
+        output.print_json(view)
         return
-    from coopnode.sales.orders import labels as order_labels
+    from coopnode.sales.orders import descriptions
 
-    descriptions = [
-        entry["said"]
-        for entry in response["history"]
-        if entry["action"] == event_kind and entry["side"] == response["side"]
-    ]
-    if descriptions and event_kind in _EVENTS_WITH_AMOUNTS:
-        output.print_line(f"{descriptions[-1]}.")
-    next_step = order_labels.get_next_action_label(response["waits_for"])
-    status = f"{_format_order_label(response)}: {order_labels.get_status_label(response['status'])}."
-    output.print_line(f"{status} Next: {next_step[:1].lower()}{next_step[1:].rstrip('?')}." if next_step else status)
+    own_events = [event for event in view.history if event.action == action and event.side == view.side]
+    if own_events and action in _EVENTS_WITH_AMOUNTS:
+        output.print_line(f"{own_events[-1].description}.")
+    next_action = descriptions.get_next_action_label(view.next_action)
+    status = f"{_format_order_label(view)}: {descriptions.get_status_label(view.status)}."
+    output.print_line(f"{status} Next: {next_action.lower()}." if next_action else status)
 
 
-def print_order(details: dict[str, Any]) -> None:
+def print_order(view: OrderView) -> None:
     """Print an order in full."""
-    from coopnode.sales.orders import labels as order_labels
-
-    output.print_line(
-        f"{_format_order_label(details)}, {details['side']}: {order_labels.get_status_label(details['status'])}"
-    )
-    counterparty = "Buyer" if details["side"] == SELLER else "Seller"
-    output.print_line(f"{counterparty}: {details['member_name']} ({details['member'][:12]})")
-    for field in ("name", "address", "postcode", "city", "country", "phone", "email"):
-        if field in details["person"]:
-            output.print_line(f"   {details['person'][field]}")
     from coopnode.protocol.orders.models import EXPORT
+    from coopnode.sales.orders import descriptions
 
-    if details["tax_exemption"] == EXPORT:
+    output.print_line(f"{_format_order_label(view)}, {view.side}: {descriptions.get_status_label(view.status)}")
+    counterparty, customer = "Buyer" if view.side == SELLER else "Seller", view.customer
+    output.print_line(f"{counterparty}: {view.member_name} ({view.member[:12]})")
+    address = (customer.name, customer.address, customer.postcode, customer.city, customer.country)
+    for text in filter(None, (*address, customer.phone, customer.email)):
+        output.print_line(f"   {text}")
+    if view.tax_exemption == EXPORT:
         output.print_line("Tax exempt: export from the European Union. Keep proof of export.")
-    elif details["tax_exemption"]:
+    elif view.tax_exemption:
         output.print_line(
-            f"Reverse charge to the business with VAT ID {details['vat_id']}. Verify that the ID belongs to the buyer."
+            f"Reverse charge to the business with VAT ID {view.vat_id}. Verify that the ID belongs to the buyer."
         )
-    if details["lines"]:
-        columns = (">quantity", "sku", "product", ">unit price", ">total", ">shipped", ">received", ">returned")
-        output.print_table(columns, map(_format_line, details["lines"]))
-    if details["shipping_method"]:
-        fee = details["shipping_method"]["fee_minor"]
-        output.print_line(f"Delivery: {details['shipping_method']['name']}{'' if fee else ', free of charge'}")
-    if details["sum"]["total"]:
-        paid_text = f", paid {details['paid']['text']}" if details["paid"]["minor"] else ""
-        output.print_line(f"{'Total' if details['shipping_method'] else 'Goods'} {details['sum']['total']['text']}{paid_text}")
-    if details["reference"]:
-        output.print_line(f"Buyer's reference: {details['reference']}")
-    if details["status"] == "quoted":
-        _print_quote(details)
-    if details["on_statement"]:
-        month = details["bill_month"]
-        when = f"{month // 100}-{month % 100:02}" if month else "the month of delivery"
-        output.print_line(f"Settled through the co-op's statement for {when}; no separate payment is needed.")
-    if fee := details["coop_fee"]:
-        label = f"Co-op fee paid by {fee['by_name']}" if fee["by_name"] else "Your co-op fee"
-        output.print_line(f"{label}: {fee['text']} ({fee['fee_bp'] / 100:g} %)")
+    _print_amounts(view)
     output.print_line()
-    for entry in details["history"]:
-        author = "you" if entry["side"] == details["side"] else counterparty.lower()
-        output.print_line(f"{output.format_time(entry['sent_ms'])[:16]}  {author}: {entry['said']}")
-        for text in filter(None, (*entry["text"].splitlines(), entry["ignored"])):
+    for event in view.history:
+        author = "you" if event.side == view.side else counterparty.lower()
+        output.print_line(f"{output.format_time(event.sent_at_ms)[:16]}  {author}: {event.description}")
+        for text in filter(None, (*event.text.splitlines(), event.rejection_description)):
             output.print_line(f"{'':18}{text}")
-    for pending in details["outgoing"]:
-        output.print_line(pending["said"])
+    for message in view.pending_messages:
+        output.print_line(str(message.description))
 
 
-def _print_quote(details: dict[str, Any]) -> None:
+def _print_amounts(view: OrderView) -> None:
+    """Print the lines, the total and how it is paid."""
+    if view.lines:
+        columns = (">quantity", "sku", "product", ">unit price", ">total", ">shipped", ">received", ">returned")
+        output.print_table(columns, map(_format_line, view.lines))
+    if method := view.shipping_method:
+        output.print_line(f"Delivery: {method.name}{'' if method.fee.minor else ', free of charge'}")
+    if view.total:
+        paid_text = f", paid {view.paid.text}" if view.paid and view.paid.minor else ""
+        output.print_line(f"{'Total' if method else 'Goods'} {view.total.text}{paid_text}")
+    if view.reference:
+        output.print_line(f"Buyer's reference: {view.reference}")
+    if view.quote and view.status == "quoted":
+        _print_quote(view, view.quote)
+    if view.on_statement:
+        month = view.statement_month
+        period = f"{month // 100}-{month % 100:02}" if month else "the month of delivery"
+        output.print_line(f"Settled through the co-op's statement for {period}; no separate payment is needed.")
+    if fee := view.coop_fee:
+        label = f"Co-op fee paid by {fee.payer_name}" if fee.payer_name else "Your co-op fee"
+        output.print_line(f"{label}: {fee.text} ({fee.fee_bp / 100:g} %)")
+
+
+def _print_quote(view: OrderView, quote: QuoteSchema) -> None:
     """Print a quote's total for each shipping method."""
-    for shipping_method in details["quote"]["shipping_methods"]:
-        output.print_line(f"   {shipping_method['total']['text']} with shipping method '{shipping_method['name']}'")
-    if details["quote"]["reserved_until_ms"]:
-        output.print_line(f"Reserved until {output.format_time(details['quote']['reserved_until_ms'])[:16]}.")
-    if details["side"] == BUYER:
-        first = details["quote"]["shipping_methods"][0]["name"]
-        output.print_line(
-            f"To accept: `coopnode order confirm {details['thread'][:SHORT_ID_LENGTH]} --shipping '{first}'`"
-        )
+    for method in quote.shipping_methods:
+        output.print_line(f"   {method.total.text} with shipping method '{method.name}'")
+    if quote.reserved_until_ms:
+        output.print_line(f"Reserved until {output.format_time(quote.reserved_until_ms)[:16]}.")
+    if view.side == BUYER:
+        name = quote.shipping_methods[0].name
+        output.print_line(f"To accept: `coopnode order confirm {view.id[:SHORT_ID_LENGTH]} --shipping '{name}'`")
 
 
-def _format_line(line: dict[str, Any]) -> tuple[object, ...]:
-    progress = (line[name] or "" for name in ("fulfilled", "received", "returned"))
-    return line["quantity"], line["sku"], line["title"], line["each"]["text"], line["amount"]["text"], *progress
+def _format_line(line: OrderLineView) -> tuple[object, ...]:
+    progress = (quantity or "" for quantity in (line.fulfilled, line.received, line.returned))
+    return line.quantity, line.sku, line.title, line.unit_price.text, line.amount.text, *progress
 
 
-def _format_order_label(details: dict[str, Any]) -> str:
-    return f"Order {details['number'] or details['thread'][:SHORT_ID_LENGTH]}"
+def _format_order_label(view: OrderView) -> str:
+    return f"Order {view.number or view.id[:SHORT_ID_LENGTH]}"

@@ -211,18 +211,18 @@ class DemoScenario:
                 for line in lines
             ]
             items = tuple(CartItemInput(member=item.member, sku=item.sku, quantity=item.quantity) for item in best)
-            parts = client.estimate_cart(CartEstimateRequest(items=items, near=TRIP_START)).parts
+            parts = client.estimate_cart(CartEstimateRequest(items=items, near=TRIP_START)).seller_carts
             customer = CustomerInput(name="A guest", address="Mill Lane 9", city="Lower Valley")
             checkout = client.check_out(
-                CheckoutRequest(orders=tuple(map(_build_order, parts)), person=customer, near=TRIP_START)
+                CheckoutRequest(orders=tuple(map(_build_order, parts)), customer=customer, near=TRIP_START)
             )
-            accepted = [partial(_is_accepted, client, checkout.link, item.thread) for item in checkout.orders]
+            accepted = [partial(_is_accepted, client, checkout.access_token, item.id) for item in checkout.orders]
             self._wait_until("orders accepted", accepted)
-            orders = client.get_orders(checkout.link).orders
+            orders = client.get_orders(checkout.access_token).orders
         totals = ["" if item.total is None else item.total.text for item in orders]
         rows = [(item.member_name, item.number, total) for item, total in zip(orders, totals, strict=True)]
         output.print_table(("shop", "order", ">total"), rows)
-        output.print_line(f"  The guest can track them at {checkout.page}")
+        output.print_line(f"  The guest can track them at {checkout.status_url}")
 
     def _vote_on_fee(self) -> None:
         with self._timed_step(
@@ -324,7 +324,7 @@ def _build_order(part: SellerCartSchema) -> SellerOrderInput:
     return SellerOrderInput(
         member=part.member,
         items=items,
-        most=MoneyInput(minor=part.total.minor, currency=part.total.currency),
+        max_total=MoneyInput(minor=part.total.minor, currency=part.total.currency),
         shipping_method=shipping_method,
     )
 
@@ -335,7 +335,4 @@ def _count_storefront_items(storefront: dict[str, Any] | None) -> int:
 
 
 def _is_accepted(client: ApiClient, access_token: str, thread_id: str) -> bool:
-    return (
-        next(order for order in client.get_orders(access_token).orders if order.thread == thread_id).status
-        == "accepted"
-    )
+    return next(order for order in client.get_orders(access_token).orders if order.id == thread_id).status == "accepted"

@@ -17,8 +17,8 @@ from coopnode.node.notifications import goal_rooms
 from coopnode.node.notifications.channels import OutgoingNotification
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.governance.charter import DAY_MS
+from coopnode.sales.orders import descriptions as order_descriptions
 from coopnode.sales.orders import handlers as order_handlers
-from coopnode.sales.orders import labels as order_labels
 from coopnode.sales.orders import notifications as order_notifications
 from coopnode.sales.storefronts import licenses
 from coopnode.storage import Transaction
@@ -81,7 +81,7 @@ def _build_order_notification(
         if notice.event_kind == order_notifications.OPT_IN_EVENT:
             return _build_opt_in_request(context, notice, order_row, recipient, language, url)
     with i18n.use_locale(language):
-        summary = order_labels.format_notification(
+        summary = order_descriptions.format_notification(
             notice.event_kind,
             order_notifications.get_order_side(notice.side),
             number=order_row.number,
@@ -138,7 +138,7 @@ def _build_opt_in_request(
         lines = (
             _("Do you want updates about your order from {name}?", name=membership.roster.name),
             _("An order was placed with this email address. If it was you, confirm on this page:"),
-            f"{url}/order/news/{order_notifications.make_opt_in_code(context, order_row.cart_id)}",
+            f"{url}/order/subscribe/{order_notifications.make_opt_in_code(context, order_row.cart_id)}",
             _("If it was not you, ignore this email. You will not receive any more messages."),
         )
     notification_id = f"{notice.notification_id}.{notice.thread_id.hex()}"

@@ -149,8 +149,8 @@ INVOICE_ISSUER = _map_schema(
         "city": validation.text(1, 100),
         "country": _COUNTRY,
         "email": validation.text(3, 254),
-        "exempt": validation.text(1, 500),  # tax exemption reason
-        "exempt_code": validation.text(1, 40),  # VATEX code
+        "exemption_reason": validation.text(1, 500),  # tax exemption reason
+        "exemption_code": validation.text(1, 40),  # VATEX code
         "peppol": _PEPPOL,
         "phone": validation.text(1, 40),
         "postcode": validation.text(1, 16),

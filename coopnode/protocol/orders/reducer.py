@@ -117,12 +117,14 @@ def _on_place_order(order: OrderState, body: EventBody, _: bytes) -> OrderState:
 
 
 def _on_accept(order: OrderState, body: EventBody, _: bytes) -> OrderState:
-    quantities = _select_quantities(body, [line.ordered for line in order.lines])
+    quantities = _select_quantities(order, body, [line.ordered for line in order.lines])
     return replace(_add_quantities(order, "accepted", quantities), number=body["number"])
 
 
 def _on_cancel(order: OrderState, body: EventBody, _: bytes) -> OrderState:
-    return _add_quantities(order, "canceled", _select_quantities(body, [line.unfulfilled for line in order.lines]))
+    return _add_quantities(
+        order, "canceled", _select_quantities(order, body, [line.unfulfilled for line in order.lines])
+    )
 
 
 def _on_shipment(order: OrderState, body: EventBody, _: bytes) -> OrderState:
@@ -136,7 +138,7 @@ def _on_shipment(order: OrderState, body: EventBody, _: bytes) -> OrderState:
         raise ProtocolError(
             RejectionReason.OUT_OF_RANGE, f"the next shipment number must be {len(order.shipments) + 1}"
         )
-    quantities = _select_quantities(body, [line.unfulfilled for line in order.lines])
+    quantities = _select_quantities(order, body, [line.unfulfilled for line in order.lines])
     if not quantities:
         raise ProtocolError(RejectionReason.LIMIT_EXCEEDED, "nothing is left to ship")
     shipment = OrderShipment(number, status, tuple(quantities.items()), body)
@@ -153,7 +155,7 @@ def _on_receive(order: OrderState, body: EventBody, _: bytes) -> OrderState:
         shipment = order.shipments[number - 1]
         contents = dict(shipment.lines)
         available = [min(quantity, contents.get(line, 0)) for line, quantity in enumerate(available)]
-    quantities = _select_quantities(body, available)
+    quantities = _select_quantities(order, body, available)
     if not quantities:
         raise ProtocolError(RejectionReason.LIMIT_EXCEEDED, "nothing is in transit")
     updated = _add_quantities(order, "received", quantities)
@@ -168,18 +170,18 @@ def _on_receive(order: OrderState, body: EventBody, _: bytes) -> OrderState:
 
 def _on_request_return(order: OrderState, body: EventBody, _: bytes) -> OrderState:
     available = [line.fulfilled - line.returned - line.returning for line in order.lines]
-    return _add_quantities(order, "returning", _select_quantities(body, available))
+    return _add_quantities(order, "returning", _select_quantities(order, body, available))
 
 
 def _on_receive_return(order: OrderState, body: EventBody, _: bytes) -> OrderState:
-    quantities = _select_quantities(body, [line.fulfilled - line.returned for line in order.lines])
+    quantities = _select_quantities(order, body, [line.fulfilled - line.returned for line in order.lines])
     updated = _add_quantities(order, "returned", quantities)
     request_deltas = {line: -min(quantity, order.lines[line].returning) for line, quantity in quantities.items()}
     return _add_quantities(updated, "returning", request_deltas)
 
 
 def _on_invoice(order: OrderState, body: EventBody, message_id: bytes) -> OrderState:
-    quantities = _select_quantities(body, [line.uninvoiced for line in order.lines])
+    quantities = _select_quantities(order, body, [line.uninvoiced for line in order.lines])
     is_shipping_invoiced = sum(issued.includes_shipping for issued in order.invoices) > sum(
         note.includes_shipping for note in order.credit_notes
     )
@@ -208,7 +210,7 @@ def _on_credit_note(order: OrderState, body: EventBody, message_id: bytes) -> Or
     available = [uncredited[number] for number in range(len(order.lines))]
     if "lines" not in body:  # default to everything on the invoice that was since canceled or returned
         available = [min(quantity, -line.uninvoiced) for quantity, line in zip(available, order.lines, strict=True)]
-    quantities = _select_quantities(body, available)
+    quantities = _select_quantities(order, body, available)
     can_credit_shipping = invoice.includes_shipping and not any(note.includes_shipping for note in earlier_notes)
     if body.get("includes_shipping") and not can_credit_shipping:
         raise ProtocolError(
@@ -303,7 +305,7 @@ _HANDLERS: dict[OrderEventKind, Callable[[OrderState, EventBody, bytes], OrderSt
 # Quantities
 
 
-def _select_quantities(body: EventBody, available: Sequence[int]) -> dict[int, int]:
+def _select_quantities(order: OrderState, body: EventBody, available: Sequence[int]) -> dict[int, int]:
     """Return the quantities by order line that an event names, or all of *available* if it names none.
 
     Raises ProtocolError (out_of_range, limit_exceeded).
@@ -312,12 +314,13 @@ def _select_quantities(body: EventBody, available: Sequence[int]) -> dict[int, i
         return {line: quantity for line, quantity in enumerate(available) if quantity > 0}
     quantities: dict[int, int] = {}
     for line, quantity in body["lines"]:
-        if line >= len(available) or line in quantities:
-            raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"line {line} is duplicated or does not exist")
+        if line >= len(available):
+            raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"line {line} does not exist")
+        sku = order.lines[line].quoted["sku"]
+        if line in quantities:
+            raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"'{sku}' is listed twice")
         if quantity > available[line]:
-            raise ProtocolError(
-                RejectionReason.LIMIT_EXCEEDED, f"{quantity} exceeds the remaining quantity of line {line}"
-            )
+            raise ProtocolError(RejectionReason.LIMIT_EXCEEDED, f"{quantity} exceeds the remaining quantity of '{sku}'")
         quantities[line] = quantity
     return quantities
 

@@ -12,10 +12,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from msgspec.structs import asdict
+
 from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
-from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -28,6 +30,9 @@ from coopnode.sales.orders import notifications as order_notifications
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders import views as order_views
 from coopnode.sales.orders.buyer import PriceLimit
+from coopnode.sales.orders.rpc_schemas import (
+    OrderView,
+)
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow
 
@@ -49,6 +54,15 @@ class SellerOrderDraft:
     """For a pickup route: (seller, grams) at each stop."""
     referral: StorefrontReferral | None = None
     """The referring storefront."""
+
+
+class CheckoutOrderView(OrderView, kw_only=True):
+    """The buyer's view of an order, with the terms that they accepted at checkout."""
+
+    max_total: PriceSchema | None
+    """The price limit, while it applies."""
+    is_waiting_for_stops: bool
+    """Whether this is a pickup route that will be ordered once all its sellers have responded."""
 
 
 def generate_access_token(env: Environment) -> str:
@@ -123,26 +137,24 @@ def get_checkout_order(tx: Transaction, access_token: str, thread_id: str, *, gu
     raise NotFoundError("Order not found.")
 
 
-def serialize_checkout_orders(
+def build_checkout_views(
     tx: Transaction, context: NodeContext, catalog: CatalogReader, access_token: str, *, guests_only: bool = False
-) -> list[Json]:
-    """Return the buyer's view of a token's orders, with their price limits. Raises NotFoundError."""
+) -> list[CheckoutOrderView]:
+    """Return the buyer's view of a token's orders. Raises NotFoundError."""
     mailbox = MessageBox(tx, context)
-    orders = []
+    views = []
     for row in list_checkout_orders(tx, access_token, guests_only=guests_only):
-        order, authorization = (
-            order_operations.load_order(mailbox, row.thread_id),
-            tx.orders.get_price_limit(row.thread_id),
+        order, limit = order_operations.load_order(mailbox, row.thread_id), tx.orders.get_price_limit(row.thread_id)
+        views.append(
+            CheckoutOrderView(
+                **asdict(order_views.build_order_view(mailbox, row.thread_id, order, OrderSide.BUYER, catalog)),
+                max_total=None
+                if limit is None
+                else order_views.build_optional_price(limit.max_total_minor, limit.currency),
+                is_waiting_for_stops=limit is not None and buyer.is_waiting_for_stops(order, limit),
+            )
         )
-        view = order_views.serialize_order(mailbox, row.thread_id, order, OrderSide.BUYER, catalog)
-        view["agreed"] = (
-            None
-            if authorization is None
-            else order_views.serialize_money(authorization.max_total_minor, authorization.currency)
-        )
-        view["waits_for_others"] = authorization is not None and buyer.is_waiting_for_stops(order, authorization)
-        orders.append(view)
-    return orders
+    return views
 
 
 def submit_buyer_event(
@@ -178,7 +190,7 @@ def erase_guest_data(
 ) -> tuple[None, PostCommit]:
     """Erase a guest's data and invalidate the token.
 
-    Unaccepted orders are cancelled; sellers of accepted ones receive *erasure_request*. Pending messages are still
+    Unaccepted orders are canceled; sellers of accepted ones receive *erasure_request*. Pending messages are still
     delivered, without name and address.
     """
     mailbox = MessageBox(tx, context)

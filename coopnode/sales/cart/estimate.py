@@ -11,14 +11,14 @@ from dataclasses import dataclass
 from typing import Any
 
 from coopnode.catalog.queries import CatalogReader
-from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.protocol.catalog.discounts import DiscountBuyer
 from coopnode.protocol.orders.totals import OrderTotal, compute_total
 from coopnode.sales.cart.models import CartItem, ShoppingCart
 from coopnode.sales.cart.seller_terms import SellerTerms
 from coopnode.sales.orders import quotes, reservations
-from coopnode.sales.orders.views import serialize_money
+from coopnode.sales.orders.views import build_optional_price, build_shipping_option
+from coopnode.sales.schemas import CartLineSchema, SellerCartSchema
 from coopnode.storage import Transaction
 
 RecordBody = Mapping[str, Any]
@@ -96,45 +96,42 @@ def sum_by_currency(estimates: Iterable[SellerEstimate]) -> dict[str, int]:
     return dict(totals)
 
 
-def serialize_estimate(estimate: SellerEstimate, catalog: CatalogReader) -> Json:
-    return {
-        "member": estimate.seller.hex(),
-        "member_name": catalog.get_member_name(estimate.seller),
-        "currency": estimate.currency,
-        # The seller's listings are not replicated here, so prices require a quote.
-        "asks_first": catalog.is_remote(estimate.seller) and any(row.listing is None for row in estimate.lines),
-        "lines": [_serialize_line(row, estimate.currency) for row in estimate.lines],
-        "shipping_methods": [
-            {
-                **{name: method[name] for name in ("name", "kind", "days", "location") if name in method},
-                "fee": serialize_money(method["fee_minor"], estimate.currency),
-                "total": serialize_money(estimate.compute_total(index).total_minor, estimate.currency),
-            }
+def build_seller_cart(estimate: SellerEstimate, catalog: CatalogReader) -> SellerCartSchema:
+    """Return an estimate as the API and the cart page show it."""
+    currency, total = estimate.currency, estimate.total
+    return SellerCartSchema(
+        member=estimate.seller.hex(),
+        member_name=catalog.get_member_name(estimate.seller),
+        currency=currency,
+        needs_quote=catalog.is_remote(estimate.seller) and any(row.listing is None for row in estimate.lines),
+        lines=tuple(_build_line(row, currency) for row in estimate.lines),
+        shipping_methods=tuple(
+            build_shipping_option(method, estimate.compute_total(index).total_minor, currency)
             for index, method in enumerate(estimate.shipping_methods)
-        ],
-        "selected_method": estimate.method_index,
-        "sends": estimate.offers_shipping,
-        "collector": None if estimate.collector_id is None else estimate.collector_id.hex(),
-        "total": serialize_money(estimate.total.total_minor, estimate.currency) if estimate.can_be_ordered else None,
-        "tax": serialize_money(estimate.total.tax_minor, estimate.currency) if estimate.can_be_ordered else None,
-    }
+        ),
+        selected_method=estimate.method_index,
+        offers_shipping=estimate.offers_shipping,
+        collector=None if estimate.collector_id is None else estimate.collector_id.hex(),
+        total=build_optional_price(total.total_minor, currency) if estimate.can_be_ordered else None,
+        tax=build_optional_price(total.tax_minor, currency) if estimate.can_be_ordered else None,
+    )
 
 
-def _serialize_line(row: EstimateLine, currency: str) -> Json:
+def _build_line(row: EstimateLine, currency: str) -> CartLineSchema:
     line, item, listing = row.quoted or {}, row.item, row.listing or {}
-    return {
-        "sku": item.sku,
-        "title": listing.get("title", item.sku),
-        "unit": listing.get("unit", "") if "pack_milli" not in listing else "",
-        "wanted": item.quantity,
-        "quantity": line.get("quantity", 0),
-        "unavailable": row.unavailable_reason,
-        "each": serialize_money(line["unit_price_minor"], currency) if line else None,
-        "amount": serialize_money(line["unit_price_minor"] * line["quantity"], currency) if line else None,
-        "tax_included": line.get("tax_included", True),
-        "discounts": list(line.get("discounts", ())),
-        "tier_quantity": line.get("tier_quantity"),
-    }
+    return CartLineSchema(
+        sku=item.sku,
+        title=listing.get("title", item.sku),
+        unit=listing.get("unit", "") if "pack_milli" not in listing else "",
+        requested_quantity=item.quantity,
+        quantity=line.get("quantity", 0),
+        unavailable_reason=row.unavailable_reason,
+        unit_price=build_optional_price(line["unit_price_minor"], currency) if line else None,
+        amount=build_optional_price(line["unit_price_minor"] * line["quantity"], currency) if line else None,
+        tax_included=line.get("tax_included", True),
+        discounts=tuple(line.get("discounts", ())),
+        tier_quantity=line.get("tier_quantity"),
+    )
 
 
 def _estimate_seller(

@@ -49,7 +49,7 @@ def build_document(
     """Build one document. *number* is "" for the order and its confirmation. Raises NotFoundError."""
     if (kind, number) not in list_documents(order):
         label = f"{kind} {truncate_input(number)}".rstrip()
-        raise NotFoundError("This order has no document '{label}'.", label=label)
+        raise NotFoundError("This order has no document '{name}'.", name=label)
     base = OrderDocument(
         kind,
         number or order.number or thread_id.hex(),
@@ -134,9 +134,12 @@ def _build_packing_slip(order: OrderState, shipment: OrderShipment, base: OrderD
 def _build_invoice(order: OrderState, invoice: OrderInvoice, base: OrderDocument) -> OrderDocument:
     body, account = invoice.body, invoice.body.get("account")
     seller = parse_party(body["seller"], member=base.seller.member) if "seller" in body else base.seller
-    firm = body.get("seller", {})
+    issuer = body.get("seller", {})
     base = replace(
-        base, seller=seller, exemption_reason=firm.get("exempt", ""), exemption_code=firm.get("exempt_code", "")
+        base,
+        seller=seller,
+        exemption_reason=issuer.get("exemption_reason", ""),
+        exemption_code=issuer.get("exemption_code", ""),
     )
     base = replace(base, exemption_category=base.exemption_category or _infer_exemption_category(order, base))
     document = _add_priced_lines(

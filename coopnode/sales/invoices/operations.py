@@ -6,85 +6,85 @@ profiles fill in missing party details.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from dataclasses import asdict, replace
-from typing import Any
+from dataclasses import replace
+
+from msgspec.structs import asdict
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError
-from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import LegacyOperation
+from coopnode.core.rpc import mutation, query
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.messaging.messages import PARTY_ID_BYTES, get_party_member_id
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.cart.seller_terms import SellerTerms
-from coopnode.sales.invoices import builder, service, ubl_export
+from coopnode.sales.invoices import builder, service, xml_export
 from coopnode.sales.invoices.models import DocumentKind, DocumentParty, OrderDocument
+from coopnode.sales.invoices.rpc_schemas import (
+    ExportOrderDocument,
+    GetInvoiceSettings,
+    InvoiceIssuer,
+    InvoiceSettingsView,
+    OrderDocumentFile,
+    SetInvoiceSettings,
+    VoidInvoice,
+)
 from coopnode.sales.orders import handlers as order_handlers
 from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.orders.rpc_schemas import (
+    OrderView,
+)
 from coopnode.storage import Transaction
 
 GUEST_NAME = "Guest"
 """Shown if the buyer's name is missing or was erased."""
 
 
-def show_invoice_settings(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
+def get_invoice_settings(tx: Transaction, context: NodeContext, _: GetInvoiceSettings) -> InvoiceSettingsView:
     """Return the invoice settings and the required fields that are missing."""
     settings = service.load_invoice_settings(tx)
-    seller = service.get_issuer_details(tx, context, settings)
-    return {**asdict(settings), "seller": seller, "lacks": service.list_missing_fields(seller)}, PostCommit()
-
-
-def update_invoice_settings(
-    tx: Transaction, context: NodeContext, *, data: Mapping[str, Any]
-) -> tuple[Json, PostCommit]:
-    """Update the given invoice settings. They apply to future invoices."""
-    service.save_invoice_settings(tx, data)
-    return show_invoice_settings(tx, context)
-
-
-def export_document(
-    tx: Transaction, context: NodeContext, *, order: str, paper: str, number: str = "", side: str = ""
-) -> tuple[Json, PostCommit]:
-    """Return a document as UBL. Without a number, the latest of its kind."""
-    mailbox = MessageBox(tx, context)
-    order_row = order_operations.find_order(tx, order, side)
-    document = load_document(mailbox, order_row.thread_id, paper, number)
-    return {
-        "file": ubl_export.get_ubl_filename(document),
-        "number": document.number,
-        "ubl": ubl_export.render_ubl(document),
-    }, PostCommit()
-
-
-def void_invoice(
-    tx: Transaction, context: NodeContext, *, order: str, invoice: str = "", text: str = ""
-) -> tuple[Json, PostCommit]:
-    """Void an invoice with a full credit note so that it can be reissued. Defaults to the latest."""
-    order_row = order_operations.find_order(tx, order, OrderSide.SELLER)
-    mailbox = MessageBox(tx, context)
-    body = service.build_full_credit_note(order_operations.load_order(mailbox, order_row.thread_id), invoice)
-    order_operations.send_order_event(
-        mailbox,
-        order_row.thread_id,
-        OrderSide.SELLER,
-        OrderEventKind.CREDIT_NOTE,
-        body | ({"text": text} if text else {}),
+    issuer = service.get_issuer_details(tx, context, settings)
+    return InvoiceSettingsView(
+        **asdict(settings), issuer=InvoiceIssuer(**issuer), missing_fields=service.list_missing_fields(issuer)
     )
-    return order_operations.show_order(tx, context, order=order, side=OrderSide.SELLER)[0], mailbox.post_commit
+
+
+def set_invoice_settings(
+    tx: Transaction, context: NodeContext, request: SetInvoiceSettings
+) -> tuple[InvoiceSettingsView, PostCommit]:
+    """Update the given invoice settings."""
+    service.save_invoice_settings(tx, request)
+    return get_invoice_settings(tx, context, GetInvoiceSettings()), PostCommit()
+
+
+def export_document(tx: Transaction, context: NodeContext, request: ExportOrderDocument) -> OrderDocumentFile:
+    """Return a document as UBL."""
+    row = order_operations.find_order(tx, request.order, request.side)
+    document = load_document(MessageBox(tx, context), row.thread_id, request.kind, request.number)
+    return OrderDocumentFile(xml_export.get_ubl_filename(document), document.number, xml_export.render_ubl(document))
+
+
+def void_invoice(tx: Transaction, context: NodeContext, request: VoidInvoice) -> tuple[OrderView, PostCommit]:
+    """Issue a credit note for everything that remains on an invoice."""
+    thread_id = order_operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
+    mailbox = MessageBox(tx, context)
+    fields = service.build_full_credit_note(order_operations.load_order(mailbox, thread_id), request.invoice)
+    if request.text:
+        fields["text"] = request.text
+    order_operations.send_order_event(mailbox, thread_id, OrderSide.SELLER, OrderEventKind.CREDIT_NOTE, fields)
+    return order_operations.load_order_view(mailbox, thread_id, OrderSide.SELLER), mailbox.post_commit
 
 
 def load_document(mailbox: MessageBox, thread_id: bytes, kind_name: str, number: str = "") -> OrderDocument:
     """Build an order's document. Raises NotFoundError, or InvalidInputError for an unknown kind."""
     if kind_name not in set(DocumentKind):
         raise InvalidInputError(
-            "Unknown document type '{kind_name}'. Choose one of: {documentkind}.",
-            kind_name=kind_name[:40],
-            documentkind=", ".join(DocumentKind),
+            "Unknown document type '{kind}'. Choose one of: {choices}.",
+            kind=kind_name[:40],
+            choices=", ".join(DocumentKind),
         )
     order, kind = order_operations.load_order(mailbox, thread_id), DocumentKind(kind_name)
     if not number:
@@ -133,8 +133,8 @@ def _with_default_name(party: DocumentParty, mailbox: MessageBox, member_id: byt
 
 
 OPERATIONS = (
-    LegacyOperation("invoice_settings.show", show_invoice_settings, is_read_only=True),
-    LegacyOperation("invoice_settings.set", update_invoice_settings),
-    LegacyOperation("order.paper", export_document, is_read_only=True),
-    LegacyOperation("order.retract", void_invoice),
+    query(GetInvoiceSettings, get_invoice_settings),
+    mutation(SetInvoiceSettings, set_invoice_settings),
+    query(ExportOrderDocument, export_document),
+    mutation(VoidInvoice, void_invoice),
 )

@@ -6,12 +6,13 @@ invoice.
 
 from __future__ import annotations
 
-import json
 import re
 from collections import Counter
 from collections.abc import Mapping
-from dataclasses import asdict, dataclass, fields, replace
 from typing import Any
+
+import msgspec
+from msgspec.structs import asdict, replace
 
 from coopnode.common.config import is_email_address
 from coopnode.common.errors import InvalidInputError
@@ -26,82 +27,37 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.cart.seller_terms import SellerTerms
 from coopnode.sales.invoices import bank_details, tax_ids
+from coopnode.sales.invoices.rpc_schemas import (
+    InvoiceIssuer,
+    InvoiceSettings,
+    SetInvoiceSettings,
+)
 from coopnode.sales.orders.numbering import INVOICE_SERIES, allocate_number
 from coopnode.storage import Transaction
 
 DAY_MS = 24 * 3_600 * 1_000
 MAX_PAYMENT_DAYS = 365
 _SETTINGS_KEY = "invoice_settings"
-_ISSUER_FIELDS = (
-    *("name", "address", "postcode", "city", "country", "email", "phone"),
-    *("vat_id", "tax_number", "registration", "exempt", "exempt_code", "peppol"),
-)
+_ISSUER_FIELDS = InvoiceIssuer.__struct_fields__
 _PROFILE_FIELDS = ("name", "address", "country", "email", "phone")
 _PREFIX_PATTERN = re.compile(r"[A-Za-z0-9-]{0,12}")
 _MAX_HOLDER_BYTES = 70
 """The limit for an account holder's name in a bank transfer."""
 
 
-@dataclass(frozen=True, slots=True)
-class InvoiceSettings:
-    """A seller's invoice settings; "" if unset. The field names are stored as JSON keys."""
-
-    name: str = ""
-    """Legal business name. Like address, country, email and phone, it defaults to the profile's."""
-    address: str = ""
-    postcode: str = ""
-    city: str = ""
-    country: str = ""
-    email: str = ""
-    phone: str = ""
-    vat_id: str = ""
-    tax_number: str = ""
-    registration: str = ""
-    """Company registration number."""
-    exempt: str = ""
-    """The reason for charging no tax."""
-    exempt_code: str = ""
-    """The VATEX code for that reason."""
-    peppol: str = ""
-    """Peppol participant ID."""
-    abroad: str = ""
-    """What is sold tax-free to businesses in other EU countries: "goods", "services" or ""."""
-    reverse: str = ""
-    """Tag of the listings that are subject to domestic reverse charge."""
-    exports: bool = False
-    """Whether exports from the EU are tax-free."""
-    holder: str = ""
-    """Account holder, if different from `name`."""
-    iban: str = ""
-    bic: str = ""
-    days: int = 14
-    """Payment terms in days; 0 means due on receipt."""
-    note: str = ""
-    """Printed on every invoice."""
-    prefix: str = ""
-    """Invoice number prefix, to avoid clashes with other software."""
-    automatic: bool = False
-    """Issue an invoice on shipment and a credit note on return."""
-
-
 def load_invoice_settings(tx: Transaction) -> InvoiceSettings:
-    stored = tx.meta.get(_SETTINGS_KEY)
-    field_names = {field.name for field in fields(InvoiceSettings)}
-    return InvoiceSettings(**{name: value for name, value in json.loads(stored or "{}").items() if name in field_names})
+    """Return the stored settings, or the defaults."""
+    return msgspec.json.decode(tx.meta.get(_SETTINGS_KEY) or b"{}", type=InvoiceSettings)
 
 
-def save_invoice_settings(tx: Transaction, updates: Mapping[str, Any]) -> InvoiceSettings:
-    """Update the given settings and return the result. Raises InvalidInputError."""
-    field_types = {field.name: type(field.default) for field in fields(InvoiceSettings)}
-    for name, value in updates.items():
-        if name not in field_types or type(value) is not field_types[name]:
-            raise InvalidInputError("Unknown invoice setting '{name}', or its value has the wrong type.", name=name)
-    stripped: dict[str, Any] = {
-        name: value.strip() if isinstance(value, str) else value for name, value in updates.items()
+def save_invoice_settings(tx: Transaction, request: SetInvoiceSettings) -> None:
+    """Update the settings that are not None. Raises InvalidInputError."""
+    updates = {
+        name: value.strip() if isinstance(value, str) else value
+        for name, value in asdict(request).items()
+        if value is not None
     }
-    settings = _validate_settings(replace(load_invoice_settings(tx), **stripped))
-    tx.meta.set(_SETTINGS_KEY, json.dumps(asdict(settings), ensure_ascii=False).encode())
-    return settings
+    tx.meta.set(_SETTINGS_KEY, msgspec.json.encode(_validate_settings(replace(load_invoice_settings(tx), **updates))))
 
 
 def get_issuer_details(tx: Transaction, context: NodeContext, settings: InvoiceSettings) -> Json:
@@ -130,11 +86,11 @@ def build_invoice_fields(
 ) -> Json:
     """Return the generated fields of an invoice or credit note. Raises InvalidInputError."""
     settings, now_ms = load_invoice_settings(mailbox.tx), mailbox.context.env.now_ms()
-    if settings.exempt and order.exemption_category:
+    if settings.exemption_reason and order.exemption_category:
         raise InvalidInputError(
             "This order was sold with tax removed, but your invoice settings say that you never charge tax."
         )
-    if settings.exempt and any(line.quoted.get("tax_bp") for line in order.lines):
+    if settings.exemption_reason and any(line.quoted.get("tax_bp") for line in order.lines):
         raise InvalidInputError(
             "Your invoice settings say that you charge no tax, but this order includes tax. Clear the "
             "exemption reason, or issue this invoice elsewhere."
@@ -152,10 +108,10 @@ def build_invoice_fields(
         fields["text"] = settings.note
     if order.is_centrally_billed:  # the buyer pays the co-op and must not pay twice
         return fields
-    if settings.days:
-        fields["due_ms"] = now_ms + settings.days * DAY_MS
+    if settings.payment_days:
+        fields["due_ms"] = now_ms + settings.payment_days * DAY_MS
     if settings.iban:
-        holder = (settings.holder or seller["name"]).encode()[:_MAX_HOLDER_BYTES].decode(errors="ignore")
+        holder = (settings.account_holder or seller["name"]).encode()[:_MAX_HOLDER_BYTES].decode(errors="ignore")
         fields["account"] = {"name": holder, "iban": settings.iban} | ({"bic": settings.bic} if settings.bic else {})
     return fields
 
@@ -237,20 +193,20 @@ def _validate_settings(settings: InvoiceSettings) -> InvoiceSettings:
         settings,
         country=settings.country.upper(),
         vat_id=tax_ids.parse_vat_id(settings.vat_id) if settings.vat_id else "",
-        exempt_code=tax_ids.parse_exemption_code(settings.exempt_code) if settings.exempt_code else "",
+        exemption_code=tax_ids.parse_exemption_code(settings.exemption_code) if settings.exemption_code else "",
         peppol=tax_ids.parse_peppol_id(settings.peppol) if settings.peppol else "",
         iban=bank_details.parse_iban(settings.iban) if settings.iban else "",
         bic=bank_details.parse_bic(settings.bic) if settings.bic else "",
     )
-    if settings.abroad not in ("", "goods", "services"):
+    if settings.tax_free_eu_sales not in ("", "goods", "services"):
         raise InvalidInputError("Tax-free sales to EU businesses must be 'goods', 'services' or empty.")
-    if (settings.abroad or settings.reverse or settings.exports) and (
-        settings.exempt or not tax_ids.get_vat_country(settings.vat_id)
+    if (settings.tax_free_eu_sales or settings.reverse_charge_tag or settings.tax_free_exports) and (
+        settings.exemption_reason or not tax_ids.get_vat_country(settings.vat_id)
     ):
         raise InvalidInputError(
             "Tax-free sales require an EU VAT ID and cannot be combined with a general tax exemption."
         )
-    if not 0 <= settings.days <= MAX_PAYMENT_DAYS:
+    if not 0 <= settings.payment_days <= MAX_PAYMENT_DAYS:
         raise InvalidInputError("Payment terms must be between 0 and {limit} days.", limit=MAX_PAYMENT_DAYS)
     if not _PREFIX_PATTERN.fullmatch(settings.prefix):
         raise InvalidInputError("The invoice prefix can have up to 12 letters, digits and hyphens.")

@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-import re
-from collections.abc import Mapping, Sequence
-from typing import Any, NotRequired, TypedDict
+from collections.abc import Mapping
+from typing import Any
+
+import msgspec
 
 from coopnode.catalog import member_names
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
-from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import LegacyOperation
+from coopnode.core.rpc import mutation, query
 from coopnode.p2p.messaging.contact import get_contact
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol import validation
@@ -27,6 +27,21 @@ from coopnode.sales.orders import buyer, handlers, seller, views
 from coopnode.sales.orders.buyer import PriceLimit
 from coopnode.sales.orders.notifications import get_order_side
 from coopnode.sales.orders.numbering import ORDER_SERIES, allocate_number
+from coopnode.sales.orders.rpc_schemas import (
+    BuyItems,
+    CustomerErasure,
+    EraseCustomerData,
+    GetOrder,
+    ListOrders,
+    ListOutbox,
+    MarkedRead,
+    MarkOrderRead,
+    OrderList,
+    OrderView,
+    OutboxRelay,
+    OutboxView,
+    SubmitOrderAction,
+)
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderFilter, OrderRow
 
@@ -50,182 +65,128 @@ MANUAL_EVENTS = frozenset(OrderEventKind) - {OrderEventKind.REQUEST_QUOTE, Order
 
 STATUS_FILTERS: dict[str, tuple[OrderStatus, ...]] = {
     "all": (),
-    "orders": (ORDERED, ACCEPTED, SHIPPED, RECEIVED, COMPLETED, REJECTED, CANCELED),
+    "placed": (ORDERED, ACCEPTED, SHIPPED, RECEIVED, COMPLETED, REJECTED, CANCELED),
     "open": (ORDERED, ACCEPTED, SHIPPED),
     "closed": (RECEIVED, COMPLETED, REJECTED, CANCELED),
-    "offers": (REQUESTED, QUOTED),
+    "quotes": (REQUESTED, QUOTED),
 }
 """Named status filters. Quotes are separate because few of them become orders."""
 
 
-def list_orders(
-    tx: Transaction,
-    context: NodeContext,
-    *,
-    side: str = "seller",
-    waiting: bool = False,
-    show: str = "all",
-    text: str = "",
-    limit: int = 100,
-    offset: int = 0,
-) -> tuple[Json, PostCommit]:
-    """List orders received (`seller`) or placed (`buyer`); with *waiting*, those that need action.
-
-    *show* is a key of STATUS_FILTERS. *text* matches the number, titles, customer or member name.
-    """
+def list_orders(tx: Transaction, context: NodeContext, request: ListOrders) -> OrderList:
+    """Return one page of sales or purchases."""
     catalog = CatalogReader(tx, context)
-    order_filter = build_order_filter(tx, catalog, side=side, waiting=waiting, show=show, text=text)
-    order_rows = tx.orders.search(order_filter, limit=max(0, min(limit, MAX_ORDER_ROWS)), offset=max(0, offset))
-    return {
-        "total": tx.orders.count(order_filter),
-        "waiting": {
-            order_side.value: tx.orders.count(OrderFilter(order_side, needs_action=True)) for order_side in OrderSide
-        },
-        "offset": offset,
-        "orders": views.serialize_order_rows(
-            order_rows, catalog, tx.notifications.get_unseen(side, [row.thread_id for row in order_rows])
-        ),
-    }, PostCommit()
-
-
-def build_order_filter(
-    tx: Transaction, catalog: CatalogReader, *, side: str, waiting: bool, show: str, text: str
-) -> OrderFilter:
-    """Build an order filter from user input. Raises InvalidInputError."""
-    if side not in set(OrderSide):
-        raise InvalidInputError("The side must be 'seller' or 'buyer'.")
-    if show not in STATUS_FILTERS:
-        raise InvalidInputError(
-            "Unknown status filter. Choose one of: {status_filters}.", status_filters=", ".join(STATUS_FILTERS)
-        )
-    needle, members = text.strip().casefold(), tx.orders.list_counterparties(side) if text.strip() else []
-    matching_members = tuple(
-        member_id for member_id in members if needle in catalog.get_member_name(member_id).casefold()
-    )[:MAX_MEMBER_MATCHES]
-    return OrderFilter(
-        side, waiting, tuple(status.value for status in STATUS_FILTERS[show]), text.strip(), matching_members
+    order_filter = build_order_filter(tx, catalog, request)
+    rows = tx.orders.search(order_filter, max(0, min(request.limit, MAX_ORDER_ROWS)), max(0, request.offset))
+    unread = tx.notifications.get_unseen(request.side, [row.thread_id for row in rows])
+    return OrderList(
+        tx.orders.count(order_filter),
+        {side.value: tx.orders.count(OrderFilter(side, needs_action=True)) for side in OrderSide},
+        request.offset,
+        [views.build_order_summary(row, catalog, unread.get(row.thread_id, ())) for row in rows],
     )
 
 
-def show_order(tx: Transaction, context: NodeContext, *, order: str, side: str = "") -> tuple[Json, PostCommit]:
+def build_order_filter(tx: Transaction, catalog: CatalogReader, request: ListOrders) -> OrderFilter:
+    """Build an order filter from user input. Raises InvalidInputError."""
+    if request.side not in set(OrderSide):
+        raise InvalidInputError("The side must be 'seller' or 'buyer'.")
+    if request.status not in STATUS_FILTERS:
+        raise InvalidInputError("Unknown status filter. Choose one of: {choices}.", choices=", ".join(STATUS_FILTERS))
+    text = request.query.strip()
+    members = tuple(
+        member_id
+        for member_id in (tx.orders.list_counterparties(request.side) if text else ())
+        if text.casefold() in catalog.get_member_name(member_id).casefold()
+    )
+    statuses = tuple(status.value for status in STATUS_FILTERS[request.status])
+    return OrderFilter(request.side, request.needs_action, statuses, text, members[:MAX_MEMBER_MATCHES])
+
+
+def get_order(tx: Transaction, context: NodeContext, request: GetOrder) -> OrderView:
     """Return an order by number or ID prefix."""
-    order_row = find_order(tx, order, side)
-    mailbox = MessageBox(tx, context)
-    return views.serialize_order(
-        mailbox,
-        order_row.thread_id,
-        load_order(mailbox, order_row.thread_id),
-        get_order_side(order_row.side),
-        CatalogReader(tx, context),
-    ), PostCommit()
+    row = find_order(tx, request.order, request.side)
+    return load_order_view(MessageBox(tx, context), row.thread_id, get_order_side(row.side))
 
 
-class PriceLimitFields(TypedDict):
-    """The terms that a member accepts before there is a quote."""
-
-    max_minor: int
-    currency: str
-    way: NotRequired[str]
-
-
-def buy_from_member(
-    tx: Transaction,
-    context: NodeContext,
-    *,
-    member: str,
-    items: Sequence[tuple[str, int]],
-    where: Mapping[str, Any] | None = None,
-    person: Mapping[str, Any] | None = None,
-    agreed: PriceLimitFields | None = None,
-) -> tuple[Json, PostCommit]:
-    """Request a quote for (SKU, quantity) items from a member, given by name or ID prefix.
-
-    With *agreed*, the order is placed automatically if the quote is within that limit.
-    """
+def buy_items(tx: Transaction, context: NodeContext, request: BuyItems) -> tuple[OrderView, PostCommit]:
+    """Request a quote from a member, and store the price limit for ordering automatically."""
     roster, catalog = context.require_membership().roster, CatalogReader(tx, context)
-    seller = member_names.resolve_member(
-        member,
+    seller_id = member_names.resolve_member(
+        request.member,
         [(member_id, catalog.get_member_name(member_id)) for member_id in roster.current],
         "coopnode coop roster",
     )
-    if not roster.can_sell(seller):
+    if not roster.can_sell(seller_id):
         raise NotFoundError("This member does not exist or is not currently selling.")
     context.require_member()
-    mailbox = MessageBox(tx, context)
-    price_limit = (
-        None if agreed is None else PriceLimit(agreed["max_minor"], agreed["currency"], agreed.get("way", ""))
-    )
-    where, person = where or {}, person or {}
-    _validate_fields(where, events.EVENT_SCHEMAS[OrderEventKind.REQUEST_QUOTE][1])
-    _validate_fields(person, events.PRIVATE_FIELDS)
+    mailbox, limit = MessageBox(tx, context), request.price_limit
+    customer = msgspec.to_builtins(request.customer) or {}
+    _validate_fields(request.data, events.EVENT_SCHEMAS[OrderEventKind.REQUEST_QUOTE][1])
+    _validate_fields(customer, events.PRIVATE_FIELDS)
     checkout_id = context.env.random_bytes(16)
     thread_id = buyer.request_quote(
         mailbox,
-        seller,
-        [(sku, quantity) for sku, quantity in items],
-        where,
-        person,
+        seller_id,
+        request.items,
+        request.data,
+        customer,
         checkout_id,
-        price_limit=price_limit,
+        price_limit=None if limit is None else PriceLimit(limit.max_total_minor, limit.currency, limit.shipping_method),
     )
-    return _serialize_current_order(mailbox, thread_id, OrderSide.BUYER), mailbox.post_commit
+    return load_order_view(mailbox, thread_id, OrderSide.BUYER), mailbox.post_commit
 
 
-def submit_order_event(
-    tx: Transaction,
-    context: NodeContext,
-    *,
-    order: str,
-    action: str,
-    data: Mapping[str, Any] | None = None,
-    side: str = "",
-    stands: int | None = None,
-) -> tuple[Json, PostCommit]:
-    """Send an order event. Raises InvalidInputError if it is invalid or not allowed now.
-
-    *stands* is the order version that the user saw. The event is refused if the order has changed since, which also
-    prevents double submission.
-    """
-    order_row = find_order(tx, order, side)
-    if action not in MANUAL_EVENTS:
+def submit_order_action(
+    tx: Transaction, context: NodeContext, request: SubmitOrderAction
+) -> tuple[OrderView, PostCommit]:
+    """Send an order event. Raises InvalidInputError if it is invalid or not allowed now."""
+    row = find_order(tx, request.order, request.side)
+    if request.action not in MANUAL_EVENTS:
         raise InvalidInputError(
-            "Unknown order action '{action}'. Choose one of: {manual_events}.",
-            action=action[:40],
-            manual_events=", ".join(sorted(MANUAL_EVENTS)),
+            "Unknown order action '{action}'. Choose one of: {choices}.",
+            action=request.action[:40],
+            choices=", ".join(sorted(MANUAL_EVENTS)),
         )
-    mailbox, own_side = MessageBox(tx, context), get_order_side(order_row.side)
+    mailbox, side, kind = MessageBox(tx, context), get_order_side(row.side), OrderEventKind(request.action)
     if (
-        stands is not None
-        and action != OrderEventKind.COMMENT
-        and views.get_order_version(load_order(mailbox, order_row.thread_id)) != stands
+        request.expected_version is not None
+        and kind is not OrderEventKind.COMMENT
+        and views.get_order_version(load_order(mailbox, row.thread_id)) != request.expected_version
     ):
         raise InvalidInputError(
             "This order has changed since you viewed it. Nothing was done; review it and try again."
         )
-    send_order_event(mailbox, order_row.thread_id, own_side, OrderEventKind(action), data or {})
-    return _serialize_current_order(mailbox, order_row.thread_id, own_side), mailbox.post_commit
+    send_order_event(mailbox, row.thread_id, side, kind, request.data)
+    return load_order_view(mailbox, row.thread_id, side), mailbox.post_commit
 
 
-def erase_customer_data(tx: Transaction, context: NodeContext, *, order: str) -> tuple[Json, PostCommit]:
-    """Erase an order's customer name and address. Its items and signatures are kept."""
-    order_row = find_order(tx, order, "")
-    tx.orders.erase_customer(order_row.thread_id)
-    return {
-        "order": order_row.number or order_row.thread_id.hex(),
-        "erased": tx.messages.erase_private_parts(order_row.thread_id),
-    }, PostCommit()
+def erase_customer_data(
+    tx: Transaction, _: NodeContext, request: EraseCustomerData
+) -> tuple[CustomerErasure, PostCommit]:
+    """Erase an order's customer name and address from this node."""
+    row = find_order(tx, request.order, "")
+    tx.orders.erase_customer(row.thread_id)
+    erased = tx.messages.erase_private_parts(row.thread_id)
+    return CustomerErasure(row.number or row.thread_id.hex(), erased), PostCommit()
 
 
-def list_outbox(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
+def mark_order_read(tx: Transaction, _: NodeContext, request: MarkOrderRead) -> tuple[MarkedRead, PostCommit]:
+    """Mark an order's notifications as read."""
+    row = find_order(tx, request.order, request.side)
+    return MarkedRead(tx.notifications.mark_seen(row.thread_id, row.side)), PostCommit()
+
+
+def list_outbox(tx: Transaction, context: NodeContext, _: ListOutbox) -> OutboxView:
     """Return unacknowledged messages with their delivery status, and this member's relays."""
     catalog = CatalogReader(tx, context)
     pending, contact = tx.messages.list_unacknowledged(), get_contact(tx, context.member_id)
     relays = [] if contact is None else contact.fields["relays"]
-    return {
-        "total": len(pending),
-        "letters": [views.serialize_pending_message(delivery, catalog) for delivery in pending[:MAX_ORDER_ROWS]],
-        "relays": [{"member": relay_id.hex(), "member_name": catalog.get_member_name(relay_id)} for relay_id in relays],
-    }, PostCommit()
+    return OutboxView(
+        len(pending),
+        [views.build_pending_message(delivery, catalog) for delivery in pending[:MAX_ORDER_ROWS]],
+        [OutboxRelay(relay_id.hex(), catalog.get_member_name(relay_id)) for relay_id in relays],
+    )
 
 
 # Helpers shared with the web handlers
@@ -235,9 +196,9 @@ def find_order(tx: Transaction, text: str, side: str) -> OrderRow:
     """Find an order by number or ID prefix. Raises NotFoundError, or InvalidInputError if ambiguous."""
     matches = [row for row in tx.orders.find_by_reference(text.strip()) if side in ("", row.side)]
     if not matches:
-        raise NotFoundError("Order '{text}' does not exist.", text=truncate_input(text))
+        raise NotFoundError("Order '{order}' does not exist.", order=truncate_input(text))
     if len({row.thread_id for row in matches}) > 1:
-        raise InvalidInputError("Several orders start with '{text}'. Enter more characters.", text=text)
+        raise InvalidInputError("Several orders start with '{prefix}'. Enter more characters.", prefix=text)
     return min(matches, key=lambda row: row.side != OrderSide.SELLER)
 
 
@@ -247,6 +208,12 @@ def load_order(mailbox: MessageBox, thread_id: bytes) -> OrderState:
     if order is None:
         raise NotFoundError("This order's first message is missing. It will be recovered from the other party.")
     return order
+
+
+def load_order_view(mailbox: MessageBox, thread_id: bytes, side: OrderSide) -> OrderView:
+    """Return one side's current view of an order. Raises NotFoundError."""
+    catalog = CatalogReader(mailbox.tx, mailbox.context)
+    return views.build_order_view(mailbox, thread_id, load_order(mailbox, thread_id), side, catalog)
 
 
 def send_order_event(
@@ -291,16 +258,10 @@ def send_order_event(
     )
     if event.reason is not None:
         raise InvalidInputError(
-            "This action is not possible now: {order}.",
-            order=_replace_line_numbers(order, event.detail),
+            "This action is not possible now: {detail}.",
+            detail=event.detail,
             code=event.reason.value,
         )
-
-
-def _replace_line_numbers(order: OrderState, detail: str) -> str:
-    """Replace "line N" in a rejection detail with that line's SKU."""
-    skus = {str(number): f"'{line.quoted['sku']}'" for number, line in enumerate(order.lines)}
-    return re.sub(r"\bline (\d+)", lambda match: skus.get(match[1], match[0]), detail)
 
 
 def _validate_event(order: OrderState, side: OrderSide, kind: OrderEventKind, fields: Mapping[str, Any]) -> None:
@@ -364,17 +325,12 @@ def _get_default_amount(order: OrderState, kind: OrderEventKind) -> int:
     return remaining_minor
 
 
-def _serialize_current_order(mailbox: MessageBox, thread_id: bytes, side: OrderSide) -> Json:
-    return views.serialize_order(
-        mailbox, thread_id, load_order(mailbox, thread_id), side, CatalogReader(mailbox.tx, mailbox.context)
-    )
-
-
 OPERATIONS = (
-    LegacyOperation("order.list", list_orders, is_read_only=True),
-    LegacyOperation("order.show", show_order, is_read_only=True),
-    LegacyOperation("order.buy", buy_from_member),
-    LegacyOperation("order.do", submit_order_event),
-    LegacyOperation("order.erase", erase_customer_data),
-    LegacyOperation("outbox.list", list_outbox, is_read_only=True),
+    query(ListOrders, list_orders),
+    query(GetOrder, get_order),
+    mutation(BuyItems, buy_items),
+    mutation(SubmitOrderAction, submit_order_action),
+    mutation(EraseCustomerData, erase_customer_data),
+    mutation(MarkOrderRead, mark_order_read),
+    query(ListOutbox, list_outbox),
 )

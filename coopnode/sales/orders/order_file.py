@@ -7,6 +7,7 @@ signed.
 from __future__ import annotations
 
 from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.schemas import Json
 from coopnode.core.consensus import state_proofs
@@ -18,7 +19,7 @@ from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders import order_proof
 from coopnode.protocol.orders.models import EventBody
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.sales.orders import labels, views
+from coopnode.sales.orders import descriptions, views
 from coopnode.storage import Transaction
 
 
@@ -37,7 +38,7 @@ def export_order_record(tx: Transaction, membership: CoopMembership, thread_id: 
 
 
 def verify_order_record(membership: CoopMembership, catalog: CatalogReader, data: bytes) -> Json:
-    """Verify an order record and return its contents. Raises InvalidInputError."""
+    """Verify an order record and return its contents for the verification page. Raises InvalidInputError."""
     try:
         proof = order_proof.verify_order_proof(data, membership.coop_id)
     except ProtocolError as error:
@@ -47,7 +48,7 @@ def verify_order_record(membership: CoopMembership, catalog: CatalogReader, data
     order = proof.order
     seller, buyer = get_party_member_id(order.seller), get_party_member_id(order.buyer)
     return {
-        "thread": proof.thread_id.hex(),
+        "id": proof.thread_id.hex(),
         "status": order.status.value,
         "number": order.number,
         "seller": {"member": seller.hex(), "member_name": catalog.get_member_name(seller)},
@@ -60,27 +61,30 @@ def verify_order_record(membership: CoopMembership, catalog: CatalogReader, data
             {
                 "title": line.quoted["title"],
                 "quantity": order.get_billable_quantity(line),
-                "amount": _serialize_line_total(order.currency, line.quoted, order.get_billable_quantity(line)),
+                "amount": _build_line_total(order.currency, line.quoted, order.get_billable_quantity(line)),
             }
             for line in order.lines
         ],
-        "shipping_method": {"name": method["name"], "fee": views.serialize_money(method["fee_minor"], order.currency)}
+        "shipping_method": {
+            "name": method["name"],
+            "fee": views.build_optional_price(method["fee_minor"], order.currency),
+        }
         if (method := order.shipping_method) is not None and order.has_shipping_fee and method["fee_minor"]
         else None,
-        "total": views.serialize_money(order.total.total_minor, order.currency),
-        "paid": views.serialize_money(order.paid_minor, order.currency),
+        "total": views.build_optional_price(order.total.total_minor, order.currency),
+        "paid": views.build_optional_price(order.paid_minor, order.currency),
         "history": [
             {
                 "is_seller": event.side is OrderSide.SELLER,
-                "said": labels.describe_event(order, event),
-                "text": labels.get_event_text(event),
-                "sent_ms": event.message.sent_at_ms,
-                "received_ms": proof.received_ms.get(event.message.message_id),
+                "description": descriptions.describe_event(order, event),
+                "text": descriptions.get_event_text(event),
+                "sent_at_ms": event.message.sent_at_ms,
+                "received_at_ms": proof.received_ms.get(event.message.message_id),
             }
             for event in order.history
         ],
     }
 
 
-def _serialize_line_total(currency: str, quoted: EventBody, quantity: int) -> Json | None:
-    return views.serialize_money(quoted["unit_price_minor"] * quantity, currency)
+def _build_line_total(currency: str, quoted: EventBody, quantity: int) -> PriceSchema | None:
+    return views.build_optional_price(quoted["unit_price_minor"] * quantity, currency)

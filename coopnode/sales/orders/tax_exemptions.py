@@ -40,21 +40,25 @@ def apply_tax_exemption(
     country = request.get("country", "")
     shipped_methods = tuple(method for method in quote.shipping_methods if method["kind"] == ShippingKind.SHIP)
     if (
-        settings.exports
+        settings.tax_free_exports
         and country
         and country not in tax_ids.EU_COUNTRIES
         and request.get("requires_shipping")
         and shipped_methods
     ):
         return _remove_tax(replace(quote, shipping_methods=shipped_methods), tax_ids.EXPORT)
-    if buyer_country == seller_country and settings.reverse:
-        return _apply_domestic_reverse_charge(terms, quote, settings.reverse)
+    if buyer_country == seller_country and settings.reverse_charge_tag:
+        return _apply_domestic_reverse_charge(terms, quote, settings.reverse_charge_tag)
     # Goods that stay in the seller's country are taxed there.
-    is_cross_border = settings.abroad != "goods" or (country or buyer_country) in tax_ids.EU_COUNTRIES - {
+    is_cross_border = settings.tax_free_eu_sales != "goods" or (country or buyer_country) in tax_ids.EU_COUNTRIES - {
         seller_country
     }
-    if settings.abroad in CROSS_BORDER_CATEGORIES and buyer_country not in ("", seller_country) and is_cross_border:
-        return _remove_tax(quote, CROSS_BORDER_CATEGORIES[settings.abroad])
+    if (
+        settings.tax_free_eu_sales in CROSS_BORDER_CATEGORIES
+        and buyer_country not in ("", seller_country)
+        and is_cross_border
+    ):
+        return _remove_tax(quote, CROSS_BORDER_CATEGORIES[settings.tax_free_eu_sales])
     return quote
 
 

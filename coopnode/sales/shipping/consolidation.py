@@ -13,14 +13,14 @@ from typing import Any
 
 from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.schemas import PriceSchema
 from coopnode.catalog.search.seller_signals import compute_distance_m
-from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.protocol.allocation import MAX_SHAPLEY_PARTIES
 from coopnode.protocol.orders.events import ShippingKind
 from coopnode.sales.cart.estimate import SellerEstimate
 from coopnode.sales.cart.seller_terms import SellerTerms
-from coopnode.sales.orders.views import serialize_money
+from coopnode.sales.schemas import ConsolidatedDeliverySchema, PickupStopSchema
 from coopnode.sales.shipping import pickup_routes
 from coopnode.sales.shipping.pickup_routes import PickupRoute, PickupRouteTerms
 from coopnode.shopping.planner.distances import GeoPointE7
@@ -100,25 +100,26 @@ def apply_consolidation(
     )
 
 
-def serialize_consolidation(consolidation: ConsolidatedDelivery, catalog: CatalogReader) -> Json:
+def build_consolidation_view(consolidation: ConsolidatedDelivery, catalog: CatalogReader) -> ConsolidatedDeliverySchema:
+    """Return a consolidated delivery as the API and the cart page show it."""
     route, currency = consolidation.route, consolidation.route.terms.currency
-    return {
-        "member": route.terms.member_id.hex(),
-        "member_name": catalog.get_member_name(route.terms.member_id),
-        "name": route.terms.name,
-        "cost": serialize_money(route.cost_minor, currency),
-        "saved": serialize_money(route.saved_minor, currency),
-        "metres": route.meters,
-        "stops": [
-            {
-                "member": member_id.hex(),
-                "member_name": catalog.get_member_name(member_id),
-                "grams": grams,
-                "share": serialize_money(share_minor, currency),
-            }
-            for (member_id, grams), share_minor in zip(consolidation.stops, route.shares_minor, strict=True)
-        ],
-    }
+    return ConsolidatedDeliverySchema(
+        member=route.terms.member_id.hex(),
+        member_name=catalog.get_member_name(route.terms.member_id),
+        name=route.terms.name,
+        cost=PriceSchema.from_minor(route.cost_minor, currency),
+        savings=PriceSchema.from_minor(route.saved_minor, currency),
+        distance_m=route.meters,
+        stops=tuple(
+            PickupStopSchema(
+                member=member_id.hex(),
+                member_name=catalog.get_member_name(member_id),
+                weight_g=weight_g,
+                share=PriceSchema.from_minor(share_minor, currency),
+            )
+            for (member_id, weight_g), share_minor in zip(consolidation.stops, route.shares_minor, strict=True)
+        ),
+    )
 
 
 def _get_route_terms(tx: Transaction, context: NodeContext, member_id: bytes) -> list[PickupRouteTerms]:

@@ -14,8 +14,11 @@ from coopnode.goal_rooms import rfq_responses
 from coopnode.goal_rooms.rpc_schemas import ListRfqResponses, ListRooms
 from coopnode.governance.views import GovernanceView
 from coopnode.node import operations as node_operations
-from coopnode.node.registry import require_operation
 from coopnode.node.rpc_schemas import GetStatus
+from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.orders.rpc_schemas import (
+    ListOrders,
+)
 from coopnode.sales.storefronts.licenses import list_licenses
 from coopnode.sales.storefronts.rpc_schemas import ListLicenses
 from coopnode.storage import Transaction
@@ -40,9 +43,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             rooms = room_operations.list_rooms(tx, node.context, ListRooms()).rooms
             return {
                 "shop": shop,
-                "orders": require_operation("order.list").run_legacy(
-                    tx, node.context, waiting=True, limit=MAX_DASHBOARD_ITEMS
-                )[0],
+                "orders": order_operations.list_orders(
+                    tx, node.context, ListOrders(needs_action=True, limit=MAX_DASHBOARD_ITEMS)
+                ),
                 "waiting": GovernanceView(tx, node.context, catalog).list_awaiting_ballot(),
                 "linked": peer_count,
                 "others": max(0, catalog.get_coverage()["members"] - 1),

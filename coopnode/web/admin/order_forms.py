@@ -1,7 +1,7 @@
 """Parse the admin order forms into order event data.
 
 A form lists the quantity of each line it displayed, so concurrent changes to the order are never shipped, returned or
-cancelled by accident.
+canceled by accident.
 """
 
 from __future__ import annotations

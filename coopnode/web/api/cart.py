@@ -7,19 +7,25 @@ cannot check out, which would let them place orders for unsuspecting visitors.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Any
 
 import msgspec
 from aiohttp import web
 
 from coopnode.catalog.queries import CatalogCache, CatalogReader
-from coopnode.common.schemas import Json
 from coopnode.core.post_commit import PostCommit
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.sales.cart import checkout as cart_checkout
+from coopnode.sales.cart.checkout import CheckoutOrderView
 from coopnode.sales.cart.models import CartItem, ShoppingCart
-from coopnode.sales.schemas import BuyerOrderSchema, CartEstimateRequest, CheckoutRequest, OrderEventRequest
+from coopnode.sales.schemas import (
+    BuyerOrderSchema,
+    CartEstimateRequest,
+    CartEstimateResponse,
+    CheckoutRequest,
+    CheckoutResponse,
+    OrderEventRequest,
+)
 from coopnode.storage import Transaction
 from coopnode.web.api import catalog, endpoints
 from coopnode.web.api.routing import bind_operation, parse_json_body
@@ -39,11 +45,11 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
             bytes.fromhex(member): shipping_method for member, shipping_method in body.shipping_methods.items()
         }
         cart, location = (
-            ShoppingCart(country=body.country, consolidate=body.together).add_items(items, shipping_methods),
+            ShoppingCart(country=body.country, consolidate=body.consolidate).add_items(items, shipping_methods),
             parse_location(body.near),
         )
 
-        def build(tx: Transaction) -> Json:
+        def build(tx: Transaction) -> CartEstimateResponse:
             return checkout.estimate_cart(tx, CatalogReader(tx, node.context, cache), cart, location)
 
         return no_store_json_response(await node.read(build))
@@ -52,8 +58,8 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
         """Check out as a guest."""
         body = await parse_json_body(request, CheckoutRequest)
         catalog.require_coop(node)
-        access_token = body.link or cart_checkout.generate_access_token(node.context.env)
-        customer = {name: value for name, value in msgspec.structs.asdict(body.person).items() if value}
+        access_token = body.access_token or cart_checkout.generate_access_token(node.context.env)
+        customer = {name: value for name, value in msgspec.structs.asdict(body.customer).items() if value}
         destination = build_destination(body.country, parse_location(body.near))
         await checkout.place_orders(
             request, access_token, [to_seller_order(order) for order in body.orders], customer, destination
@@ -62,11 +68,11 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
 
     async def get_orders(request: web.Request) -> web.Response:
         """Return the status of a checkout's orders."""
-        return await respond_with_orders(request.match_info["link"])
+        return await respond_with_orders(request.match_info["access_token"])
 
     async def post_order_event(request: web.Request) -> web.Response:
         """Add an event to one of the orders."""
-        access_token, body = request.match_info["link"], await parse_json_body(request, OrderEventRequest)
+        access_token, body = request.match_info["access_token"], await parse_json_body(request, OrderEventRequest)
 
         def add_event(tx: Transaction) -> tuple[None, PostCommit]:
             return cart_checkout.submit_buyer_event(
@@ -79,22 +85,17 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
     async def respond_with_orders(access_token: str) -> web.Response:
         catalog.require_coop(node)
 
-        def build(tx: Transaction) -> list[Json]:
-            return cart_checkout.serialize_checkout_orders(
+        def build(tx: Transaction) -> list[CheckoutOrderView]:
+            return cart_checkout.build_checkout_views(
                 tx, node.context, CatalogReader(tx, node.context, cache), access_token, guests_only=True
             )
 
-        orders = [_to_api_order(order) for order in await node.read(build)]
-        return no_store_json_response(
-            {"link": access_token, "page": f"{catalog.get_site_url(node)}/order/{access_token}", "orders": orders}
-        )
+        # Keep only the fields in the API schema; the web pages use more.
+        orders = msgspec.convert(await node.read(build), tuple[BuyerOrderSchema, ...], from_attributes=True)
+        status_url = f"{catalog.get_site_url(node)}/order/{access_token}"
+        return no_store_json_response(CheckoutResponse(access_token=access_token, status_url=status_url, orders=orders))
 
     yield from bind_operation(endpoints.CART_ESTIMATE, estimate_cart)
     yield from bind_operation(endpoints.CHECKOUT, place_orders)
     yield from bind_operation(endpoints.CHECKOUT_ORDERS, get_orders)
     yield from bind_operation(endpoints.ORDER_EVENT, post_order_event)
-
-
-def _to_api_order(order: Json) -> Any:
-    """Reduce an order to the fields in the API schema; the web pages use more."""
-    return msgspec.to_builtins(msgspec.convert({**order, "total": order["sum"]["total"]}, BuyerOrderSchema))

@@ -86,7 +86,7 @@ PATH_PARAMS: dict[str, Any] = {
     "name": Annotated[str, Meta(min_length=1, description="Name of the requested item.")],
     "front": Annotated[str, describe_field("Storefront key.")],
     "product_id": product_schemas.ProductId,
-    "link": Annotated[str, describe_field("Access token from the private link.")],
+    "access_token": Annotated[str, describe_field("Access token from the private link.")],
     "kind": Annotated[
         Literal["member", "policy", "charter", "office", "outcome"], describe_field("Kind of state entry to prove.")
     ],
@@ -223,7 +223,7 @@ CART_ESTIMATE = ApiEndpoint(
     body_type=sales_schemas.CartEstimateRequest,
 )
 CHECKOUT = ApiEndpoint(
-    "cart_send",
+    "checkout",
     "/api/v1/checkout",
     "Check out as a guest, placing one order per seller.",
     sales_schemas.CheckoutResponse,
@@ -233,15 +233,15 @@ CHECKOUT = ApiEndpoint(
     can_return_404=True,
 )
 CHECKOUT_ORDERS = ApiEndpoint(
-    "cart_follow",
-    "/api/v1/orders/{link}",
+    "checkout_orders",
+    "/api/v1/orders/{access_token}",
     "Get the orders of a checkout.",
     sales_schemas.CheckoutResponse,
     can_return_404=True,
 )
 ORDER_EVENT = ApiEndpoint(
-    "cart_say",
-    "/api/v1/orders/{link}",
+    "order_event",
+    "/api/v1/orders/{access_token}",
     "Submit an order event as the buyer.",
     sales_schemas.CheckoutResponse,
     request_media_types=(JSON,),
@@ -261,14 +261,14 @@ ROOM_OPEN = ApiEndpoint(
 )
 ROOM = ApiEndpoint(
     "room",
-    "/api/v1/rooms/{link}",
+    "/api/v1/rooms/{access_token}",
     "Get the guest view of a goal room.",
     room_schemas.RoomResponse,
     can_return_404=True,
 )
 ROOM_ACTION = ApiEndpoint(
     "room_action",
-    "/api/v1/rooms/{link}",
+    "/api/v1/rooms/{access_token}",
     "Perform an action in a goal room as a guest.",
     room_schemas.RoomActionResponse,
     request_media_types=(JSON,),

@@ -39,7 +39,7 @@ def create_routes(node: NodeRuntime, checkout: CheckoutService) -> Iterator[web.
     async def require_guest(request: web.Request) -> RoomGuestRow:
         """Return the guest that the access token belongs to. Raises NotFoundError."""
         catalog.require_coop(node)
-        return await node.read(guest_links.require_guest_by_token, request.match_info["link"])
+        return await node.read(guest_links.require_guest_by_token, request.match_info["access_token"])
 
     async def get_room(request: web.Request) -> web.Response:
         """Return a room as the guest sees it."""
@@ -63,15 +63,15 @@ def create_routes(node: NodeRuntime, checkout: CheckoutService) -> Iterator[web.
 
     async def get_member_calendar(request: web.Request) -> web.Response:
         """Return the member's polls and room due dates as iCalendar."""
-        access_token = request.match_info["link"]
+        access_token = request.match_info["access_token"]
         catalog.require_coop(node)
         return _calendar_response(await node.read(room_calendar.render_member_calendar, node.context, access_token))
 
     yield from bind_operation(endpoints.ROOM_OPEN, create_room)
     yield from bind_operation(endpoints.ROOM, get_room)
     yield from bind_operation(endpoints.ROOM_ACTION, post_action)
-    yield web.get("/room/{link}/plan.ics", get_room_calendar)
-    yield web.get("/calendar/{link}.ics", get_member_calendar)
+    yield web.get("/room/{access_token}/plan.ics", get_room_calendar)
+    yield web.get("/calendar/{access_token}.ics", get_member_calendar)
 
 
 def _calendar_response(text: str) -> web.Response:

@@ -26,7 +26,7 @@ from coopnode.governance import labels as governance_labels
 from coopnode.governance.schemas import PolicyParameterSchema
 from coopnode.protocol.governance import charter, state
 from coopnode.protocol.governance.parameters import CRITERION_PREFIX, PolicyValue
-from coopnode.sales.orders import labels as order_labels
+from coopnode.sales.orders import descriptions as order_descriptions
 from coopnode.shopping import labels as shopping_labels
 from coopnode.shopping import opening_hours, trip_export
 from coopnode.shopping.trips import ShoppingTrip
@@ -386,12 +386,12 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "local_datetime": i18n.format_local_datetime,
     "map_url": get_map_url,
     "member_status": format_member_status,
-    "next_action": order_labels.get_next_action_label,
+    "next_action": order_descriptions.get_next_action_label,
     "offer_quantity": shopping_labels.format_offer_quantity,
     "message": render_message,
     "opening_hours": opening_hours.format_opening_hours,
     "optimality_gap": format_optimality_gap,
-    "order_status": order_labels.get_status_label,
+    "order_status": order_descriptions.get_status_label,
     "percent": format_percent,
     "plain_amount": format_amount,
     "policy_name": format_policy_name,
@@ -400,7 +400,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "priced": localize_price,
     "quantity": format_quantity,
     "score_component": format_score_component,
-    "shipment_status": order_labels.get_shipment_status_label,
+    "shipment_status": order_descriptions.get_shipment_status_label,
     "stacked_bar": layout_stacked_bar,
     "stock": format_stock,
     "time": format_clock_time,
@@ -408,7 +408,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "timed": mark_up_times,
     "translate": i18n.translate_message,
     "travel_mode": shopping_labels.get_mode_label,
-    "unavailable_reason": order_labels.get_unavailable_label,
+    "unavailable_reason": order_descriptions.get_unavailable_label,
     "unfulfilled_reason": shopping_labels.describe_unfulfilled,
     "unit_price": format_unit_price,
 }

@@ -16,7 +16,7 @@ from coopnode.goal_rooms.notifications import PendingRoomAction, RoomNotificatio
 from coopnode.goal_rooms.schemas import ScenarioRowSchema, TrackedMetricSchema
 from coopnode.protocol.goal_rooms.changes import GoalResult, RoomRole
 from coopnode.protocol.orders.transitions import OrderStatus
-from coopnode.sales.orders import labels as order_labels
+from coopnode.sales.orders import descriptions as order_descriptions
 
 _ = i18n._
 WIDTH, HEIGHT, PADDING = 1_000, 100, 8
@@ -95,7 +95,7 @@ def format_update(value: str) -> str:
 
 def format_order_status(value: str) -> str:
     """Return the label for an order status. Unknown statuses are returned unchanged."""
-    return order_labels.get_status_label(value) if value in set(OrderStatus) else value
+    return order_descriptions.get_status_label(value) if value in set(OrderStatus) else value
 
 
 def format_hours(minutes: int) -> str:

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from coopnode.common import i18n, units
-from coopnode.common.schemas import Json
+from coopnode.sales.cart.checkout import CheckoutOrderView
 from coopnode.sales.orders import quotes
 from coopnode.sales.orders.quotes import PICKUP_METHOD_NAME
 from coopnode.shopping.match_models import LineMatch, SellerOffer
@@ -31,9 +31,9 @@ class BuyerOrderStatus:
     text: str
 
 
-def format_unavailable_reason(line: Json) -> str:
+def format_unavailable_reason(reason: str, available: int) -> str:
     """Explain why a cart line cannot be supplied as requested."""
-    quantity = i18n.format_integer(line["quantity"])
+    quantity = i18n.format_integer(available)
     labels = {
         quotes.UNKNOWN_SKU: _("No longer available"),
         quotes.NO_PRICE: _("Price on request: contact the seller"),
@@ -42,7 +42,7 @@ def format_unavailable_reason(line: Json) -> str:
         quotes.MINIMUM_QUANTITY: _("Minimum order: {number}", number=quantity),
         quotes.OTHER_CURRENCY: _("Sold in a different currency: order it separately"),
     }
-    return labels.get(line["unavailable"], str(line["unavailable"]))
+    return labels.get(reason, reason)
 
 
 def format_unit(unit: str) -> str:
@@ -50,10 +50,10 @@ def format_unit(unit: str) -> str:
     return units.get_unit_symbol(unit) if unit else ""
 
 
-def get_buyer_status(order: Json) -> BuyerOrderStatus:
+def get_buyer_status(order: CheckoutOrderView) -> BuyerOrderStatus:
     """Return the order's status for display to the buyer."""
-    seller_name = order["member_name"]
-    if order["status"] in ("requested", "ordered") and any(message["tries"] for message in order["outgoing"]):
+    seller_name = order.member_name
+    if order.status in ("requested", "ordered") and any(message.attempts for message in order.pending_messages):
         return BuyerOrderStatus(
             _("waiting for the seller"),
             STYLE_WARNING,
@@ -62,13 +62,13 @@ def get_buyer_status(order: Json) -> BuyerOrderStatus:
                 "are back."
             ),
         )
-    if order["waits_for_others"]:
+    if order.is_waiting_for_stops:
         return BuyerOrderStatus(
             _("pending"),
             STYLE_NEUTRAL,
             _("This order will be placed automatically once all other sellers have confirmed."),
         )
-    is_pickup = bool(order["shipping_method"]) and order["shipping_method"]["kind"] == "pickup"
+    is_pickup = order.shipping_method is not None and order.shipping_method.kind == "pickup"
     statuses = {
         "requested": BuyerOrderStatus(
             _("quote requested"), STYLE_NEUTRAL, _("The seller is calculating the price. This takes a moment.")
@@ -90,25 +90,25 @@ def get_buyer_status(order: Json) -> BuyerOrderStatus:
             _("canceled"), STYLE_WARNING, _("Nothing will be shipped and there is nothing to pay.")
         ),
     }
-    return statuses[order["status"]]
+    return statuses[order.status]
 
 
-def _get_shipped_status(order: Json) -> BuyerOrderStatus:
+def _get_shipped_status(order: CheckoutOrderView) -> BuyerOrderStatus:
     """Return the status of an order that has shipped or is ready for pickup."""
-    if not any(shipment["status"] == "ready" and not shipment["received"] for shipment in order["parcels"]):
+    if not any(shipment.status == "ready" and not shipment.received for shipment in order.shipments):
         return BuyerOrderStatus(_("shipped"), STYLE_SUCCESS, _("All items are on their way to you."))
-    if order["collector"]:
+    if order.collector:
         return BuyerOrderStatus(_("ready"), STYLE_SUCCESS, _describe_next_step(order, is_pickup=False))
     return BuyerOrderStatus(_("ready"), STYLE_ACTION, _("Your order is ready for pickup."))
 
 
-def _describe_next_step(order: Json, *, is_pickup: bool) -> str:
+def _describe_next_step(order: CheckoutOrderView, *, is_pickup: bool) -> str:
     """Describe what happens next with an accepted order."""
-    if order["collector"] == order["member"]:
-        return _("{name} will deliver it to you.", name=order["member_name"])
-    if order["collector"]:
-        return _("{name} will pick it up and deliver it to you.", name=order["collector_name"])
-    if order["pickups"]:
+    if order.collector == order.member:
+        return _("{name} will deliver it to you.", name=order.member_name)
+    if order.collector:
+        return _("{name} will pick it up and deliver it to you.", name=order.collector_name)
+    if order.pickups:
         return _("Your items will be collected from all sellers and delivered together.")
     if is_pickup:
         return _("Your order is being prepared. This page will show when it is ready for pickup.")
@@ -147,9 +147,9 @@ def _format_cart_item(offer: SellerOffer, quantity: int) -> str:
 
 
 FILTERS: dict[str, Callable[..., Any]] = {
-    "fields_of_list": get_list_cart_fields,
-    "fields_of_plan": get_plan_cart_fields,
-    "lacking": format_unavailable_reason,
-    "state": get_buyer_status,
-    "unit_sign": format_unit,
+    "list_cart_fields": get_list_cart_fields,
+    "plan_cart_fields": get_plan_cart_fields,
+    "availability_note": format_unavailable_reason,
+    "buyer_status": get_buyer_status,
+    "unit_symbol": format_unit,
 }

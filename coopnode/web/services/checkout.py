@@ -16,8 +16,9 @@ from aiohttp import web
 
 from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import NodeError
-from coopnode.common.schemas import Json
+from coopnode.common.i18n import Message
 from coopnode.core.post_commit import PostCommit
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.orders.transitions import OrderStatus
@@ -26,8 +27,10 @@ from coopnode.sales.cart.checkout import SellerOrderDraft
 from coopnode.sales.cart.models import ShoppingCart, StorefrontReferral
 from coopnode.sales.orders import buyer
 from coopnode.sales.orders.buyer import PriceLimit
-from coopnode.sales.orders.views import serialize_money
-from coopnode.sales.schemas import SellerOrderInput
+from coopnode.sales.schemas import (
+    CartEstimateResponse,
+    SellerOrderInput,
+)
 from coopnode.sales.shipping import consolidation
 from coopnode.storage import Transaction
 from coopnode.storage.tables.goal_rooms import RoomGuestRow
@@ -62,7 +65,7 @@ class CheckoutService:
 
     def estimate_cart(
         self, tx: Transaction, catalog: CatalogReader, cart: ShoppingCart, location: SearchLocation | None
-    ) -> Json:
+    ) -> CartEstimateResponse:
         """Return a cart's cost per seller and in total, at the prices that `catalog` shows."""
         destination = build_destination(cart.country, location)
         parts = estimate.estimate_cart(tx, self._node.context, cart, destination, for_member=catalog.is_personalized)
@@ -74,11 +77,13 @@ class CheckoutService:
         totals = Counter(estimate.sum_by_currency(parts))
         if pickup_route is not None and cart.consolidate:
             totals[pickup_route.route.terms.currency] += pickup_route.route.cost_minor
-        return {
-            "parts": [estimate.serialize_estimate(part, catalog) for part in parts],
-            "tour": None if pickup_route is None else consolidation.serialize_consolidation(pickup_route, catalog),
-            "totals": [serialize_money(minor, currency) for currency, minor in totals.items()],
-        }
+        return CartEstimateResponse(
+            seller_carts=tuple(estimate.build_seller_cart(part, catalog) for part in parts),
+            consolidated_delivery=None
+            if pickup_route is None
+            else consolidation.build_consolidation_view(pickup_route, catalog),
+            totals=tuple(PriceSchema.from_minor(minor, currency) for currency, minor in totals.items()),
+        )
 
     async def place_orders(
         self,
@@ -111,8 +116,8 @@ class CheckoutService:
         """Apply the guest checkout limits to opening a goal room or inviting a member."""
         await self._check_guest_limits(
             request,
-            "Guests cannot open goal rooms on this site. Try another member's site.",
-            "Too many requests in the last hour. Try again later.",
+            Message("Guests cannot open goal rooms on this site. Try another member's site."),
+            Message("Too many requests in the last hour. Try again later."),
         )
 
     def check_action_limit(self, guest: RoomGuestRow) -> None:
@@ -135,11 +140,13 @@ class CheckoutService:
     async def _check_checkout_limit(self, request: web.Request) -> None:
         await self._check_guest_limits(
             request,
-            "This site does not accept guest orders. Try another member's site.",
-            "Too many orders were placed in the last hour. Try again later. Your cart has been kept.",
+            Message("This site does not accept guest orders. Try another member's site."),
+            Message("Too many orders were placed in the last hour. Try again later. Your cart has been kept."),
         )
 
-    async def _check_guest_limits(self, request: web.Request, disabled_message: str, limit_message: str) -> None:
+    async def _check_guest_limits(
+        self, request: web.Request, disabled_message: Message, limit_message: Message
+    ) -> None:
         if not self.accepts_guests:
             raise NodeError(disabled_message, status=404, code="no_guests")
         if not await self._is_within_limits(request):
@@ -184,10 +191,14 @@ def _coarsen_degrees(degrees_e7: int) -> int:
 def to_seller_order(order: SellerOrderInput) -> SellerOrderDraft:
     """Convert one order of a checkout request to the internal format."""
     price_limit = None
-    if order.most is not None:
+    if order.max_total is not None:
         collector = bytes.fromhex(order.collector) if order.collector else None
-        price_limit = PriceLimit(order.most.minor, order.most.currency, order.shipping_method, collector)
+        price_limit = PriceLimit(order.max_total.minor, order.max_total.currency, order.shipping_method, collector)
     items = tuple((item.sku, item.quantity) for item in order.items)
-    stops = tuple((bytes.fromhex(stop.member), stop.grams) for stop in order.stops)
-    via = None if order.via is None else StorefrontReferral(bytes.fromhex(order.via.member), order.via.storefront)
-    return SellerOrderDraft(bytes.fromhex(order.member), items, price_limit, stops, via)
+    stops = tuple((bytes.fromhex(stop.member), stop.weight_g) for stop in order.stops)
+    referrer = (
+        None
+        if order.referrer is None
+        else StorefrontReferral(bytes.fromhex(order.referrer.member), order.referrer.storefront)
+    )
+    return SellerOrderDraft(bytes.fromhex(order.member), items, price_limit, stops, referrer)

@@ -6,7 +6,7 @@ items and totals that the buyer saw; a higher price or a missing item requires t
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from functools import cache
 from typing import Any
 
@@ -15,9 +15,10 @@ from aiohttp import web
 
 from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.schemas import PriceSchema
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.i18n import _, get_locale, translate_message
+from coopnode.common.i18n import Message, get_locale, translate_message
 from coopnode.common.schemas import Json
 from coopnode.core.rpc import parse_member_id
 from coopnode.node.runtime import NodeRuntime
@@ -25,7 +26,15 @@ from coopnode.sales.cart import checkout as cart_checkout
 from coopnode.sales.cart import models as cart_models
 from coopnode.sales.cart.models import CartItem, ShoppingCart, StorefrontReferral
 from coopnode.sales.orders import buyer
-from coopnode.sales.schemas import SellerOrderInput
+from coopnode.sales.schemas import (
+    ConsolidatedDeliverySchema,
+    MoneyInput,
+    OrderItemInput,
+    PickupStopInput,
+    SellerCartSchema,
+    SellerOrderInput,
+    StorefrontRefInput,
+)
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, see_other
 from coopnode.web.middleware import csrf
@@ -36,7 +45,7 @@ from coopnode.web.shop.storefronts import get_storefront_path
 
 CART_COOKIE_MAX_AGE_S = 30 * 86_400
 """How long the browser keeps an untouched cart."""
-CHECKOUT_PATH = f"{CART_PATH}/send"
+CHECKOUT_PATH = f"{CART_PATH}/checkout"
 CUSTOMER_FIELDS = ("name", "address", "postcode", "city", "email", "phone", "vat_id", "peppol")
 MAX_ALTERNATIVE_LOOKUPS = 5
 """Number of unavailable items for which alternative sellers are looked up."""
@@ -62,14 +71,16 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
             location = resolve_location(catalog, cart.near) if cart.near else None
             estimate = checkout.estimate_cart(tx, catalog, cart, location)
             return {
-                **estimate,
+                "seller_carts": estimate.seller_carts,
+                "delivery": estimate.consolidated_delivery,
+                "totals": estimate.totals,
                 "cart": cart,
-                "lost": bool(cart.near) and location is None,
-                "others": find_alternatives(tx, catalog, estimate["parts"]),
-                "countries": _get_seller_countries(catalog, estimate["parts"]),
-                "is_open": checkout.accepts_guests,
+                "is_location_unknown": bool(cart.near) and location is None,
+                "alternatives": find_alternatives(tx, catalog, estimate.seller_carts),
+                "countries": _get_seller_countries(catalog, estimate.seller_carts),
+                "accepts_guests": checkout.accepts_guests,
                 "added": request.query.get("done") == "added",
-                "shop": "/" if via is None else get_storefront_path(via.member_id, via.storefront),
+                "shop_path": "/" if via is None else get_storefront_path(via.member_id, via.storefront),
                 "error_message": error_message,
             }
 
@@ -80,14 +91,11 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
         )
 
     def find_alternatives(
-        tx: Transaction, catalog: CatalogReader, parts: list[Json]
+        tx: Transaction, catalog: CatalogReader, parts: Sequence[SellerCartSchema]
     ) -> Mapping[tuple[str, str], list[Json]]:
         """Return other sellers' offers for items that are fully or partly unavailable."""
         unavailable = [
-            (part["member"], line["sku"])
-            for part in parts
-            for line in part["lines"]
-            if line["quantity"] < line["wanted"]
+            (part.member, line.sku) for part in parts for line in part.lines if line.quantity < line.requested_quantity
         ]
         return {
             key: filter_in_stock(find_alternative_offers(get_search_service(), tx, catalog, *key))
@@ -129,9 +137,9 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
             }
             fields = {name: str(form.get(name, "")).strip()[:100] for name in ("near", "country")}
             after = ShoppingCart(
-                (), shipping_methods, fields["country"][:2], fields["near"], "together" in form, before.referrals
+                (), shipping_methods, fields["country"][:2], fields["near"], "consolidate" in form, before.referrals
             ).with_items(items)
-            return save_cart(request, after, see_other(CHECKOUT_PATH if form.get("then") == "send" else CART_PATH))
+            return save_cart(request, after, see_other(CHECKOUT_PATH if form.get("next") == "checkout" else CART_PATH))
         except InvalidInputError as error:
             return await render_cart(request, before, translate_message(error))
 
@@ -151,22 +159,23 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             location = resolve_location(catalog, cart.near) if cart.near else None
             estimate = checkout.estimate_cart(tx, catalog, cart, location)
-            parts = [part for part in estimate["parts"] if part["total"] or part["asks_first"]]
-            town = "" if any(map(str.isdigit, cart.near)) else cart.near
-            pickup_route = estimate["tour"] if cart.consolidate else None
+            parts = [part for part in estimate.seller_carts if part.total or part.needs_quote]
+            city = "" if any(map(str.isdigit, cart.near)) else cart.near
+            pickup_route = estimate.consolidated_delivery if cart.consolidate else None
             defaults = submitted or (
-                _get_member_contact(catalog, node.context.member_id) if is_member else {"city": town}
+                _get_member_contact(catalog, node.context.member_id) if is_member else {"city": city}
             )
             return {
-                **estimate,
-                "parts": parts,
+                "delivery": estimate.consolidated_delivery,
+                "totals": estimate.totals,
+                "seller_carts": parts,
                 "orders": msgspec.json.encode(_build_orders(parts, pickup_route, cart.referrals)).decode(),
-                "key": cart_checkout.generate_access_token(node.context.env),
-                "person": {name: defaults.get(name, "") for name in CUSTOMER_FIELDS},
+                "access_token": cart_checkout.generate_access_token(node.context.env),
+                "customer": {name: defaults.get(name, "") for name in CUSTOMER_FIELDS},
                 "needs_address": any(map(_is_delivered, parts)),
                 "cart": cart,
-                "days": node.context.config.guest_retention_days,
-                "mails": bool(node.context.config.smtp_server) and not is_member,
+                "retention_days": node.context.config.guest_retention_days,
+                "can_email": bool(node.context.config.smtp_server) and not is_member,
                 "error_message": error_message,
             }
 
@@ -196,7 +205,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
             details = {**build_destination(cart.country, location), "language": get_locale()}
             await checkout.place_orders(
                 request,
-                form.get("link", ""),
+                form.get("access_token", ""),
                 [to_seller_order(order) for order in orders],
                 customer,
                 details,
@@ -207,7 +216,9 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
         remaining = cart.remove_items(
             (parse_member_id(order.member), item.sku) for order in orders for item in order.items
         )
-        return save_cart(request, remaining, see_other(f"/order/{form['link']}", left=str(len(remaining.items))))
+        return save_cart(
+            request, remaining, see_other(f"/order/{form['access_token']}", remaining=str(len(remaining.items)))
+        )
 
     # Cart cookie
 
@@ -230,7 +241,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
 
     yield web.get(CART_PATH, show_cart)
     yield web.post(CART_PATH, add_to_cart)
-    yield web.post(f"{CART_PATH}/change", update_cart)
+    yield web.post(f"{CART_PATH}/update", update_cart)
     yield web.get(CHECKOUT_PATH, show_checkout)
     yield web.post(CHECKOUT_PATH, place_orders)
 
@@ -274,11 +285,11 @@ def _parse_orders(text: str) -> tuple[SellerOrderInput, ...]:
 def _parse_customer(form: Mapping[str, str], country: str) -> dict[str, Any]:
     """Parse the customer details. Raises InvalidInputError if a required field is empty."""
     for name, message in (
-        ("name", _("Enter your name.")),
-        ("address", _("Enter your shipping address.")),
-        ("city", _("Enter your city.")),
+        ("name", Message("Enter your name.")),
+        ("address", Message("Enter your shipping address.")),
+        ("city", Message("Enter your city.")),
     ):
-        if name in form and not form[name] and (name == "name" or "fetches" not in form):
+        if name in form and not form[name] and (name == "name" or "is_pickup" not in form):
             raise InvalidInputError(message)
     customer = {name: form[name].replace("\r\n", "\n") for name in CUSTOMER_FIELDS if form.get(name)}
     return customer | ({"country": country} if country else {})
@@ -287,45 +298,51 @@ def _parse_customer(form: Mapping[str, str], country: str) -> dict[str, Any]:
 # Template context
 
 
-def _is_delivered(part: Json) -> bool:
+def _is_delivered(part: SellerCartSchema) -> bool:
     """Return whether this part of the cart is delivered to the buyer rather than picked up."""
-    return bool(
-        part["collector"]
-        or (part["shipping_methods"] and part["shipping_methods"][part["selected_method"]]["kind"] != "pickup")
-    )
+    methods = part.shipping_methods
+    return bool(part.collector or (methods and methods[part.selected_method].kind != "pickup"))
 
 
-def _build_orders(parts: list[Json], pickup_route: Json | None, via: Mapping[bytes, StorefrontReferral]) -> list[Json]:
+def _build_orders(
+    parts: Sequence[SellerCartSchema],
+    route: ConsolidatedDeliverySchema | None,
+    referrals: Mapping[bytes, StorefrontReferral],
+) -> list[SellerOrderInput]:
     """Return the orders exactly as shown to the buyer, with the pickup route's order last."""
-    orders = [_build_order(part) | _format_referrer(via.get(bytes.fromhex(part["member"]))) for part in parts]
-    if pickup_route is not None:
-        stops = [{"member": stop["member"], "grams": stop["grams"]} for stop in pickup_route["stops"]]
-        route_order = {
-            "member": pickup_route["member"],
-            "items": [{"sku": pickup_route["name"], "quantity": 1}],
-            "shipping_method": pickup_route["name"],
-        }
-        orders.append({**route_order, "most": pickup_route["cost"], "stops": stops})
+    orders = [_build_order(part, referrals.get(bytes.fromhex(part.member))) for part in parts]
+    if route is not None:
+        orders.append(
+            SellerOrderInput(
+                member=route.member,
+                items=(OrderItemInput(sku=route.name, quantity=1),),
+                max_total=_to_money_input(route.cost),
+                shipping_method=route.name,
+                stops=tuple(PickupStopInput(member=stop.member, weight_g=stop.weight_g) for stop in route.stops),
+            )
+        )
     return orders
 
 
-def _build_order(part: Json) -> Json:
-    needs_quote = part["asks_first"]
-    items = [
-        {"sku": line["sku"], "quantity": line["quantity"] or line["wanted"]}
-        for line in part["lines"]
-        if line["quantity"] or needs_quote
-    ]
-    order: Json = {"member": part["member"], "items": items}
-    if part["shipping_methods"]:
-        order["shipping_method"] = part["shipping_methods"][part["selected_method"]]["name"]
-    if part["collector"]:
-        order["collector"] = part["collector"]
-    return order if needs_quote else order | {"most": part["total"]}
+def _build_order(part: SellerCartSchema, referral: StorefrontReferral | None) -> SellerOrderInput:
+    return SellerOrderInput(
+        member=part.member,
+        items=tuple(
+            OrderItemInput(sku=line.sku, quantity=line.quantity or line.requested_quantity)
+            for line in part.lines
+            if line.quantity or part.needs_quote
+        ),
+        max_total=None if part.needs_quote or part.total is None else _to_money_input(part.total),
+        shipping_method=part.shipping_methods[part.selected_method].name if part.shipping_methods else "",
+        collector=part.collector or "",
+        referrer=None
+        if referral is None
+        else StorefrontRefInput(member=referral.member_id.hex(), storefront=referral.storefront),
+    )
 
 
-def _format_referrer(via: StorefrontReferral | None) -> Json:
-    return {} if via is None else {"via": {"member": via.member_id.hex(), "storefront": via.storefront}}
+def _to_money_input(price: PriceSchema) -> MoneyInput:
+    return MoneyInput(minor=price.minor, currency=price.currency)
 
 
 def _get_member_contact(catalog: CatalogReader, member_id: bytes) -> Mapping[str, str]:
@@ -334,9 +351,9 @@ def _get_member_contact(catalog: CatalogReader, member_id: bytes) -> Mapping[str
     return {"name": member["name"], **{name: member["profile"].get(name, "") for name in ("address", "email", "phone")}}
 
 
-def _get_seller_countries(catalog: CatalogReader, parts: list[Json]) -> list[str]:
+def _get_seller_countries(catalog: CatalogReader, parts: Sequence[SellerCartSchema]) -> list[str]:
     """Return the countries of the cart's sellers, offered to the buyer as destinations."""
-    countries = {catalog.get_member(bytes.fromhex(part["member"]))["profile"].get("country", "") for part in parts}
+    countries = {catalog.get_member(bytes.fromhex(part.member))["profile"].get("country", "") for part in parts}
     return sorted(countries - {""})
 
 

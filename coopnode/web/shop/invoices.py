@@ -17,7 +17,7 @@ from coopnode.common import i18n
 from coopnode.common.schemas import Json
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.sales.invoices import bank_details, ubl_export
+from coopnode.sales.invoices import bank_details, xml_export
 from coopnode.sales.invoices import operations as invoice_operations
 from coopnode.sales.invoices.models import DocumentLine, OrderDocument
 from coopnode.storage import Transaction
@@ -37,11 +37,11 @@ async def render_document(
     *,
     is_seller: bool = False,
 ) -> web.Response:
-    """Render the document named by the URL's `paper` and `number`, or download it with `format=ubl`.
+    """Render the document named by the URL's `kind` and `number`, or download it with `format=ubl`.
 
     `order_path` links back to the order. With `is_seller`, the page offers to void an invoice.
     """
-    kind, number = request.match_info["paper"], request.match_info.get("number", "")
+    kind, number = request.match_info["kind"], request.match_info.get("number", "")
 
     def build_document(tx: Transaction) -> OrderDocument:
         return invoice_operations.load_document(MessageBox(tx, node.context), find_thread_id(tx), kind, number)
@@ -49,18 +49,18 @@ async def render_document(
     if request.query.get("format") == UBL:
         document = await node.read(build_document)
         headers = {
-            "Content-Disposition": f'attachment; filename="{ubl_export.get_ubl_filename(document)}"',
+            "Content-Disposition": f'attachment; filename="{xml_export.get_ubl_filename(document)}"',
             "Cache-Control": "no-store",
         }
         return web.Response(
-            text=ubl_export.render_ubl(document), content_type="application/xml", charset="utf-8", headers=headers
+            text=xml_export.render_ubl(document), content_type="application/xml", charset="utf-8", headers=headers
         )
     response = await render_page(
         node,
         cache,
         request,
         "order_document.html",
-        lambda tx, _: {**build_document_context(build_document(tx)), "back_to": order_path, "is_own": is_seller},
+        lambda tx, _: {**build_document_context(build_document(tx)), "order_path": order_path, "is_seller": is_seller},
     )
     response.headers["Cache-Control"] = "no-store"
     return response
@@ -70,8 +70,8 @@ def build_document_context(document: OrderDocument) -> Json:
     """Return the template context for a document."""
     priced = [row.amounts for row in document.lines if row.amounts is not None]
     return {
-        "paper": document,
-        "day": {
+        "document": document,
+        "dates": {
             name: _format_date(getattr(document, f"{name}_ms"))
             for name in ("issued", "shipped", "due", "credited_invoice")
         },
@@ -79,7 +79,7 @@ def build_document_context(document: OrderDocument) -> Json:
         "is_net": any(not line.cost.includes_tax for line in priced),
         "net_price": get_net_unit_price,
         "iban": "" if document.account is None else bank_details.format_iban(document.account.iban),
-        "code": Markup(bank_details.render_payment_qr(document)),  # noqa: S704 - (SVG that we generate ourselves)
+        "payment_qr": Markup(bank_details.render_payment_qr(document)),  # noqa: S704 - (SVG that we generate ourselves)
     }
 
 

@@ -23,7 +23,8 @@ from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.sales.cart import checkout
-from coopnode.sales.orders import labels as order_labels
+from coopnode.sales.cart.checkout import CheckoutOrderView
+from coopnode.sales.orders import descriptions as order_descriptions
 from coopnode.sales.orders import notifications as order_notifications
 from coopnode.sales.orders import order_file
 from coopnode.storage import Transaction
@@ -62,27 +63,28 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
 
     async def show_orders(request: web.Request) -> web.Response:
         """Show the status of a checkout's orders."""
-        access_token = request.match_info["link"]
+        access_token = request.match_info["access_token"]
         if not await can_access(request, access_token):
             return mark_no_store(see_other("/login"))
         return await render_orders(request, access_token)
 
     async def render_orders(request: web.Request, access_token: str, error_message: str = "") -> web.Response:
-        left_in_cart = request.query.get("left", "")
+        left_in_cart = request.query.get("remaining", "")
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            orders = checkout.serialize_checkout_orders(tx, node.context, catalog, access_token)
+            orders = checkout.build_checkout_views(tx, node.context, catalog, access_token)
             return {
-                "orders": [order | {"lacking": _get_unavailable_lines(order)} for order in orders],
-                "others": find_alternatives(tx, catalog, orders),
-                "place": f"/order/{access_token}",
-                "is_moving": any(order["status"] in AWAITING_SELLER or order["waits_for_others"] for order in orders),
+                "orders": orders,
+                "unavailable_lines": {order.id: _get_unavailable_lines(order) for order in orders},
+                "alternatives": find_alternatives(tx, catalog, orders),
+                "page_path": f"/order/{access_token}",
+                "is_pending": any(order.status in AWAITING_SELLER or order.is_waiting_for_stops for order in orders),
                 "is_guest": checkout.list_checkout_orders(tx, access_token)[0].side == GUEST_SIDE,
-                "left": int(left_in_cart)
+                "remaining": int(left_in_cart)
                 if left_in_cart.isascii() and left_in_cart.isdigit() and len(left_in_cart) < 4
                 else None,
-                "days": node.context.config.guest_retention_days,
-                "is_asked": tx.notifications.get_email_consent(checkout.hash_access_token(access_token))
+                "retention_days": node.context.config.guest_retention_days,
+                "is_email_unconfirmed": tx.notifications.get_email_consent(checkout.hash_access_token(access_token))
                 is GuestEmailConsent.PENDING,
                 "error_message": error_message,
             }
@@ -96,14 +98,10 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         return response
 
     def find_alternatives(
-        tx: Transaction, catalog: CatalogReader, orders: list[Json]
+        tx: Transaction, catalog: CatalogReader, orders: list[CheckoutOrderView]
     ) -> Mapping[tuple[str, str], list[Json]]:
         """Return other sellers' offers for items that a seller cannot supply."""
-        unavailable = [
-            (order["member"], line["sku"])
-            for order in orders
-            for line in (order["requested"] if order["status"] == "rejected" else _get_unavailable_lines(order))
-        ]
+        unavailable = [(order.member, sku) for order in orders for sku in _list_unavailable_skus(order)]
         return {
             key: filter_in_stock(find_alternative_offers(get_search_service(), tx, catalog, *key))
             for key in unavailable[:MAX_ALTERNATIVE_LOOKUPS]
@@ -113,7 +111,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         """Add the buyer's event to one of the orders."""
         csrf.check_origin(request, node.context.config.public_url)
         access_token, form = (
-            request.match_info["link"],
+            request.match_info["access_token"],
             {name: str(value) for name, value in (await request.post()).items()},
         )
         if not await can_access(request, access_token):
@@ -133,7 +131,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
             return await render_orders(
                 request,
                 access_token,
-                order_labels.describe_rejection(RejectionReason(error.code))
+                order_descriptions.describe_rejection(RejectionReason(error.code))
                 if is_rejection
                 else translate_message(error),
             )
@@ -142,7 +140,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
     async def erase_customer_data(request: web.Request) -> web.Response:
         """Erase a guest's personal data."""
         csrf.check_origin(request, node.context.config.public_url)
-        access_token = request.match_info["link"]
+        access_token = request.match_info["access_token"]
         message = _("Please delete my name and address as soon as the law allows.")
         await node.run_action(lambda tx: checkout.erase_guest_data(tx, node.context, access_token, message))
         return mark_no_store(see_other("/cart/erased"))
@@ -163,7 +161,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
                 catalog_cache,
                 request,
                 "shop/order_emails.html",
-                lambda *_unused: {"place": f"/order/news/{code}"},
+                lambda *_unused: {"page_path": f"/order/subscribe/{code}"},
             )
         )
 
@@ -175,7 +173,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
 
     async def download_order_record(request: web.Request) -> web.Response:
         """Download an order as a self-verifying file."""
-        access_token, order = request.match_info["link"], request.match_info["order"]
+        access_token, order = request.match_info["access_token"], request.match_info["order"]
         if not await can_access(request, access_token):
             return mark_no_store(see_other("/login"))
         membership = await node.write(
@@ -224,7 +222,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
 
     async def show_document(request: web.Request) -> web.StreamResponse:
         """Show one of an order's documents, or download it with `format=ubl`."""
-        access_token, order = request.match_info["link"], request.match_info["order"]
+        access_token, order = request.match_info["access_token"], request.match_info["order"]
         if not await can_access(request, access_token):
             return mark_no_store(see_other("/login"))
 
@@ -244,29 +242,35 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         order_rows = await node.read(checkout.list_checkout_orders, access_token)
         return order_rows[0].side == GUEST_SIDE or await auth.is_logged_in(request)
 
-    yield web.get("/order/check", show_verify_form)
-    yield web.post("/order/check", verify_order_record)
-    yield web.get("/order/{link}", show_orders)
-    yield web.post("/order/{link}", post_order_event)
-    yield web.post("/order/{link}/erase", erase_customer_data)
-    yield web.get("/order/{link}/{order}/file", download_order_record)
-    yield web.get("/order/news/{code}", show_opt_in)
-    yield web.post("/order/news/{code}", confirm_opt_in)
-    yield web.get("/order/{link}/{order}/{paper:order|confirmation}", show_document)
-    yield web.get("/order/{link}/{order}/{paper:packing-slip|invoice|credit-note}/{number}", show_document)
+    yield web.get("/order/verify", show_verify_form)
+    yield web.post("/order/verify", verify_order_record)
+    yield web.get("/order/{access_token}", show_orders)
+    yield web.post("/order/{access_token}", post_order_event)
+    yield web.post("/order/{access_token}/erase", erase_customer_data)
+    yield web.get("/order/{access_token}/{order}/file", download_order_record)
+    yield web.get("/order/subscribe/{code}", show_opt_in)
+    yield web.post("/order/subscribe/{code}", confirm_opt_in)
+    yield web.get("/order/{access_token}/{order}/{kind:order|confirmation}", show_document)
+    yield web.get("/order/{access_token}/{order}/{kind:packing-slip|invoice|credit-note}/{number}", show_document)
     yield web.get("/cart/erased", show_erased)
 
 
-def _get_unavailable_lines(order: Json) -> list[Json]:
+def _get_unavailable_lines(order: CheckoutOrderView) -> list[Json]:
     """Return the lines that a pending quote cannot supply as requested."""
-    if order["status"] != "quoted":
+    if order.quote is None or order.status != "quoted":
         return []
-    titles = {line["sku"]: line["title"] for line in order["requested"]}
-    quantities = {line["sku"]: line["quantity"] for line in order["lines"]}
+    titles = {item.sku: item.title for item in order.requested_items}
+    quantities = {line.sku: line.quantity for line in order.lines}
     return [
-        {"sku": sku, "title": titles.get(sku, sku), "quantity": quantities.get(sku, 0), "unavailable": reason}
-        for sku, reason in order["quote"]["unavailable"]
+        {"sku": sku, "title": titles.get(sku, sku), "quantity": quantities.get(sku, 0), "reason": reason}
+        for sku, reason in order.quote.unavailable
     ]
+
+
+def _list_unavailable_skus(order: CheckoutOrderView) -> list[str]:
+    if order.status == "rejected":
+        return [item.sku for item in order.requested_items]
+    return [line["sku"] for line in _get_unavailable_lines(order)]
 
 
 def _parse_buyer_event(form: Mapping[str, str]) -> tuple[OrderEventKind, dict[str, Any]]:

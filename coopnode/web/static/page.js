@@ -28,7 +28,7 @@ if (cartLink && navigator.cookieEnabled) {
 }
 
 // Reload pages that await a response, unless the user has started interacting.
-if (document.querySelector("[data-again]")) {
+if (document.querySelector("[data-auto-refresh]")) {
   const timer = setTimeout(() => location.replace(location.pathname), 8_000);
   document.querySelector("main").addEventListener("click", () => clearTimeout(timer), { once: true });
 }

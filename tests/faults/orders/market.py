@@ -32,8 +32,10 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.orders import buyer as order_buyer
 from coopnode.sales.orders import handlers as order_handlers
-from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders.buyer import PriceLimit
+from coopnode.sales.orders.rpc_schemas import (
+    SubmitOrderAction,
+)
 from coopnode.storage import Transaction
 from tests.support.members import FakeClock, InMemoryCoop
 from tests.support.rpc import rpc
@@ -190,7 +192,7 @@ class SimulatedMarket:
         name = placed.buyer if side is OrderSide.BUYER else placed.seller
         self._try_action(
             name,
-            order_operations.submit_order_event,
+            rpc(SubmitOrderAction),
             order=placed.thread_id.hex(),
             action=step.value,
             data=fields,

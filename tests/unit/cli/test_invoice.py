@@ -18,7 +18,7 @@ def test_invoice_settings_are_updated_incrementally(member: NodeCli) -> None:
     first = member.invoke("invoice", "settings", "set", "--address", "Mill 1", "--city", "Berlin", "--country", "de")
     assert "Most countries also require the following on invoices: tax number." in first.stderr
     second = member.invoke(
-        "invoice", "settings", "set", "--vat-id", "DE136695976", "--days", "0", "--automatic", "--prefix", "C-"
+        "invoice", "settings", "set", "--vat-id", "DE136695976", "--payment-days", "0", "--automatic", "--prefix", "C-"
     )
     assert second.stderr == ""
     output = member.invoke("invoice", "settings", "show").stdout

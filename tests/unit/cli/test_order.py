@@ -47,7 +47,7 @@ def test_accepting_orders_requires_a_running_node(market: OrderEnvironment) -> N
 def test_seller_fulfills_an_order(market: OrderEnvironment) -> None:
     order = market.buy()
     anna = open_offline_cli(market, "anna")
-    assert "Accept order" in anna.invoke("order", "list", "--waiting").stdout
+    assert "Accept order" in anna.invoke("order", "list", "--needs-action").stdout
     output = anna.invoke("order", "accept", order[:6], "--line", "flour=2", "--line", "salt").stdout
     number = anna.run_json("order", "show", order[:6])["number"]
     assert (
@@ -61,37 +61,37 @@ def test_seller_fulfills_an_order(market: OrderEnvironment) -> None:
     assert anna.invoke("order", "comment", number, "Thank you!").exit_code == 0
     details = anna.run_json("order", "show", number)
     assert [line["fulfilled"] for line in details["lines"]] == [2, 2]
-    assert (details["status"], details["paid"]["minor"], len(details["parcels"])) == ("shipped", 700, 2)
+    assert (details["status"], details["paid"]["minor"], len(details["shipments"])) == ("shipped", 700, 2)
     text = anna.invoke("order", "show", number).stdout
     assert "Shipment 1 is on its way: 2 × Flour 1 kg" in text
     assert "Thank you!" in text
     assert "Sending to bert since" in anna.invoke("outbox").stdout
-    assert len(anna.run_json("outbox")["letters"]) == 5
+    assert len(anna.run_json("outbox")["messages"]) == 5
     assert [relay["member_name"] for relay in anna.run_json("outbox")["relays"]] == ["bert"]
     assert anna.invoke("order", "complete", number).stdout == f"Order {number}: completed.\n"
     assert "Erased the name and address" in anna.invoke("order", "erase", number).stdout
-    assert anna.run_json("order", "show", number)["person"] == {}
+    assert anna.run_json("order", "show", number)["customer"] == {}
 
 
 def test_buyer_requests_confirms_and_disputes_an_order(market: OrderEnvironment) -> None:
     bert = open_offline_cli(market, "bert")
     output = bert.invoke("order", "buy", "anna", "flour=2", "salt", "--name", "Clara", "--country", "ch").stdout
     assert output.startswith("Request sent to anna.")
-    (order,) = bert.run_json("order", "list", "--bought", "--show", "offers")["orders"]
+    (order,) = bert.run_json("order", "list", "--purchases", "--status", "quotes")["orders"]
     assert "Clara" not in str(order)
     market.net.start("bert")
     market.post.deliver_all()
     bert = open_offline_cli(market, "bert")
     assert "is not an available shipping method: parcel, pick-up" in bert.run_failing(
-        "order", "confirm", order["thread"], "--shipping", "drone"
+        "order", "confirm", order["id"], "--shipping", "drone"
     )
-    assert bert.invoke("order", "confirm", order["thread"], "--reference", "B-7").exit_code == 0
-    assert bert.invoke("order", "report-payment", order["thread"], "--method", "cash").exit_code == 0
-    assert "not possible now" in bert.run_failing("order", "receive", order["thread"])
+    assert bert.invoke("order", "confirm", order["id"], "--reference", "B-7").exit_code == 0
+    assert bert.invoke("order", "report-payment", order["id"], "--method", "cash").exit_code == 0
+    assert "not possible now" in bert.run_failing("order", "receive", order["id"])
     market.net.start("bert")
     market.post.deliver_all()
-    market.send_event("anna", order["thread"], "accept")
-    market.send_event("anna", order["thread"], "shipment")
+    market.send_event("anna", order["id"], "accept")
+    market.send_event("anna", order["id"], "shipment")
     bert = open_offline_cli(market, "bert")
     for args in (
         ("receive",),
@@ -100,7 +100,11 @@ def test_buyer_requests_confirms_and_disputes_an_order(market: OrderEnvironment)
     ):
         assert bert.invoke("order", args[0], "2027-00001", *args[1:]).exit_code == 0
     details = bert.run_json("order", "show", "2027-00001")
-    assert (details["status"], details["lines"][0]["returning"], details["said_paid"]["minor"]) == ("received", 1, 600)
+    assert (details["status"], details["lines"][0]["returning"], details["reported_paid"]["minor"]) == (
+        "received",
+        1,
+        600,
+    )
     assert bert.invoke("order", "close-dispute", "2027-00001").exit_code == 0
     assert bert.run_json("order", "show", "2027-00001")["dispute"] == ""
 
@@ -117,12 +121,12 @@ def test_invoice_is_issued_and_saved(market: OrderEnvironment) -> None:
     assert anna.invoke("order", "receive-return", "2027-00001").exit_code == 1
     assert anna.invoke("order", "cancel", "2027-00001", "--line", "flour=1").exit_code == 0
     assert anna.invoke("order", "credit", "2027-00001").exit_code == 0
-    (invoice,) = anna.run_json("order", "show", "2027-00001")["bills"]
-    assert invoice["sum"]["total"]["minor"] == 750
+    (invoice,) = anna.run_json("order", "show", "2027-00001")["invoices"]
+    assert invoice["total"]["minor"] == 750
 
 
 def test_orders_are_exported_as_csv(market: OrderEnvironment) -> None:
-    market.send_event("anna", market.buy(("flour", 2), person={"name": "=1+1"}), "accept")
+    market.send_event("anna", market.buy(("flour", 2), customer={"name": "=1+1"}), "accept")
     market.buy(("salt", 1))
     anna = open_offline_cli(market, "anna")
     file = market.net.path / "orders.csv"
@@ -130,7 +134,7 @@ def test_orders_are_exported_as_csv(market: OrderEnvironment) -> None:
     with file.open(encoding="utf-8-sig", newline="") as table:
         rows = list(csv.DictReader(table))
     assert {(row["sku"], row["quantity"], row["amount"]) for row in rows} == {
-        *(("flour", "2", "5.00"), ("salt", "1", "1.00"), ("delivery", "1", "0.00"))
+        *(("flour", "2", "5.00"), ("salt", "1", "1.00"), ("shipping", "1", "0.00"))
     }
     assert "'=1+1" in {row["buyer"] for row in rows}, "customer input must not run as a spreadsheet formula"
 

@@ -13,8 +13,12 @@ from coopnode.goal_rooms.rpc_schemas import GetRoomShoppingList
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.sales.cart import checkout
 from coopnode.sales.cart.checkout import SellerOrderDraft
-from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders.buyer import PriceLimit
+from coopnode.sales.orders.rpc_schemas import (
+    BuyItems,
+    GetOrder,
+    SubmitOrderAction,
+)
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from coopnode.shopping import models as shopping_models
 from tests.support.rpc import rpc
@@ -39,13 +43,9 @@ def set_up_seller(room_env: RoomEnvironment, name: str) -> None:
 
 
 def place_order(room_env: RoomEnvironment, name: str = "bakery") -> str:
-    arguments = {"person": {"name": "Bea"}, "agreed": {"max_minor": 1_000_000, "currency": "EUR"}}
+    arguments = {"customer": {"name": "Bea"}, "price_limit": {"max_total_minor": 1_000_000, "currency": "EUR"}}
     solar = room_env.net["solar"].member_id.hex()
-    return str(
-        room_env.post.execute(name, order_operations.buy_from_member, member=solar, items=[["panel", 2]], **arguments)[
-            "thread"
-        ]
-    )
+    return str(room_env.post.execute(name, rpc(BuyItems), member=solar, items=[["panel", 2]], **arguments)["id"])
 
 
 def attach_order(room_env: RoomEnvironment, name: str, room: str, order: str, **options: Any) -> Any:
@@ -53,16 +53,14 @@ def attach_order(room_env: RoomEnvironment, name: str, room: str, order: str, **
 
 
 def ship_order(room_env: RoomEnvironment, order: str) -> None:
-    room_env.post.execute(
-        "solar", order_operations.submit_order_event, order=order, action="shipment", data={"lines": [[0, 2]]}
-    )
+    room_env.post.execute("solar", rpc(SubmitOrderAction), order=order, action="shipment", data={"lines": [[0, 2]]})
 
 
 def test_attached_order_status_updates_automatically(room_env: RoomEnvironment) -> None:
     room = room_env.open_room("bakery", "solar", "heat")
     room_env.perform("bakery", room, "save_task", {"title": "Mount the panels"})
     order = place_order(room_env)
-    number = room_env.net.run_operation("bakery", order_operations.show_order, order=order)["number"]
+    number = room_env.net.run_operation("bakery", rpc(GetOrder), order=order)["number"]
     attach_order(room_env, "bakery", room, number, task="Mount")
     (attached,) = room_env.view_room("heat", room)["orders"]
     assert (attached["title"], attached["number"], attached["status"]) == ("Solar panel", number, "accepted")

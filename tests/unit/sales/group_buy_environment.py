@@ -9,7 +9,10 @@ from typing import Any
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.node.rpc_schemas import SetProfile
 from coopnode.sales.group_buys.rpc_schemas import CloseGroupBuy, CreateGroupBuy, GetGroupBuy, JoinGroupBuy
-from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.orders.rpc_schemas import (
+    GetOrder,
+    ListOrders,
+)
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
@@ -56,8 +59,8 @@ class GroupBuyEnvironment:
 
     def get_share_order(self, name: str, group_buy: str) -> Any:
         """Return the order for a member's most recent share."""
-        rows = self.net.run_operation(name, order_operations.list_orders, side="buyer", limit=5)["orders"]
-        return self.net.run_operation(name, order_operations.show_order, order=rows[0]["thread"], side="buyer")
+        rows = self.net.run_operation(name, rpc(ListOrders), side="buyer", limit=5)["orders"]
+        return self.net.run_operation(name, rpc(GetOrder), order=rows[0]["id"], side="buyer")
 
     def advance_time(self, minutes: float) -> None:
         """Advance the clock, run periodic tasks and deliver messages."""

@@ -7,7 +7,12 @@ from pathlib import Path
 from typing import Any
 
 from coopnode.inventory.rpc_schemas import AddListing
-from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.orders.rpc_schemas import (
+    BuyItems,
+    GetOrder,
+    ListOrders,
+    SubmitOrderAction,
+)
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
@@ -27,24 +32,22 @@ class OrderEnvironment:
 
     def buy(self, *items: tuple[str, int], **options: Any) -> str:
         """Place an order from bert to anna and return its thread ID."""
-        arguments = {"person": CUSTOMER, "agreed": {"max_minor": 100_000, "currency": "EUR"}} | options
+        arguments = {"customer": CUSTOMER, "price_limit": {"max_total_minor": 100_000, "currency": "EUR"}} | options
         anna = self.net["anna"].member_id.hex()
         lines = [list(item) for item in items or (("flour", 3), ("salt", 2))]
-        return str(
-            self.post.execute("bert", order_operations.buy_from_member, member=anna, items=lines, **arguments)["thread"]
-        )
+        return str(self.post.execute("bert", rpc(BuyItems), member=anna, items=lines, **arguments)["id"])
 
     def send_event(self, name: str, order: str, action: str, **fields: Any) -> Any:
         """Send an order event as the named member."""
-        return self.post.execute(name, order_operations.submit_order_event, order=order, action=action, data=fields)
+        return self.post.execute(name, rpc(SubmitOrderAction), order=order, action=action, data=fields)
 
     def view_order(self, name: str, order: str) -> Any:
         """Return an order as the named member sees it."""
-        return self.net.run_operation(name, order_operations.show_order, order=order)
+        return self.net.run_operation(name, rpc(GetOrder), order=order)
 
     def list_orders(self, name: str, **filters: Any) -> Any:
         """Return the named member's order list."""
-        return self.net.run_operation(name, order_operations.list_orders, **filters)
+        return self.net.run_operation(name, rpc(ListOrders), **filters)
 
 
 def create_environment(folder: Path, *, auto_accept: bool = True) -> OrderEnvironment:
@@ -54,8 +57,8 @@ def create_environment(folder: Path, *, auto_accept: bool = True) -> OrderEnviro
     post = FakeTransport(net)
     post.publish_contacts()
     if not auto_accept:
-        core = net["anna"].context
-        core.config = replace(core.config, auto_accept_orders=False)
+        context = net["anna"].context
+        context.config = replace(context.config, auto_accept_orders=False)
     for sku, listing in (("flour", FLOUR), ("salt", SALT)):
         net.run_operation("anna", rpc(AddListing), sku=sku, listing=listing, quantity_milli=50_000)
     net.run_operation("anna", rpc(SetShippingMethod), name="parcel", fee_minor=0, currency="EUR")

@@ -15,7 +15,7 @@ from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.sales.discounts import operations as discount_operations
 from coopnode.sales.group_buys import operations as group_buy_operations
 from coopnode.sales.invoices import operations as invoice_operations
-from coopnode.sales.orders import pick_lists
+from coopnode.sales.orders import pick_list
 from coopnode.sales.shipping import pickup_operations
 from tests.support.rpc import rpc
 from tests.unit.sales import order_environment
@@ -28,7 +28,7 @@ MALFORMED_VALUES: tuple[Any, ...] = (
 )
 PACKAGES = tuple(
     module.__name__.rpartition(".")[0]
-    for module in (pick_lists, discount_operations, invoice_operations, group_buy_operations, pickup_operations)
+    for module in (pick_list, discount_operations, invoice_operations, group_buy_operations, pickup_operations)
 )
 LOCATION_FIELDS = {
     "place": {"lat_e7": 1, "lon_e7": 1},
@@ -43,13 +43,13 @@ INVOICE_SETTING_NAMES = (
     "iban",
     "bic",
     "peppol",
-    "exempt_code",
-    "holder",
+    "exemption_code",
+    "account_holder",
     "prefix",
-    "days",
+    "payment_days",
     "country",
-    "abroad",
-    "exports",
+    "tax_free_eu_sales",
+    "tax_free_exports",
 )
 VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
     "shipping.list": {},
@@ -62,21 +62,27 @@ VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
     "order.buy": {
         "member": "anna",
         "items": [["flour", 1]],
-        "where": {"country": "DE"} | LOCATION_FIELDS,
-        "person": {"name": "x", "vat_id": "", "peppol": "", "place": {}, "email": "a@b.c"},
-        "agreed": {"max_minor": 1, "currency": "EUR", "way": ""},
+        "data": {"country": "DE"} | LOCATION_FIELDS,
+        "customer": {"name": "x", "vat_id": "", "peppol": "", "email": "a@b.c"},
+        "price_limit": {"max_total_minor": 1, "currency": "EUR", "shipping_method": ""},
     },
-    "order.do": {"order": "", "action": "comment", "data": {"text": "a"}, "side": "seller", "stands": 3},
+    "order.submit_action": {
+        "order": "",
+        "action": "comment",
+        "data": {"text": "a"},
+        "side": "seller",
+        "expected_version": 3,
+    },
     "order.erase": {"order": ""},
-    "order.list": {"side": "seller", "waiting": False, "show": "all", "text": "a", "limit": 5, "offset": 0},
-    "order.paper": {"order": "", "paper": "invoice", "number": "", "side": ""},
-    "order.pick": {},
-    "order.retract": {"order": "", "invoice": "", "text": ""},
-    "order.seen": {"order": "", "side": ""},
+    "order.list": {"side": "seller", "needs_action": False, "status": "all", "query": "a", "limit": 5, "offset": 0},
+    "order.document": {"order": "", "kind": "invoice", "number": "", "side": ""},
+    "order.pick_list": {},
+    "invoice.void": {"order": "", "invoice": "", "text": ""},
+    "order.mark_read": {"order": "", "side": ""},
     "order.show": {"order": "", "side": ""},
-    "order.table": {"side": "seller", "show": "all", "text": "", "limit": 5, "offset": 0},
-    "invoice_settings.set": {"data": dict.fromkeys(INVOICE_SETTING_NAMES, "")},
-    "invoice_settings.show": {},
+    "order.export": {"side": "seller", "status": "all", "query": "", "limit": 5, "offset": 0},
+    "invoice.settings.set": dict.fromkeys(INVOICE_SETTING_NAMES),
+    "invoice.settings.show": {},
     "group_buy.cancel": {"group_buy": "a"},
     "group_buy.close": {"group_buy": "a"},
     "group_buy.create": {
@@ -92,9 +98,9 @@ VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
     "group_buy.leave": {"group_buy": "a"},
     "group_buy.list": {},
     "group_buy.show": {"group_buy": "a"},
-    "reply.keep": {"name": "a", "text": "b"},
-    "reply.list": {},
-    "reply.remove": {"name": "a"},
+    "saved_reply.set": {"name": "a", "text": "b"},
+    "saved_reply.list": {},
+    "saved_reply.remove": {"name": "a"},
     "pickup_route.list": {},
     "pickup_route.remove": {"name": "van"},
     "pickup_route.set": {"name": "van", "fee_minor": 1, "currency": "EUR", "within_m": 5, "countries": ["CH"]},
@@ -183,14 +189,14 @@ def test_malformed_event_fields_give_a_clear_error(
         "lines": [[0, 1]],
         "number": "x",
         "invoice": "x",
-        "parcel": 1,
+        "shipment": 1,
     }
     valid = {name: samples[name] for name in required if name in samples} | dict.fromkeys({*optional, "lines"})
     for order in orders:
         for side, name in (("seller", "anna"), ("buyer", "bert")):
             arguments = {"order": order, "side": side, "action": action}
             messages = [
-                try_operation(order_env, name, "order.do", arguments | {"data": item})
+                try_operation(order_env, name, "order.submit_action", arguments | {"data": item})
                 for item in mutate_arguments(valid)
             ]
             assert all(item[-1:] in ".!?" for item in messages)

@@ -19,8 +19,12 @@ from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.governance.parameters import PolicyValue
 from coopnode.protocol.governance.state import PolicyEntry
 from coopnode.protocol.treasury import sales
-from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders import seller, turnover
+from coopnode.sales.orders.rpc_schemas import (
+    BuyItems,
+    GetOrder,
+    SubmitOrderAction,
+)
 from coopnode.storage import Transaction
 from coopnode.treasury import reports
 from coopnode.treasury.rpc_schemas import ExportJournal, GetTreasuryReport, RecordJournalEntry, SetNodeCost
@@ -29,7 +33,7 @@ from tests.support.rpc import rpc
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
 
 FLOUR = {"title": "Flour 1 kg", "price_minor": 1_070, "currency": "EUR", "tax_bp": 700}
-PRICE_LIMIT = {"max_minor": 100_000, "currency": "EUR"}
+PRICE_LIMIT = {"max_total_minor": 100_000, "currency": "EUR"}
 
 
 @pytest.fixture
@@ -46,11 +50,11 @@ def transport(net: InMemoryCoop) -> FakeTransport:
 def buy_flour(transport: FakeTransport, buyer: str, quantity: int) -> str:
     """Run an order for anna's flour from request to receipt."""
     anna = transport.net["anna"].member_id.hex()
-    order = transport.execute(
-        buyer, order_operations.buy_from_member, member=anna, items=[["flour", quantity]], agreed=PRICE_LIMIT
-    )["thread"]
-    transport.execute("anna", order_operations.submit_order_event, order=order, side="seller", action="shipment")
-    transport.execute(buyer, order_operations.submit_order_event, order=order, side="buyer", action="receive")
+    order = transport.execute(buyer, rpc(BuyItems), member=anna, items=[["flour", quantity]], price_limit=PRICE_LIMIT)[
+        "id"
+    ]
+    transport.execute("anna", rpc(SubmitOrderAction), order=order, side="seller", action="shipment")
+    transport.execute(buyer, rpc(SubmitOrderAction), order=order, side="buyer", action="receive")
     return str(order)
 
 
@@ -100,13 +104,13 @@ def test_all_nodes_compute_the_same_totals(transport: FakeTransport) -> None:
 def test_quoted_fee_applies_despite_later_fee_change(transport: FakeTransport) -> None:
     net, anna = transport.net, transport.net["anna"]
     set_policy(net, "fee_bp", 200)
-    arguments = {"member": anna.member_id.hex(), "items": [["flour", 3]], "agreed": PRICE_LIMIT}
-    order = transport.execute("cara", order_operations.buy_from_member, **arguments)["thread"]
+    arguments = {"member": anna.member_id.hex(), "items": [["flour", 3]], "price_limit": PRICE_LIMIT}
+    order = transport.execute("cara", rpc(BuyItems), **arguments)["id"]
     set_policy(net, "fee_bp", 500, net.clock.now_us // 1_000)
-    assert net.run_operation("anna", order_operations.show_order, order=order)["coop_fee"]["text"] == "0.60 EUR"
-    assert net.run_operation("cara", order_operations.show_order, order=order)["coop_fee"] is None, "buyers pay no fee"
-    transport.execute("anna", order_operations.submit_order_event, order=order, side="seller", action="shipment")
-    transport.execute("cara", order_operations.submit_order_event, order=order, side="buyer", action="receive")
+    assert net.run_operation("anna", rpc(GetOrder), order=order)["coop_fee"]["text"] == "0.60 EUR"
+    assert net.run_operation("cara", rpc(GetOrder), order=order)["coop_fee"] is None, "buyers pay no fee"
+    transport.execute("anna", rpc(SubmitOrderAction), order=order, side="seller", action="shipment")
+    transport.execute("cara", rpc(SubmitOrderAction), order=order, side="buyer", action="receive")
     publish_all_accounts(transport)
     report = net.run_operation("bert", rpc(GetTreasuryReport))
     assert (get_member_totals(report, "anna")["fee"], report["discrepancies"]) == ("0.60 EUR", [])

@@ -11,9 +11,16 @@ from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.sales.invoices import operations as invoice_operations
+from coopnode.sales.invoices.rpc_schemas import (
+    ExportOrderDocument,
+    SetInvoiceSettings,
+)
 from coopnode.sales.orders import buyer
-from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.orders.rpc_schemas import (
+    BuyItems,
+    GetOrder,
+    SubmitOrderAction,
+)
 from coopnode.sales.storefronts.rpc_schemas import GrantLicense, ListCommissions, MarkCommissionsPaid
 from coopnode.storage import Transaction
 from coopnode.treasury.rpc_schemas import (
@@ -57,10 +64,10 @@ def complete_order(transport: FakeTransport, seller: str, buyer: str, quantity: 
     """Run an order for flour from request to receipt."""
     member = transport.net[seller].member_id.hex()
     order = transport.execute(
-        buyer, order_operations.buy_from_member, member=member, items=[["flour", quantity]], agreed=PRICE_LIMIT
-    )["thread"]
-    transport.execute(seller, order_operations.submit_order_event, order=order, side="seller", action="shipment")
-    transport.execute(buyer, order_operations.submit_order_event, order=order, side="buyer", action="receive")
+        buyer, rpc(BuyItems), member=member, items=[["flour", quantity]], price_limit=PRICE_LIMIT
+    )["id"]
+    transport.execute(seller, rpc(SubmitOrderAction), order=order, side="seller", action="shipment")
+    transport.execute(buyer, rpc(SubmitOrderAction), order=order, side="buyer", action="receive")
     return str(order)
 
 
@@ -98,25 +105,23 @@ def test_all_nodes_compute_the_same_balanced_statements(transport: FakeTransport
 
 def test_centrally_billed_order_cannot_be_paid_separately(transport: FakeTransport) -> None:
     net = transport.net
-    net.run_operation("anna", invoice_operations.update_invoice_settings, data={"iban": "DE89370400440532013000"})
+    net.run_operation("anna", rpc(SetInvoiceSettings), iban="DE89370400440532013000")
     order = complete_order(transport, "anna", "bert", 2)
-    details = net.run_operation("bert", order_operations.show_order, order=order)
-    assert (details["on_statement"], details["bill_month"]) == (True, 202701)
+    details = net.run_operation("bert", rpc(GetOrder), order=order)
+    assert (details["on_statement"], details["statement_month"]) == (True, 202701)
     with pytest.raises(InvalidInputError, match="Do not pay it separately"):
-        transport.execute(
-            "bert", order_operations.submit_order_event, order=order, side="buyer", action="report_payment"
-        )
-    (invoice,) = transport.execute(
-        "anna", order_operations.submit_order_event, order=order, side="seller", action="invoice"
-    )["bills"]
+        transport.execute("bert", rpc(SubmitOrderAction), order=order, side="buyer", action="report_payment")
+    (invoice,) = transport.execute("anna", rpc(SubmitOrderAction), order=order, side="seller", action="invoice")[
+        "invoices"
+    ]
     assert (invoice["account"], invoice["due_ms"]) == (None, None)
     assert (
         "Settled through the co-op"
-        in net.run_operation("bert", invoice_operations.export_document, order=order, paper="invoice")["ubl"]
+        in net.run_operation("bert", rpc(ExportOrderDocument), order=order, kind="invoice")["ubl"]
     )
     transport.execute(
         "anna",
-        order_operations.submit_order_event,
+        rpc(SubmitOrderAction),
         order=order,
         side="seller",
         action="confirm_payment",
@@ -130,8 +135,8 @@ def test_orders_placed_before_central_billing_are_paid_directly(transport: FakeT
     set_policy(transport.net, "central_billing", "no")
     order = complete_order(transport, "anna", "bert", 2)
     set_policy(transport.net, "central_billing", "yes")
-    assert not transport.net.run_operation("bert", order_operations.show_order, order=order)["on_statement"]
-    transport.execute("bert", order_operations.submit_order_event, order=order, side="buyer", action="report_payment")
+    assert not transport.net.run_operation("bert", rpc(GetOrder), order=order)["on_statement"]
+    transport.execute("bert", rpc(SubmitOrderAction), order=order, side="buyer", action="report_payment")
     publish_all_accounts(transport)
     assert get_balances(transport) == {"anna": -40}
 
@@ -219,8 +224,8 @@ def test_storefront_commission_appears_on_both_statements(transport: FakeTranspo
         return thread_id.hex(), box.post_commit
 
     order = transport.execute("bert" if by_guest else "cara", place_order)
-    transport.execute("anna", order_operations.submit_order_event, order=order, side="seller", action="shipment")
-    transport.execute("anna", order_operations.submit_order_event, order=order, side="seller", action="complete")
+    transport.execute("anna", rpc(SubmitOrderAction), order=order, side="seller", action="shipment")
+    transport.execute("anna", rpc(SubmitOrderAction), order=order, side="seller", action="complete")
     publish_all_accounts(transport)
     bought = 0 if by_guest else 2_140
     balances_by_member = get_balances(transport)

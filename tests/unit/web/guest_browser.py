@@ -51,7 +51,7 @@ class GuestBrowser:
 
     async def check_out(self, **customer: str) -> HttpResponse:
         """Submit the checkout form, by default as Gil Guest."""
-        return await self.post("/cart/send", hidden_fields(await self.page("/cart/send")) | CUSTOMER | customer)
+        return await self.post("/cart/checkout", hidden_fields(await self.page("/cart/checkout")) | CUSTOMER | customer)
 
     async def buy(self, *lines: CartLine) -> str:
         """Add items, check out and return the path of the order page."""

@@ -78,7 +78,7 @@ class PopulatedCoop:
             "name": name,
             "kind": "charter",
             "product_id": self.product,
-            "link": self.room if operation.name == "room" else ORDER_TOKEN,
+            "access_token": self.room if operation.name == "room" else ORDER_TOKEN,
             "front": "corner",
         }
         query = f"?member={member}&sku=H-1" if operation.name == "proved_listing" else ""

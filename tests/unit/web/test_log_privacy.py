@@ -65,7 +65,9 @@ async def test_log_contains_no_personal_data(tmp_path: Path, monkeypatch: pytest
     async with running_node(coop.shops[0]) as node:
         guest, members = GuestBrowser(node), await member_ids(node)
         await guest.add_to_cart((members["The Mill"], "w1", 2))
-        order_response = await guest.post("/cart/send", hidden_fields(await guest.page("/cart/send")) | CUSTOMER)
+        order_response = await guest.post(
+            "/cart/checkout", hidden_fields(await guest.page("/cart/checkout")) | CUSTOMER
+        )
         order = str(order_response.headers["Location"]).partition("?")[0]
         goal_response = await guest.post("/goal", GOAL_FORM | {"invite": members["Corner Shop"]})
         room = str(goal_response.headers["Location"]).partition("?")[0]
@@ -80,7 +82,7 @@ async def test_log_contains_no_personal_data(tmp_path: Path, monkeypatch: pytest
     coop.close()
     text = log.getvalue()
     assert text.count("Request failed") == 4
-    assert "/order/{link}" in text
+    assert "/order/{access_token}" in text
     secrets = (order.split("/")[-1], room.split("/")[-1], token, PASSPHRASE, *CUSTOMER.values(), *GOAL_FORM.values())
     assert not [secret for secret in secrets if secret in text]
 

@@ -68,7 +68,7 @@ def stock_quantity(market: OrderEnvironment, sku: str = "flour") -> int:
 
 def order_summary(market: OrderEnvironment, name: str, order: str) -> Any:
     view = market.view_order(name, order)
-    return view["status"], view["number"], [item["letter"] for item in view["history"]], view["lines"]
+    return view["status"], view["number"], [item["message_id"] for item in view["history"]], view["lines"]
 
 
 @pytest.mark.parametrize("name", NAMES)

@@ -65,7 +65,7 @@ def test_duplicate_raises_without_position_check(market: OrderEnvironment, monke
 
 def test_reordered_messages_yield_same_order_history(market: OrderEnvironment) -> None:
     market.net.offline.add("anna")
-    order = market.buy(agreed=None)
+    order = market.buy(price_limit=None)
     market.send_event("bert", order, "comment", text="First.")
     market.send_event("bert", order, "comment", text="Second.")
     market.net.offline.clear()
@@ -83,7 +83,7 @@ def test_reordered_messages_yield_same_order_history(market: OrderEnvironment) -
 
 def test_node_does_not_reply_while_thread_has_gaps(market: OrderEnvironment, monkeypatch: pytest.MonkeyPatch) -> None:
     """A later message from the buyer arrives before an earlier one."""
-    order = market.buy(agreed=None)
+    order = market.buy(price_limit=None)
     bert, anna, thread_id = market.net["bert"], market.net["anna"], bytes.fromhex(order)
     late = make_message(bert, anna, thread_id, COMMENT, number=2, read=1)
 

@@ -21,14 +21,14 @@ def accepted_order() -> OrderHarness:
     return scenario
 
 
-def issue_invoice(dealing: OrderHarness, number: str, **fields: object) -> RejectionReason | None:
-    return dealing.send(SELLER, "invoice", number=number, issued_ms=1, **fields)
+def issue_invoice(harness: OrderHarness, number: str, **fields: object) -> RejectionReason | None:
+    return harness.send(SELLER, "invoice", number=number, issued_ms=1, **fields)
 
 
 def issue_credit_note(
-    dealing: OrderHarness, number: str, invoice_number: str, **fields: object
+    harness: OrderHarness, number: str, invoice_number: str, **fields: object
 ) -> RejectionReason | None:
-    return dealing.send(SELLER, "credit_note", number=number, invoice=invoice_number, issued_ms=1, **fields)
+    return harness.send(SELLER, "credit_note", number=number, invoice=invoice_number, issued_ms=1, **fields)
 
 
 def test_invoice_covers_whole_order_by_default(accepted_order: OrderHarness) -> None:

@@ -22,7 +22,7 @@ from coopnode.protocol.orders.transitions import TRANSITIONS, OrderSide, OrderSt
 from tests.conformance.reference import RejectionError, orders
 from tests.unit.protocol.builders import FAST_SETTINGS, derive_bytes, raises_rejection
 from tests.unit.protocol.order_harness import BUYER, SELLER, OrderHarness
-from tests.unit.protocol.orders.test_steps import REQUIRED_FIELDS
+from tests.unit.protocol.orders.test_events import REQUIRED_FIELDS
 
 FLOUR = {"sku": "flour", "title": "Flour", "quantity": 6, "unit_price_minor": 250, "tax_bp": 700}
 SOAP = {"sku": "soap", "title": "Soap", "quantity": 2, "unit_price_minor": 400, "tax_bp": 1_900, "tax_included": False}
@@ -38,16 +38,16 @@ def accepted_order() -> OrderHarness:
     return scenario
 
 
-def get_status(dealing: OrderHarness) -> OrderStatus:
-    return dealing.order.status
+def get_status(harness: OrderHarness) -> OrderStatus:
+    return harness.order.status
 
 
-def get_line_counts(dealing: OrderHarness, name: str) -> list[int]:
-    return [getattr(line, name) for line in dealing.order.lines]
+def get_line_counts(harness: OrderHarness, name: str) -> list[int]:
+    return [getattr(line, name) for line in harness.order.lines]
 
 
-def ship(dealing: OrderHarness, number: int = 1, **fields: Any) -> RejectionReason | None:
-    return dealing.send(OrderSide.SELLER, "shipment", shipment=number, **{"status": "shipped", **fields})
+def ship(harness: OrderHarness, number: int = 1, **fields: Any) -> RejectionReason | None:
+    return harness.send(OrderSide.SELLER, "shipment", shipment=number, **{"status": "shipped", **fields})
 
 
 # From quote request to delivery

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+import msgspec
 import pytest
 
 from coopnode.catalog.queries import CatalogReader
@@ -56,13 +57,13 @@ def make_cart(net: InMemoryCoop, *items: tuple[str, str, int], **options: Any) -
 
 
 def estimate_cart(net: InMemoryCoop, cart: ShoppingCart, where: dict[str, Any] | None = None) -> list[dict[str, Any]]:
-    core = net["carl"].context
+    context = net["carl"].context
 
-    def read(tables: Transaction) -> list[dict[str, Any]]:
-        parts = estimate.estimate_cart(tables, core, cart, where or {})
-        return [estimate.serialize_estimate(part, CatalogReader(tables, core)) for part in parts]
+    def read(tx: Transaction) -> list[dict[str, Any]]:
+        parts = estimate.estimate_cart(tx, context, cart, where or {})
+        return [msgspec.to_builtins(estimate.build_seller_cart(part, CatalogReader(tx, context))) for part in parts]
 
-    return core.database.read(read)
+    return context.database.read(read)
 
 
 def test_cart_is_split_by_seller_with_separate_shipping(post: FakeTransport) -> None:
@@ -74,13 +75,17 @@ def test_cart_is_split_by_seller_with_separate_shipping(post: FakeTransport) -> 
         ("Parcel", 490, 1_215),
         ("pick-up", 0, 725),
     ]
-    assert (anna["total"]["minor"], anna["sends"]) == (1_215, True)
-    assert (bert["total"]["minor"], bert["sends"], bert["shipping_methods"][0]["kind"]) == (578, False, "pickup")
+    assert (anna["total"]["minor"], anna["offers_shipping"]) == (1_215, True)
+    assert (bert["total"]["minor"], bert["offers_shipping"], bert["shipping_methods"][0]["kind"]) == (
+        578,
+        False,
+        "pickup",
+    )
 
 
 def test_price_tiers_and_free_shipping_apply(post: FakeTransport) -> None:
     (part,) = estimate_cart(post.net, make_cart(post.net, ("anna", "flour", 10)))
-    assert part["lines"][0]["each"]["minor"] == 200
+    assert part["lines"][0]["unit_price"]["minor"] == 200
     assert part["lines"][0]["tier_quantity"] == 6
     assert part["shipping_methods"][0]["fee"]["minor"] == 0
 
@@ -91,7 +96,7 @@ def test_unavailable_items_have_a_reason(post: FakeTransport) -> None:
         *(("anna", "flour", 12), ("anna", "yeast", 1), ("anna", "rolls", 2), ("anna", "gone", 1), ("bert", "lamp", 1)),
     )
     anna, _ = estimate_cart(post.net, cart)
-    assert {line["sku"]: (line["quantity"], line["unavailable"]) for line in anna["lines"]} == {
+    assert {line["sku"]: (line["quantity"], line["unavailable_reason"]) for line in anna["lines"]} == {
         "flour": (10, "limited_stock"),
         "yeast": (0, "sold_out"),
         "rolls": (5, "minimum_quantity"),
@@ -105,8 +110,8 @@ def test_seller_with_two_currencies_gets_two_orders(post: FakeTransport) -> None
         ("EUR", 578),
         ("CHF", 240),
     ]
-    core = post.net["carl"].context
-    parts = core.database.read(estimate.estimate_cart, core, cart, {})
+    context = post.net["carl"].context
+    parts = context.database.read(estimate.estimate_cart, context, cart, {})
     assert estimate.sum_by_currency(parts) == {"EUR": 578, "CHF": 240}
 
 
@@ -133,9 +138,9 @@ def test_quote_matches_estimate(post: FakeTransport) -> None:
     post.execute(
         "carl", checkout.check_out, access_token="x" * 28, drafts=[share], customer={"name": "Gil"}, destination=where
     )
-    core = net["carl"].context
-    (order,) = core.database.read(
-        lambda tables: checkout.serialize_checkout_orders(tables, core, CatalogReader(tables, core), "x" * 28)
+    context = net["carl"].context
+    (order,) = context.database.read(
+        lambda tx: msgspec.to_builtins(checkout.build_checkout_views(tx, context, CatalogReader(tx, context), "x" * 28))
     )
     assert order["status"] == "quoted"
     assert [(method["name"], method["total"]["minor"]) for method in order["quote"]["shipping_methods"]] == [

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+import msgspec
 import pytest
 
 from coopnode.catalog.queries import CatalogReader
@@ -49,7 +50,11 @@ def estimate_unit_prices(environment: OrderEnvironment, quantity: int) -> dict[b
 
     def get_unit_price(tx: Transaction, *, for_member: bool) -> str:
         (part,) = estimate.estimate_cart(tx, context, cart, {}, for_member=for_member)
-        return str(estimate.serialize_estimate(part, CatalogReader(tx, context))["lines"][0]["each"]["text"])
+        return str(
+            msgspec.to_builtins(estimate.build_seller_cart(part, CatalogReader(tx, context)))["lines"][0]["unit_price"][
+                "text"
+            ]
+        )
 
     return {for_member: context.database.read(get_unit_price, for_member=for_member) for for_member in (True, False)}
 
@@ -66,7 +71,7 @@ def test_displayed_price_matches_quote(order_env: OrderEnvironment) -> None:
     for quantity, unit_price in ((1, "2.25 EUR"), (10, "2.00 EUR")):
         assert estimate_unit_prices(order_env, quantity) == {True: unit_price, False: "2.50 EUR"}
         line = order_env.view_order("bert", order_env.buy(("flour", quantity)))["lines"][0]
-        assert line["each"]["text"] == unit_price
+        assert line["unit_price"]["text"] == unit_price
 
 
 def test_reciprocal_discount_is_capped_at_what_the_buyer_offers(order_env: OrderEnvironment) -> None:
@@ -140,5 +145,5 @@ def test_discounted_yen_price_has_no_decimals(order_env: OrderEnvironment) -> No
         listing={"title": "Tea", "price_minor": 999, "currency": "JPY"},
     )
     set_discount(order_env, percent="12.5")
-    line = order_env.view_order("bert", order_env.buy(("tea", 1), agreed=None))["lines"][0]
-    assert line["each"]["text"] == "875 JPY"
+    line = order_env.view_order("bert", order_env.buy(("tea", 1), price_limit=None))["lines"][0]
+    assert line["unit_price"]["text"] == "875 JPY"

@@ -12,7 +12,10 @@ from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.governance.members.rpc_schemas import LeaveCoop
 from coopnode.node.rpc_schemas import SetProfile
 from coopnode.sales.group_buys.rpc_schemas import CloseGroupBuy, LeaveGroupBuy, ListGroupBuys
-from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.orders.rpc_schemas import (
+    ListOrders,
+    SubmitOrderAction,
+)
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time
 from tests.unit.sales import group_buy_environment
@@ -39,13 +42,11 @@ def test_cost_of_two_cases_is_split_exactly(group_buy_env: GroupBuyEnvironment) 
     assert (details["own_share"]["is_enrolled"], details["own_share"]["status"]) == (True, "requested"), (
         "shares are not quoted before closing"
     )
-    assert group_buy_env.net.run_operation("anna", order_operations.list_orders)["total"] == 0, (
-        "nothing is ordered before closing"
-    )
+    assert group_buy_env.net.run_operation("anna", rpc(ListOrders))["total"] == 0, "nothing is ordered before closing"
     group_buy_env.close_group_buy(group_buy)
 
     assert group_buy_env.view_group_buy("dora", group_buy)["status"] == "bought"
-    (bought,) = group_buy_env.net.run_operation("anna", order_operations.list_orders)["orders"]
+    (bought,) = group_buy_env.net.run_operation("anna", rpc(ListOrders))["orders"]
     assert (bought["status"], bought["total"]["minor"]) == ("accepted", 2 * 6_100 + 500)
     shares = group_buy_env.view_group_buy("bert", group_buy)["shares"]
     assert [(item["member_name"], item["pieces"], item["status"]) for item in shares] == [
@@ -55,12 +56,12 @@ def test_cost_of_two_cases_is_split_exactly(group_buy_env: GroupBuyEnvironment) 
     # 24 bottles for 122.00, plus 5.00 shipping.
     assert [item["total"]["minor"] for item in shares] == [5_083 + 208, 4_575 + 188]
     order = group_buy_env.get_share_order("cora", group_buy)
-    assert [(item["title"], item["quantity"], item["each"]["minor"]) for item in order["lines"]] == [
+    assert [(item["title"], item["quantity"], item["unit_price"]["minor"]) for item in order["lines"]] == [
         ("Olive oil, bottle", 7, 508),
         ("Olive oil, bottle", 3, 509),
     ]
     assert order["shipping_method"]["location"] == "bert street 1"
-    assert order["person"] == {"name": "cora", "phone": "041"}, "pickup orders need no address"
+    assert order["customer"] == {"name": "cora", "phone": "041"}, "pickup orders need no address"
 
 
 def test_shares_are_reduced_to_full_cases(group_buy_env: GroupBuyEnvironment) -> None:
@@ -119,7 +120,7 @@ def test_leaving_requires_permission_and_an_open_group_buy(group_buy_env: GroupB
         group_buy_env.execute("cora", rpc(LeaveGroupBuy), group_buy=binding)
     share = group_buy_env.view_group_buy("cora", binding)["own_share"]["order"]
     with pytest.raises(InvalidInputError, match="cannot leave this group buy"):
-        group_buy_env.execute("cora", order_operations.submit_order_event, order=share, side="buyer", action="cancel")
+        group_buy_env.execute("cora", rpc(SubmitOrderAction), order=share, side="buyer", action="cancel")
     group_buy_env.execute("cora", rpc(LeaveGroupBuy), group_buy=non_binding)
     details = group_buy_env.view_group_buy("cora", non_binding)
     assert (details["claimed_pieces"], details["participant_count"], details["own_share"]) == (24, 1, None)

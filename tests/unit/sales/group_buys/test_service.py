@@ -23,8 +23,12 @@ from coopnode.sales.group_buys import labels
 from coopnode.sales.group_buys import service as group_buy_service
 from coopnode.sales.group_buys.rpc_schemas import CancelGroupBuy
 from coopnode.sales.orders import buyer
-from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders.buyer import PriceLimit
+from coopnode.sales.orders.rpc_schemas import (
+    GetOrder,
+    ListOrders,
+    SubmitOrderAction,
+)
 from coopnode.storage import Transaction
 from coopnode.treasury.rpc_schemas import GetTreasuryReport
 from coopnode.treasury.totals import AccountingPeriod, LedgerSnapshot
@@ -52,7 +56,7 @@ def get_share_outcome(environment: GroupBuyEnvironment, name: str, group_buy: st
 
 def get_supplier_statuses(environment: GroupBuyEnvironment) -> list[str]:
     """Return the statuses of anna's orders."""
-    return [item["status"] for item in environment.net.run_operation("anna", order_operations.list_orders)["orders"]]
+    return [item["status"] for item in environment.net.run_operation("anna", rpc(ListOrders))["orders"]]
 
 
 def test_group_buy_below_minimum_is_canceled_at_no_cost(group_buy_env: GroupBuyEnvironment) -> None:
@@ -100,7 +104,7 @@ def test_organizer_absorbs_share_of_member_who_left_after_closing(group_buy_env:
         (10, "rejected"),
         (14, "accepted"),
     ]
-    assert group_buy_env.get_share_order("dora", group_buy)["sum"]["total"]["minor"] == 12_700 * 14 // 24 + 1, (
+    assert group_buy_env.get_share_order("dora", group_buy)["total"]["minor"] == 12_700 * 14 // 24 + 1, (
         "dora pays only for her own share"
     )
 
@@ -175,7 +179,7 @@ def test_price_drop_is_passed_on_and_price_rise_cancels(
     order = group_buy_env.get_share_order("cora", group_buy)
     assert order["status"] == status
     if status == "accepted":
-        assert order["sum"]["total"]["minor"] == 2 * price_minor + 500
+        assert order["total"]["minor"] == 2 * price_minor + 500
     else:
         assert order["history"][-1]["text"] == labels.CANCELLATION_MESSAGES["terms_changed"].id
         assert get_supplier_statuses(group_buy_env) == ["canceled"]
@@ -196,10 +200,8 @@ def test_shares_are_canceled_when_the_supplier_cancels(group_buy_env: GroupBuyEn
     group_buy = group_buy_env.create_group_buy()
     group_buy_env.join(group_buy, cora=24)
     group_buy_env.close_group_buy(group_buy)
-    (order,) = group_buy_env.net.run_operation("anna", order_operations.list_orders)["orders"]
-    group_buy_env.execute(
-        "anna", order_operations.submit_order_event, order=order["thread"], side="seller", action="cancel"
-    )
+    (order,) = group_buy_env.net.run_operation("anna", rpc(ListOrders))["orders"]
+    group_buy_env.execute("anna", rpc(SubmitOrderAction), order=order["id"], side="seller", action="cancel")
     assert get_share_outcome(group_buy_env, "cora", group_buy) == (
         "canceled",
         labels.CANCELLATION_MESSAGES["rejected"].id,
@@ -250,7 +252,7 @@ def test_restored_organizer_does_not_order_twice(group_buy_env: GroupBuyEnvironm
     back_up_organizer(group_buy_env)
     group_buy_env.join(group_buy, dora=10)
     group_buy_env.close_group_buy(group_buy)
-    before = [group_buy_env.get_share_order(name, group_buy)["sum"] for name in ("cora", "dora")]
+    before = [group_buy_env.get_share_order(name, group_buy)["total"] for name in ("cora", "dora")]
     restore_organizer(group_buy_env)
     group_buy_env.advance_time(20 * DAY_MINUTES)
     assert get_supplier_statuses(group_buy_env) == ["accepted"]
@@ -259,7 +261,7 @@ def test_restored_organizer_does_not_order_twice(group_buy_env: GroupBuyEnvironm
         (10, "accepted"),
         (10, "accepted"),
     ]
-    assert [group_buy_env.get_share_order(name, group_buy)["sum"] for name in ("cora", "dora")] == before
+    assert [group_buy_env.get_share_order(name, group_buy)["total"] for name in ("cora", "dora")] == before
 
 
 def test_restore_while_supplier_is_offline_sends_no_second_request(group_buy_env: GroupBuyEnvironment) -> None:
@@ -296,7 +298,7 @@ def request_raw_share(
         ), mailbox.post_commit
 
     thread_id = environment.execute(name, write)
-    return environment.net.run_operation("bert", order_operations.show_order, order=thread_id.hex())
+    return environment.net.run_operation("bert", rpc(GetOrder), order=thread_id.hex())
 
 
 def test_invalid_share_request_is_rejected(group_buy_env: GroupBuyEnvironment) -> None:
@@ -342,24 +344,19 @@ def test_coop_fee_is_paid_once_by_the_supplier(group_buy_env: GroupBuyEnvironmen
     group_buy_env.join(group_buy, cora=24)
     group_buy_env.close_group_buy(group_buy)
     supplier_order, shares = (
-        group_buy_env.net.run_operation(name, order_operations.list_orders)["orders"][0]["thread"]
-        for name in ("anna", "bert")
+        group_buy_env.net.run_operation(name, rpc(ListOrders))["orders"][0]["id"] for name in ("anna", "bert")
     )
-    group_buy_env.execute(
-        "anna", order_operations.submit_order_event, order=supplier_order, side="seller", action="shipment"
-    )
-    group_buy_env.execute(
-        "bert", order_operations.submit_order_event, order=supplier_order, side="buyer", action="receive"
-    )
+    group_buy_env.execute("anna", rpc(SubmitOrderAction), order=supplier_order, side="seller", action="shipment")
+    group_buy_env.execute("bert", rpc(SubmitOrderAction), order=supplier_order, side="buyer", action="receive")
     group_buy_env.execute(
         "bert",
-        order_operations.submit_order_event,
+        rpc(SubmitOrderAction),
         order=shares,
         side="seller",
         action="shipment",
         data={"status": "ready"},
     )
-    group_buy_env.execute("cora", order_operations.submit_order_event, order=shares, side="buyer", action="receive")
+    group_buy_env.execute("cora", rpc(SubmitOrderAction), order=shares, side="buyer", action="receive")
 
     def get_fees(thread_id: str) -> list[int]:
         context = group_buy_env.net["bert"].context
@@ -379,28 +376,20 @@ def test_accounts_separate_group_purchase_from_shares(group_buy_env: GroupBuyEnv
     group_buy = group_buy_env.create_group_buy()
     group_buy_env.join(group_buy, cora=14, dora=10)
     group_buy_env.close_group_buy(group_buy)
-    supplier_order = group_buy_env.net.run_operation("anna", order_operations.list_orders)["orders"][0]["thread"]
-    shares = [
-        item["thread"] for item in group_buy_env.net.run_operation("bert", order_operations.list_orders)["orders"]
-    ]
-    group_buy_env.execute(
-        "anna", order_operations.submit_order_event, order=supplier_order, side="seller", action="shipment"
-    )
-    group_buy_env.execute(
-        "bert", order_operations.submit_order_event, order=supplier_order, side="buyer", action="receive"
-    )
+    supplier_order = group_buy_env.net.run_operation("anna", rpc(ListOrders))["orders"][0]["id"]
+    shares = [item["id"] for item in group_buy_env.net.run_operation("bert", rpc(ListOrders))["orders"]]
+    group_buy_env.execute("anna", rpc(SubmitOrderAction), order=supplier_order, side="seller", action="shipment")
+    group_buy_env.execute("bert", rpc(SubmitOrderAction), order=supplier_order, side="buyer", action="receive")
     for thread_id in shares:
         group_buy_env.execute(
             "bert",
-            order_operations.submit_order_event,
+            rpc(SubmitOrderAction),
             order=thread_id,
             side="seller",
             action="shipment",
             data={"status": "ready"},
         )
-        group_buy_env.execute(
-            "bert", order_operations.submit_order_event, order=thread_id, side="seller", action="complete"
-        )
+        group_buy_env.execute("bert", rpc(SubmitOrderAction), order=thread_id, side="seller", action="complete")
     publish_all_accounts(group_buy_env.post)
     (euros,) = group_buy_env.net.run_operation("dora", rpc(GetTreasuryReport))["currencies"]
     assert {item["member_name"]: item["fee"]["minor"] for item in euros["members"]} == {

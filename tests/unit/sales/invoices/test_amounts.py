@@ -9,7 +9,7 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.sales.invoices import builder, ubl_export
+from coopnode.sales.invoices import builder, xml_export
 from coopnode.sales.invoices.amounts import QuotedCost, TaxCategory, compute_line_amounts, compute_net_amounts
 from coopnode.sales.invoices.models import DocumentKind, DocumentParty, OrderDocument
 from tests.unit.protocol.builders import FAST_SETTINGS
@@ -69,13 +69,13 @@ def test_document_totals_match_agreed_total(
     order = scenario.order
     for kind, number in ((DocumentKind.ORDER, ""), (DocumentKind.INVOICE, "1")):
         document = build_document(scenario, kind, number)
-        assert en16931_rules.find_violations(ubl_export.render_ubl(document)) == []
+        assert en16931_rules.find_violations(xml_export.render_ubl(document)) == []
         assert document.totals.total_minor == order.total.total_minor
         assert abs(document.totals.rounding_minor) <= len(document.totals.taxes)
 
 
 def test_validator_detects_a_one_cent_error() -> None:
-    xml = ubl_export.render_ubl(
+    xml = xml_export.render_ubl(
         build_document(
             create_invoiced_order([{"quantity": 1, "unit_price_minor": 11_903, "tax_bp": 1_900}], {"fee_minor": 0}),
             DocumentKind.INVOICE,

@@ -12,9 +12,16 @@ from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.core.publisher import PublisherPhase
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.node.rpc_schemas import SetProfile
-from coopnode.sales.invoices import operations as invoice_operations
+from coopnode.sales.invoices.rpc_schemas import (
+    ExportOrderDocument,
+    GetInvoiceSettings,
+    SetInvoiceSettings,
+    VoidInvoice,
+)
 from coopnode.sales.orders import numbering
-from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.orders.rpc_schemas import (
+    EraseCustomerData,
+)
 from tests.support.rpc import rpc
 from tests.unit.sales import order_environment
 from tests.unit.sales.invoices import en16931_rules
@@ -40,24 +47,24 @@ def order_env(tmp_path: Path) -> Iterator[OrderEnvironment]:
 
 
 def update_settings(market: OrderEnvironment, **fields: Any) -> Any:
-    return market.net.run_operation("anna", invoice_operations.update_invoice_settings, data=fields)
+    return market.net.run_operation("anna", rpc(SetInvoiceSettings), **fields)
 
 
 def export_document(market: OrderEnvironment, name: str, order: str, kind: str, number: str = "") -> str:
-    return str(
-        market.net.run_operation(name, invoice_operations.export_document, order=order, paper=kind, number=number)[
-            "ubl"
-        ]
-    )
+    return str(market.net.run_operation(name, rpc(ExportOrderDocument), order=order, kind=kind, number=number)["ubl"])
 
 
 def list_documents(market: OrderEnvironment, order: str) -> list[tuple[str, str]]:
-    return [(item["paper"], item["number"]) for item in market.view_order("bert", order)["documents"]]
+    return [(item["kind"], item["number"]) for item in market.view_order("bert", order)["documents"]]
 
 
 def test_invoice_includes_seller_and_bank_details(order_env: OrderEnvironment) -> None:
     settings = update_settings(order_env, **INVOICE_SETTINGS)
-    assert (settings["iban"], settings["vat_id"], settings["lacks"]) == ("DE89370400440532013000", "DE136695976", [])
+    assert (settings["iban"], settings["vat_id"], settings["missing_fields"]) == (
+        "DE89370400440532013000",
+        "DE136695976",
+        [],
+    )
     order = order_env.buy()
     order_env.send_event("anna", order, "invoice")
     xml = export_document(order_env, "anna", order, "invoice")
@@ -93,9 +100,9 @@ def test_issued_invoice_is_unaffected_by_later_settings(order_env: OrderEnvironm
 
 
 def test_seller_details_default_to_the_profile(order_env: OrderEnvironment) -> None:
-    settings = order_env.net.run_operation("anna", invoice_operations.show_invoice_settings)
-    assert settings["seller"] == {"name": "anna"}
-    assert settings["lacks"] == ["address", "city", "country", "tax_number"]
+    settings = order_env.net.run_operation("anna", rpc(GetInvoiceSettings))
+    assert {name: value for name, value in settings["issuer"].items() if value} == {"name": "anna"}
+    assert settings["missing_fields"] == ["address", "city", "country", "tax_number"]
     order = order_env.buy()
     order_env.send_event("anna", order, "invoice")
     assert ">anna<" in export_document(order_env, "bert", order, "invoice")
@@ -108,14 +115,14 @@ def test_seller_details_default_to_the_profile(order_env: OrderEnvironment) -> N
         ({"bic": "X"}, "is not a valid BIC"),
         ({"vat_id": "136695976"}, "two-letter country code"),
         ({"peppol": "DE136695976"}, "is not a valid Peppol ID"),
-        ({"exempt_code": "small"}, "is not a valid exemption code"),
-        ({"abroad": "everything"}, "'goods', 'services' or empty"),
-        ({"abroad": "goods"}, "require an EU VAT ID"),
-        ({"days": 400}, "between 0 and 365 days"),
+        ({"exemption_code": "small"}, "is not a valid exemption code"),
+        ({"tax_free_eu_sales": "everything"}, "'goods', 'services' or empty"),
+        ({"tax_free_eu_sales": "goods"}, "require an EU VAT ID"),
+        ({"payment_days": 400}, "between 0 and 365 days"),
         ({"prefix": "a b"}, "letters, digits"),
         ({"country": "Germany"}, "Invalid invoice settings"),
-        ({"color": "red"}, "Unknown invoice setting 'color'"),
-        ({"days": "soon"}, "Unknown invoice setting 'days'"),
+        ({"color": "red"}, "unknown field 'color'"),
+        ({"payment_days": "soon"}, "Expected 'int .* at '..payment_days'"),
     ],
 )
 def test_invalid_invoice_settings_are_rejected(
@@ -134,7 +141,7 @@ def test_rejected_invoice_leaves_no_gap_in_numbering(order_env: OrderEnvironment
     order_env.send_event("anna", order, "invoice")
     numbers = [
         item["number"]
-        for item in (*order_env.view_order("anna", order)["bills"], *order_env.view_order("anna", other)["bills"])
+        for item in (*order_env.view_order("anna", order)["invoices"], *order_env.view_order("anna", other)["invoices"])
     ]
     assert sorted(numbers) == ["2027-00001", "2027-00002", "2027-00003"]
 
@@ -142,11 +149,11 @@ def test_rejected_invoice_leaves_no_gap_in_numbering(order_env: OrderEnvironment
 def test_restored_database_does_not_reuse_numbers(order_env: OrderEnvironment) -> None:
     order = order_env.buy()
     order_env.send_event("anna", order, "invoice")
-    core = order_env.net["anna"].context
-    core.write(lambda tables: tables.meta.set_int("number invoice 2027", 0))  # Simulate an old backup.
+    context = order_env.net["anna"].context
+    context.write(lambda tx: tx.meta.set_int("number invoice 2027", 0))  # Simulate an old backup.
     order_env.send_event("bert", order, "comment", text="Thanks!")
     assert (
-        core.write(lambda tables: numbering.allocate_number(tables, numbering.INVOICE_SERIES, core.env.now_ms()))
+        context.write(lambda tx: numbering.allocate_number(tx, numbering.INVOICE_SERIES, context.env.now_ms()))
         == "2027-00002"
     )
 
@@ -175,8 +182,8 @@ def test_invoice_is_issued_automatically_on_shipment(order_env: OrderEnvironment
     assert list_documents(order_env, order) == [("order", ""), ("confirmation", "")]
     order_env.send_event("anna", order, "shipment", lines=[[0, 2]])
     order_env.send_event("anna", order, "shipment")
-    invoices = order_env.view_order("bert", order)["bills"]
-    assert [(item["number"], item["sum"]["total"]["minor"]) for item in invoices] == [
+    invoices = order_env.view_order("bert", order)["invoices"]
+    assert [(item["number"], item["total"]["minor"]) for item in invoices] == [
         ("A-2027-00001", 500),
         ("A-2027-00002", 450),
     ]
@@ -198,20 +205,20 @@ def test_invoice_is_voided_and_reissued(order_env: OrderEnvironment) -> None:
     order = order_env.buy()
     order_env.send_event("anna", order, "shipment")
     order_env.send_event("anna", order, "credit_note", lines=[[0, 1]])
-    order_env.post.execute("anna", invoice_operations.void_invoice, order=order, text="The address was wrong.")
+    order_env.post.execute("anna", rpc(VoidInvoice), order=order, text="The address was wrong.")
     with pytest.raises(InvalidInputError, match="already been fully credited"):
-        order_env.post.execute("anna", invoice_operations.void_invoice, order=order)
+        order_env.post.execute("anna", rpc(VoidInvoice), order=order)
     with pytest.raises(InvalidInputError, match="no such invoice"):
-        order_env.post.execute("anna", invoice_operations.void_invoice, order=order, invoice="7")
+        order_env.post.execute("anna", rpc(VoidInvoice), order=order, invoice="7")
     update_settings(order_env, city="Bern")
     order_env.send_event("anna", order, "invoice")
     details = order_env.view_order("bert", order)
-    assert [item["sum"]["total"]["minor"] for item in (*details["bills"], *details["credits"])] == [950, 950, 250, 700]
+    assert [item["total"]["minor"] for item in (*details["invoices"], *details["credit_notes"])] == [950, 950, 250, 700]
     assert ">Bern<" in export_document(order_env, "bert", order, "invoice")
 
 
 def test_exempt_seller_cannot_invoice_taxed_goods(order_env: OrderEnvironment) -> None:
-    update_settings(order_env, exempt="Small business, no VAT is charged.", automatic=True)
+    update_settings(order_env, exemption_reason="Small business, no VAT is charged.", automatic=True)
     order = order_env.buy()
     order_env.send_event("anna", order, "shipment")
     assert list_documents(order_env, order)[-1] == (
@@ -223,19 +230,18 @@ def test_exempt_seller_cannot_invoice_taxed_goods(order_env: OrderEnvironment) -
 
 
 @pytest.mark.parametrize(
-    ("abroad", "code", "reason"), [("goods", "K", "Intra-Community supply"), ("services", "AE", "Reverse charge")]
+    ("tax_free_eu_sales", "code", "reason"),
+    [("goods", "K", "Intra-Community supply"), ("services", "AE", "Reverse charge")],
 )
 def test_eu_business_order_is_tax_exempt_and_needs_manual_acceptance(
-    order_env: OrderEnvironment, abroad: str, code: str, reason: str
+    order_env: OrderEnvironment, tax_free_eu_sales: str, code: str, reason: str
 ) -> None:
-    update_settings(order_env, **INVOICE_SETTINGS, abroad=abroad, peppol="9930:DE136695976")
-    order_env.net.run_operation(
-        "bert", invoice_operations.update_invoice_settings, data={"vat_id": "ATU12345678", "peppol": "9914:ATU12345678"}
-    )
+    update_settings(order_env, **INVOICE_SETTINGS, tax_free_eu_sales=tax_free_eu_sales, peppol="9930:DE136695976")
+    order_env.net.run_operation("bert", rpc(SetInvoiceSettings), vat_id="ATU12345678", peppol="9914:ATU12345678")
     order = order_env.buy()
     details = order_env.view_order("anna", order)
     assert (details["status"], details["tax_exemption"], details["vat_id"]) == ("ordered", code, "ATU12345678")
-    assert details["sum"]["total"]["minor"] == 3 * 234 + 2 * 84, "2.50 and 1.00 without 7 and 19 %"
+    assert details["total"]["minor"] == 3 * 234 + 2 * 84, "2.50 and 1.00 without 7 and 19 %"
     order_env.send_event("anna", order, "accept")
     order_env.send_event("anna", order, "invoice")
     xml = export_document(order_env, "anna", order, "invoice")
@@ -246,11 +252,11 @@ def test_eu_business_order_is_tax_exempt_and_needs_manual_acceptance(
 
 
 def test_export_outside_the_eu_is_tax_exempt(order_env: OrderEnvironment) -> None:
-    update_settings(order_env, **INVOICE_SETTINGS, exports=True)
-    price_limit = {"max_minor": 950, "currency": "EUR", "way": "parcel"}
-    order = order_env.buy(where={"country": "CH"}, agreed=price_limit)
+    update_settings(order_env, **INVOICE_SETTINGS, tax_free_exports=True)
+    price_limit = {"max_total_minor": 950, "currency": "EUR", "shipping_method": "parcel"}
+    order = order_env.buy(data={"country": "CH"}, price_limit=price_limit)
     details = order_env.view_order("anna", order)
-    assert (details["status"], details["tax_exemption"], details["sum"]["total"]["minor"]) == (
+    assert (details["status"], details["tax_exemption"], details["total"]["minor"]) == (
         "accepted",
         "G",
         3 * 234 + 2 * 84,
@@ -262,39 +268,37 @@ def test_export_outside_the_eu_is_tax_exempt(order_env: OrderEnvironment) -> Non
 
 
 def test_invoice_mixes_reverse_charge_and_taxed_lines(order_env: OrderEnvironment) -> None:
-    update_settings(order_env, **INVOICE_SETTINGS, reverse="scrap")
+    update_settings(order_env, **INVOICE_SETTINGS, reverse_charge_tag="scrap")
     order_env.net.run_operation("anna", rpc(AddListing), sku="salt", listing=SALT | {"tags": ["scrap"]})
-    order_env.net.run_operation("bert", invoice_operations.update_invoice_settings, data={"vat_id": "DE123456789"})
+    order_env.net.run_operation("bert", rpc(SetInvoiceSettings), vat_id="DE123456789")
     order = order_env.buy()
     order_env.send_event("anna", order, "accept")
     order_env.send_event("anna", order, "invoice")
     xml = export_document(order_env, "anna", order, "invoice")
     assert en16931_rules.find_violations(xml) == []
     assert "<cbc:ID>AE<" in xml
-    assert order_env.view_order("anna", order)["sum"]["total"]["minor"] == 3 * 250 + 2 * 84
+    assert order_env.view_order("anna", order)["total"]["minor"] == 3 * 250 + 2 * 84
 
 
-@pytest.mark.parametrize("fields", [{}, {"where": {"vat_id": "ATU12345678"}}])
+@pytest.mark.parametrize("fields", [{}, {"data": {"vat_id": "ATU12345678"}}])
 def test_erasing_customer_data_removes_the_vat_id(order_env: OrderEnvironment, fields: dict[str, Any]) -> None:
     if not fields:
-        order_env.net.run_operation("bert", invoice_operations.update_invoice_settings, data={"vat_id": "ATU12345678"})
+        order_env.net.run_operation("bert", rpc(SetInvoiceSettings), vat_id="ATU12345678")
     order = order_env.buy(**fields)
     order_env.send_event("anna", order, "invoice")
     assert "ATU12345678" in export_document(order_env, "anna", order, "invoice")
-    order_env.net.run_operation("anna", order_operations.erase_customer_data, order=order)
-    messages = order_env.net["anna"].context.database.read(
-        lambda tables: tables.messages.list_thread(bytes.fromhex(order))
-    )
+    order_env.net.run_operation("anna", rpc(EraseCustomerData), order=order)
+    messages = order_env.net["anna"].context.database.read(lambda tx: tx.messages.list_thread(bytes.fromhex(order)))
     assert not any(b"ATU12345678" in item for item in messages)
     assert order_env.view_order("anna", order)["vat_id"] == ""
 
 
 @pytest.mark.parametrize("vat_id", ["DE123456789", ""])
 def test_domestic_and_private_buyers_pay_tax(order_env: OrderEnvironment, vat_id: str) -> None:
-    update_settings(order_env, **INVOICE_SETTINGS, abroad="goods")
-    order_env.net.run_operation("bert", invoice_operations.update_invoice_settings, data={"vat_id": vat_id})
+    update_settings(order_env, **INVOICE_SETTINGS, tax_free_eu_sales="goods")
+    order_env.net.run_operation("bert", rpc(SetInvoiceSettings), vat_id=vat_id)
     details = order_env.view_order("anna", order_env.buy())
-    assert (details["status"], details["tax_exemption"], details["sum"]["total"]["minor"]) == ("accepted", "", 950)
+    assert (details["status"], details["tax_exemption"], details["total"]["minor"]) == ("accepted", "", 950)
 
 
 def test_unregistered_seller_invoices_outside_the_scope_of_vat(order_env: OrderEnvironment) -> None:
@@ -305,7 +309,7 @@ def test_unregistered_seller_invoices_outside_the_scope_of_vat(order_env: OrderE
             sku=sku,
             listing={"title": sku, "price_minor": 100, "currency": "EUR"},
         )
-    order_env.net.run_operation("bert", invoice_operations.update_invoice_settings, data={"vat_id": "ATU12345678"})
+    order_env.net.run_operation("bert", rpc(SetInvoiceSettings), vat_id="ATU12345678")
     order = order_env.buy()
     order_env.send_event("anna", order, "invoice")
     xml = export_document(order_env, "anna", order, "invoice")

@@ -24,10 +24,10 @@ def order_env(tmp_path: Path) -> Iterator[OrderEnvironment]:
 @pytest.mark.parametrize(
     ("price_limit", "status"),
     [
-        ({"max_minor": 500, "currency": "EUR"}, "accepted"),
-        ({"max_minor": 499, "currency": "EUR"}, "quoted"),
-        ({"max_minor": 500, "currency": "CHF"}, "quoted"),
-        ({"max_minor": 500, "currency": "EUR", "way": "by drone"}, "quoted"),
+        ({"max_total_minor": 500, "currency": "EUR"}, "accepted"),
+        ({"max_total_minor": 499, "currency": "EUR"}, "quoted"),
+        ({"max_total_minor": 500, "currency": "CHF"}, "quoted"),
+        ({"max_total_minor": 500, "currency": "EUR", "shipping_method": "by drone"}, "quoted"),
         (None, "quoted"),
     ],
     ids=["within limit", "dearer", "different currency", "different shipping method", "no limit"],
@@ -35,7 +35,7 @@ def order_env(tmp_path: Path) -> Iterator[OrderEnvironment]:
 def test_quote_is_confirmed_only_within_the_price_limit(
     order_env: OrderEnvironment, price_limit: object, status: str
 ) -> None:
-    order = order_env.buy(("flour", 2), agreed=price_limit)
+    order = order_env.buy(("flour", 2), price_limit=price_limit)
     assert order_env.view_order("bert", order)["status"] == status
 
 
@@ -43,7 +43,10 @@ def test_order_completes_when_offline_seller_returns(order_env: OrderEnvironment
     order_env.net.offline.add("anna")
     order = order_env.buy(("flour", 2))
     details = order_env.view_order("bert", order)
-    assert (details["status"], [message["error_message"] for message in details["outgoing"]]) == ("requested", ["away"])
+    assert (details["status"], [message["error_message"] for message in details["pending_messages"]]) == (
+        "requested",
+        ["away"],
+    )
     order_env.net.offline.clear()
     order_env.net.clock.tick(10)
     order_env.post.deliver_all()
@@ -59,7 +62,7 @@ def test_price_limit_expires(order_env: OrderEnvironment, days: int, status: str
     order_env.post.retry_now("bert")
     order_env.post.deliver_all()
     details = order_env.view_order("bert", order)
-    assert (details["status"], details["waits_for"]) == (status, "place_order" if status == "quoted" else "")
+    assert (details["status"], details["next_action"]) == (status, "place_order" if status == "quoted" else "")
 
 
 def test_mixed_currencies_are_not_combined(order_env: OrderEnvironment) -> None:
@@ -75,12 +78,14 @@ def test_mixed_currencies_are_not_combined(order_env: OrderEnvironment) -> None:
 
 
 def test_customer_details_are_sent_only_with_the_order(order_env: OrderEnvironment) -> None:
-    order = order_env.buy(("flour", 1), agreed=None)
-    assert order_env.view_order("anna", order)["person"] == {}
+    order = order_env.buy(("flour", 1), price_limit=None)
+    assert order_env.view_order("anna", order)["customer"] == {}
     order_env.send_event("bert", order, "place_order", shipping_method=1)
-    assert order_env.view_order("anna", order)["person"] == {"name": CUSTOMER["name"]}, "pickup orders need no address"
+    assert order_env.view_order("anna", order)["customer"] == {"name": CUSTOMER["name"]}, (
+        "pickup orders need no address"
+    )
     stored_limit = order_env.net["bert"].context.database.read(
-        lambda tables: tables.orders.get_price_limit(bytes.fromhex(order))
+        lambda tx: tx.orders.get_price_limit(bytes.fromhex(order))
     )
     assert stored_limit is None
 
@@ -88,5 +93,7 @@ def test_customer_details_are_sent_only_with_the_order(order_env: OrderEnvironme
 def test_invalid_order_request_is_rejected(order_env: OrderEnvironment) -> None:
     with pytest.raises(InvalidInputError, match="Cannot place this order"):
         order_env.buy(("flour", 0))
+    with pytest.raises(InvalidInputError, match="Invalid request"):
+        order_env.buy(("flour", 1), customer={"name": 7})
     with pytest.raises(InvalidInputError, match="Invalid input"):
-        order_env.buy(("flour", 1), person={"name": 7})
+        order_env.buy(("flour", 1), customer={"country": "Switzerland"})

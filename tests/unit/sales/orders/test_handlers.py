@@ -5,10 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator
 from pathlib import Path
 
+import msgspec
 import pytest
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.sales.orders import operations as order_operations
+from coopnode.common.i18n import Message
+from coopnode.sales.orders.rpc_schemas import (
+    EraseCustomerData,
+)
+from tests.support.rpc import rpc
 from tests.unit.sales import order_environment
 from tests.unit.sales.order_environment import OrderEnvironment
 
@@ -22,7 +27,7 @@ def order_env(tmp_path: Path) -> Iterator[OrderEnvironment]:
 
 def get_pending_action(market: OrderEnvironment) -> str:
     (row,) = market.list_orders("anna")["orders"]
-    return str(row["waits_for"])
+    return str(row["next_action"])
 
 
 def test_order_shows_the_sellers_next_action(order_env: OrderEnvironment) -> None:
@@ -50,7 +55,7 @@ def test_order_shows_the_sellers_next_action(order_env: OrderEnvironment) -> Non
 def test_orders_are_searchable_by_number_customer_member_and_title(order_env: OrderEnvironment) -> None:
     order = order_env.buy()
     order_env.send_event("anna", order, "accept")
-    order_env.buy(("salt", 1), person={"name": "Dora"})
+    order_env.buy(("salt", 1), customer={"name": "Dora"})
     number = order_env.view_order("anna", order)["number"]
     for text, expected_count in (
         (number, 1),
@@ -61,19 +66,19 @@ def test_orders_are_searchable_by_number_customer_member_and_title(order_env: Or
         ("50%", 0),
         ("", 2),
     ):
-        assert order_env.list_orders("anna", text=text)["total"] == expected_count, text
-    assert [row["person"] for row in order_env.list_orders("anna", show="open", limit=1)["orders"]] == ["Dora"]
-    assert order_env.list_orders("anna", show="closed")["total"] == 0
+        assert order_env.list_orders("anna", query=text)["total"] == expected_count, text
+    assert [row["customer_name"] for row in order_env.list_orders("anna", status="open", limit=1)["orders"]] == ["Dora"]
+    assert order_env.list_orders("anna", status="closed")["total"] == 0
     with pytest.raises(InvalidInputError, match="Unknown status filter"):
-        order_env.list_orders("anna", show="nonsense")
+        order_env.list_orders("anna", status="nonsense")
 
 
 def test_customer_data_can_be_erased(order_env: OrderEnvironment) -> None:
     order = order_env.buy()
-    order_env.net.run_operation("anna", order_operations.erase_customer_data, order=order)
+    order_env.net.run_operation("anna", rpc(EraseCustomerData), order=order)
     order_env.send_event("anna", order, "accept")
-    assert order_env.view_order("anna", order)["person"] == {}
-    assert order_env.list_orders("anna", text="muster")["total"] == 0
+    assert order_env.view_order("anna", order)["customer"] == {}
+    assert order_env.list_orders("anna", query="muster")["total"] == 0
 
 
 def test_only_counterparty_events_are_unread_and_each_once(order_env: OrderEnvironment) -> None:
@@ -83,9 +88,9 @@ def test_only_counterparty_events_are_unread_and_each_once(order_env: OrderEnvir
     order_env.post.retry_now("bert")
     order_env.post.deliver_all()
     (row,) = order_env.list_orders("anna")["orders"]
-    assert row["news"] == ["place_order", "comment"]
+    assert row["unread_events"] == ["place_order", "comment"]
     (row,) = order_env.list_orders("bert", side="buyer")["orders"]
-    assert row["news"] == ["comment"]
+    assert row["unread_events"] == ["comment"]
 
 
 def test_late_event_is_shown_with_the_reason_it_was_ignored(order_env: OrderEnvironment) -> None:
@@ -94,16 +99,22 @@ def test_late_event_is_shown_with_the_reason_it_was_ignored(order_env: OrderEnvi
     order_env.send_event("anna", order, "accept")
     order_env.send_event("anna", order, "shipment", carrier="Post")
     details = order_env.view_order("anna", order)
-    assert [row["member_name"] for row in details["outgoing"]] == ["bert", "bert"]
-    assert "Not yet delivered to bert (since" in details["outgoing"][0]["said"]
+    assert [row["member_name"] for row in details["pending_messages"]] == ["bert", "bert"]
+    assert "Not yet delivered to bert (since" in str(
+        msgspec.convert(details["pending_messages"][0]["description"], Message)
+    )
     order_env.send_event("bert", order, "cancel", reason="Changed my mind")
     order_env.net.offline.clear()
     order_env.post.retry_now("anna")
     order_env.post.retry_now("bert")
     order_env.post.deliver_all()
     last = order_env.view_order("anna", order)["history"][-1]
-    assert (last["said"], last["text"], last["reason"]) == ("Cancelled", "Changed my mind", "invalid_transition")
-    assert last["ignored"].startswith("Ignored: not possible")
+    assert (last["description"], last["text"], last["rejection_reason"]) == (
+        "Canceled",
+        "Changed my mind",
+        "invalid_transition",
+    )
+    assert last["rejection_description"].startswith("Ignored: not possible")
     assert order_env.view_order("bert", order)["status"] == "shipped"
 
 
@@ -111,7 +122,7 @@ def test_amount_defaults_to_the_outstanding_balance(order_env: OrderEnvironment)
     order = order_env.buy()
     order_env.send_event("anna", order, "accept")
     order_env.send_event("bert", order, "report_payment")
-    assert order_env.view_order("anna", order)["said_paid"]["minor"] == 950
+    assert order_env.view_order("anna", order)["reported_paid"]["minor"] == 950
     with pytest.raises(InvalidInputError, match="Nothing is outstanding"):  # Simulates a double submission.
         order_env.send_event("bert", order, "report_payment")
     order_env.send_event("anna", order, "confirm_payment")
@@ -120,4 +131,4 @@ def test_amount_defaults_to_the_outstanding_balance(order_env: OrderEnvironment)
     order_env.send_event("anna", order, "cancel", lines=[[1, 2]])
     order_env.send_event("anna", order, "refund")
     details = order_env.view_order("bert", order)
-    assert (details["refunded"]["minor"], details["owed"]["minor"]) == (200, 0)
+    assert (details["refunded"]["minor"], details["balance_due"]["minor"]) == (200, 0)

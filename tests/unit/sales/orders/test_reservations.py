@@ -51,7 +51,7 @@ def test_first_of_two_buyers_gets_the_last_unit(order_env: OrderEnvironment) -> 
 
 
 def test_quote_reserves_the_last_unit(order_env: OrderEnvironment) -> None:
-    quoted_order = order_env.buy(("flour", 1), agreed=None)
+    quoted_order = order_env.buy(("flour", 1), price_limit=None)
     assert order_env.view_order("bert", order_env.buy(("flour", 1)))["status"] == "rejected"
     order_env.send_event("bert", quoted_order, "place_order")
     assert order_env.view_order("bert", quoted_order)["status"] == "accepted"
@@ -62,14 +62,14 @@ def test_without_reservations_the_slower_buyer_is_rejected(
 ) -> None:
     """Control test: even without reservations, the unit is not sold twice."""
     monkeypatch.setattr(OrderTable, "get_reserved_milli", lambda *_, **__: 0)
-    quoted_order = order_env.buy(("flour", 1), agreed=None)
+    quoted_order = order_env.buy(("flour", 1), price_limit=None)
     assert order_env.view_order("bert", order_env.buy(("flour", 1)))["status"] == "accepted"
     order_env.send_event("bert", quoted_order, "place_order")
     assert (order_env.view_order("bert", quoted_order)["status"], get_flour_stock(order_env)) == ("rejected", "0")
 
 
 def test_expired_reservation_is_released(order_env: OrderEnvironment) -> None:
-    slow = order_env.buy(("flour", 1), agreed=None)
+    slow = order_env.buy(("flour", 1), price_limit=None)
     order_env.net.clock.tick(RESERVATION_TTL_MS / MINUTE_MS)
     quick = order_env.buy(("flour", 1))
     order_env.send_event("bert", slow, "place_order")
@@ -79,7 +79,7 @@ def test_expired_reservation_is_released(order_env: OrderEnvironment) -> None:
 def test_quotes_cannot_reserve_all_stock(order_env: OrderEnvironment) -> None:
     set_flour_stock(order_env, 10)
     reserved_until = [
-        order_env.view_order("bert", order_env.buy(("flour", quantity), agreed=None))["quote"]["reserved_until_ms"]
+        order_env.view_order("bert", order_env.buy(("flour", quantity), price_limit=None))["quote"]["reserved_until_ms"]
         for quantity in (10, 5, 1)
     ]
     assert [item is not None for item in reserved_until] == [False, True, False], (
@@ -98,7 +98,7 @@ def test_without_the_cap_one_quote_reserves_all_stock(
 
     monkeypatch.setattr(reservations, "reserve_for_quote", always_reserve)
     set_flour_stock(order_env, 10)
-    order_env.buy(("flour", 10), agreed=None)
+    order_env.buy(("flour", 10), price_limit=None)
     assert order_env.view_order("bert", order_env.buy(("flour", 1)))["status"] == "rejected"
 
 
@@ -108,7 +108,7 @@ def test_expired_reservation_can_be_renewed_only_after_cooldown(order_env: Order
     def is_reserved(order: str) -> bool:
         return order_env.view_order("bert", order)["quote"]["reserved_until_ms"] is not None
 
-    first = order_env.buy(("flour", 1), agreed=None)
+    first = order_env.buy(("flour", 1), price_limit=None)
     until_ms = order_env.view_order("bert", first)["quote"]["reserved_until_ms"]
     order_env.net.clock.tick(RESERVATION_TTL_MS / MINUTE_MS / 2)
     order_env.net.run_operation("bert", repeat_quote_request, first)
@@ -117,23 +117,23 @@ def test_expired_reservation_can_be_renewed_only_after_cooldown(order_env: Order
         "repeating the request must not extend the reservation"
     )
     order_env.net.clock.tick(RESERVATION_TTL_MS / MINUTE_MS / 2)
-    assert not is_reserved(order_env.buy(("flour", 1), agreed=None))
+    assert not is_reserved(order_env.buy(("flour", 1), price_limit=None))
     order_env.net.clock.tick(RESERVATION_COOLDOWN_MS / MINUTE_MS)
     order_env.post.run_maintenance()
-    assert is_reserved(order_env.buy(("flour", 1), agreed=None))
+    assert is_reserved(order_env.buy(("flour", 1), price_limit=None))
 
 
 def test_completed_order_has_no_reservation_cooldown(order_env: OrderEnvironment) -> None:
     set_flour_stock(order_env, 9)
     for _ in range(2):
-        quoted_order = order_env.buy(("flour", 1), agreed=None)
+        quoted_order = order_env.buy(("flour", 1), price_limit=None)
         assert order_env.view_order("bert", quoted_order)["quote"]["reserved_until_ms"]
         order_env.send_event("bert", quoted_order, "place_order")
         order_env.net.clock.tick(RESERVATION_TTL_MS / MINUTE_MS)
 
 
-def repeat_quote_request(tables: Transaction, core: NodeContext, order: str) -> tuple[None, PostCommit]:
-    box, thread_id = MessageBox(tables, core), bytes.fromhex(order)
+def repeat_quote_request(tx: Transaction, context: NodeContext, order: str) -> tuple[None, PostCommit]:
+    box, thread_id = MessageBox(tx, context), bytes.fromhex(order)
     first = box.load_thread(thread_id).first_message
     assert first is not None
     box.send(first.kind, first.body, thread_id=thread_id, to=first.recipients)
@@ -178,12 +178,12 @@ def test_seller_cannot_accept_more_than_is_in_stock(tmp_path: Path) -> None:
 
 def test_guest_and_member_cannot_both_get_the_last_unit(order_env: OrderEnvironment) -> None:
     """The same rules apply although both sides of the guest's order are on one node."""
-    core = order_env.net["anna"].context
+    context = order_env.net["anna"].context
 
-    def order_as_guest(tables: Transaction, _: NodeContext) -> tuple[bytes, PostCommit]:
-        box, agreed = MessageBox(tables, core), PriceLimit(1_000, "EUR")
+    def order_as_guest(tx: Transaction, _: NodeContext) -> tuple[bytes, PostCommit]:
+        box, agreed = MessageBox(tx, context), PriceLimit(1_000, "EUR")
         thread_id = buyer.request_quote(
-            box, core.member_id, [("flour", 1)], {}, {}, bytes(16), seat=buyer.GUEST_SEAT, price_limit=agreed
+            box, context.member_id, [("flour", 1)], {}, {}, bytes(16), seat=buyer.GUEST_SEAT, price_limit=agreed
         )
         return thread_id, box.post_commit
 
@@ -195,25 +195,25 @@ def test_guest_and_member_cannot_both_get_the_last_unit(order_env: OrderEnvironm
 
 def test_each_sale_is_reported_to_the_source_feed_once(order_env: OrderEnvironment) -> None:
     set_flour_stock(order_env, 9)
-    core = order_env.net["anna"].context
+    context = order_env.net["anna"].context
 
-    def assign_to_feed(tables: Transaction) -> None:
-        tables.pending_edits.add_to_draft([(LISTING, b"flour", b"")])
-        tables.feeds.claim_draft("till")
-        tables.feeds.set_remote_ids("till", {"flour": "product 7"})
-        tables.pending_edits.begin_draft()
+    def assign_to_feed(tx: Transaction) -> None:
+        tx.pending_edits.add_to_draft([(LISTING, b"flour", b"")])
+        tx.feeds.claim_draft("till")
+        tx.feeds.set_remote_ids("till", {"flour": "product 7"})
+        tx.pending_edits.begin_draft()
 
     def get_stock_changes() -> list[int]:
         return [
             item.quantity_change
-            for item in reversed(core.database.read(lambda tables: tables.feed_sales.list_recent("till", 10)))
+            for item in reversed(context.database.read(lambda tx: tx.feed_sales.list_recent("till", 10)))
         ]
 
-    core.write(assign_to_feed)
+    context.write(assign_to_feed)
     order = order_env.buy(("flour", 5), ("salt", 1))
     assert get_stock_changes() == [-5]
     order_env.send_event("bert", order, "cancel", lines=[[0, 2]])
     order_env.post.run_maintenance()
-    core.write(lambda tables: tables.orders.defer(bytes.fromhex(order), 0))
+    context.write(lambda tx: tx.orders.defer(bytes.fromhex(order), 0))
     order_env.post.run_maintenance()
     assert get_stock_changes() == [-5, 2]

@@ -32,26 +32,26 @@ def raise_flour_price(market: OrderEnvironment) -> None:
 
 
 def test_expired_quote_is_requoted_if_the_price_changed(order_env: OrderEnvironment) -> None:
-    order = order_env.buy(("flour", 2), agreed=None)
+    order = order_env.buy(("flour", 2), price_limit=None)
     raise_flour_price(order_env)
     order_env.net.clock.tick(QUOTE_TTL_MS / MINUTE_MS + 1)
     order_env.send_event("bert", order, "place_order")
     details = order_env.view_order("bert", order)
-    assert (details["status"], details["sum"]["total"]["minor"]) == ("quoted", 600)
+    assert (details["status"], details["total"]["minor"]) == ("quoted", 600)
     order_env.send_event("bert", order, "place_order")
     assert order_env.view_order("bert", order)["status"] == "accepted"
 
 
 def test_valid_quote_is_honored_despite_a_price_change(order_env: OrderEnvironment) -> None:
-    order = order_env.buy(("flour", 2), agreed=None)
+    order = order_env.buy(("flour", 2), price_limit=None)
     raise_flour_price(order_env)
     order_env.send_event("bert", order, "place_order")
     details = order_env.view_order("bert", order)
-    assert (details["status"], details["sum"]["total"]["minor"]) == ("accepted", 500)
+    assert (details["status"], details["total"]["minor"]) == ("accepted", 500)
 
 
 def test_expired_quote_is_accepted_if_nothing_changed(order_env: OrderEnvironment) -> None:
-    order = order_env.buy(("flour", 2), agreed=None)
+    order = order_env.buy(("flour", 2), price_limit=None)
     order_env.net.clock.tick(QUOTE_TTL_MS / MINUTE_MS + 1)
     order_env.send_event("bert", order, "place_order")
     assert order_env.view_order("bert", order)["status"] == "accepted"
@@ -74,7 +74,7 @@ def test_clock_skew_of_a_day_has_no_effect(order_env: OrderEnvironment, days: in
     order_env.net.connect("bert")
     order = order_env.buy(("flour", 2))
     assert order_env.view_order("anna", order)["status"] == order_env.view_order("bert", order)["status"] == "accepted"
-    slow = order_env.buy(("flour", 2), agreed=None)
+    slow = order_env.buy(("flour", 2), price_limit=None)
     order_env.send_event("bert", slow, "place_order")
     assert order_env.view_order("bert", slow)["status"] == "accepted"
 
@@ -82,9 +82,9 @@ def test_clock_skew_of_a_day_has_no_effect(order_env: OrderEnvironment, days: in
 def test_order_with_a_full_thread_does_not_block_others(
     order_env: OrderEnvironment, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    core, handler = order_env.net["anna"].context, MESSAGE_HANDLERS["order"]
-    core.write(
-        core.publisher.report_data_loss, core.member_id
+    context, handler = order_env.net["anna"].context, MESSAGE_HANDLERS["order"]
+    context.write(
+        context.publisher.report_data_loss, context.member_id
     )  # Anna stops responding for 30 seconds, so both requests are deferred.
     full, other = order_env.buy(("flour", 1)), order_env.buy(("salt", 1))
 

@@ -10,18 +10,21 @@ import pytest
 
 from coopnode.sales.cart.seller_terms import SellerTerms
 from coopnode.sales.invoices import service as invoice_service
+from coopnode.sales.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.sales.orders import tax_exemptions
 from coopnode.sales.orders.quotes import QuoteDraft
 from coopnode.storage import Transaction, open_database
 
-INVOICE_SETTINGS = {"vat_id": "DE136695976", "abroad": "goods", "reverse": "scrap", "exports": True}
+INVOICE_SETTINGS = SetInvoiceSettings(
+    vat_id="DE136695976", tax_free_eu_sales="goods", reverse_charge_tag="scrap", tax_free_exports=True
+)
 SHIPPING, PICKUP = {"kind": "ship", "fee_minor": 119, "tax_bp": 1_900}, {"kind": "pickup", "fee_minor": 0}
 
 
 @pytest.fixture
-def tables(tmp_path: Path) -> Iterator[Transaction]:
+def tx(tmp_path: Path) -> Iterator[Transaction]:
     store = open_database(tmp_path / "node.db")
-    store.write(lambda tables: invoice_service.save_invoice_settings(tables, INVOICE_SETTINGS))
+    store.write(lambda tx: invoice_service.save_invoice_settings(tx, INVOICE_SETTINGS))
     yield store._writer
     store.close()
 
@@ -33,10 +36,10 @@ class FakeSeller:
         return {"tags": [sku]}
 
 
-def make_quote(tables: Transaction, request: dict[str, Any], vat_id: str = "", *lines: dict[str, Any]) -> QuoteDraft:
+def make_quote(tx: Transaction, request: dict[str, Any], vat_id: str = "", *lines: dict[str, Any]) -> QuoteDraft:
     quote_lines = lines or ({"sku": "tea", "unit_price_minor": 119, "tax_bp": 1_900},)
     return tax_exemptions.apply_tax_exemption(
-        tables, cast(SellerTerms, FakeSeller()), request, vat_id, QuoteDraft("EUR", quote_lines, (), (SHIPPING, PICKUP))
+        tx, cast(SellerTerms, FakeSeller()), request, vat_id, QuoteDraft("EUR", quote_lines, (), (SHIPPING, PICKUP))
     )
 
 
@@ -60,35 +63,35 @@ def make_quote(tables: Transaction, request: dict[str, Any], vat_id: str = "", *
     ],
 )
 def test_exemption_depends_on_destination_and_vat_id(
-    tables: Transaction, request_fields: dict[str, Any], vat_id: str, code: str
+    tx: Transaction, request_fields: dict[str, Any], vat_id: str, code: str
 ) -> None:
-    quote = make_quote(tables, request_fields, vat_id)
+    quote = make_quote(tx, request_fields, vat_id)
     assert (quote.exemption_category, quote.lines[0]["unit_price_minor"]) == (code, 100 if code else 119)
     assert [item["kind"] for item in quote.shipping_methods] == (["ship"] if code == "G" else ["ship", "pickup"])
     body = quote.to_body(0, None)
     assert (body.get("export", False), body.get("tax_exemption", "")) == (code == "G", "" if code == "G" else code)
 
 
-def test_domestic_reverse_charge_applies_to_tagged_products(tables: Transaction) -> None:
+def test_domestic_reverse_charge_applies_to_tagged_products(tx: Transaction) -> None:
     tea, scrap = ({"sku": sku, "unit_price_minor": 119, "tax_bp": 1_900} for sku in ("tea", "scrap"))
-    quote = make_quote(tables, {}, "DE123456789", tea, scrap)
+    quote = make_quote(tx, {}, "DE123456789", tea, scrap)
     assert [item["tax_bp"] for item in (*quote.lines, quote.shipping_methods[0])] == [1_900, 0, 1_900]
-    scrap_only = make_quote(tables, {}, "DE123456789", scrap)
+    scrap_only = make_quote(tx, {}, "DE123456789", scrap)
     assert (
         scrap_only.exemption_category,
         scrap_only.shipping_methods[0]["fee_minor"],
         scrap_only.shipping_methods[0]["tax_bp"],
     ) == ("AE", 100, 0)
     book = {"sku": "book", "unit_price_minor": 100, "tax_bp": 0}
-    assert make_quote(tables, {}, "DE123456789", book, scrap).exemption_category == "", (
+    assert make_quote(tx, {}, "DE123456789", book, scrap).exemption_category == "", (
         "zero-rated and reverse-charge lines would be indistinguishable on the invoice"
     )
-    assert make_quote(tables, {}, "", scrap).exemption_category == ""
+    assert make_quote(tx, {}, "", scrap).exemption_category == ""
 
 
-def test_included_tax_is_removed_from_prices_and_fees(tables: Transaction) -> None:
+def test_included_tax_is_removed_from_prices_and_fees(tx: Transaction) -> None:
     quote = make_quote(
-        tables,
+        tx,
         {},
         "ATU12345678",
         {"sku": "a", "unit_price_minor": 119, "list_price_minor": 238, "tax_bp": 1_900},

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+import msgspec
 import pytest
 
 from coopnode.catalog.queries import CatalogReader
@@ -87,10 +88,10 @@ def test_route_is_ordered_as_estimated(post: FakeTransport) -> None:
     )
     context = net["carl"].context
     orders = context.database.read(
-        lambda tx: checkout.serialize_checkout_orders(tx, context, CatalogReader(tx, context), "x" * 28)
+        lambda tx: msgspec.to_builtins(checkout.build_checkout_views(tx, context, CatalogReader(tx, context), "x" * 28))
     )
     assert [item["status"] for item in orders] == ["accepted"] * 3
-    assert [item["person"].get("address") for item in orders] == [None, None, "Mill Lane 9"], (
+    assert [item["customer"].get("address") for item in orders] == [None, None, "Mill Lane 9"], (
         "only the carrier gets the address"
     )
     assert [item["collector_name"] for item in orders] == ["hub", "hub", None]

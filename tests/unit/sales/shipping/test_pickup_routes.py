@@ -17,8 +17,10 @@ from coopnode.node.rpc_schemas import SetProfile
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog.records import POLICY
 from coopnode.sales.orders import buyer
-from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders.buyer import PriceLimit
+from coopnode.sales.orders.rpc_schemas import (
+    GetOrder,
+)
 from coopnode.sales.shipping import pickup_routes
 from coopnode.sales.shipping.pickup_routes import PickupRouteTerms, PickupStop
 from coopnode.shopping.planner.distances import GeoPointE7, estimate_travel_matrix
@@ -142,17 +144,17 @@ def test_route_is_ordered_after_all_sellers_accept(net: InMemoryCoop) -> None:
     first, second, route_order = post.execute("cara", place_orders)
 
     def get_status(thread_id: bytes) -> Any:
-        return net.run_operation("cara", order_operations.show_order, order=thread_id.hex())["status"]
+        return net.run_operation("cara", rpc(GetOrder), order=thread_id.hex())["status"]
 
     assert (get_status(first), get_status(second), get_status(route_order)) == ("accepted", "requested", "quoted")
     net.offline.clear()
     post.retry_now("cara")
     post.deliver_all()
     assert (get_status(second), get_status(route_order)) == ("accepted", "accepted")
-    details = net.run_operation("hub", order_operations.show_order, order=route_order.hex())
-    assert details["sum"]["total"]["minor"] == 500
+    details = net.run_operation("hub", rpc(GetOrder), order=route_order.hex())
+    assert details["total"]["minor"] == 500
     assert [(pickup["member_name"], pickup["number"]) for pickup in details["pickups"]] == [
         ("anna", "2027-00001"),
         ("bert", "2027-00001"),
     ]
-    assert net.run_operation("anna", order_operations.show_order, order=first.hex())["collector_name"] == "hub"
+    assert net.run_operation("anna", rpc(GetOrder), order=first.hex())["collector_name"] == "hub"

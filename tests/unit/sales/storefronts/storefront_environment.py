@@ -9,7 +9,10 @@ from typing import Any
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NotFoundError
 from coopnode.inventory.rpc_schemas import AddListing
-from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.orders.rpc_schemas import (
+    BuyItems,
+    SubmitOrderAction,
+)
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from coopnode.sales.storefronts import views as storefront_views
 from coopnode.sales.storefronts.rpc_schemas import (
@@ -81,23 +84,23 @@ class StorefrontEnvironment:
         self, name: str, *items: tuple[str, int], via: str = "bert", seller: str = "anna", **options: Any
     ) -> str:
         """Order products through a storefront and return the thread ID."""
-        where = {"referrer": {"member": self.net[via].member_id, "storefront": STOREFRONT_KEY}}
-        arguments = {"person": CUSTOMER, "agreed": {"max_minor": 100_000, "currency": "EUR"}} | options
+        data = {"referrer": {"member": self.net[via].member_id, "storefront": STOREFRONT_KEY}}
+        arguments = {"customer": CUSTOMER, "price_limit": {"max_total_minor": 100_000, "currency": "EUR"}} | options
         lines = [list(item) for item in items or (("flour", 4),)]
         result = self.post.execute(
             name,
-            order_operations.buy_from_member,
+            rpc(BuyItems),
             member=self.get_member_id(seller),
             items=lines,
-            where=where,
+            data=data,
             **arguments,
         )
-        return str(result["thread"])
+        return str(result["id"])
 
     def fulfill_order(self, order: str) -> None:
         """Have anna ship and complete an order."""
-        self.post.execute("anna", order_operations.submit_order_event, order=order, action="shipment", data={})
-        self.post.execute("anna", order_operations.submit_order_event, order=order, action="complete", data={})
+        self.post.execute("anna", rpc(SubmitOrderAction), order=order, action="shipment", data={})
+        self.post.execute("anna", rpc(SubmitOrderAction), order=order, action="complete", data={})
 
 
 def create_environment(directory: Path) -> StorefrontEnvironment:

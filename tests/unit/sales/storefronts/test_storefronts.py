@@ -21,7 +21,10 @@ from coopnode.protocol.messaging import messages
 from coopnode.protocol.orders import commissions, events
 from coopnode.protocol.orders.commissions import COMMISSION
 from coopnode.sales.cart.seller_terms import SellerTerms
-from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.orders.rpc_schemas import (
+    GetOrder,
+    SubmitOrderAction,
+)
 from coopnode.sales.orders.seller import QUOTE_TTL_MS
 from coopnode.sales.storefronts import sections
 from coopnode.sales.storefronts.rpc_schemas import (
@@ -144,7 +147,7 @@ def test_products_outside_the_license_scope_are_rejected(storefront_env: Storefr
     with pytest.raises(InvalidInputError, match="has not licensed"):
         storefront_env.add_item("flour")
     order = storefront_env.place_order("cleo")
-    assert "commission" not in storefront_env.net.run_operation("anna", order_operations.show_order, order=order)
+    assert storefront_env.net.run_operation("anna", rpc(GetOrder), order=order)["commission"] is None
     assert get_commissions(storefront_env) == []
 
 
@@ -217,8 +220,8 @@ def test_commission_is_quoted_and_reported_to_the_storefront(storefront_env: Sto
     assert get_commissions(storefront_env, "cleo") == get_commissions(storefront_env, "cleo", "owed") == []
     storefront_env.fulfill_order(order)
     assert get_commissions(storefront_env) == [("anna", 0, 94)]
-    details = storefront_env.net.run_operation("anna", order_operations.show_order, order=order)
-    assert (details["sum"]["total"]["minor"], details["commission"]["amount"]["minor"]) == (1_500, 94)
+    details = storefront_env.net.run_operation("anna", rpc(GetOrder), order=order)
+    assert (details["total"]["minor"], details["commission"]["amount"]["minor"]) == (1_500, 94)
 
 
 def test_returned_items_earn_no_commission(storefront_env: StorefrontEnvironment) -> None:
@@ -226,10 +229,10 @@ def test_returned_items_earn_no_commission(storefront_env: StorefrontEnvironment
     order = storefront_env.place_order("cleo")
     storefront_env.fulfill_order(order)
     storefront_env.post.execute(
-        "cleo", order_operations.submit_order_event, order=order, action="request_return", data={"lines": [[0, 2]]}
+        "cleo", rpc(SubmitOrderAction), order=order, action="request_return", data={"lines": [[0, 2]]}
     )
     storefront_env.post.execute(
-        "anna", order_operations.submit_order_event, order=order, action="receive_return", data={"lines": [[0, 2]]}
+        "anna", rpc(SubmitOrderAction), order=order, action="receive_return", data={"lines": [[0, 2]]}
     )
     assert get_commissions(storefront_env) == [("anna", 0, 47)]
 
@@ -242,22 +245,20 @@ def test_operators_own_purchase_earns_no_commission(storefront_env: StorefrontEn
 
 def test_license_revoked_after_the_quote_still_applies(storefront_env: StorefrontEnvironment) -> None:
     storefront_env.grant_license(name="For all")
-    order = storefront_env.place_order("cleo", agreed=None)
+    order = storefront_env.place_order("cleo", price_limit=None)
     storefront_env.revoke_license("For all")
-    storefront_env.post.execute("cleo", order_operations.submit_order_event, order=order, action="place_order", data={})
+    storefront_env.post.execute("cleo", rpc(SubmitOrderAction), order=order, action="place_order", data={})
     assert get_commissions(storefront_env) == [("anna", 94, 0)]
 
 
 def test_revoked_license_does_not_apply_after_the_quote_expires(storefront_env: StorefrontEnvironment) -> None:
     storefront_env.grant_license(name="For all")
-    order = storefront_env.place_order("cleo", agreed=None)
+    order = storefront_env.place_order("cleo", price_limit=None)
     storefront_env.revoke_license("For all")
     storefront_env.net.clock.tick(QUOTE_TTL_MS / MINUTE_MS + 1)
     for _ in range(2):  # The first attempt yields a new quote without the commission.
-        storefront_env.post.execute(
-            "cleo", order_operations.submit_order_event, order=order, action="place_order", data={}
-        )
-    assert storefront_env.net.run_operation("cleo", order_operations.show_order, order=order)["status"] == "accepted"
+        storefront_env.post.execute("cleo", rpc(SubmitOrderAction), order=order, action="place_order", data={})
+    assert storefront_env.net.run_operation("cleo", rpc(GetOrder), order=order)["status"] == "accepted"
     assert get_commissions(storefront_env) == []
 
 
@@ -271,7 +272,7 @@ def test_storefront_shows_sellers_current_price_and_stock(storefront_env: Storef
     (item,) = section["items"]
     assert (item["listing"]["price"]["minor"], item["listing"]["stock"][0]["available"]) == (300, False)
     order = storefront_env.place_order("cleo")
-    assert storefront_env.net.run_operation("cleo", order_operations.show_order, order=order)["status"] == "rejected"
+    assert storefront_env.net.run_operation("cleo", rpc(GetOrder), order=order)["status"] == "rejected"
     assert get_commissions(storefront_env) == []
 
 
@@ -415,7 +416,7 @@ def test_commission_message_must_use_the_derived_thread_id(storefront_env: Store
 def test_commission_debt_is_attributed_to_the_sender(storefront_env: StorefrontEnvironment) -> None:
     """Cleo reports a commission on anna's order, so the debt is cleo's."""
     storefront_env.grant_license()
-    order = bytes.fromhex(storefront_env.place_order("cleo", agreed=None))
+    order = bytes.fromhex(storefront_env.place_order("cleo", price_limit=None))
     fields = {"number": "1", "storefront": STOREFRONT_KEY, "currency": "EUR", "amount_minor": 9_999, "due": True}
     send_raw_message(
         storefront_env,

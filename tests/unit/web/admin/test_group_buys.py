@@ -10,7 +10,9 @@ import pytest
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.node.rpc_schemas import SetProfile
 from coopnode.sales.group_buys.rpc_schemas import CreateGroupBuy, ListGroupBuys
-from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.orders.rpc_schemas import (
+    ListOrders,
+)
 from tests.support.rpc import rpc
 from tests.unit.sales import group_buy_environment
 from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
@@ -83,7 +85,7 @@ async def test_member_joins_a_group_buy(node: RunningNode, member: AdminSession)
         "Only the organizer"
         in parse_page(await member.post_form(f"{PATH}/close", group_buy=group_buy["key"]), 400).text
     )
-    assert (await node.perform(order_operations.list_orders, side="buyer"))["total"] == 1
+    assert (await node.perform(rpc(ListOrders), side="buyer"))["total"] == 1
 
 
 async def test_organizer_sees_participants(tmp_path: Path) -> None:

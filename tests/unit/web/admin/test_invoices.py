@@ -14,8 +14,11 @@ from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.protocol.orders.models import OrderState
 from coopnode.sales.cart import checkout
 from coopnode.sales.cart.checkout import SellerOrderDraft
-from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders.buyer import PriceLimit
+from coopnode.sales.orders.rpc_schemas import (
+    GetOrder,
+    SubmitOrderAction,
+)
 from coopnode.storage import Transaction
 from tests.support.rpc import rpc
 from tests.unit.sales.invoices import en16931_rules
@@ -48,11 +51,11 @@ async def member(coop: LocalCoop) -> AsyncIterator[AdminSession]:
         yield await log_in_admin(node)
 
 
-def place_guest_order(tables: Transaction, core: NodeContext) -> tuple[str, PostCommit]:
+def place_guest_order(tx: Transaction, context: NodeContext) -> tuple[str, PostCommit]:
     """Place a guest order with this node's own member."""
-    share = SellerOrderDraft(core.member_id, (("flour", 6), ("tin", 1)), PriceLimit(100_000, "EUR"))
-    _, news = checkout.check_out(tables, core, ORDER_TOKEN, [share], CUSTOMER, {})
-    return checkout.list_checkout_orders(tables, ORDER_TOKEN)[0].thread_id.hex(), news
+    share = SellerOrderDraft(context.member_id, (("flour", 6), ("tin", 1)), PriceLimit(100_000, "EUR"))
+    _, news = checkout.check_out(tx, context, ORDER_TOKEN, [share], CUSTOMER, {})
+    return checkout.list_checkout_orders(tx, ORDER_TOKEN)[0].thread_id.hex(), news
 
 
 async def create_order(node: RunningNode) -> str:
@@ -64,18 +67,18 @@ async def create_order(node: RunningNode) -> str:
 
 
 async def apply_order_action(node: RunningNode, order: str, action: str, **data: Any) -> None:
-    await node.perform(order_operations.submit_order_event, order=order, action=action, data=data, side="seller")
+    await node.perform(rpc(SubmitOrderAction), order=order, action=action, data=data, side="seller")
 
 
 async def latest_document_number(node: RunningNode, order: str, kind: str) -> str:
     """Return the number of the latest document of a kind. It starts with the year."""
-    documents = (await node.perform(order_operations.show_order, order=order))["documents"]
-    return str([document["number"] for document in documents if document["paper"] == kind][-1])
+    documents = (await node.perform(rpc(GetOrder), order=order))["documents"]
+    return str([document["number"] for document in documents if document["kind"] == kind][-1])
 
 
 async def save_invoice_settings(member: AdminSession, **fields: str) -> Any:
     return await member.post_form(
-        "/admin/invoice-settings", **({"name": "Mill GmbH", "days": "14", "iban": IBAN} | fields)
+        "/admin/invoice-settings", **({"name": "Mill GmbH", "payment_days": "14", "iban": IBAN} | fields)
     )
 
 
@@ -96,7 +99,7 @@ async def test_invoice_is_available_as_page_and_ubl(member: AdminSession) -> Non
 async def test_reverse_charge_invoice_states_the_exemption(
     member: AdminSession, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    await save_invoice_settings(member, country="de", vat_id="DE136695976", abroad="goods")
+    await save_invoice_settings(member, country="de", vat_id="DE136695976", tax_free_eu_sales="goods")
     monkeypatch.setitem(CUSTOMER, "vat_id", "ATU 12345678")
     order = await create_order(member.node)
     assert "check that VAT ID ATU12345678 belongs to it" in parse_page(await member.get(f"/admin/orders/{order}")).text
@@ -134,7 +137,7 @@ async def test_invoice_can_be_voided(member: AdminSession) -> None:
     document_path = f"/admin/orders/{order}/invoice/{number}"
     assert ("button", {"class": "danger"}) in parse_page(await member.get(document_path)).tags
     assert ("button", {"class": "danger"}) not in parse_page(await member.get(f"{document_path}?side=buyer"), 404).tags
-    assert (await member.post_form(f"{document_path}/retract")).status == 303
+    assert (await member.post_form(f"{document_path}/void")).status == 303
     assert await latest_document_number(member.node, order, "credit-note") > number
 
 
@@ -200,7 +203,7 @@ async def test_invalid_invoice_settings_show_errors(member: AdminSession) -> Non
     page = parse_page(response, 400)
     assert "'DE00 1234' is not a valid IBAN" in page.text
     assert any(tag == "input" and attributes.get("value") == "Berlin" for tag, attributes in page.tags)
-    assert "as a whole number" in parse_page(await save_invoice_settings(member, days="soon"), 400).text
+    assert "as a whole number" in parse_page(await save_invoice_settings(member, payment_days="soon"), 400).text
 
 
 async def test_settings_page_lists_missing_fields(member: AdminSession) -> None:

@@ -13,9 +13,12 @@ from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.orders import buyer
-from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders.buyer import PriceLimit
+from coopnode.sales.orders.rpc_schemas import (
+    GetOrder,
+)
 from coopnode.storage import Transaction
+from tests.support.rpc import rpc
 from tests.unit.sales import order_environment
 from tests.unit.sales.order_environment import OrderEnvironment
 from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
@@ -54,11 +57,11 @@ async def anna(node: RunningNode) -> AdminSession:
 
 async def submit_action(anna: AdminSession, order: str, action: str, **fields: str) -> None:
     response = await anna.post_form(f"{ORDERS}/{order}", action=action, side="seller", **fields)
-    assert (response.status, response.headers["Location"]) == (303, f"{ORDERS}/{order}?side=seller&done=stepped")
+    assert (response.status, response.headers["Location"]) == (303, f"{ORDERS}/{order}?side=seller&done=order_updated")
 
 
 async def order_status(anna: AdminSession, order: str) -> str:
-    detail = await anna.node.perform(order_operations.show_order, order=order)
+    detail = await anna.node.perform(rpc(GetOrder), order=order)
     return str(detail["status"])
 
 
@@ -69,7 +72,7 @@ async def test_orders_needing_attention_are_highlighted(anna: AdminSession, orde
     assert "My shop 2 orders need attention" in page.text
     assert "2 orders need attention" in parse_page(await anna.get("/admin")).text
     assert "need attention" not in parse_page(await anna.node.get("/")).text, "hidden from guests"
-    results = parse_page(await anna.get(f"{ORDERS}?q=muster&show=waiting"))
+    results = parse_page(await anna.get(f"{ORDERS}?q=muster&status=needs_action"))
     assert [href for href in results.attribute_values("a", "href") if orders[0] in href]
     assert "No matching orders" in parse_page(await anna.get(f"{ORDERS}?q=nobody")).text
     assert "No purchases yet" in parse_page(await anna.get(f"{ORDERS}?side=buyer")).text
@@ -81,7 +84,7 @@ async def test_seller_processes_an_order_to_completion(anna: AdminSession, order
     assert "Review order" in page.text
     assert "Clara Muster Mill Lane 3" in page.text
     await submit_action(anna, order, "accept", quantity0="2", quantity1="2")
-    page = parse_page(await anna.get(f"{ORDERS}/{order}?done=stepped"))
+    page = parse_page(await anna.get(f"{ORDERS}/{order}?done=order_updated"))
     assert "Done. The other party has been notified." in page.text
     assert "Accepted as order 2027-00002: 2 × Flour 1 kg, 2 × Salt" in page.text
     await submit_action(anna, order, "shipment", quantity0="2", quantity1="0", status="shipped", carrier="Post")
@@ -99,10 +102,10 @@ async def test_seller_processes_an_order_to_completion(anna: AdminSession, order
     page = parse_page(await anna.get(f"{ORDERS}/{order}"))
     for text in (
         "Shipment 1 was delivered",
-        "Cancelled: 2 × Salt",
+        "Canceled: 2 × Salt",
         "It is sold out.",
         "Thank you!",
-        "Payment of 5.00 EUR received",
+        "Payment of €5.00 received",
     ):
         assert text in page.text
     assert await order_status(anna, order) == "completed"
@@ -130,15 +133,15 @@ async def test_invalid_form_shows_error_and_keeps_input(anna: AdminSession, orde
 
 async def test_duplicate_submission_is_applied_once(anna: AdminSession, orders: list[str]) -> None:
     """Recording the same payment twice would double the amount paid."""
-    detail = await anna.node.perform(order_operations.show_order, order=orders[1])
-    paid = {"action": "confirm_payment", "amount": "10,00", "currency": "EUR", "stands": str(detail["stands"])}
+    detail = await anna.node.perform(rpc(GetOrder), order=orders[1])
+    paid = {"action": "confirm_payment", "amount": "10,00", "currency": "EUR", "version": str(detail["version"])}
     assert (await anna.post_form(f"{ORDERS}/{orders[1]}", **paid)).status == 303
     assert (
         "has changed since you viewed it" in parse_page(await anna.post_form(f"{ORDERS}/{orders[1]}", **paid), 400).text
     )
-    del paid["stands"]  # the version field is what rejects the duplicate
+    del paid["version"]  # the version field is what rejects the duplicate
     assert (await anna.post_form(f"{ORDERS}/{orders[1]}", **paid)).status == 303
-    detail = await anna.node.perform(order_operations.show_order, order=orders[1])
+    detail = await anna.node.perform(rpc(GetOrder), order=orders[1])
     assert detail["paid"]["minor"] == 2_000
 
 
@@ -150,27 +153,27 @@ async def test_order_is_marked_new_until_viewed(anna: AdminSession, orders: list
 
 async def test_pick_list_aggregates_open_orders(anna: AdminSession, orders: list[str]) -> None:
     await submit_action(anna, orders[0], "accept", quantity0="3", quantity1="2")
-    page = parse_page(await anna.get(f"{ORDERS}/pick"))
+    page = parse_page(await anna.get(f"{ORDERS}/pick-list"))
     assert "7 Flour 1 kg flour 4 × 2027-00001 Clara Muster · 3 × 2027-00002 Clara Muster" in page.text
     for order in orders:
         await submit_action(anna, order, "shipment")
-    assert "No items to pick" in parse_page(await anna.get(f"{ORDERS}/pick")).text
+    assert "No items to pick" in parse_page(await anna.get(f"{ORDERS}/pick-list")).text
 
 
 async def test_orders_export_as_csv(anna: AdminSession, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("coopnode.web.admin.orders.EXPORT_BATCH_SIZE", 1)
-    response = await anna.get(f"{ORDERS}/export?show=open")
+    response = await anna.get(f"{ORDERS}/export?status=open")
     assert response.headers["Content-Disposition"] == 'attachment; filename="orders.csv"'
     rows = list(csv.DictReader(io.StringIO(response.text.removeprefix("\ufeff"), newline="")))
     assert [(row["order"], row["sku"], row["amount"]) for row in rows] == [
-        *(("2027-00001", "flour", "10.00"), ("2027-00001", "delivery", "0.00")),
-        *(("", "flour", "7.50"), ("", "salt", "2.00"), ("", "delivery", "0.00")),
+        *(("2027-00001", "flour", "10.00"), ("2027-00001", "shipping", "0.00")),
+        *(("", "flour", "7.50"), ("", "salt", "2.00"), ("", "shipping", "0.00")),
     ]
 
 
 async def test_saved_reply_prefills_the_message(anna: AdminSession, orders: list[str]) -> None:
     saved = await anna.post_form(f"{ORDERS}/replies", name="ready", text="Hello {name}, {number} comes to {total}.")
-    assert saved.headers["Location"].endswith("done=text")
+    assert saved.headers["Location"].endswith("done=reply_saved")
     assert "Hello {name}" in parse_page(await anna.get(f"{ORDERS}/replies")).text
     page = await anna.get(f"{ORDERS}/{orders[1]}?reply=ready")
     assert "Hello Clara Muster, 2027-00001 comes to 10.00 EUR.</textarea>" in page.text
@@ -185,8 +188,8 @@ async def test_saved_reply_prefills_the_message(anna: AdminSession, orders: list
 async def test_seller_sees_who_picks_up_the_order(market: OrderEnvironment) -> None:
     hub, anna = market.net["bert"].member_id, market.net["anna"].member_id
 
-    def request_quote(tables: Transaction, core: NodeContext) -> tuple[str, PostCommit]:
-        mailbox, price_limit = MessageBox(tables, core), PriceLimit(10_000, "EUR", "pick-up", collector_id=hub)
+    def request_quote(tx: Transaction, context: NodeContext) -> tuple[str, PostCommit]:
+        mailbox, price_limit = MessageBox(tx, context), PriceLimit(10_000, "EUR", "pick-up", collector_id=hub)
         thread_id = buyer.request_quote(mailbox, anna, [("salt", 1)], {}, {}, b"b" * 16, price_limit=price_limit)
         return thread_id.hex(), mailbox.post_commit
 

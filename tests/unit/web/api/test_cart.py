@@ -12,7 +12,9 @@ from coopnode.core.post_commit import PostCommit
 from coopnode.sales.cart import checkout as cart_checkout
 from coopnode.sales.cart.checkout import SellerOrderDraft
 from coopnode.sales.orders import buyer
-from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.orders.rpc_schemas import (
+    ListOrders,
+)
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from coopnode.storage import Transaction
 from coopnode.web.middleware import sessions
@@ -44,7 +46,7 @@ async def post_json(shop: RunningNode, path: str, body: Any, status: int = 200) 
 
 def checkout_body(seller_id: str, sku: str, quantity: int, **extra: Any) -> dict[str, Any]:
     return {
-        "person": {"name": "Gil"},
+        "customer": {"name": "Gil"},
         "orders": [{"member": seller_id, "items": [{"sku": sku, "quantity": quantity}], **extra}],
     }
 
@@ -58,9 +60,9 @@ async def test_cart_estimate(shop: RunningNode) -> None:
     ]
     result = await post_json(shop, "cart/estimate", {"items": items})
     assert [total["text"] for total in result["totals"]] == ["19.00 EUR"]
-    mill, corner = result["parts"]
+    mill, corner = result["seller_carts"]
     assert (mill["member_name"], mill["total"]["minor"], mill["shipping_methods"][0]["kind"]) == (MILL, 320, "pickup")
-    assert [(line["quantity"], line["unavailable"]) for line in corner["lines"]] == [
+    assert [(line["quantity"], line["unavailable_reason"]) for line in corner["lines"]] == [
         (20, "limited_stock"),
         (0, "unknown_sku"),
     ]
@@ -68,15 +70,18 @@ async def test_cart_estimate(shop: RunningNode) -> None:
 
 async def test_client_orders_tracks_and_cancels(shop: RunningNode) -> None:
     members = await member_ids(shop)
-    body = checkout_body(members[MILL], "w1", 2, most={"minor": 320, "currency": "EUR"}) | {"link": ORDER_TOKEN}
+    body = checkout_body(members[MILL], "w1", 2, max_total={"minor": 320, "currency": "EUR"}) | {
+        "access_token": ORDER_TOKEN
+    }
     result = await post_json(shop, "checkout", body)
-    assert result["page"] == f"{shop.url}/order/{ORDER_TOKEN}"
+    assert result["status_url"] == f"{shop.url}/order/{ORDER_TOKEN}"
     (order,) = result["orders"]
     assert (order["status"], order["total"]["minor"], order["number"]) == ("accepted", 320, order["number"])
+    assert "customer" not in order and "description" not in order["history"][0], "only the documented fields"
     assert await post_json(shop, "checkout", body) == result, "checkout is idempotent"
-    assert (await shop.perform(order_operations.list_orders))["total"] == 1
+    assert (await shop.perform(rpc(ListOrders)))["total"] == 1
     updated = await post_json(
-        shop, f"orders/{ORDER_TOKEN}", {"order": order["thread"], "action": "cancel", "data": {"reason": "Too much"}}
+        shop, f"orders/{ORDER_TOKEN}", {"order": order["id"], "action": "cancel", "data": {"reason": "Too much"}}
     )
     assert updated["orders"][0]["status"] == "canceled"
     assert (await shop.json(f"/api/v1/orders/{ORDER_TOKEN}"))["orders"][0]["history"][-1]["text"] == "Too much"
@@ -86,12 +91,14 @@ async def test_quote_awaits_confirmation_without_price_limit(shop: RunningNode) 
     members = await member_ids(shop)
     result = await post_json(shop, "checkout", checkout_body(members[MILL], "w1", 2))
     (order,) = result["orders"]
-    assert (order["status"], order["waits_for"]) == ("quoted", "place_order")
+    assert (order["status"], order["next_action"]) == ("quoted", "place_order")
     data = {"quote": order["quote"]["id"], "shipping_method": 0, "total_minor": 320}
-    action = {"order": order["thread"], "action": "place_order", "data": data}
-    problem = await post_json(shop, f"orders/{result['link']}", action | {"data": data | {"total_minor": 1}}, 400)
+    action = {"order": order["id"], "action": "place_order", "data": data}
+    problem = await post_json(
+        shop, f"orders/{result['access_token']}", action | {"data": data | {"total_minor": 1}}, 400
+    )
     assert problem["type"].endswith("total_mismatch")
-    assert (await post_json(shop, f"orders/{result['link']}", action))["orders"][0]["status"] == "accepted"
+    assert (await post_json(shop, f"orders/{result['access_token']}", action))["orders"][0]["status"] == "accepted"
 
 
 async def test_duplicate_confirmation_orders_once(shop: RunningNode) -> None:
@@ -99,26 +106,26 @@ async def test_duplicate_confirmation_orders_once(shop: RunningNode) -> None:
     result = await post_json(shop, "checkout", checkout_body(members[MILL], "w1", 2))
     (order,) = result["orders"]
     data = {"quote": order["quote"]["id"], "shipping_method": 0, "total_minor": 320}
-    action = {"order": order["thread"], "action": "place_order", "data": data}
-    first, second = [await post_json(shop, f"orders/{result['link']}", action) for _ in range(2)]
+    action = {"order": order["id"], "action": "place_order", "data": data}
+    first, second = [await post_json(shop, f"orders/{result['access_token']}", action) for _ in range(2)]
     assert first == second
 
 
 async def test_shipping_requires_an_address(shop: RunningNode) -> None:
     await shop.perform(rpc(SetShippingMethod), name="parcel", fee_minor=100, currency="EUR")
     members, max_total = await member_ids(shop), {"minor": 1_000, "currency": "EUR"}
-    (pickup_order,) = (await post_json(shop, "checkout", checkout_body(members[MILL], "w1", 1, most=max_total)))[
+    (pickup_order,) = (await post_json(shop, "checkout", checkout_body(members[MILL], "w1", 1, max_total=max_total)))[
         "orders"
     ]
     assert (pickup_order["status"], pickup_order["total"]["minor"]) == ("accepted", 160)
     result = await post_json(
-        shop, "checkout", checkout_body(members[MILL], "w1", 1, most=max_total, shipping_method="parcel")
+        shop, "checkout", checkout_body(members[MILL], "w1", 1, max_total=max_total, shipping_method="parcel")
     )
     (quoted_order,) = result["orders"]
     assert quoted_order["status"] == "quoted"
     data = {"quote": quoted_order["quote"]["id"], "shipping_method": 0, "total_minor": 260}
-    body = {"order": quoted_order["thread"], "action": "place_order", "data": data}
-    assert "no shipping address" in (await post_json(shop, f"orders/{result['link']}", body, 400))["detail"]
+    body = {"order": quoted_order["id"], "action": "place_order", "data": data}
+    assert "no shipping address" in (await post_json(shop, f"orders/{result['access_token']}", body, 400))["detail"]
 
 
 async def test_invalid_order_action_returns_reason(shop: RunningNode) -> None:
@@ -134,26 +141,26 @@ async def test_invalid_order_action_returns_reason(shop: RunningNode) -> None:
         ("cancel", {"event": "comment", "text": "Hello"}, "unknown field 'event'"),
         ("comment", {"text": "Hello", "more": 1.5}, "unknown field 'more'"),
     ):
-        body = {"order": order["thread"], "action": action, "data": data}
-        assert expected in (await post_json(shop, f"orders/{result['link']}", body, 400))["detail"]
-    assert len((await shop.json(f"/api/v1/orders/{result['link']}"))["orders"][0]["history"]) == 2
+        body = {"order": order["id"], "action": action, "data": data}
+        assert expected in (await post_json(shop, f"orders/{result['access_token']}", body, 400))["detail"]
+    assert len((await shop.json(f"/api/v1/orders/{result['access_token']}"))["orders"][0]["history"]) == 2
 
 
 @pytest.mark.parametrize(
     ("change", "status"),
     [
         ({"orders": []}, 400),
-        ({"person": {"name": ""}}, 400),
-        ({"link": "short"}, 400),
-        ({"person": {"name": "Gil", "country": "DEU"}}, 400),
+        ({"customer": {"name": ""}}, 400),
+        ({"access_token": "short"}, 400),
+        ({"customer": {"name": "Gil", "country": "DEU"}}, 400),
         (checkout_body("00" * 20, "w1", 1), 404),
-        (checkout_body("00" * 20, "w1", 1, most={"minor": 1}), 400),
+        (checkout_body("00" * 20, "w1", 1, max_total={"minor": 1}), 400),
     ],
 )
 async def test_invalid_checkout_is_rejected(shop: RunningNode, change: dict[str, Any], status: int) -> None:
     members = await member_ids(shop)
     assert "detail" in await post_json(shop, "checkout", checkout_body(members[MILL], "w1", 1) | change, status)
-    assert (await shop.perform(order_operations.list_orders))["total"] == 0
+    assert (await shop.perform(rpc(ListOrders)))["total"] == 0
 
 
 async def test_cors_allows_estimates_but_not_checkout(shop: RunningNode) -> None:

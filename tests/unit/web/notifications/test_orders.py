@@ -220,13 +220,13 @@ async def test_guest_gets_localized_updates_after_opting_in(market: OrderEnviron
         await let_scheduler_run(node)
         (opt_in,) = smtp.received
         assert "28-signs" not in opt_in.get_content(), "the address is unconfirmed, so a stranger may read this"
-        (confirm_path,) = re.findall(rf"{node.url}(/order/news/\S+)", opt_in.get_content())
+        (confirm_path,) = re.findall(rf"{node.url}(/order/subscribe/\S+)", opt_in.get_content())
         assert (await node.get(confirm_path)).status == 200
         await let_scheduler_run(node)
         assert len(smtp.received) == 1, "a GET by a link scanner must not confirm"
         assert (await node.request("POST", f"{confirm_path[:-4]}AAA=")).status == 404
         assert (await node.request("POST", confirm_path)).headers["Location"] == "/order/28-signs"
-        market.send_event("anna", market.list_orders("anna")["orders"][0]["thread"], "comment", text="Hello")
+        market.send_event("anna", market.list_orders("anna")["orders"][0]["id"], "comment", text="Hello")
         await wait_until(lambda: len(smtp.received) == 2)
         url = node.url
     email_message = smtp.received[1]

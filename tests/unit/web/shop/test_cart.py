@@ -10,7 +10,9 @@ import pytest
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.inventory.rpc_schemas import AddListing
-from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.orders.rpc_schemas import (
+    ListOrders,
+)
 from coopnode.sales.shipping.rpc_schemas import SetPickupRoute, SetShippingMethod
 from coopnode.web.middleware import csrf, sessions
 from coopnode.web.services import checkout
@@ -64,11 +66,11 @@ async def test_cart_can_be_updated(shop: RunningNode) -> None:
     fields = [
         pair for row, quantity in zip(rows, "351", strict=True) for pair in (("item", row), ("quantity", quantity))
     ]
-    response = await guest.post("/cart/change", [*fields, ("remove", rows[2]), ("near", "47.0, 8.3")])
+    response = await guest.post("/cart/update", [*fields, ("remove", rows[2]), ("near", "47.0, 8.3")])
     assert response.headers["Location"] == "/cart"
     assert [(item.sku, item.quantity) for item in guest.cart.items] == [("w1", 3), ("tin", 5)]
     assert guest.cart.near == "47.0, 8.3"
-    invalid = await guest.post("/cart/change", [("item", rows[0]), ("quantity", "some")])
+    invalid = await guest.post("/cart/update", [("item", rows[0]), ("quantity", "some")])
     assert "whole number" in parse_page(invalid, 400).text
     assert len(guest.cart.items) == 2, "the cart is unchanged"
 
@@ -94,10 +96,10 @@ async def test_shipping_methods_depend_on_buyer_location(shop: RunningNode) -> N
     guest, members = GuestBrowser(shop), await member_ids(shop)
     await guest.add_to_cart((members[MILL], "w1", 1))
     assert "cannot ship this order" in (await guest.page("/cart")).text
-    await guest.post("/cart/change", {"item": f"{members[MILL]}:1:w1", "quantity": "1", "near": "47.001, 8.301"})
+    await guest.post("/cart/update", {"item": f"{members[MILL]}:1:w1", "quantity": "1", "near": "47.001, 8.301"})
     assert "Cargo bike , €2.50" in (await guest.page("/cart")).text
-    assert "€4.10" in (await guest.page("/cart/send")).text
-    await guest.post("/cart/change", {"item": f"{members[MILL]}:1:w1", "quantity": "1", "near": "Atlantis"})
+    assert "€4.10" in (await guest.page("/cart/checkout")).text
+    await guest.post("/cart/update", {"item": f"{members[MILL]}:1:w1", "quantity": "1", "near": "Atlantis"})
     assert "We could not find “Atlantis”" in (await guest.page("/cart")).text
 
 
@@ -112,9 +114,9 @@ async def test_one_checkout_orders_from_all_shops(shop: RunningNode) -> None:
     assert "Your 2 orders" in text
     assert "1 unavailable item is still in" in text
     assert "accepted" in text, "the mill's own node accepts immediately"
-    (order,) = (await shop.perform(order_operations.list_orders, side="seller"))["orders"]
-    assert (order["status"], order["total"]["minor"], order["person"]) == ("accepted", 320, "Gil Guest")
-    assert (await shop.perform(order_operations.list_orders, side="buyer"))["orders"] == [], (
+    (order,) = (await shop.perform(rpc(ListOrders), side="seller"))["orders"]
+    assert (order["status"], order["total"]["minor"], order["customer_name"]) == ("accepted", 320, "Gil Guest")
+    assert (await shop.perform(rpc(ListOrders), side="buyer"))["orders"] == [], (
         "the order belongs to the guest, not the member"
     )
 
@@ -122,22 +124,22 @@ async def test_one_checkout_orders_from_all_shops(shop: RunningNode) -> None:
 async def test_duplicate_checkout_submission_orders_once(shop: RunningNode) -> None:
     guest, members = GuestBrowser(shop), await member_ids(shop)
     await guest.add_to_cart((members[MILL], "w1", 2))
-    form = hidden_fields(await guest.page("/cart/send")) | CUSTOMER
-    first, again = await guest.post("/cart/send", form), await guest.post("/cart/send", form)
+    form = hidden_fields(await guest.page("/cart/checkout")) | CUSTOMER
+    first, again = await guest.post("/cart/checkout", form), await guest.post("/cart/checkout", form)
     assert first.headers["Location"].partition("?")[0] == again.headers["Location"].partition("?")[0]
-    assert (await shop.perform(order_operations.list_orders))["total"] == 1
+    assert (await shop.perform(rpc(ListOrders)))["total"] == 1
 
 
 async def test_price_increase_requires_buyer_confirmation(shop: RunningNode) -> None:
     guest, members = GuestBrowser(shop), await member_ids(shop)
     await guest.add_to_cart((members[MILL], "w1", 2))
-    form = hidden_fields(await guest.page("/cart/send")) | CUSTOMER
+    form = hidden_fields(await guest.page("/cart/checkout")) | CUSTOMER
     await shop.perform(
         rpc(AddListing),
         sku="w1",
         listing={"title": "Wheat flour, 1 kg", "price_minor": 200, "currency": "EUR"},
     )
-    response = await guest.post("/cart/send", form)
+    response = await guest.post("/cart/checkout", form)
     text = (await guest.page(response.headers["Location"])).text
     assert "action needed" in text
     assert "You originally agreed to €3.20" in text
@@ -154,7 +156,7 @@ async def test_missing_field_shows_error_and_keeps_input(shop: RunningNode, fiel
     page = parse_page(await guest.check_out(**{field: " "}), 400)
     assert expected in page.text
     assert "6000" in [element.get("value") for element in input_elements(page)]
-    assert (await shop.perform(order_operations.list_orders))["total"] == 0
+    assert (await shop.perform(rpc(ListOrders)))["total"] == 0
 
 
 async def test_cross_origin_cart_and_checkout_posts_are_rejected(
@@ -162,12 +164,12 @@ async def test_cross_origin_cart_and_checkout_posts_are_rejected(
 ) -> None:
     guest, members = GuestBrowser(shop), await member_ids(shop)
     await guest.add_to_cart((members[MILL], "w1", 2))
-    form, evil = hidden_fields(await guest.page("/cart/send")) | CUSTOMER, {"Origin": "https://evil.example"}
-    assert (await guest.post("/cart/send", form, **evil)).status == 403
+    form, evil = hidden_fields(await guest.page("/cart/checkout")) | CUSTOMER, {"Origin": "https://evil.example"}
+    assert (await guest.post("/cart/checkout", form, **evil)).status == 403
     assert (await guest.post("/cart", {"add": f"{members[MILL]}:1:w25"}, **evil)).status == 403
-    assert (await shop.perform(order_operations.list_orders))["total"] == 0
+    assert (await shop.perform(rpc(ListOrders)))["total"] == 0
     monkeypatch.setattr(csrf, "check_origin", lambda *_: None)
-    assert (await guest.post("/cart/send", form, **evil)).status == 303, "succeeds without the origin check"
+    assert (await guest.post("/cart/checkout", form, **evil)).status == 303, "succeeds without the origin check"
 
 
 async def test_orders_are_rate_limited_per_client(shop: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -184,12 +186,12 @@ async def test_orders_are_rate_limited_per_client(shop: RunningNode, monkeypatch
 
 async def test_guest_orders_respect_the_hourly_setting(shop: RunningNode) -> None:
     guest, members = GuestBrowser(shop), await member_ids(shop)
-    core = shop.node.context
-    core.config = replace(core.config, guest_checkouts_per_hour=1)
+    context = shop.node.context
+    context.config = replace(context.config, guest_checkouts_per_hour=1)
     await guest.buy((members[HARDWARE], "soap", 1))
     await guest.add_to_cart((members[HARDWARE], "soap", 1))
     assert "Try again later" in parse_page(await guest.check_out(), 429).text
-    core.config = replace(core.config, guest_checkouts_per_hour=0)
+    context.config = replace(context.config, guest_checkouts_per_hour=0)
     page = await guest.page("/cart")
     assert "Guest checkout is not available" in page.text
     assert "Check out" not in page.text
@@ -200,14 +202,14 @@ async def test_logged_in_member_orders_in_its_own_name(shop: RunningNode) -> Non
     token = await shop.node.write(sessions.create_session, shop.node.context.env, "test")
     guest.cookies[sessions.get_session_cookie_name(shop.node.context.member_id)] = token
     await guest.add_to_cart((members[HARDWARE], "soap", 2), (members[MILL], "w1", 1))
-    page = await guest.page("/cart/send")
+    page = await guest.page("/cart/checkout")
     assert "You are ordering as The Mill" in page.text
     assert "Wheat flour" not in page.text, "a member cannot buy its own products"
     assert "The Mill" in [field.get("value") for field in input_elements(page)]
     form = hidden_fields(page) | CUSTOMER
-    assert (await guest.post("/cart/send", form | {"form": "x"})).status == 403
-    response = await guest.post("/cart/send", form)
-    (bought,) = (await shop.perform(order_operations.list_orders, side="buyer"))["orders"]
+    assert (await guest.post("/cart/checkout", form | {"form": "x"})).status == 403
+    response = await guest.post("/cart/checkout", form)
+    (bought,) = (await shop.perform(rpc(ListOrders), side="buyer"))["orders"]
     assert bought["title"] == "soap"
     order_path = response.headers["Location"].partition("?")[0]
     assert "Your order" in (await guest.page(order_path)).text
@@ -263,17 +265,17 @@ async def test_consolidated_delivery_is_offered_when_cheaper(tmp_path: Path, mon
             *(pair for row in rows for pair in zip(("item", "quantity"), row, strict=True)),
         ]
         assert "€16.39" in (await guest.page("/cart")).text
-        await guest.post("/cart/change", fields)
+        await guest.post("/cart/update", fields)
         text = (await guest.page("/cart")).text
         assert "Get everything in one delivery from The Mill for €3.00" in text
         assert "Save €10.80" in text
-        await guest.post("/cart/change", [*fields, ("together", "1")])
+        await guest.post("/cart/update", [*fields, ("consolidate", "1")])
         text = (await guest.page("/cart")).text
         assert "€5.59" in text
         assert "Delivered by The Mill." in text
         assert "Picked up and delivered by The Mill." in text
         assert "address" in [
-            field.get("id") for tag, field in (await guest.page("/cart/send")).tags if tag == "textarea"
+            field.get("id") for tag, field in (await guest.page("/cart/checkout")).tags if tag == "textarea"
         ]
         response = await guest.check_out()
         text = (await guest.page(response.headers["Location"])).text
@@ -287,9 +289,9 @@ async def test_unreplicated_shop_is_asked_for_a_quote(shop: RunningNode, monkeyp
     guest, members = GuestBrowser(shop), await member_ids(shop)
     await guest.add_to_cart((members[CORNER], "kept-elsewhere", 3))
     assert "The shop will send you a quote" in (await guest.page("/cart")).text
-    page = await guest.page("/cart/send")
+    page = await guest.page("/cart/checkout")
     assert "Quote to follow" in page.text
-    response = await guest.post("/cart/send", hidden_fields(page) | CUSTOMER)
+    response = await guest.post("/cart/checkout", hidden_fields(page) | CUSTOMER)
     text = (await guest.page(response.headers["Location"])).text
     assert "3 × kept-elsewhere" in text
     assert "The seller is calculating the price" in text or "waiting for the seller" in text

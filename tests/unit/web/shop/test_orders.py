@@ -16,7 +16,11 @@ from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.models import OrderState
 from coopnode.sales.cart import checkout as cart_checkout
 from coopnode.sales.cart import guest_retention
-from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.orders.rpc_schemas import (
+    GetOrder,
+    ListOrders,
+    SubmitOrderAction,
+)
 from coopnode.storage import Transaction
 from coopnode.web.services import checkout
 from tests.support.rpc import rpc
@@ -45,15 +49,13 @@ async def shop(coop: LocalCoop, monkeypatch: pytest.MonkeyPatch) -> AsyncIterato
 
 
 async def list_orders(shop: RunningNode, side: str = "seller") -> list[dict[str, Any]]:
-    rows: list[dict[str, Any]] = (await shop.perform(order_operations.list_orders, side=side))["orders"]
+    rows: list[dict[str, Any]] = (await shop.perform(rpc(ListOrders), side=side))["orders"]
     return rows
 
 
 async def seller_action(shop: RunningNode, action: str, **data: Any) -> None:
     (order,) = await list_orders(shop)
-    await shop.perform(
-        order_operations.submit_order_event, order=order["thread"], action=action, side="seller", data=data
-    )
+    await shop.perform(rpc(SubmitOrderAction), order=order["id"], action=action, side="seller", data=data)
 
 
 async def test_order_page_requires_the_access_token(shop: RunningNode) -> None:
@@ -79,7 +81,7 @@ async def test_offline_shop_is_shown_as_waiting(shop: RunningNode) -> None:
 
     store = shop.node.context.database
     await wait_until(
-        lambda: any(message.attempts for message in store.read(lambda tables: tables.messages.list_unacknowledged()))
+        lambda: any(message.attempts for message in store.read(lambda tx: tx.messages.list_unacknowledged()))
     )
     text = (await guest.page(order_path)).text
     assert "waiting for the seller" in text
@@ -89,7 +91,7 @@ async def test_offline_shop_is_shown_as_waiting(shop: RunningNode) -> None:
 async def test_page_shows_shipments_messages_and_payments(shop: RunningNode) -> None:
     guest, members = GuestBrowser(shop), await member_ids(shop)
     order_path = await guest.buy((members[MILL], "w1", 2))
-    thread_id = (await list_orders(shop))[0]["thread"]
+    thread_id = (await list_orders(shop))[0]["id"]
     comment = {"order": thread_id, "action": "comment", "text": "Is it\r\nfresh?"}
     assert (await guest.post(order_path, comment)).headers["Location"] == f"{order_path}#{thread_id}"
     await seller_action(shop, "comment", text="Ground today.")
@@ -122,19 +124,19 @@ async def test_order_record_can_be_downloaded_and_verified(shop: RunningNode) ->
     guest, members = GuestBrowser(shop), await member_ids(shop)
     order_path = await guest.buy((members[MILL], "w1", 2))
     assert "Only the seller, The Mill, holds a copy" in (await guest.page(order_path)).text
-    thread_id = (await list_orders(shop))[0]["thread"]
+    thread_id = (await list_orders(shop))[0]["id"]
     assert (await guest.get(f"{order_path[:-1]}/{thread_id}/file")).status == 404
     response = await shop.client.get(f"{shop.url}{order_path}/{thread_id}/file")
     data = await response.read()
     assert response.headers["Content-Disposition"].endswith(f'"order-{thread_id[:8]}.coopnode"')
     for private in ("Gil", "Mill Lane"):
         assert private.encode() not in data
-    assert "Order record file" in (await guest.page("/order/check")).text
+    assert "Order record file" in (await guest.page("/order/verify")).text
 
     async def check(file: bytes, status: int = 200) -> str:
         form = aiohttp.FormData()
         form.add_field("file", file, filename="order.coopnode")
-        return parse_page(await shop.request("POST", "/order/check", data=form), status).text
+        return parse_page(await shop.request("POST", "/order/verify", data=form), status).text
 
     text = await check(data)
     for expected in ("signed by The Mill", "Ordered by a guest via The Mill", "2 × ", "€3.20"):
@@ -153,7 +155,7 @@ async def test_order_on_statement_needs_no_payment(shop: RunningNode, monkeypatc
 async def test_order_can_be_cancelled_once(shop: RunningNode) -> None:
     guest, members = GuestBrowser(shop), await member_ids(shop)
     order_path = await guest.buy((members[MILL], "w1", 2))
-    thread_id = (await list_orders(shop))[0]["thread"]
+    thread_id = (await list_orders(shop))[0]["id"]
     assert (await guest.post(order_path, {"order": thread_id, "action": "cancel"})).status == 303
     assert "canceled" in (await guest.page(order_path)).text
     again = parse_page(await guest.post(order_path, {"order": thread_id, "action": "cancel"}), 400)
@@ -163,10 +165,10 @@ async def test_order_can_be_cancelled_once(shop: RunningNode) -> None:
 async def test_changed_quote_requires_buyer_acceptance(shop: RunningNode) -> None:
     guest, members = GuestBrowser(shop), await member_ids(shop)
     await guest.add_to_cart((members[MILL], "w500", 20))
-    form = hidden_fields(await guest.page("/cart/send"))
+    form = hidden_fields(await guest.page("/cart/checkout"))
     await shop.perform(rpc(SetStock), sku="w500", quantity_milli=3_000)
     await shop.wait_for_index()
-    order_path = (await guest.post("/cart/send", form | {"name": "Gil"})).headers["Location"].partition("?")[0]
+    order_path = (await guest.post("/cart/checkout", form | {"name": "Gil"})).headers["Location"].partition("?")[0]
     page = await guest.page(order_path)
     assert "Only 3 left" in page.text
     assert "Available from other sellers: Corner Shop" in page.text
@@ -189,7 +191,7 @@ async def test_changed_quote_requires_buyer_acceptance(shop: RunningNode) -> Non
 async def test_invalid_action_shows_an_error(shop: RunningNode, form: dict[str, str]) -> None:
     guest, members = GuestBrowser(shop), await member_ids(shop)
     order_path = await guest.buy((members[MILL], "w1", 2))
-    thread_id = (await list_orders(shop))[0]["thread"]
+    thread_id = (await list_orders(shop))[0]["id"]
     assert 'role="alert"' in (await guest.post(order_path, {"order": thread_id} | form)).text
     assert (await guest.post(order_path, {"order": "00" * 16, "action": "comment", "text": "x"})).status == 404
 
@@ -200,16 +202,16 @@ async def test_invalid_action_shows_an_error(shop: RunningNode, form: dict[str, 
 async def count_personal_data(shop: RunningNode) -> int:
     """Return how many messages and price limits still hold personal data."""
 
-    def count(tables: Transaction) -> int:
-        messages = tables.connection.execute("SELECT count(*) FROM messages WHERE private IS NOT NULL").fetchone()[0]
-        return int(messages + tables.connection.execute("SELECT count(*) FROM price_limits").fetchone()[0])
+    def count(tx: Transaction) -> int:
+        messages = tx.connection.execute("SELECT count(*) FROM messages WHERE private IS NOT NULL").fetchone()[0]
+        return int(messages + tx.connection.execute("SELECT count(*) FROM price_limits").fetchone()[0])
 
     return await shop.node.read(count)
 
 
 async def run_retention(shop: RunningNode) -> None:
-    def apply_retention(tables: Transaction) -> tuple[None, PostCommit]:
-        mailbox = MessageBox(tables, shop.node.context)
+    def apply_retention(tx: Transaction) -> tuple[None, PostCommit]:
+        mailbox = MessageBox(tx, shop.node.context)
         guest_retention.purge_expired_guests(mailbox)
         return None, mailbox.post_commit
 
@@ -227,7 +229,7 @@ async def test_guest_can_delete_their_data(shop: RunningNode) -> None:
     assert (await guest.get(order_path)).status == 404
     assert await count_personal_data(shop) == 0
     await run_retention(shop)
-    assert len(await shop.node.read(lambda tables: tables.messages.list_unacknowledged())) == 2, (
+    assert len(await shop.node.read(lambda tx: tx.messages.list_unacknowledged())) == 2, (
         "the cancellation is still sent"
     )
 
@@ -237,9 +239,9 @@ async def test_deletion_request_is_forwarded_to_sellers(shop: RunningNode) -> No
     order_path = await guest.buy((members[MILL], "w1", 2))
     await guest.post(f"{order_path}/erase", {})
     (order,) = await list_orders(shop)
-    detail = await shop.perform(order_operations.show_order, order=order["thread"])
+    detail = await shop.perform(rpc(GetOrder), order=order["id"])
     assert detail["history"][-1]["text"] == "Please delete my name and address as soon as the law allows."
-    assert detail["person"]["name"] == "Gil Guest", "the seller keeps its own record"
+    assert detail["customer"]["name"] == "Gil Guest", "the seller keeps its own record"
 
 
 async def test_guest_data_expires_after_retention_period(coop: LocalCoop, shop: RunningNode) -> None:
@@ -267,7 +269,7 @@ async def test_access_token_is_not_logged(
 ) -> None:
     guest, members = GuestBrowser(shop), await member_ids(shop)
     order_path = await guest.buy((members[MILL], "w1", 2))
-    monkeypatch.setattr(cart_checkout, "serialize_checkout_orders", lambda *_: 1 / 0)
+    monkeypatch.setattr(cart_checkout, "build_checkout_views", lambda *_: 1 / 0)
     assert (await guest.get(order_path)).status == 500
-    assert "GET /order/{link}" in caplog.text
+    assert "GET /order/{access_token}" in caplog.text
     assert order_path not in caplog.text

@@ -11,7 +11,9 @@ import aiohttp
 import pytest
 from PIL import Image
 
-from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.orders.rpc_schemas import (
+    ListOrders,
+)
 from coopnode.sales.storefronts.rpc_schemas import (
     AddSectionItem,
     GrantLicense,
@@ -104,7 +106,7 @@ async def test_storefront_sale_earns_commission(mill: RunningNode) -> None:
     )
     await guest.add_to_cart((member[MILL], "w500", 1))
     assert (await guest.check_out()).status == 303
-    (order,) = (await mill.perform(order_operations.list_orders, side="seller"))["orders"]
+    (order,) = (await mill.perform(rpc(ListOrders), side="seller"))["orders"]
     assert order["status"] == "accepted"
     (row,) = (await mill.perform(rpc(ListCommissions)))["owed"]
     assert (row["member_name"], row["pending"]["minor"] > 0) == (CORNER, True)

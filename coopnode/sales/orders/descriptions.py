@@ -1,4 +1,4 @@
-"""Localized labels and messages for orders and group buys.
+"""Localized descriptions of order statuses, events and notifications.
 
 The texts never identify the buyer. Event descriptions omit the actor, whom the caller displays separately.
 """
@@ -9,6 +9,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from coopnode.common import i18n
+from coopnode.common.i18n import Message
 from coopnode.common.money import format_money
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus
@@ -28,6 +29,15 @@ from coopnode.storage.tables.messages import OutboxEntry
 _ = i18n._
 ngettext = i18n.ngettext
 _MAX_TITLES = 3
+_DELIVERY_ERRORS = {
+    "the recipient's node has no public address": Message("their server does not accept incoming connections"),
+    "the recipient's node timed out": Message("their server is not responding"),
+    "the recipient's node cannot be reached": Message("their server is unreachable"),
+    "the recipient's node has not published an encryption key yet": Message(
+        "their server has not published an encryption key yet"
+    ),
+}
+"""Wording for shoppers, by the reason that the outbox stores."""
 
 
 def get_status_label(status: str) -> str:
@@ -60,13 +70,13 @@ def get_next_action_label(kind: str) -> str:
     return labels.get(OrderEventKind(kind), "") if kind else ""
 
 
-def get_shipment_status_label(state: str) -> str:
+def get_shipment_status_label(status: str) -> str:
     labels = {
         ShipmentStatus.READY: _("ready for pickup"),
         ShipmentStatus.SHIPPED: _("shipped"),
         ShipmentStatus.DELIVERED: _("delivered"),
     }
-    return labels.get(ShipmentStatus(state), state)
+    return labels.get(ShipmentStatus(status), status)
 
 
 def get_unavailable_label(reason: str) -> str:
@@ -101,7 +111,7 @@ def describe_event(order: OrderState, event: OrderEvent) -> str:
         case OrderEventKind.REJECT:
             return _("Rejected")
         case OrderEventKind.CANCEL:
-            return _("Cancelled") + _format_partial_suffix(order, body)
+            return _("Canceled") + _format_partial_suffix(order, body)
         case OrderEventKind.SHIPMENT:
             return _describe_shipment(order, body)
         case OrderEventKind.RECEIVE:
@@ -170,38 +180,24 @@ def describe_action_error(code: str) -> str:
     return labels.get(code, "")
 
 
-def describe_pending_delivery(delivery: OutboxEntry, name: str) -> str:
+def describe_pending_delivery(delivery: OutboxEntry, name: str) -> Message:
     """Describe why a message is undelivered, and since when."""
-    since = i18n.format_datetime(delivery.since_ms)
     if not delivery.attempts:
-        return _("Sending to {name} since {moment}.", name=name, moment=since)
-    summary = _(
-        "Not yet delivered to {name} (since {moment}): {why}.",
+        return Message("Sending to {name} since {since:datetime}.", name=name, since=delivery.since_ms)
+    summary = Message(
+        "Not yet delivered to {name} (since {since:datetime}): {reason}.",
         name=name,
-        moment=since,
-        why=describe_delivery_error(delivery.last_error),
+        since=delivery.since_ms,
+        reason=_DELIVERY_ERRORS.get(delivery.last_error, delivery.last_error.rstrip(".")),
     )
-    if delivery.relay_count:
-        relay_note = ngettext(
-            "{number} other member holds an encrypted copy until delivery.",
-            "{number} other members hold an encrypted copy until delivery.",
-            delivery.relay_count,
-        )
-        return f"{summary} {relay_note}"
-    return summary
-
-
-def describe_delivery_error(reason: str) -> str:
-    """Translate the reason why another node could not be reached."""
-    labels = {
-        "the recipient's node has no public address": _("their server does not accept incoming connections"),
-        "the recipient's node timed out": _("their server is not responding"),
-        "the recipient's node cannot be reached": _("their server is unreachable"),
-        "the recipient's node has not published an encryption key yet": _(
-            "their server has not published an encryption key yet"
-        ),
-    }
-    return labels.get(reason, reason.rstrip("."))
+    if not delivery.relay_count:
+        return summary
+    relay_note = ngettext(
+        "{number} other member holds an encrypted copy until delivery.",
+        "{number} other members hold an encrypted copy until delivery.",
+        delivery.relay_count,
+    )
+    return Message("{summary} {note}", summary=summary, note=relay_note)
 
 
 def format_notification(kind: str, side: str, *, number: str, name: str) -> str:
@@ -215,7 +211,7 @@ def format_notification(kind: str, side: str, *, number: str, name: str) -> str:
             OrderEventKind.PLACE_ORDER: _("You have a new order: {number}.", number=number)
             if number
             else _("A new order is waiting for your confirmation."),
-            OrderEventKind.CANCEL: _("{order}: the customer cancelled items.", order=order_label),
+            OrderEventKind.CANCEL: _("{order}: the customer canceled items.", order=order_label),
             OrderEventKind.COMMENT: _("{order}: the customer sent you a message.", order=order_label),
             OrderEventKind.RECEIVE: _("{order}: the customer received the goods.", order=order_label),
             OrderEventKind.REQUEST_RETURN: _("{order}: the customer requested a return.", order=order_label),
@@ -229,7 +225,7 @@ def format_notification(kind: str, side: str, *, number: str, name: str) -> str:
             OrderEventKind.QUOTE: _("{name} sent a quote for you to review.", name=name),
             OrderEventKind.REJECT: _("{name} could not accept {order}.", name=name, order=order_label),
             OrderEventKind.ACCEPT: _("{name} has accepted {order}.", name=name, order=order_label),
-            OrderEventKind.CANCEL: _("{name} cancelled items in {order}.", name=name, order=order_label),
+            OrderEventKind.CANCEL: _("{name} canceled items in {order}.", name=name, order=order_label),
             OrderEventKind.SHIPMENT: _("{name} has a shipping update for {order}.", name=name, order=order_label),
             OrderEventKind.RECEIVE_RETURN: _("{name} received your return for {order}.", name=name, order=order_label),
             OrderEventKind.REFUND: _("{name} issued a refund for {order}.", name=name, order=order_label),

@@ -13,7 +13,7 @@ from lxml import etree
 from coopnode.common.errors import NotFoundError
 from coopnode.inventory.importers.reader import ImportedListing, read_listings
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.sales.invoices import builder, ubl_export
+from coopnode.sales.invoices import builder, xml_export
 from coopnode.sales.invoices.models import DocumentKind
 from tests.unit.protocol.order_harness import START_MS, OrderHarness
 from tests.unit.sales.invoices import en16931_rules
@@ -84,7 +84,7 @@ def export_documents(scenario: OrderHarness) -> dict[str, str]:
     documents = [
         builder.build_document(order, bytes(16), *name, seller, buyer) for name in builder.list_documents(order)
     ]
-    return {ubl_export.get_ubl_filename(document): ubl_export.render_ubl(document) for document in documents}
+    return {xml_export.get_ubl_filename(document): xml_export.render_ubl(document) for document in documents}
 
 
 def test_order_has_expected_documents(invoiced_order: OrderHarness) -> None:

@@ -1,4 +1,7 @@
-"""Export any order document as Peppol UBL 2.1."""
+"""Export an invoice or any other order document as XML that accounting software can import.
+
+The format is the Universal Business Language (UBL 2.1), as profiled by the Peppol e-invoicing network.
+"""
 
 from __future__ import annotations
 

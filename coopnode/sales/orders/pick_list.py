@@ -1,0 +1,35 @@
+"""The pick list: what a seller has to take from the shelves for all accepted orders."""
+
+from __future__ import annotations
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.core.context import NodeContext
+from coopnode.core.rpc import query
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.sales.orders.loading import reduce_thread
+from coopnode.sales.orders.operations import MAX_ORDER_ROWS
+from coopnode.sales.orders.rpc_schemas import GetPickList, PickList, PickListItem, PickListOrder
+from coopnode.storage import Transaction
+from coopnode.storage.tables.orders import OrderFilter
+
+
+def get_pick_list(tx: Transaction, context: NodeContext, _: GetPickList) -> PickList:
+    """Return the unfulfilled quantities by product, each with its orders from oldest to newest."""
+    mailbox, catalog = MessageBox(tx, context), CatalogReader(tx, context)
+    order_filter = OrderFilter(OrderSide.SELLER, statuses=(OrderStatus.ACCEPTED.value,))
+    rows = tx.orders.search(order_filter, MAX_ORDER_ROWS, oldest_first=True)
+    items: dict[str, PickListItem] = {}
+    for row in rows:
+        order = reduce_thread(mailbox.load_thread(row.thread_id))
+        buyer = row.customer or catalog.get_member_name(row.member_id)
+        for line in () if order is None else order.lines:
+            if line.unfulfilled > 0:
+                sku = line.quoted["sku"]
+                item = items.setdefault(sku, PickListItem(sku, line.quoted["title"], 0, []))
+                item.quantity += line.unfulfilled
+                item.orders.append(PickListOrder(row.thread_id.hex(), row.number, buyer, line.unfulfilled))
+    return PickList(len(rows), sorted(items.values(), key=lambda item: (item.title.casefold(), item.sku)))
+
+
+OPERATIONS = (query(GetPickList, get_pick_list),)

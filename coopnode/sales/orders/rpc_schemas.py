@@ -1,0 +1,404 @@
+"""Requests and results of the RPC operations on orders, saved replies and the outbox.
+
+In requests, `order` is an order number or an ID prefix, and `side` is "seller" or "buyer". Where `side` may be empty,
+it defaults to the side that this member is on. Amounts are None until there is a quote, which sets the currency.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from msgspec import Struct
+
+from coopnode.catalog.schemas import PriceSchema
+from coopnode.common.i18n import Message
+from coopnode.common.rpc import RpcRequest
+from coopnode.sales.schemas import (
+    OrderEventSchema,
+    OrderLineSchema,
+    PendingMessageSchema,
+    QuoteSchema,
+    ShipmentSchema,
+    ShippingOptionSchema,
+)
+
+
+class CustomerDetails(Struct, omit_defaults=True, forbid_unknown_fields=True):
+    """The customer's personal data, which only the seller receives and which can be erased."""
+
+    name: str = ""
+    address: str = ""
+    postcode: str = ""
+    city: str = ""
+    country: str = ""
+    email: str = ""
+    phone: str = ""
+    vat_id: str = ""
+    peppol: str = ""
+
+
+class OrderSummary(Struct, kw_only=True):
+    """An order in a list. `member` is the other party."""
+
+    id: str
+    side: str
+    status: str
+    number: str
+    title: str
+    member: str
+    member_name: str
+    total: PriceSchema | None
+    customer_name: str
+    for_guest: bool
+    next_action: str
+    """The event that this side is expected to send next, or empty."""
+    unread_events: list[str]
+    created_at_ms: int
+    updated_at_ms: int
+
+
+class OrderList(Struct):
+    """One page of orders."""
+
+    total: int
+    needs_action: dict[str, int]
+    """The number of orders that need action on each side, regardless of the filter."""
+    offset: int
+    orders: list[OrderSummary]
+
+
+class RequestedItem(Struct):
+    """An item of the buyer's quote request."""
+
+    sku: str
+    title: str
+    quantity: int
+
+
+class OrderLineView(OrderLineSchema, frozen=True, kw_only=True):
+    """An order line with its pricing details and the quantities that each action can apply to."""
+
+    discounts: list[str]
+    tier_quantity: int | None
+    tax_bp: int | None
+    ordered: int
+    invoiced: int
+    uninvoiced: int
+    """Negative if invoiced items were canceled or returned."""
+    unfulfilled: int
+    in_transit: int
+    returnable: int
+    """Fulfilled, and neither returned nor requested for return."""
+    unreturned: int
+
+
+class TaxRateTotal(Struct):
+    """The net amount and the tax for one rate."""
+
+    tax_bp: int | None
+    net: PriceSchema
+    tax: PriceSchema
+
+
+class RoutePickup(Struct):
+    """An order that the seller of a pickup route collects from another member."""
+
+    member: str
+    member_name: str
+    number: str
+
+
+class OrderCommission(Struct):
+    """What the seller owes the storefront that referred the buyer."""
+
+    member: str
+    member_name: str
+    storefront: str
+    amount: PriceSchema
+
+
+class OrderCoopFee(PriceSchema, frozen=True, kw_only=True):
+    """The co-op's fee on an order."""
+
+    fee_bp: int
+    payer_name: str
+    """Empty if the seller pays. For a group buy share, the supplier does."""
+
+
+class PaymentAccount(Struct, omit_defaults=True):
+    """The bank account that an invoice is paid into."""
+
+    name: str
+    iban: str
+    bic: str = ""
+    reference: str = ""
+
+
+class InvoiceSummary(Struct):
+    """An invoice or a credit note."""
+
+    number: str
+    issued_ms: int
+    due_ms: int | None
+    total: PriceSchema
+    account: PaymentAccount | None
+
+
+class DocumentRef(Struct):
+    """Identifies one of an order's documents. `number` is empty for the order and its confirmation."""
+
+    kind: str
+    number: str
+
+
+class OrderEventView(OrderEventSchema, frozen=True, kw_only=True):
+    """An entry in the order history, with localized descriptions."""
+
+    message_id: str
+    description: str
+    rejection_detail: str
+    """The protocol's explanation of why the event was ignored, in English."""
+    rejection_description: str
+
+
+class PendingMessageView(PendingMessageSchema, frozen=True, kw_only=True):
+    """A direct message that its recipient has not acknowledged."""
+
+    message_id: str
+    member: str
+    member_name: str
+    description: Message
+    relay_count: int
+    """The number of other members that hold an encrypted copy."""
+    error_message: str
+
+
+class OrderView(Struct, kw_only=True):
+    """One side's full view of an order. `member` is the other party."""
+
+    id: str
+    side: str
+    status: str
+    number: str
+    reference: str
+    member: str
+    member_name: str
+    for_guest: bool
+    next_action: str
+    """The event that this side is expected to send next, or empty."""
+    allowed_actions: list[str]
+    currency: str
+    requested_items: list[RequestedItem]
+    lines: list[OrderLineView]
+    shipping_method: ShippingOptionSchema | None
+    collector: str | None
+    """The member that picks up the goods for the buyer."""
+    collector_name: str | None
+    pickups: list[RoutePickup]
+    commission: OrderCommission | None
+    quote: QuoteSchema | None
+    tax_exemption: str
+    """The UNCL 5305 category if the order is wholly or partly tax-free."""
+    vat_id: str
+    total: PriceSchema | None
+    net: PriceSchema | None
+    tax_rates: list[TaxRateTotal]
+    coop_fee: OrderCoopFee | None
+    """Shown only to the seller."""
+    reported_paid: PriceSchema | None
+    """Payments reported by the buyer."""
+    paid: PriceSchema | None
+    """Payments confirmed by the seller."""
+    refunded: PriceSchema | None
+    balance_due: PriceSchema | None
+    """Negative if a refund is due."""
+    on_statement: bool
+    """Whether the order is settled through the co-op's monthly statement."""
+    statement_month: int
+    """YYYYMM, or 0 until the order is on a statement."""
+    shipments: list[ShipmentSchema]
+    invoices: list[InvoiceSummary]
+    credit_notes: list[InvoiceSummary]
+    documents: list[DocumentRef]
+    dispute: str
+    customer: CustomerDetails
+    history: list[OrderEventView]
+    version: int
+    """Increases with each change; see `SubmitOrderAction.expected_version`."""
+    pending_messages: list[PendingMessageView]
+
+
+class ListOrders(RpcRequest[OrderList], tag="order.list"):
+    """List sales or purchases, starting with those that need action."""
+
+    side: str = "seller"
+    needs_action: bool = False
+    status: str = "all"
+    """One of all, placed, open, closed and quotes."""
+    query: str = ""
+    """Matches the order number, product titles, customer name or member name."""
+    limit: int = 100
+    offset: int = 0
+
+
+class GetOrder(RpcRequest[OrderView], tag="order.show"):
+    """Return an order."""
+
+    order: str
+    side: str = ""
+
+
+class OrderPriceLimit(Struct):
+    """The terms that a buyer accepts before there is a quote."""
+
+    max_total_minor: int
+    currency: str
+    shipping_method: str = ""
+    """Empty for the cheapest."""
+
+
+class BuyItems(RpcRequest[OrderView], tag="order.buy"):
+    """Request a quote from a member. With a price limit, the order is placed if the quote is within it."""
+
+    member: str
+    """A name or an ID prefix."""
+    items: list[tuple[str, int]]
+    """(SKU, quantity)"""
+    data: dict[str, Any] = {}
+    """Optional fields of the `request_quote` event, such as the destination country; see protocol/spec/orders.md."""
+    customer: CustomerDetails | None = None
+    price_limit: OrderPriceLimit | None = None
+
+
+class SubmitOrderAction(RpcRequest[OrderView], tag="order.submit_action"):
+    """Send an order event, such as `accept` or `shipment`."""
+
+    order: str
+    action: str
+    data: dict[str, Any] = {}
+    """The event's fields; see protocol/spec/orders.md. Numbers, dates and amounts have defaults."""
+    side: str = ""
+    expected_version: int | None = None
+    """The version that the user saw. The action fails if the order has changed, which prevents double submission."""
+
+
+class CustomerErasure(Struct):
+    """The result of erasing an order's customer data."""
+
+    order: str
+    erased: int
+    """The number of messages that held customer data."""
+
+
+class EraseCustomerData(RpcRequest[CustomerErasure], tag="order.erase"):
+    """Erase an order's customer name and address. Its items and signatures are kept."""
+
+    order: str
+
+
+class MarkedRead(Struct):
+    """The number of notifications that were unread."""
+
+    count: int
+
+
+class MarkOrderRead(RpcRequest[MarkedRead], tag="order.mark_read"):
+    """Mark an order's notifications as read."""
+
+    order: str
+    side: str = ""
+
+
+class PickListOrder(Struct):
+    """The quantity of a product that one order still needs."""
+
+    id: str
+    number: str
+    buyer: str
+    quantity: int
+
+
+class PickListItem(Struct):
+    """The quantity of a product to pick for all orders."""
+
+    sku: str
+    title: str
+    quantity: int
+    orders: list[PickListOrder]
+
+
+class PickList(Struct):
+    """The unfulfilled quantities of all accepted orders."""
+
+    order_count: int
+    items: list[PickListItem]
+
+
+class GetPickList(RpcRequest[PickList], tag="order.pick_list"):
+    """Return the pick list."""
+
+
+class OrderCsvBatch(Struct):
+    """One batch of an order export. The first has the header."""
+
+    order_count: int
+    csv: str
+
+
+class ExportOrders(RpcRequest[OrderCsvBatch], tag="order.export"):
+    """Export orders as CSV, filtered as in `ListOrders`. Repeat with the next offset until `order_count` is 0."""
+
+    side: str = "seller"
+    status: str = "placed"
+    query: str = ""
+    limit: int = 200
+    offset: int = 0
+
+
+class SavedReply(Struct):
+    """A message template. The text may contain {name}, {number} and {total}."""
+
+    name: str
+    text: str
+
+
+class SavedReplyList(Struct):
+    """The seller's saved replies."""
+
+    replies: list[SavedReply]
+
+
+class ListSavedReplies(RpcRequest[SavedReplyList], tag="saved_reply.list"):
+    """List the saved replies."""
+
+
+class SetSavedReply(RpcRequest[SavedReplyList], tag="saved_reply.set"):
+    """Add or replace a saved reply."""
+
+    name: str
+    text: str
+
+
+class RemoveSavedReply(RpcRequest[SavedReplyList], tag="saved_reply.remove"):
+    """Delete a saved reply."""
+
+    name: str
+
+
+class OutboxRelay(Struct):
+    """A member that holds messages for this node while it is offline."""
+
+    member: str
+    member_name: str
+
+
+class OutboxView(Struct):
+    """Undelivered direct messages, and this member's relays."""
+
+    total: int
+    messages: list[PendingMessageView]
+    relays: list[OutboxRelay]
+
+
+class ListOutbox(RpcRequest[OutboxView], tag="outbox.list"):
+    """List the undelivered direct messages."""
