@@ -94,7 +94,7 @@ class ApiClient(HttpTransport):
 
     def get_storefront(self, member: str, key: str) -> StorefrontDetailResponse:
         """Return a storefront (a member's curated shop page) with its sections and products."""
-        return self.get(endpoints.STOREFRONT, member=member, key=key)
+        return self.get(endpoints.STOREFRONT, member=member, storefront=key)
 
     def match_shopping_list(self, request: ListMatchRequest) -> ListMatchResponse:
         """Find sellers for the items on a shopping list."""

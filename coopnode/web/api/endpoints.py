@@ -84,7 +84,7 @@ PATH_PARAMS: dict[str, Any] = {
     "poll": Annotated[HexHash, describe_field("Proposal ID.")],
     "block": Annotated[str, Meta(pattern="^[0-9]+$", description="Block number.")],
     "name": Annotated[str, Meta(min_length=1, description="Name of the requested item.")],
-    "front": Annotated[str, describe_field("Storefront key.")],
+    "storefront": Annotated[str, describe_field("Storefront key.")],
     "product_id": product_schemas.ProductId,
     "access_token": Annotated[str, describe_field("Access token from the private link.")],
     "kind": Annotated[
@@ -285,7 +285,7 @@ STOREFRONTS = ApiEndpoint(
 )
 STOREFRONT = ApiEndpoint(
     "storefront",
-    "/api/v1/storefronts/{member}/{key}",
+    "/api/v1/storefronts/{member}/{storefront}",
     "Get a storefront with its sections and items.",
     storefront_schemas.StorefrontDetailResponse,
     can_return_404=True,

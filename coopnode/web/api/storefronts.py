@@ -41,7 +41,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
     async def get_storefront(request: web.Request) -> web.Response:
         """Return a storefront with its sections and items."""
         require_coop(node)
-        member_id, key = parse_member_id(request.match_info["member"]), request.match_info["key"]
+        member_id, key = parse_member_id(request.match_info["member"]), request.match_info["storefront"]
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             storefront = storefront_views.get_storefront(tx, node.context, member_id, key)

@@ -79,7 +79,7 @@ class PopulatedCoop:
             "kind": "charter",
             "product_id": self.product,
             "access_token": self.room if operation.name == "room" else ORDER_TOKEN,
-            "front": "corner",
+            "storefront": "corner",
         }
         query = f"?member={member}&sku=H-1" if operation.name == "proved_listing" else ""
         return operation.openapi_path.format(**path_params) + query
