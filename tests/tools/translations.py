@@ -32,7 +32,7 @@ MESSAGE_SOURCES = tuple(
 KEYWORDS = {
     "_": None,
     "Message": None,
-    "say": None,
+    "gettext": None,
     "make_phrase": None,
     "translate_html": None,
     "ngettext": (1, 2),

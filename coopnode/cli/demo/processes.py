@@ -77,13 +77,6 @@ class DemoNode:
             raise DemoFailedError(f"The node of '{self.shop.name}' is not responding.")
         return client.execute(request)
 
-    def call(self, name: str, /, **arguments: Any) -> dict[str, Any]:
-        """Call an RPC operation as the shop's operator."""
-        client = self.get_client()
-        if client is None:
-            raise DemoFailedError(f"The node of '{self.shop.name}' is not responding.")
-        return client.call(name, **arguments)
-
     def get(self, path: str) -> dict[str, Any] | None:
         """Send a GET request to the public API. Return None on 404."""
         self.check_alive()

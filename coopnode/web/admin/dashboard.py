@@ -46,11 +46,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "orders": order_operations.list_orders(
                     tx, node.context, ListOrders(needs_action=True, limit=MAX_DASHBOARD_ITEMS)
                 ),
-                "waiting": GovernanceView(tx, node.context, catalog).list_awaiting_ballot(),
-                "linked": peer_count,
-                "others": max(0, catalog.get_coverage()["members"] - 1),
+                "polls": GovernanceView(tx, node.context, catalog).list_awaiting_ballot(),
+                "peer_count": peer_count,
+                "other_member_count": max(0, catalog.get_coverage()["members"] - 1),
                 "publication": publication_status.get_publication_status(tx, node.context),
-                "notes": publication_status.list_feed_warnings(tx),
+                "warnings": publication_status.list_feed_warnings(tx),
                 "rooms": [room for room in rooms if room.pending_actions or room.unread][:MAX_DASHBOARD_ITEMS],
                 "rfq_response_count": sum(
                     response.room is None and response.is_rfq_open

@@ -24,7 +24,7 @@ def build_theme_css(color: int) -> str:
     dark, dark_soft = _find_readable_shade(accent, _WHITE, DARK_BACKGROUND, 0.16)
     return (
         f":root {{ --accent: {_to_hex(light)}; --on-accent: #fff; --soft: {_to_hex(light_soft)}; }}\n"
-        f".brand .mark {{ --hue: {_to_hex(light)}; }}\n"
+        f".brand .avatar {{ --hue: {_to_hex(light)}; }}\n"
         "@media (prefers-color-scheme: dark) {\n"
         f"  :root {{ --accent: {_to_hex(dark)}; --on-accent: #0c1411; --soft: {_to_hex(dark_soft)}; }}\n"
         "}\n"

@@ -86,7 +86,7 @@ def _create_jinja_environment() -> jinja2.Environment:
         {**filters.FILTERS, **governance.FILTERS, **orders.FILTERS, **treasury.FILTERS, **goal_rooms.FILTERS}
     )
     jinja_env.tests["quota"] = lambda name: name.startswith("quota_")
-    jinja_env.tests["pictured"] = filters.get_image_path
+    jinja_env.tests["has_image"] = filters.get_image_path
     jinja_env.tests["web"] = lambda text: text.startswith(("https://", "http://"))
     jinja_env.globals.update(
         version=coopnode.__version__,
@@ -96,7 +96,7 @@ def _create_jinja_environment() -> jinja2.Environment:
         member_data=render_member_json_ld,
         _=filters.translate_html,
         ngettext=filters.translate_html_plural,
-        say=i18n._,
+        gettext=i18n._,
         link=filters.render_link,
         money=format_money,
     )
@@ -163,12 +163,12 @@ async def render_page(
             "coop": membership.roster.name,
             "node": node.context.config.name,
             "site": node.context.config.public_url.rstrip("/") or node.url,
-            "me": node.context.member_id.hex(),
+            "own_member_id": node.context.member_id.hex(),
             "now_ms": node.context.env.now_ms(),
             "alerts": get_alerts(tx, node.context),
             "images": node.context.config.images,
             "sponsor": sponsors.get_current_sponsor(tx, node.context, catalog),
-            "owner": session is not None,
+            "is_logged_in": session is not None,
             "orders_waiting": 0
             if session is None
             else tx.orders.count(OrderFilter(OrderSide.SELLER, needs_action=True)),
@@ -195,7 +195,7 @@ def render_locked_page(prefix: str, error_message: str) -> web.Response:
 
 
 def _render_html(visitor: PageVisitor, status: int, template: str, **values: Any) -> web.Response:
-    common = {"owner": False, "language": i18n.get_locale(), "back": quote(visitor.path, safe="")}
+    common = {"is_logged_in": False, "language": i18n.get_locale(), "return_path": quote(visitor.path, safe="")}
     text = _TEMPLATES.get_template(template).render({**common, **values})
     # Pages vary by visitor, so shared caches must not store them.
     headers = {

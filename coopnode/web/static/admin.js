@@ -1,12 +1,12 @@
 // Admin pages: saves a stock quantity on change without a page load, and enables print buttons. Without JavaScript,
 // each quantity has a submit button and printing uses the browser menu.
 "use strict";
-document.documentElement.classList.add("scripted");
+document.documentElement.classList.add("js");
 const statusMessage = document.getElementById("told");
 
 async function saveQuantity(form) {
   const input = form.elements.quantity;
-  form.classList.remove("done", "wrong");
+  form.classList.remove("done", "invalid");
   try {
     const response = await fetch(form.action, {
       method: "POST",
@@ -19,7 +19,7 @@ async function saveQuantity(form) {
     form.classList.add("done");
     statusMessage.textContent = statusMessage.dataset.saved;
   } catch {
-    form.classList.add("wrong");
+    form.classList.add("invalid");
     input.setCustomValidity(statusMessage.dataset.failed);
     input.reportValidity();
     statusMessage.textContent = statusMessage.dataset.failed;

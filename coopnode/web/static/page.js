@@ -13,7 +13,7 @@ for (const time of document.querySelectorAll("time")) {
 }
 
 // Navigation scrolls horizontally on phones; bring the current item into view.
-for (const currentItem of document.querySelectorAll(".top nav [aria-current], .tabs [aria-current]")) {
+for (const currentItem of document.querySelectorAll(".site-header nav [aria-current], .tabs [aria-current]")) {
   currentItem.scrollIntoView({ block: "nearest", inline: "center" });
 }
 
