@@ -33,7 +33,7 @@ class SellerTerms:
         self.member_id = member_id
         self.is_own = member_id == context.member_id
         self.now_ms = context.env.now_ms()
-        self._curators: dict[bytes, StorefrontOperator] = {}
+        self._operators: dict[bytes, StorefrontOperator] = {}
 
     def get_listing(self, sku: str) -> dict[str, Any] | None:
         """Return a listing record, or None."""
@@ -70,20 +70,21 @@ class SellerTerms:
         limited = sorted(rows.items())[:MAX_DISCOUNT_RULES]
         return [value for key, row in limited if (value := _parse_record(DISCOUNT, key, row)) is not None]
 
-    def get_commission_bp(self, curator: bytes, sku: str, listing: Mapping[str, Any]) -> int | None:
+    def get_commission_bp(self, operator_id: bytes, sku: str, listing: Mapping[str, Any]) -> int | None:
         """Return a storefront's commission rate for a listing, or None if it has no license."""
-        if curator == self.member_id:
+        if operator_id == self.member_id:
             return 0
-        if not self._context.require_membership().roster.can_sell(curator):
+        if not self._context.require_membership().roster.can_sell(operator_id):
             return None
-        return commissions.get_commission_bp(self._licenses, self._get_curator(curator), sku, listing, self.now_ms)
+        return commissions.get_commission_bp(self._licenses, self._get_operator(operator_id), sku, listing, self.now_ms)
 
-    def list_licenses_for(self, curator: bytes) -> list[dict[str, Any]]:
+    def list_licenses_for(self, operator_id: bytes) -> list[dict[str, Any]]:
         """Return this seller's unexpired licenses that cover a member."""
         return [
             record
             for record in self._licenses
-            if curator in record.get("members", (curator,)) and self.now_ms <= record.get("until_ms", self.now_ms)
+            if operator_id in record.get("members", (operator_id,))
+            and self.now_ms <= record.get("until_ms", self.now_ms)
         ]
 
     @cached_property
@@ -95,11 +96,11 @@ class SellerTerms:
         parsed = (_parse_record(POLICY, key, row) for key, row in rows.items())
         return [record for record in parsed if record is not None and record["kind"] == LICENSE]
 
-    def _get_curator(self, member_id: bytes) -> StorefrontOperator:
-        if member_id not in self._curators:
+    def _get_operator(self, member_id: bytes) -> StorefrontOperator:
+        if member_id not in self._operators:
             profile = SellerTerms(self._tx, self._context, member_id).get_profile()
-            self._curators[member_id] = StorefrontOperator(member_id, profile.get("country", ""))
-        return self._curators[member_id]
+            self._operators[member_id] = StorefrontOperator(member_id, profile.get("country", ""))
+        return self._operators[member_id]
 
     def get_discount_buyer(self, member_id: bytes) -> DiscountBuyer | None:
         """Return a member as a buyer for discount rules; None for the seller itself or a non-member."""

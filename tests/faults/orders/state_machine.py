@@ -68,13 +68,13 @@ class OrderFaultMachine(RuleBasedStateMachine):
         buyer=SHOPS,
         seller=SHOPS,
         sku=st.sampled_from(sorted(INITIAL_STOCK)),
-        packs=st.integers(1, 3),
+        quantity=st.integers(1, 3),
         agrees=st.booleans(),
     )
-    def buy(self, buyer: int, seller: int, sku: str, packs: int, agrees: bool) -> None:
+    def buy(self, buyer: int, seller: int, sku: str, quantity: int, agrees: bool) -> None:
         self._count_step("buy")
         buyer_name, seller_name = self._get_shop_name(buyer), self._get_shop_name(seller)
-        self.market.buy(buyer_name, seller_name, sku, packs, agrees=agrees, is_guest=buyer_name == seller_name)
+        self.market.buy(buyer_name, seller_name, sku, quantity, agrees=agrees, is_guest=buyer_name == seller_name)
 
     @rule(buyers=st.lists(SHOPS, min_size=2, max_size=3), seller=SHOPS)
     def compete_for_last_item(self, buyers: list[int], seller: int) -> None:
@@ -87,16 +87,16 @@ class OrderFaultMachine(RuleBasedStateMachine):
             self.market.deliver(self._get_shop_name(buyer))
 
     @precondition(lambda self: self.market.orders)
-    @rule(number=NUMBERS, step=st.sampled_from(BUYER_EVENTS), whole=st.booleans())
-    def send_buyer_event(self, number: int, step: OrderEventKind, whole: bool) -> None:
+    @rule(number=NUMBERS, kind=st.sampled_from(BUYER_EVENTS), whole=st.booleans())
+    def send_buyer_event(self, number: int, kind: OrderEventKind, whole: bool) -> None:
         self._count_step("buyer event")
-        self.market.send_event(number, OrderSide.BUYER, step, whole=whole)
+        self.market.send_event(number, OrderSide.BUYER, kind, whole=whole)
 
     @precondition(lambda self: self.market.orders)
-    @rule(number=NUMBERS, step=st.sampled_from(SELLER_EVENTS), whole=st.booleans())
-    def send_seller_event(self, number: int, step: OrderEventKind, whole: bool) -> None:
+    @rule(number=NUMBERS, kind=st.sampled_from(SELLER_EVENTS), whole=st.booleans())
+    def send_seller_event(self, number: int, kind: OrderEventKind, whole: bool) -> None:
         self._count_step("seller event")
-        self.market.send_event(number, OrderSide.SELLER, step, whole=whole)
+        self.market.send_event(number, OrderSide.SELLER, kind, whole=whole)
 
     @precondition(lambda self: self.market.orders)
     @rule(numbers=st.lists(NUMBERS, min_size=1, max_size=4))
@@ -106,10 +106,10 @@ class OrderFaultMachine(RuleBasedStateMachine):
             self.market.advance_order(number)
             self.market.deliver(self._get_shop_name(number))
 
-    @rule(shop=SHOPS, sku=st.sampled_from(sorted(INITIAL_STOCK)), packs=st.integers(1, 3))
-    def restock(self, shop: int, sku: str, packs: int) -> None:
+    @rule(shop=SHOPS, sku=st.sampled_from(sorted(INITIAL_STOCK)), quantity=st.integers(1, 3))
+    def restock(self, shop: int, sku: str, quantity: int) -> None:
         self._count_step("restock")
-        self.market.restock(self._get_shop_name(shop), sku, packs)
+        self.market.restock(self._get_shop_name(shop), sku, quantity)
 
     # Message delivery and network faults
 

@@ -102,9 +102,9 @@ def restore_with_equal_backlog() -> None:
     """
     state = OrderFaultMachine()
     state.create_market(number=4)
-    state.buy(agrees=False, buyer=3, packs=3, seller=1, sku="some")
+    state.buy(agrees=False, buyer=3, quantity=3, seller=1, sku="some")
     state.back_up(shop=3)
-    state.buy(agrees=True, buyer=1, packs=3, seller=0, sku="last")
+    state.buy(agrees=True, buyer=1, quantity=3, seller=0, sku="last")
     state.back_up(shop=0)
     state.restore(shop=3)
     state.restore(shop=3)
