@@ -164,13 +164,13 @@ class SimulatedMarket:
         if thread_id is not None:
             self.orders.append(PlacedOrder(thread_id, buyer, seller))
 
-    def send_event(self, number: int, side: OrderSide, step: OrderEventKind, *, whole: bool) -> None:
+    def send_event(self, number: int, side: OrderSide, kind: OrderEventKind, *, whole: bool) -> None:
         """Send an order event from one side, whether or not the order's state allows it."""
         if not self.orders:
             return
         placed = self.orders[number % len(self.orders)]
         fields: dict[str, Any] = {} if whole else {"lines": [[0, 1]]}
-        match step:
+        match kind:
             case OrderEventKind.REQUEST_RETURN:
                 fields = {"lines": [[0, 1]], "reason": "too much"}
             case OrderEventKind.RECEIVE_RETURN:
@@ -194,7 +194,7 @@ class SimulatedMarket:
             name,
             rpc(SubmitOrderAction),
             order=placed.thread_id.hex(),
-            action=step.value,
+            action=kind.value,
             data=fields,
             side=side.value,
         )
@@ -208,8 +208,8 @@ class SimulatedMarket:
         if order is None:
             return
         for side in (OrderSide.BUYER, OrderSide.SELLER):
-            if step := order_handlers.get_next_action(order, side):
-                self.send_event(number, side, OrderEventKind(step), whole=True)
+            if kind := order_handlers.get_next_action(order, side):
+                self.send_event(number, side, OrderEventKind(kind), whole=True)
                 return
         if order.status is OrderStatus.RECEIVED:
             self.send_event(number, OrderSide.BUYER, OrderEventKind.REQUEST_RETURN, whole=True)
@@ -224,7 +224,7 @@ class SimulatedMarket:
             self.physical[name, sku] += quantity
             self.supply[name, sku] += quantity
 
-    def _try_action(self, name: str, action: Callable[..., tuple[Any, PostCommit]], **arguments: Any) -> Any:
+    def _try_action(self, name: str, action: Callable[..., tuple[Any, PostCommit]], /, **arguments: Any) -> Any:
         """Run an action on a node and return its result, or None if the node rejects it."""
         try:
             return self.net.run_operation(name, action, **arguments)
