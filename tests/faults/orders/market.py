@@ -537,7 +537,7 @@ def _read_reservations(tables: Transaction, now_ms: int) -> list[tuple[str, int,
     rows = {
         sku: (sku, reserved // 1_000, sold // 1_000)
         for sku, reserved, sold in tables.connection.execute(
-            "SELECT sku, sum(quantity_milli * (until_ms > ?)), sum(quantity_milli * (until_ms = 0)) FROM "
+            "SELECT sku, sum(quantity_milli * (expires_at_ms > ?)), sum(quantity_milli * (expires_at_ms = 0)) FROM "
             "stock_reservations"
             " GROUP BY sku",
             (now_ms,),
