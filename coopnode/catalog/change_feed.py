@@ -32,7 +32,7 @@ class CatalogChangeKind(StrEnum):
     CATALOG = "catalog"
     """Too much of a member's catalog changed to report listings individually."""
     BLOCK = "block"
-    """A new block was finalized."""
+    """A new block of the co-op's governance chain was finalized."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,7 +77,7 @@ class ChangeFeed:
         self._notify()
 
     def record_block(self, block_slot: int) -> None:
-        """Record a newly finalized block. Repeats are ignored."""
+        """Record a newly finalized governance block. Repeats are ignored."""
         if block_slot != self._block_slot:
             self._block_slot = block_slot
             self._append(CatalogChangeKind.BLOCK, block_slot=block_slot)

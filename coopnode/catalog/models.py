@@ -21,7 +21,7 @@ class SearchSort(StrEnum):
     """The sort order of search results."""
 
     RELEVANCE = "relevance"
-    """By score, using the voted weights, with seeded random tie-breaking (see `ranking`)."""
+    """By score, with ranking weights that the members voted on and seeded random tie-breaking (see `ranking`)."""
     PRICE = "price"
     """Lowest price first. Includes only listings priced in the requested or default currency."""
     UNIT_PRICE = "unit_price"
@@ -80,7 +80,7 @@ class SearchQuery:
     in_stock: bool = False
     near: SearchLocation | None = None
     criteria: tuple[str, ...] = ()
-    """Names of the voted criteria that the seller must meet."""
+    """Names of the seller criteria (defined by the co-op's vote) that the seller must meet."""
     synonyms_only: bool = False
     """Return only synonym matches, not literal ones: "Brötchen" for "bread rolls"."""
     sort: SearchSort = SearchSort.RELEVANCE

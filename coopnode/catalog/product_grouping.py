@@ -1,8 +1,8 @@
-"""Query-time grouping of offers without a GTIN with the matching product that has one.
+"""Merge search results that are the same product, where only some offers have a GTIN (barcode number).
 
 The index assigns each listing a product ID from that listing alone. Merging depends on what other sellers offer, so it
-is applied only among the results on one page; an offer may therefore appear separately on another page. Pure:
-fingerprints are supplied by the caller.
+is applied only among the results on one page; an offer may therefore appear separately on another page. Does no I/O:
+the caller supplies the fingerprints (see `product_identity`).
 """
 
 from __future__ import annotations

@@ -87,9 +87,10 @@ def compute_product_id(
     *,
     unit: str = "",
 ) -> int:
-    """Return a listing's strongest fingerprint. *title* must be folded; *amount* is the package contents.
+    """Return a listing's product ID: its fingerprint by GTIN, else by brand and MPN, else by title.
 
-    Returns 0 if the listing is too generic to identify, such as "bread". Raises ValueError if the GTIN is not numeric.
+    *title* must be folded (normalized for search); *amount* is the package contents. Returns 0 if the listing is too
+    generic to identify, such as "bread". Raises ValueError if the GTIN is not numeric.
     """
     amount = _resolve_amount(title, amount, unit)
     return (
@@ -100,7 +101,7 @@ def compute_product_id(
 
 
 def compute_fingerprints(listing: Mapping[str, Any], title: str, amount: BaseAmount | None) -> Fingerprints:
-    """Return all fingerprints of a listing."""
+    """Return a listing's fingerprints by GTIN, by brand and MPN, and by title."""
     amount, brand = _resolve_amount(title, amount, listing.get("unit", "")), listing.get("brand", "")
     return (
         _fingerprint_gtin(listing.get("gtin", ""), amount),
@@ -110,12 +111,12 @@ def compute_fingerprints(listing: Mapping[str, Any], title: str, amount: BaseAmo
 
 
 def is_same_product(first: Fingerprints, second: Fingerprints) -> bool:
-    """Compare the strongest fingerprint that both have. Different GTINs always mean different products."""
+    """Compare two listings by the most reliable fingerprint that both have. Different GTINs never match."""
     return next((left == right for left, right in zip(first, second, strict=True) if left and right), False)
 
 
 def find_merge_targets(products: Mapping[int, Fingerprints]) -> dict[int, int]:
-    """Map each weakly identified product to the equivalent, more strongly identified one, if that is unique.
+    """Map each product ID to the ID of the same product with a more reliable identifier, such as a GTIN.
 
     *products* maps product IDs to the fingerprints of one offer. An offer whose title matches two different GTINs is
     ambiguous and stays unmerged.
@@ -135,7 +136,7 @@ def find_merge_targets(products: Mapping[int, Fingerprints]) -> dict[int, int]:
 
 
 def get_match_kind(product_id: int) -> ProductMatchKind:
-    """Return the data that a product ID is based on."""
+    """Return whether a product ID is based on a GTIN, an MPN or a title."""
     return ProductMatchKind(product_id % _KIND_MODULUS)
 
 
@@ -145,7 +146,7 @@ def extract_gtin(product_id: int) -> str | None:
 
 
 def _resolve_amount(title: str, amount: BaseAmount | None, unit: str) -> BaseAmount | None:
-    """Return the package contents, or None for a single piece or a single pair of goods sold in pairs."""
+    """Return the package contents. For a single piece or pair, use the weight or volume in the title, if any."""
     if amount is None or amount == _ONE_PIECE or (unit == "PR" and amount == _PAIR):
         # Many listings have "500 g" in the title but are sold by the piece.
         return None if tokenizer.is_alphabetic(title) else unit_prices.parse_title_amount(title)

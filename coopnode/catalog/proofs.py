@@ -1,7 +1,7 @@
 """Merkle proofs for catalog records, for clients that do not trust this node.
 
-Reads from one snapshot. Most sibling summaries on a proof path lie within a single chunk, so that chunk's entries are
-read once and the summaries are computed from them.
+Reads from one database snapshot. Most sibling hashes on a proof path lie within a single chunk (a small subtree that is
+stored as a unit), so that chunk's entries are read once and the hashes are computed from them.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from coopnode.storage import Transaction
 from coopnode.storage.tables.catalogs import StreamState
 
 _HEADROOM_BYTES = 64 * KIB
-"""Space reserved for the last listing of a response; more than two rows can take."""
+"""Space reserved for the last listing of a response; enough for its listing and stock records with proofs."""
 
 
 class RecordProver:
@@ -35,7 +35,7 @@ class RecordProver:
     def prove_listing(self, member_id: bytes, sku: str) -> list[ProvedRecord] | None:
         """Return inclusion or exclusion proofs for a listing and its stock at the default location.
 
-        Returns None if this node does not replicate the member or these collections.
+        Returns None if this node does not replicate the member's listings and stock.
         """
         state = self._get_stream_state(member_id)
         if state is None:
@@ -57,7 +57,7 @@ class RecordProver:
         return self._prove_record(*state, PROFILE, PROFILE_KEY)
 
     def prove_listings(self, listing_keys: Iterable[tuple[bytes, str]]) -> list[ProvedRecord]:
-        """Return proved rows for as many listings as fit in one response, omitting missing listings."""
+        """Return records with proofs for as many listings as fit in one response, omitting missing listings."""
         rows: list[ProvedRecord] = []
         size = 0
         for member_id, sku in listing_keys:
@@ -91,7 +91,7 @@ class RecordProver:
         return self._streams[member_id]
 
     def _get_entries(self, stream_state: StreamState, collection: str, prefix: str) -> bytes:
-        """Return the entries under *prefix*, using a cached ancestor subtree if there is one."""
+        """Return the trie entries under the hash *prefix*, using a cached ancestor subtree if there is one."""
         for length in range(len(prefix) + 1):
             ancestor_entries = self._entries.get((stream_state.stream_id, collection, prefix[:length]))
             if ancestor_entries is not None:

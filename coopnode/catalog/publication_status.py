@@ -132,7 +132,7 @@ def list_author_faults(tx: Transaction, catalog: CatalogReader) -> list[AuthorFa
 
 
 def describe_rate_quota(quota: AuthorQuota, bucket: str) -> str:
-    """Describe one rate limit of a quota. *bucket* names a field of the publication cost."""
+    """Describe one publishing rate limit. *bucket* is "heads", "statements", "changes" or "bytes"."""
     return {
         "heads": _("{number} publications per minute", number=format_integer(quota.heads_per_minute)),
         "statements": _("{number} statements per minute", number=format_integer(quota.statements_per_minute)),

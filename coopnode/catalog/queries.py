@@ -1,8 +1,8 @@
-"""Read-only catalog queries: listings with price, stock and age, and members.
+"""Read-only catalog queries: members, and listings with price, stock and age (time since the last update).
 
 Results are JSON-ready dicts. Search hits that are no longer in the database are omitted. Only allow-listed record
 fields are returned, so a record cannot spoof fields computed by this node, and a stock timestamp is never later than
-its signed head.
+that of the seller's signed head (the catalog's latest version and root hash).
 """
 
 from __future__ import annotations
@@ -74,7 +74,7 @@ class StoreVersion:
 
 @dataclass(frozen=True, slots=True)
 class _MemberSummary:
-    """A member's public data, without the time-dependent age."""
+    """A member's public data, without the age of its catalog, which changes with time."""
 
     data: Json
     as_of_ms: int | None
@@ -90,7 +90,7 @@ class _CachedState:
     version: StoreVersion
     names: dict[bytes, str] | None = None
     signed_at_ms: list[int] | None = None
-    """Head timestamps of the members whose catalogs are fully replicated, oldest first."""
+    """When each fully replicated catalog was last signed, oldest first."""
     remote_count: int = 0
     """Number of members whose listings are not replicated. Computed together with `signed_at_ms`."""
     streams: dict[bytes, StreamState | None] = field(default_factory=dict)
@@ -215,7 +215,7 @@ class CatalogReader:
     def decode_listing(self, head: SignedHead, sku: str, listing: bytes, stock: bytes | None) -> Json | None:
         """Build a listing from encoded records, such as those from another node, or return None if it is invalid.
 
-        The caller must have verified the records against *head*.
+        The caller must have verified the records against *head*, the seller's signed catalog root.
         """
         listing_record = _decode_record(LISTING, records.make_listing_key(sku), listing)
         if listing_record is None:
@@ -321,7 +321,10 @@ class CatalogReader:
         )
 
     def _get_head(self, member_id: bytes) -> SignedHead | None:
-        """Return the head of the replicated state, or None if there is none or the member may not sell."""
+        """Return the signed head (version and root hash) of a member's stored catalog.
+
+        Returns None if there is none or the member may not sell.
+        """
         if self._context.membership is None or not self._context.membership.roster.can_sell(member_id):
             return None
         stream_state = self._get_stream_state(member_id)
@@ -333,7 +336,7 @@ class CatalogReader:
         return self._cache.streams[member_id]
 
     def _load_listing(self, member_id: bytes, sku: str) -> Json | None:
-        """Load a listing without its ages."""
+        """Load a listing without the time-dependent `age_s` fields."""
         head = self._get_head(member_id)
         try:
             key = records.make_listing_key(sku)
@@ -346,7 +349,7 @@ class CatalogReader:
         return self._format_listing(head, sku, listing, self._get_record(stream, STOCK, records.make_stock_key(sku)))
 
     def _format_listing(self, head: SignedHead, sku: str, listing: Json, stock: Json | None) -> Json:
-        """Combine a listing and its stock at the default location, without ages."""
+        """Combine a listing and its stock at the default location, without the `age_s` fields."""
         return {
             "member": head.stream.member_id.hex(),
             "member_name": self.get_member_name(head.stream.member_id),

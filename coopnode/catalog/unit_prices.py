@@ -29,7 +29,7 @@ def get_listing_amount(listing: Mapping[str, Any]) -> BaseAmount | None:
 
 
 def parse_title_amount(title: str) -> BaseAmount | None:
-    """Return the last weight or volume in a folded title, such as "flour 2,5 kg"."""
+    """Return the last weight or volume in a title that is normalized for search, such as "flour 2,5 kg"."""
     matches = _TITLE_AMOUNT_PATTERN.findall(title)
     if not matches:
         return None
