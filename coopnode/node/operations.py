@@ -70,7 +70,7 @@ def get_status(tx: Transaction, context: NodeContext, request: GetStatus) -> Nod
 
 
 def _list_membership_warnings(context: NodeContext) -> list[str]:
-    """Return warnings about dormancy and the end of the tellers' term of office."""
+    """Return warnings if this member is dormant (cannot vote) or the tellers' elected term is ending."""
     if context.membership is None:
         return []
     state, warnings = context.membership.roster, []
@@ -85,7 +85,7 @@ def _list_membership_warnings(context: NodeContext) -> list[str]:
 
 
 def force_publish(tx: Transaction, context: NodeContext, request: ForcePublish) -> tuple[PublishResult, PostCommit]:
-    """Publish even though too few members have responded."""
+    """Publish pending catalog changes without waiting for enough peers to confirm this node's latest version."""
     context.publisher.force_ready(tx, context.require_membership())
     post_commit = context.process_pending(tx)
     return PublishResult(publication_status.get_publication_status(tx, context)), post_commit
@@ -94,7 +94,7 @@ def force_publish(tx: Transaction, context: NodeContext, request: ForcePublish) 
 def take_over_publishing(
     tx: Transaction, context: NodeContext, request: TakeOverPublishing
 ) -> tuple[PublishResult, PostCommit]:
-    """Make this node the member's active publisher."""
+    """Resume publishing from this node after another node with the same keys was detected."""
     context.publisher.take_over(tx, context.require_membership())
     post_commit = context.process_pending(tx)
     post_commit.heads.extend(context.publisher.recovery_targets.values())

@@ -1,6 +1,6 @@
-"""Periodic background tasks: update the treasury totals and countersign office records.
+"""Periodic background tasks: update the treasury totals and countersign the records of former office holders.
 
-Work is done in small batches so that it never blocks the writer, and is redone if lost in a crash.
+Work is done in small batches so that it never blocks the writer thread, and is redone if lost in a crash.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ log = logging.getLogger(__name__)
 IDLE_INTERVAL_S, BUSY_INTERVAL_S = 30.0, 0.2
 COUNTERSIGN_INTERVAL_S = 300.0
 MAX_MEMBERS_PER_BATCH = 10
-"""Members whose totals are updated in one transaction, which takes about 50 ms."""
+"""Number of members whose treasury totals are updated in one transaction, which takes about 50 ms."""
 
 
 class PeriodicTaskHost(Protocol):
@@ -34,11 +34,11 @@ class PeriodicTaskHost(Protocol):
         """Write data that can be recomputed, without waiting for fsync."""
 
     async def run_action(self, action: Callable[[Transaction], tuple[Any, PostCommit]]) -> Any:
-        """Run an action as this member."""
+        """Run `action` in a write transaction, then its post-commit work, such as broadcasting."""
 
 
 async def run_periodic_tasks(host: PeriodicTaskHost, sleep: Callable[[float], Awaitable[None]] = asyncio.sleep) -> None:
-    """Update totals from members' trade records and countersign periodically. Runs forever."""
+    """Periodically update the treasury totals and countersign former office holders' records. Runs forever."""
     context, since_countersign_s = host.context, COUNTERSIGN_INTERVAL_S
     while True:
         delay_s = IDLE_INTERVAL_S

@@ -22,7 +22,7 @@ from coopnode.node.metric_schemas import NodeMetrics
 
 
 class StreamTransfer(Struct):
-    """Download progress of one member's catalog stream."""
+    """Download progress of one stream (a separately signed part of a member's catalog)."""
 
     member: str
     name: str
@@ -35,11 +35,11 @@ class StreamTransfer(Struct):
     records_per_second: int
     remaining_s: int | None
     is_active: bool
-    """False while the download waits for a slot or a peer."""
+    """False while the download is queued or waiting for a peer."""
 
 
 class TransferTotals(Struct):
-    """Download progress summed over all streams."""
+    """Progress summed over all catalog downloads."""
 
     streams: int
     active_streams: int
@@ -167,17 +167,17 @@ class NodeStatus(PublishResult):
     is_member: bool
     membership_status: str | None
     block: int | None
-    """Slot of the latest finalized block."""
+    """Number (consensus slot) of the latest finalized governance block."""
     polls_awaiting_ballot: int
     members: list[MemberSchema]
     coverage: CoverageSchema | None
     replication: ReplicationStatus
     published_version: PublishedVersion | None
     frontier: str
-    """A hash of all signed items, equal on two nodes that are in sync."""
+    """A hash of all signed gossip data that this node stores, equal on two nodes that are in sync."""
     deferred_items: int
     rejected_items: dict[str, int]
-    """Counts by rejection reason."""
+    """Number of signed items from peers that were rejected, by reason."""
     equivocations: int
     """Number of stored proofs that a member signed two conflicting items."""
     alerts: list[OperatorAlert]
@@ -195,11 +195,11 @@ class GetStatus(RpcRequest[NodeStatus], tag="status"):
 
 
 class ForcePublish(RpcRequest[PublishResult], tag="publish"):
-    """Publish pending changes even though too few members have responded."""
+    """Publish pending catalog changes without waiting for enough peers to confirm this node's latest version."""
 
 
 class TakeOverPublishing(RpcRequest[PublishResult], tag="takeover"):
-    """Make this node the member's active publisher."""
+    """Resume publishing from this node after another node with the same keys was detected."""
 
 
 class ProfileInput(Struct, forbid_unknown_fields=True, omit_defaults=True):

@@ -2,6 +2,9 @@
 
 One writer thread runs all write transactions, including validation, and feeds the search index. Reader threads serve
 queries, and the event loop only does I/O. Data is always made durable before peers are told.
+
+An item is a signed object that spreads by gossip. One kind is the head, which holds a catalog's latest version and root
+hash. A stream is a separately signed part of a member's catalog.
 """
 
 from __future__ import annotations
@@ -65,7 +68,7 @@ TICK_INTERVAL_S = 5.0
 
 @dataclass(frozen=True, slots=True)
 class _IngestBatch:
-    """Incoming items queued for the writer."""
+    """Signed gossip items from peers, queued for the writer thread."""
 
     items: Sequence[IncomingItem]
     source: PeerConnection | None
@@ -251,19 +254,19 @@ class NodeRuntime:
                 self._dialer.wake()
 
     def relay_items(self, post_commit: PostCommit, source: PeerConnection | None, *, pushed: bool) -> None:
-        """Broadcast items to peers and schedule a sync for new heads."""
+        """Broadcast newly stored gossip items to peers, and schedule the download of catalogs with a new version."""
         self.gossiper.broadcaster.broadcast(post_commit, source, pushed=pushed)
         for head in post_commit.heads:
             self.sync_scheduler.schedule(head, source)
 
     def skip_item(self, item_id: bytes) -> None:
-        """Mark an item as received but not relayed, so the broadcast tree does not wait for it."""
+        """Mark a gossip item as received but not relayed, so the broadcast tree does not wait for it."""
         self.gossiper.broadcaster.skip_item(item_id)
 
     async def ingest_items(
         self, items: Sequence[IncomingItem], source: PeerConnection | None, *, pushed: bool = False
     ) -> list[IngestResult]:
-        """Validate and store items, sharing one commit with other concurrent arrivals."""
+        """Validate and store signed gossip items, sharing one commit with other concurrent arrivals."""
         future: asyncio.Future[list[IngestResult]] = asyncio.get_running_loop().create_future()
         self._incoming.append(_IngestBatch(items, source, pushed, future))
         self._batch_due.set()
@@ -301,14 +304,14 @@ class NodeRuntime:
     # Host interface for gossip and sync
 
     async def import_blocks(self, blocks: Sequence[bytes], identity_statements: Sequence[bytes]) -> None:
-        """Apply finalized blocks. Raises ProtocolError at the first invalid one, keeping those before it."""
+        """Apply finalized governance blocks. Raises ProtocolError at the first invalid one, keeping those before it."""
         post_commit, error = await self.write(self.context.import_blocks, blocks, identity_statements)
         await self.run_post_commit(post_commit, None)
         if error is not None:
             raise error
 
     async def record_peer_synced(self, member_id: bytes) -> None:
-        """Record that a peer reported its view of our stream, which may unblock publishing."""
+        """Record that a peer reported which version of our catalog it has, which may unblock publishing."""
 
         def record_response(tx: Transaction) -> tuple[None, PostCommit]:
             self.context.publisher.record_peer_synced(tx, member_id, self.context.membership)
@@ -321,25 +324,28 @@ class NodeRuntime:
             await self.start_coop_services()
 
     async def halt_publishing(self, reason: str, instance: bytes | None) -> None:
-        """Stop publishing because a duplicate node with this `instance` was detected. `reason` is logged."""
+        """Stop publishing because another node, identified by `instance`, uses the same keys. `reason` is logged."""
         if self.context.publisher.phase is not PublisherPhase.HALTED:
             log.warning("publishing halted: %s", reason)
         await self.write(self.context.publisher.halt, HaltReason.DUPLICATE_NODE, instance)
 
     async def ingest_head(self, data: bytes, connection: PeerConnection) -> SignedHead | None:
-        """Ingest a head from a response. Return it if it is the latest and may be fetched."""
+        """Ingest a signed catalog head (version and root hash) from a peer's response.
+
+        Returns the head if it is the latest and its catalog may be fetched now, otherwise None.
+        """
         head = catalog_head.decode_head(data)
         await self.ingest_items([(ItemKind.HEAD, data)], connection)
         is_stored = await self.read(lambda tx: tx.gossip_items.contains(head.head_id))
         return head if is_stored and self.throttle.can_fetch(head) else None
 
     def can_fetch(self, head: SignedHead) -> bool:
-        """Return whether the data behind `head` may be fetched now."""
+        """Return whether the author's quota allows downloading the catalog version in `head` now."""
         return self.throttle.can_fetch(head)
 
     @property
     def scope(self) -> ReplicaScope:
-        """The replication scope."""
+        """Which of the other members' data this node replicates."""
         return self.context.scope
 
     def get_connections(self) -> dict[bytes, PeerConnection]:
@@ -347,11 +353,11 @@ class NodeRuntime:
         return self.gossiper.get_connections()
 
     def rank_sync_peers(self, author: bytes, providers: list[PeerConnection]) -> list[PeerConnection]:
-        """Return the connections in the order in which to request a stream from them.
+        """Return the peer connections in the order in which to request `author`'s catalog from them.
 
-        The author comes first in a small co-op. In a large one it comes last, to avoid a thundering herd, after the
-        offering peers and the rest in random order. Full replicas precede scoped ones, light replicas are asked only
-        for their own stream, and silent peers come last.
+        The author comes first in a small co-op. In a large one it comes last, to avoid a thundering herd, after
+        `providers` and the other peers in random order. Full replicas precede partial ones, peers that store no other
+        catalogs are asked only for their own, and unresponsive peers come last.
         """
         connections = self.gossiper.get_connections()
         own = [connections[author]] if author in connections else []
@@ -371,11 +377,11 @@ class NodeRuntime:
         return sorted(order, key=lambda connection: connection.session.is_unresponsive)
 
     def start_preindexing(self, stream: StreamId) -> None:
-        """Prepare to index a stream during its initial sync."""
+        """Prepare to add a catalog to the search index while it is first being downloaded."""
         self.indexer.begin_preindexing(stream)
 
     async def stage_chunks(self, stream: StreamId, function: Callable[[Transaction], list[StagedListingChunk]]) -> None:
-        """Store verified chunks and index their listings early, in one call on the writer thread."""
+        """Store verified chunks of a catalog download and index their listings early, in one writer thread call."""
 
         def stage_and_index() -> None:
             staged = self.context.database.write_unsynced(function)  # chunks lost in a power failure are fetched again
@@ -393,7 +399,7 @@ class NodeRuntime:
         return await run(self._writer, lambda: call_context.run(lambda: function(*args, **kwargs)))
 
     async def on_stream_synced(self, result: StreamSyncResult) -> None:
-        """Index a newly synced state, and resume publishing if it is our own."""
+        """Index a catalog that has finished syncing, and resume publishing if it is our own."""
         self.indexer.submit_change(result.stream, result.changed, result.change_seq)
         self.recent_changes.record_change(result.stream, result.changed)
         if result.stream.member_id == self.context.member_id:
@@ -407,7 +413,7 @@ class NodeRuntime:
     # Internals
 
     async def _run_tick_loop(self) -> None:
-        """Periodically retry deferred heads and record verified and rejected addresses."""
+        """Periodically retry deferred catalog updates and record verified and rejected peer addresses."""
         while True:
             self._tick_rescheduled.clear()
             try:

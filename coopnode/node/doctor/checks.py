@@ -36,7 +36,7 @@ from coopnode.storage.integrity import (
 MIN_FREE_MB = 100
 """With less free space, the node may soon stop."""
 MAX_CLOCK_LAG_MS = 10 * 60 * 1000
-"""How far the clock may lag behind the last received item, allowing for clock skew."""
+"""How far the clock may lag behind the latest data received from peers, allowing for clock skew."""
 TABLE_LABELS = {
     "messages": "messages",
     "outbox": "messages",
@@ -182,7 +182,7 @@ def _is_key_file_exposed(data_dir: DataDirectory) -> bool:
 
 
 def _check_database(tx: Transaction, keys: MemberKeys | None, is_timed_out: DeadlineCheck) -> Iterator[CheckResult]:
-    """Check the database structure, the chain, signed items and catalogs."""
+    """Check the database structure, the governance chain, stored signatures and catalogs."""
     integrity, is_damaged = check_structure(tx, is_timed_out), False
     if integrity.corrupt_tables:
         is_damaged = True
@@ -231,7 +231,7 @@ def _describe_tables(table_names: Counter[str] | tuple[str, ...]) -> str:
 
 
 def _check_high_water_mark(data_dir: DataDirectory, tx: Transaction, keys: MemberKeys | None) -> Iterator[CheckResult]:
-    """Compare the high-water mark with our latest head in the database."""
+    """Detect a restored database by comparing its latest catalog version with the one in the high-water mark file."""
     if keys is None:
         return
     try:

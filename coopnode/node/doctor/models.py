@@ -1,4 +1,4 @@
-"""The result of a doctor check."""
+"""Result types for the checks of `coopnode doctor`."""
 
 from __future__ import annotations
 

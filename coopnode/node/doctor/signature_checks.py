@@ -1,6 +1,6 @@
-"""Read-only verification of stored signed items and of the chain.
+"""Read-only verification of the signed data in the database, including the chain of governance blocks.
 
-A single flipped bit invalidates a signature, and a node that relayed such an item would be treated as misbehaving.
+A single flipped bit invalidates a signature, and a node that relayed such data would be treated as misbehaving.
 """
 
 from __future__ import annotations
@@ -79,9 +79,9 @@ def _is_signed_by_member(
 
 
 def verify_chain(tx: Transaction) -> tuple[CoopMembership | None, int | None]:
-    """Replay the chain and return the membership after the last valid block, and that block's slot.
+    """Replay the governance chain. Return the membership after the last valid block, and that block's number.
 
-    The slot is None if all blocks are valid, and -1 if the genesis is unreadable.
+    The number is None if all blocks are valid, and -1 if the genesis block is unreadable.
     """
     try:
         return membership.load_membership(tx), None

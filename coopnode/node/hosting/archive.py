@@ -1,8 +1,8 @@
 """Export a node to an encrypted archive and import it elsewhere as the same member.
 
-Only data that cannot be regenerated is included, and only allowlisted names are extracted. The high-water mark is left
-out deliberately: the imported node then acts as a restored backup, syncs with its peers first and continues in the next
-epoch (protocol/spec/catalog.md).
+Only data that cannot be regenerated is included, and only allowlisted names are extracted. The high-water mark (the
+last published catalog version) is left out deliberately: the imported node then acts as a restored backup, syncs with
+its peers first and starts a new epoch, or series of version numbers (protocol/spec/catalog.md).
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Streaming authenticated encryption for archives, in the age format (https://age-encryption.org/v1).
 
-The code is random, so an X25519 identity is derived from it directly instead of with age's slow passphrase mode. The
-public key is never stored: only someone who knows the code can create an archive that it decrypts.
+The secret is a random code, so an X25519 identity is derived from it directly instead of with age's slow passphrase
+mode. The public key is never stored: only someone who knows the code can create an archive that it decrypts.
 
 pyrage processes a whole stream in one call, so it runs in a thread behind a pipe. It is imported on first use.
 """
@@ -23,14 +23,14 @@ from coopnode.common.errors import InvalidInputError, NodeError
 
 MAGIC = b"age-encryption.org/v1\n"
 CODE_BYTES = 17
-"""With the 3-byte checksum, this encodes as eight groups of four characters."""
+"""Length of an archive's secret code. With the 3-byte checksum, it encodes as eight groups of four characters."""
 _IDENTITY_PREFIX = "age-secret-key-"
 _BECH32_ALPHABET = "qpzry9x8gf2tvdw0s3jn54khce6mua7l"
 _BECH32_GENERATOR = (0x3B6A57B2, 0x26508E6D, 0x1EA119FA, 0x3D4233DD, 0x2A1462B3)
 
 
 def format_code(code: bytes) -> str:
-    """Format a code as base32 with a checksum, in groups of four characters."""
+    """Format an archive's secret code as base32 with a checksum, in groups of four characters."""
     text = base64.b32encode(code + _checksum(code)).decode()
     return "-".join(text[i : i + 4] for i in range(0, len(text), 4))
 

@@ -1,8 +1,8 @@
-"""Start, monitor and stop tenant node processes.
+"""Start, monitor and stop the node processes of tenants (sellers hosted on this machine).
 
 Each tenant holds a stdin pipe from the host (`run --with-stdin`) and exits when it closes, however the host ends.
-Hosting overrides (address, light replica, quotas) are passed as environment variables, so they do not move with the
-tenant's data directory.
+Settings that the host imposes (address, replica mode, quotas) are passed as environment variables, so they do not move
+with the tenant's data directory.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Registry of tenants: one data directory and one settings file each.
+"""Registry of tenants (sellers hosted on this machine): one data directory and one settings file each.
 
 The settings file decides whether a tenant may run. It is written durably before any action is taken, so a tenant that
 has moved is never restarted.

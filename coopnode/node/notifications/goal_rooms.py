@@ -19,7 +19,7 @@ from coopnode.storage.tables.notifications import NotificationRow
 
 
 def is_room_or_rfq_notice(notice: NotificationRow) -> bool:
-    """Return whether a notice is about a goal room or an RFQ response rather than an order."""
+    """Return whether a pending notification is about a goal room or an RFQ response rather than an order."""
     return notice.side == rfq_responses.NOTIFICATION_SCOPE or notice.side.startswith(
         room_notifications.NOTIFICATION_SCOPE
     )

@@ -117,7 +117,7 @@ def mark_reminder_sent(
 
 
 def _is_current(tx: Transaction, state: CoopState, notification_id: str) -> bool:
-    """Return whether a reminder's subject is still active or pending."""
+    """Return whether the poll or alert that a reminder is about is still active or pending."""
     subject, _dot, kind = notification_id.partition(".")
     if kind == "tellers":
         return subject == str(state.elected_until_ms)
