@@ -281,7 +281,7 @@ class ControlServer:
         return await self._node.feeds.run(request.name, FeedTrigger.MANUAL, accept=True)
 
     async def _verify_minutes(self, request: VerifyMinutes) -> MinutesVerification:
-        """Verify the chain. If ballots are missing, fetch them from other nodes and verify again."""
+        """Verify the governance chain. If ballots are missing, fetch them from other nodes and verify again."""
         node = self._node
         report = await node.read(audit.audit_chain, node.context)
         for _, poll_id, root in report.unverified:

@@ -63,7 +63,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await admin.render_page(request, "admin/goal_rooms.html", build, status=status)
 
     def find_guest_link(tx: Transaction, guests: Iterable[HostedGuest], guest_key: str) -> GuestLink | None:
-        """Return the guest identified by `guest_key` (room and seat) together with their private link."""
+        """Return the name and private link of the guest with this `guest_key`, which is "<room ID>-<guest ID>"."""
         guest = next((guest for guest in guests if guest_key == f"{guest.room}-{guest.seat}"), None)
         if guest is None:
             return None

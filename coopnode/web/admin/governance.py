@@ -42,7 +42,7 @@ COMMON_FIELDS = ("title", "text", "voting_period", "hidden", "review")
 
 @dataclass(frozen=True, slots=True)
 class BallotForm:
-    """What the ballot form shows about this member's part in a proposal."""
+    """The data that the ballot form shows for this member and one proposal."""
 
     status: BallotStatus
     is_proposer: bool

@@ -37,7 +37,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     node = admin.node
 
     async def list_group_buys(request: web.Request) -> web.StreamResponse:
-        """List group buys. `group_buy` expands the participants of an own one; `member` and `sku` prefill the form."""
+        """List group buys.
+
+        `group_buy` shows the participants of one that this member organizes; `member` and `sku` prefill the form.
+        """
         return await render(request, request.query, "")
 
     async def render(request: web.Request, form: Form, error_message: str, status: int = 200) -> web.StreamResponse:

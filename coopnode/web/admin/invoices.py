@@ -65,7 +65,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return see_other(PATH, done="saved")
 
     async def show_document(request: web.Request) -> web.StreamResponse:
-        """Show an order document for `side`, or download it with `format=ubl`."""
+        """Show an order document such as an invoice, or download it with `format=ubl`. `side` is buyer or seller."""
         order, side = request.match_info["order"], request.query.get("side", "")
         order_path = f"/admin/orders/{order}" + (f"?side={side}" if side in set(OrderSide) else "")
 

@@ -38,7 +38,7 @@ PATH = "/admin/orders"
 ORDERS_PER_PAGE = 30
 EXPORT_BATCH_SIZE = 200
 NEEDS_ACTION = "needs_action"
-"""A value of the `status` parameter that selects by next action instead."""
+"""Value of the `status` filter that selects the orders waiting for this member's action."""
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:

@@ -82,7 +82,7 @@ class ProposalForm:
     example: str
     """An example title."""
     decision: str
-    """The decision class whose voting rule is displayed, or "" if it depends on the input."""
+    """The class of decision, such as an election, whose voting rule is shown; "" if it depends on the input."""
     parse: Callable[[Form], ProposalQuestion]
     """Parses the submitted values. Raises InvalidInputError."""
     fields: tuple[ProposalField, ...] = ()

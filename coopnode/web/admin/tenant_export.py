@@ -65,7 +65,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return web.Response(status=204, headers={HOST_COMMAND_HEADER: f"{EXPORT_COMMAND} {code}"})
 
     async def close_tenant(_request: web.Request, _form: Form) -> web.StreamResponse:
-        """Tell the host that this member has moved elsewhere."""
+        """Tell the host that this member has moved elsewhere, so that it stops their node for good."""
         require_tenant()
         return web.Response(status=204, headers={HOST_COMMAND_HEADER: CLOSE_COMMAND})
 

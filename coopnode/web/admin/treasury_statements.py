@@ -1,4 +1,4 @@
-"""Admin pages for monthly statements: view, print and export them, and mark them as paid."""
+"""Admin pages for members' monthly billing statements: view, print and export them, and mark them as paid."""
 
 from __future__ import annotations
 

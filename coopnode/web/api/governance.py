@@ -60,7 +60,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
         return await respond(request, lambda views: views.list_minutes(params.limit, params.offset))
 
     async def get_block(request: web.Request) -> web.Response:
-        """Return one block of the minutes."""
+        """Return one block of the minutes, the co-op's record of decisions."""
         slot = request.match_info["block"]
         return await respond(request, lambda views: views.get_block(slot))
 
@@ -152,7 +152,7 @@ def parse_proposal_id(text: str) -> bytes:
 
 
 def build_state_key(kind: str, name: str) -> bytes:
-    """Return the key of an entry in the co-op state. Raises NotFoundError."""
+    """Return the key under which the co-op's governance state stores an entry. Raises NotFoundError."""
     prefix = kind.encode() + b"/"
     if kind == "member":
         return prefix + parse_member_id(name)

@@ -1,6 +1,6 @@
-"""Public co-op files over plain HTTP, and the endpoint for membership applications.
+"""HTTP endpoints for nodes that join or verify a co-op: governance blocks, ballots and membership applications.
 
-The charter, blocks and identities are public because they are needed to verify everything else.
+The charter, blocks and members' keys are public because they are needed to verify everything else.
 """
 
 from __future__ import annotations
@@ -53,14 +53,14 @@ def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
     """Return the peer bootstrap routes."""
 
     async def get_genesis(request: web.Request) -> web.Response:
-        """Return the genesis bundle."""
+        """Return the co-op's signed founding data (the genesis), from which its ID is derived."""
         bundle = await node.read(lambda tx: tx.blocks.get_genesis())
         if bundle is None:
             raise NotFoundError("This node is not part of a co-op yet.")
         return web.Response(body=bundle, content_type=MSGPACK)
 
     async def get_blocks(request: web.Request) -> web.Response:
-        """Return the finalized blocks after a slot, with the identity statements needed to verify them."""
+        """Return the finalized governance blocks after a given one, with the signed key records that verify them."""
         reply = await node.read(handle_request, BlocksRequest(0, parse_query(request, BlockListRequest).after))
         assert isinstance(reply, BlocksResponse)
         return web.Response(body=encode([reply.has_more, reply.certificates, reply.identities]), content_type=MSGPACK)

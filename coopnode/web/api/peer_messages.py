@@ -34,7 +34,7 @@ def create_routes(node: NodeRuntime) -> Iterator[web.RouteDef]:
     """Pending long polls by member, woken when a message arrives for them."""
 
     async def receive_envelopes(request: web.Request) -> web.Response:
-        """Accept envelopes and return a verdict for each."""
+        """Accept a batch of encrypted messages and return the delivery result for each."""
         envelopes = messaging_envelopes.decode_packet_batch(await _read_body(request))
         verdicts = await node.delivery_loop.receive(envelopes)
         for data, (verdict, _) in zip(envelopes, verdicts, strict=True):
@@ -44,7 +44,7 @@ def create_routes(node: NodeRuntime) -> Iterator[web.RouteDef]:
         return web.Response(body=messaging_envelopes.encode_delivery_results(verdicts), content_type=MSGPACK)
 
     async def poll_envelopes(request: web.Request) -> web.Response:
-        """Return the envelopes stored for a member. With `wait`, long-poll until there are some."""
+        """Return the encrypted messages held for a member. With `wait`, long-poll until there are some."""
         wait_s, envelope = (
             parse_query(request, RelayPollRequest).wait,
             messaging_envelopes.decode_packet(await _read_body(request)),
@@ -101,7 +101,7 @@ async def _read_body(request: web.Request) -> bytes:
 
 
 def _answer_poll(node: NodeRuntime, tx: Transaction, envelope: MessagePacket) -> list[bytes]:
-    """Authenticate a poll and return the envelopes stored for its sender. Raises ProtocolError."""
+    """Authenticate a fetch request and return the encrypted messages held for its sender. Raises ProtocolError."""
     membership = require_coop(node)
     identity = membership.get_identity(envelope.member_id)
     if envelope.kind != FETCH or envelope.recipient_id != node.context.member_id:

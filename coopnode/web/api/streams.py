@@ -49,7 +49,7 @@ class StreamLimiter:
 
     @contextmanager
     def acquire(self, request: web.Request) -> Iterator[None]:
-        """Hold a stream slot. Raises NodeError if none is free."""
+        """Count one open stream for the duration of the block. Raises NodeError if a limit is reached."""
         client = get_client_key(request)
         if self._active.total() >= self._max_total or (
             client is not None and self._active[client] >= self._max_per_client
@@ -181,7 +181,10 @@ def _parse_event_id(node: NodeRuntime, event_id: str) -> int:
 
 
 async def _encode_change(node: NodeRuntime, event: CatalogChangeEvent) -> bytes:
-    """Encode a change as events. Polls opened by a block precede it, and only the last event has the ID."""
+    """Encode a change as server-sent events.
+
+    For a governance block, an event for each poll that it opens comes first. Only the last event has an ID.
+    """
     if event.kind is not CatalogChangeKind.BLOCK:
         payload: Json = {"kind": event.kind.value, "member": event.member_id.hex()}
         return _encode_event(

@@ -27,7 +27,7 @@ from coopnode.web.middleware.rate_limit import (
 BURST_CONNECTIONS = 8
 """Connections per client that are served without delay. A browser opens six at once."""
 MAX_DELAYED_CONNECTIONS = 256
-"""Total across all clients. Each holds a file descriptor."""
+"""Limit on delayed connections across all clients. Each holds a file descriptor."""
 PEEK_BYTES = 16_384
 _FORWARDED_FOR = re.compile(rb"\r\nx-forwarded-for:([^\r]*)", re.IGNORECASE)
 _TOO_MANY_REQUESTS = (

@@ -42,14 +42,14 @@ STALL_TIMEOUT_MS = 30_000
 MIN_PROGRESS_BYTES = 8 * 1024
 """An incomplete body must grow by this much within the stall timeout (slowloris protection)."""
 MAX_CONNECTIONS_PER_CLIENT = 100
-"""A browser opens six connections, and a household or office counts as one client."""
+"""A browser opens six connections, and everyone behind one IP address counts as one client."""
 MAX_CONNECTIONS = 4_000
 """Total across all clients. Capped at half the process's file descriptor limit."""
 SWEEP_INTERVAL_S = 1.0
 MAX_REJECTED_ATTEMPTS = 100
 """Rejected connection attempts after which the socket filter blocks a client."""
 BLOCK_DURATION_MS = 10_000
-"""Duration of a block, and the window in which rejections are counted."""
+"""How long a client stays blocked, and the window in which its rejections are counted."""
 
 
 @dataclass(slots=True)

@@ -31,13 +31,13 @@ SEARCH_ROUTES = frozenset(
 SLOTS_PER_CLIENT = 8
 """Concurrent requests per client. A browser makes six."""
 SEARCH_SLOTS_PER_CLIENT = 1
-"""There are two reader threads, and one is always left for other clients."""
+"""Concurrent searches per client. One of the two reader threads is always left for other clients."""
 MAX_QUEUED_PER_CLIENT = 200
-"""Only a flood through a proxy queues this many requests."""
+"""Queued requests per client. Only a flood through a proxy reaches this limit."""
 PACING_THRESHOLD = 32
 """Pending requests per client above which pacing starts. A page with all its images stays below this."""
 PACING_INTERVAL_S = 0.005
-"""Allows more than any sustained rate limit, but only a fraction of the node's capacity."""
+"""Delay between a busy client's requests. The resulting rate exceeds any rate limit but is far below capacity."""
 TOO_MANY_REQUESTS_TEXT = "Too many requests. Wait a moment and try again.\n"
 SLOT_KEY = web.RequestKey("slot", ExitStack)
 MAX_QUEUED_SEARCHES = 256

@@ -1,8 +1,8 @@
 """Response cache, keyed by request and invalidated when the database changes.
 
-Only the ages in a response change over time. They are stored as placeholders and filled in on each hit, so a cached
-response never makes data look fresher than it is. Responses for logged-in users and responses forwarded from other
-nodes are never cached.
+Only the ages in a response (`age_s`, seconds since the data was last updated) change over time. They are stored as
+placeholders and filled in on each hit, so a cached response never makes data look fresher than it is. Responses for
+logged-in users and responses forwarded from other nodes are never cached.
 """
 
 from __future__ import annotations
@@ -24,19 +24,19 @@ from coopnode.web.rendering import templates
 
 MAX_CACHE_BYTES = 32 * 1024 * 1024
 API_TTL_MS, PAGE_TTL_MS = 60_000, 10_000
-"""Some data changes with time alone, such as who was online in the last day.
+"""Cache lifetimes, needed because some data changes with time alone, such as who was online in the last day.
 
-Pages show ages as text, so expire sooner.
+Pages contain text such as "4 min ago", so they expire sooner.
 """
 AGE_PLACEHOLDER = "\0"
-"""Never occurs in JSON or HTML output."""
+"""Stands in for an `age_s` value in a cached body. Never occurs in JSON or HTML output."""
 _RAW_PLACEHOLDER = msgspec.Raw(AGE_PLACEHOLDER.encode())
 _CACHED_HEADERS = (hdrs.CONTENT_TYPE, hdrs.LINK, *responses.NOT_MODIFIED_HEADERS)
 
 
 @dataclass(slots=True)
 class CachedResponse:
-    """A cached response with placeholders for its ages."""
+    """A cached response with placeholders for its `age_s` values (seconds since the last update)."""
 
     pieces: Sequence[bytes]
     ages_s: Sequence[int]
@@ -49,7 +49,7 @@ class CachedResponse:
     _elapsed_s: int = -1
 
     def to_response(self, request: web.Request, now_ms: int) -> web.Response:
-        """Return the response with current ages, or 304 if the client's ETag matches."""
+        """Return the response with up-to-date `age_s` values, or 304 if the client's ETag matches."""
         if responses.matches_etag(request, self.etag):
             return responses.not_modified_response(self.headers)
         body, headers = self.render_body(now_ms), self.headers
@@ -61,7 +61,7 @@ class CachedResponse:
         return response
 
     def render_body(self, now_ms: int, *, compressed: bool = False) -> bytes:
-        """Return the body with current ages."""
+        """Return the body with its placeholders replaced by up-to-date `age_s` values."""
         elapsed_s = now_ms // 1_000 - self.created_at_ms // 1_000
         if elapsed_s != self._elapsed_s:
             self._elapsed_s, self._bodies = elapsed_s, {}
@@ -168,7 +168,7 @@ def create_cache_entry(response: web.Response, now_ms: int) -> CachedResponse:
 
 
 def fill_age_placeholders(response: web.Response) -> web.Response:
-    """Return a copy of the response with its ages filled in, without caching it."""
+    """Return a copy of the response with its `age_s` placeholders filled in, without caching it."""
     entry = create_cache_entry(response, 0)
     result = web.Response(status=response.status, body=entry.render_body(0), headers=entry.headers)
     result.etag = ETag(entry.etag, is_weak=True)
@@ -176,7 +176,7 @@ def fill_age_placeholders(response: web.Response) -> web.Response:
 
 
 def insert_age_placeholders(value: Any) -> list[int]:
-    """Replace the ages in `value` with placeholders, in place, and return them in serialization order."""
+    """Replace the `age_s` values in `value` with placeholders, in place, and return them in serialization order."""
     ages: list[int] = []
     _extract_ages(value, ages)
     return ages

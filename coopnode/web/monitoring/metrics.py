@@ -29,7 +29,7 @@ from coopnode.web.monitoring.request_metrics import RequestMetrics
 
 
 class MetricsCollector:
-    """Collects a node's metrics. Index lag is measured between successive collections."""
+    """Collects a node's metrics. The search index's lag is measured between successive collections."""
 
     def __init__(self, node: NodeRuntime, request_metrics: RequestMetrics, readiness: ReadinessChecker) -> None:
         self._node, self._request_metrics, self._readiness = node, request_metrics, readiness

@@ -103,7 +103,7 @@ def localize_price(text: str) -> str:
 
 
 def format_optimality_gap(trip: ShoppingTrip) -> str:
-    """Describe how close a plan is to optimal. The plan must have been solved exactly."""
+    """Describe how close a shopping trip plan is to optimal. The plan must come from the exact solver."""
     assert trip.optimality is not None
     return shopping_labels.describe_optimality(
         trip.optimality, format_money(trip.optimality.gap_minor or 0, trip.currency)
@@ -237,7 +237,7 @@ def get_initial(name: str) -> str:
 
 
 def format_decision_class(name: str) -> str:
-    """Return the label for a class of decision."""
+    """Return the label for a class of decision in the charter, such as elections or spending."""
     labels = {
         charter.ORDINARY: _("Resolutions"),
         charter.NUMBER: _("The fee and other numbers"),

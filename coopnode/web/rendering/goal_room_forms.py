@@ -47,7 +47,7 @@ _NON_ACTION_INPUTS = _METRIC_INPUTS | {"action", csrf.CSRF_FIELD}
 MAX_INITIAL_INVITEES = 8
 """Members that can be invited when a room is created."""
 MAX_ITEMS_SHOWN = 100
-"""Limit per kind of item. A room can hold thousands, and a participant could flood it."""
+"""Items shown per kind (tasks, issues and so on). A room can hold thousands, and a participant could flood it."""
 MAX_TITLE_CHARS = 80
 ORIGINAL_PREFIX = "original-"
 """Prefix of hidden inputs that hold a field's value at render time."""
@@ -201,8 +201,8 @@ def build_room_context(
 ) -> Json:
     """Return the context for `goal_room.html`.
 
-    Forms post to `base_path`. `form` holds rejected input to show again. `link_seat` is the seat of a guest whose
-    private link should be displayed.
+    Forms post to `base_path`. `form` holds rejected input to show again. `seat` is the viewer's guest ID if they are a
+    guest, and `link_seat` is the ID of a guest whose private link should be displayed.
     """
     loaded, viewer = room_service.resolve_room(tx, context, room, seat), messages.make_party_id(context.member_id, seat)
     full_view = room_operations.build_room_response(tx, context, loaded, seat)
@@ -259,7 +259,7 @@ def _count_items(room: RoomResponse) -> int:
 
 
 def _limit_items(items: Sequence[ItemT]) -> tuple[ItemT, ...]:
-    """Keep the user's own and the newest items up to the limit, in their original order."""
+    """Keep the user's own and the newest room items (such as tasks) up to the limit, in their original order."""
 
     def rank(item: RoomItemView) -> tuple[bool, bool, int]:
         return not item.is_mine, not (isinstance(item, RoomScenarioSchema) and item.chosen), -item.at_ms

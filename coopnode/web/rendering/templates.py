@@ -40,7 +40,7 @@ DEFAULT_CSP = (
 ADMIN_CSP = f"{DEFAULT_CSP}; connect-src 'self'"
 """CSP for admin pages, where a script may autosave forms."""
 CACHEABLE_AGES_KEY: web.ResponseKey[Sequence[int]] = web.ResponseKey("ages", Sequence)
-"""Response key that marks a response as cacheable and holds the ages for its placeholders."""
+"""Response key that marks a response as cacheable and holds the `age_s` values for its placeholders."""
 LANGUAGE_COOKIE = "language"
 CART_PATH = "/cart"
 ContextBuilder = Callable[[Transaction, CatalogReader], Json]
@@ -188,7 +188,7 @@ def render_error_page(status: int, message: i18n.Message | str) -> web.Response:
 
 
 def render_locked_page(prefix: str, error_message: str) -> web.Response:
-    """Render the passphrase prompt for a locked tenant mounted at `prefix`."""
+    """Render the passphrase prompt for a hosted seller with encrypted keys, whose pages are under `prefix`."""
     return _render_html(
         PageVisitor(), 403 if error_message else 503, "admin/locked.html", prefix=prefix, error_message=error_message
     )

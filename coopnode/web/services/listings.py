@@ -97,7 +97,7 @@ async def search_with_proofs(
 async def get_listing_bundle(
     node: NodeRuntime, cache: CatalogCache, member_id: bytes, sku: str, *, allow_forwarding: bool = True
 ) -> bytes:
-    """Return the proof bundle of a listing, which may be a proof of absence. Raises NotFoundError."""
+    """Return a listing's records with their Merkle proofs, or a proof of its absence. Raises NotFoundError."""
     return proved_records.encode_proved_records(
         1, await _get_proved_rows(node, cache, member_id, sku, allow_forwarding=allow_forwarding)
     )
@@ -106,7 +106,7 @@ async def get_listing_bundle(
 async def get_offer_rows(
     node: NodeRuntime, cache: CatalogCache, member_id: bytes, sku: str, *, allow_forwarding: bool = True
 ) -> list[ProvedRecord]:
-    """Return the records of an offer proof from local or remote data. Raises NotFoundError."""
+    """Return a listing, its stock and its seller's profile with proofs, local or remote. Raises NotFoundError."""
     rows = await _get_proved_rows(node, cache, member_id, sku, allow_forwarding=allow_forwarding)
     profile = await node.read(lambda tx: RecordProver(tx).prove_profile(member_id))
     return rows if profile is None else [*rows, profile]

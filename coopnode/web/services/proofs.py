@@ -1,6 +1,7 @@
-"""Builds state, offer and testimonial proofs for clients that trust no node.
+"""Builds proofs of governance state, offers and testimonials for clients that trust no node.
 
-A state proof involves dozens of signatures and is the same for everyone, so it is cached until the next block.
+A proof of governance state (a member, policy or poll result) involves dozens of signatures and is the same for
+everyone, so it is cached until the next block is finalized.
 """
 
 from __future__ import annotations
@@ -27,14 +28,14 @@ class ProofService:
         self._node = node
         self._cache = cache
         self._state_proofs: dict[tuple[int, bytes, bytes], bytes] = {}
-        """State proofs by slot, key and identity statement."""
+        """Cached proofs by block number, state key and the ID of the member's current key record."""
 
     async def get_committed_membership(self) -> CoopMembership:
-        """Return the membership, read on the writer thread so that its block is already committed."""
+        """Return the membership, read on the writer thread so that it reflects only committed blocks."""
         return await self._node.write(lambda _: self._node.context.require_membership())
 
     async def get_state_proof(self, membership: CoopMembership, key: bytes) -> bytes:
-        """Return a proof for one entry of the co-op state."""
+        """Return a proof for one entry of the governance state, such as a member or a policy value."""
         identity = membership.identities.get(
             key.removeprefix(MEMBER_PREFIX)
         )  # the member's latest key may not be in a block yet

@@ -1,7 +1,8 @@
-"""Product search forwarded to another node, for partial replicas.
+"""Product search forwarded to another node, for nodes that store only some catalogs.
 
-The remote node returns the first offers of each product, in its own order and with proofs. Grouping, seller counts and
-lowest prices are recomputed here from the verified offers. Completeness cannot be verified.
+The remote node returns the first offers of each product, in its own order, as a proof bundle (records with Merkle
+proofs). Grouping, seller counts and lowest prices are recomputed here from the verified offers. Completeness cannot be
+verified.
 """
 
 from __future__ import annotations

@@ -83,10 +83,10 @@ class ShoppingService:
     async def plan_trip(
         self, matches: Sequence[LineMatch], trip: TripOptions, mode: PlanningMode, solver_time_s: int = 0
     ) -> Mapping[PlanningMode, ShoppingTrip]:
-        """Return a plan for every mode, spending the most time on `mode`.
+        """Return a trip plan for every optimization mode, spending the most time on `mode`.
 
-        With `solver_time_s`, also run the exact solver for that long and report the optimality gap. Raises NodeError
-        if too many solvers are running.
+        With `solver_time_s`, also run the exact solver for that long and report the optimality gap. Raises NodeError if
+        too many solvers are running.
         """
         trip_problem = await self._node.read(self._build_trip_problem, matches, trip)
         if server := self._node.context.config.routing_server_url:

@@ -194,7 +194,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
     def _get_seller_details(
         tx: Transaction, catalog: CatalogReader, offers: list[Json], distances: Mapping[str, int | None]
     ) -> Json:
-        """Return each seller's criteria, shipping methods and distance."""
+        """Return each seller's attested criteria, shipping methods and distance."""
         if not offers:
             return {}
         criteria = {entry.member: entry.criteria for entry in GovernanceView(tx, node.context, catalog).list_roster()}

@@ -101,7 +101,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> list[web.RouteDef]:
         return await render(request, "shop/minutes.html", lambda views: asdict(views.list_minutes(limit, offset)))
 
     async def show_block(request: web.Request) -> web.Response:
-        """Show one block of the minutes."""
+        """Show one block of the minutes, the co-op's record of decisions."""
         slot = request.match_info["block"]
         return await render(request, "shop/minutes_entry.html", lambda views: {"minutes_block": views.get_block(slot)})
 

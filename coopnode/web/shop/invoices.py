@@ -24,7 +24,7 @@ from coopnode.storage import Transaction
 from coopnode.web.rendering.templates import render_page
 
 ThreadFinder = Callable[[Transaction], bytes]
-"""Returns the thread ID of an order that the visitor may see. Raises NotFoundError."""
+"""Returns the ID of an order that the visitor may see. Raises NotFoundError."""
 UBL = "ubl"
 
 

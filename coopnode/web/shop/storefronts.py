@@ -126,7 +126,7 @@ async def _serve_theme_css(request: web.Request) -> web.Response:
 
 
 def _get_bundle_totals(section: _Section) -> dict[str, int]:
-    """Return a bundle's total in minor units by currency; empty unless all its items are available."""
+    """Return the total price of a product bundle in minor units by currency; empty unless all items are available."""
     totals: Counter[str] = Counter()
     if section.is_bundle and not section.hidden_items and all(_is_available(item.listing) for item in section.items):
         for item in section.items:
@@ -148,7 +148,7 @@ def _get_related_sections(sections: Sequence[_Section]) -> dict[tuple[str, str],
 
 
 def _search_curated(sections: Sequence[_Section], text: str, storefront_member: str) -> list[_Item]:
-    """Return other sellers' items that contain every search term. The index covers the member's own."""
+    """Search the storefront's items from other sellers. The owner's own are found through the search index."""
     search_terms = text.casefold().split()
     matches: dict[tuple[str, str], _Item] = {}
     for section in sections:

@@ -16,7 +16,7 @@ from coopnode.storage.trie.collections import CollectionChanges
 
 INIT_MESSAGE, CHANGE_MESSAGE, PROGRESS_MESSAGE = "init", "change", "progress"
 PROGRESS_HEADER, AGES_HEADER = "Coopnode-Progress", "Coopnode-Ages"
-"""Worker response headers: the change and block the response reflects, and the ages for its placeholders."""
+"""Worker response headers: which database state the response reflects, and its `age_s` values for caching."""
 _LENGTH_BYTES = 4
 
 
@@ -51,7 +51,7 @@ def encode_change(stream: StreamId, changed: Mapping[str, CollectionChanges]) ->
 
 
 def decode_change(message: dict[str, Any]) -> tuple[StreamId, CollectionChanges | None, bool]:
-    """Decode a change into its stream, stock changes and whether the profile changed."""
+    """Decode a change into the catalog's stream ID, its stock changes and whether the seller's profile changed."""
     stock = message["stock"]
     return (
         StreamId(message["member"], STREAM_PUBLIC),

@@ -57,7 +57,7 @@ def create_app(node: NodeRuntime) -> web.Application:
 
     @web.middleware
     async def add_cache_headers(request: web.Request, handler: Handler) -> web.StreamResponse:
-        """Report which state the response reflects, and pass its ages to the node to fill in."""
+        """Add headers with the database state that the response reflects and the `age_s` values to fill in."""
         progress = f"{node.indexer.searchable_seq}.{node.context.require_membership().roster.slot}"
         response = await handler(request)
         response.headers[ipc.PROGRESS_HEADER] = progress

@@ -55,7 +55,7 @@ WORKER_TIMEOUT_S = 30.0
 RESTART_DELAY_S = 1.0
 """Delay before restarting a worker that exited."""
 BLOCK_POLL_INTERVAL_S, INDEX_POLL_INTERVAL_S = 1.0, 0.01
-"""Polling intervals for a new block and for indexer progress."""
+"""Polling intervals for a new governance block and for search indexer progress."""
 MAX_BACKLOG_BYTES = 64 * 1024 * 1024
 """A worker with this much unread IPC data is restarted, which makes it reload everything."""
 
@@ -184,7 +184,7 @@ class WorkerPool:
         return self._apply_age_headers(response, upstream.headers)
 
     def _apply_age_headers(self, response: web.Response, headers: Mapping[str, str]) -> web.Response:
-        """Mark the response as cacheable or, if the worker is behind, fill in its ages so it is not cached."""
+        """Mark a worker's response as cacheable, or finish it without caching if the worker's data is out of date."""
         if ipc.AGES_HEADER not in headers:
             return response
         response[CACHEABLE_AGES_KEY] = [int(age) for age in headers[ipc.AGES_HEADER].split(",") if age]
@@ -247,7 +247,7 @@ class WorkerPool:
                 worker.send(message)
 
     async def _broadcast_progress(self) -> None:
-        """Keep the workers informed of the latest indexed change and the latest block."""
+        """Keep the workers informed of the latest indexed change and the latest governance block."""
         indexer, last_sent = self.node.indexer, (-1, -1)
         while True:
             membership = self.node.context.membership
