@@ -363,7 +363,7 @@ def remove_tenant(state: CliContext, seller: str, *, force: bool, as_json: bool)
 
 
 def prompt_archive_code(code: str | None) -> str:
-    """Return the archive code, prompting for it if necessary."""
+    """Return the code that decrypts an exported node's archive, prompting for it if necessary."""
     return code or str(click.prompt("Archive code", err=True))
 
 

@@ -1,4 +1,4 @@
-"""The `coopnode coop` commands for membership: roster, tellers, applications and attestations."""
+"""The `coopnode coop` commands for membership: member list, tellers, applications and attestations."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The `coopnode minutes` commands: read, print and verify the minutes.
+"""The `coopnode minutes` commands: read, print and verify the minutes, the co-op's record of decisions.
 
 Times are in UTC so that all copies are identical.
 """

@@ -26,7 +26,7 @@ SELLER, BUYER = "seller", "buyer"
 _EVENTS_WITH_AMOUNTS = frozenset(
     {"accept", "invoice", "credit_note", "place_order", "confirm_payment", "shipment", "report_payment", "refund"}
 )
-"""Events whose amounts the node fills in, and which are therefore printed back."""
+"""Order events for which the node computes amounts, which the command then prints."""
 
 
 @click.group()

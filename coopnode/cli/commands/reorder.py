@@ -1,4 +1,4 @@
-"""The `coopnode reorder` commands: reorder points."""
+"""The `coopnode reorder` commands: reorder points, the stock levels at which products should be reordered."""
 
 from __future__ import annotations
 

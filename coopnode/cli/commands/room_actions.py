@@ -1,4 +1,4 @@
-"""The `coopnode room` commands that perform room actions: goals, scenarios, tasks, commitments and other items.
+"""The `coopnode room` commands that edit a goal room's plan: goals, scenarios, tasks, commitments and so on.
 
 Input is validated by the node. An omitted option leaves its field unchanged; an empty one ('') clears it.
 """
@@ -50,7 +50,7 @@ def _format_item(response: RoomActionResponse) -> str:
 
 
 def _require_key(_context: click.Context, _parameter: click.Parameter, key: str) -> str:
-    """Reject an empty key, with which the action would add an item instead of editing one."""
+    """Reject an empty item key, which would make an edit command add a new item instead."""
     if not key.strip():
         raise click.BadParameter("must not be empty")
     return key
@@ -133,7 +133,7 @@ def decline_proposal(state: CliContext, /, room: str, *, as_json: bool, **fields
 
 
 def _format_signature_status(response: RoomActionResponse) -> str:
-    """Describe whose signatures are still missing."""
+    """Describe who has not yet signed the proposed goal."""
     if not response.proposals:
         return "Everyone has signed. The goal and metrics are in effect."
     return f"Signed. Still waiting for: {', '.join(response.proposals[0].pending_signers)}."

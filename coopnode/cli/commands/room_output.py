@@ -1,6 +1,7 @@
 """Terminal rendering of a goal room.
 
-Keys are shortened to the shortest length that is unique within the room; the node accepts prefixes.
+An item is an entry in the room's plan, such as a task or scenario. Item keys are shortened to the shortest length that
+is unique within the room; the node accepts prefixes.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ from coopnode.goal_rooms.schemas import (
 )
 
 MIN_KEY_LENGTH = 4
-"""Minimum length of a displayed or typed key."""
+"""Minimum length of an item key prefix, as displayed or typed."""
 DEFAULT_MAX_MESSAGES = 20
 """Number of recent messages printed by default."""
 PENDING_MESSAGES = {
@@ -62,7 +63,7 @@ def format_progress(metric: TrackedMetricSchema) -> str:
 
 
 class _ItemSummary(NamedTuple):
-    """The parts of an item that describe it in one line."""
+    """The fields needed to describe a room item, such as a task, in one line."""
 
     item: RoomItemView
     label: str
@@ -86,7 +87,7 @@ def _summarize_items(room: RoomResponse) -> list[_ItemSummary]:
 
 
 class RoomPrinter:
-    """Formats and prints a room response."""
+    """Prints a goal room, as returned by the node, to the terminal."""
 
     def __init__(self, room: RoomResponse) -> None:
         self._room = room
@@ -98,7 +99,7 @@ class RoomPrinter:
         return key[: self._key_length]
 
     def format_item(self, key: str | None) -> str:
-        """Describe an item in one line, with its assignee and due date."""
+        """Describe a room item, such as a task, in one line with its assignee and due date."""
         if key is None or key not in self._items:
             return "The item was removed and remains in the history."
         summary = self._items[key]
@@ -360,7 +361,7 @@ class RoomPrinter:
 
 
 def print_scenario(scenario: RoomScenarioSchema) -> None:
-    """Print a scenario's computed table."""
+    """Print a scenario's table of estimated costs and benefits."""
     rows = [
         (
             row.name,

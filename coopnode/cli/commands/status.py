@@ -81,7 +81,7 @@ def _print_status(node: NodeStatus) -> None:
 
 
 def _print_replication(replication: ReplicationStatus) -> None:
-    """Print the replica mode and what it stores."""
+    """Print which of the other members' catalogs this node stores."""
     if replication.mode == "light":
         output.print_line("Replica: light (heads only, no other catalogs); buyers' requests are forwarded.")
     elif replication.mode == "scoped":

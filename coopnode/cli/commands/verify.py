@@ -1,4 +1,4 @@
-"""The `coopnode verify` command: verify a state proof, trusting only the co-op ID.
+"""The `coopnode verify` command: check a cryptographic proof of a listing, order or vote, trusting only the co-op ID.
 
 Needs no node or data directory, and the proof may come from any source.
 """
@@ -215,7 +215,7 @@ def _describe_testimonial(testimonial: SignedTestimonial, state_proof: VerifiedS
 
 
 def _describe_state_entry(state_proof: VerifiedState, key: bytes) -> VerifiedClaim | None:
-    """Describe an entry of the co-op state. Return None for entries that only support the proof."""
+    """Describe a proven member, policy value or poll result. Return None for any other kind of entry."""
     kind, _, name = key.partition(b"/")
     if kind == b"member":
         return _describe_member(state_proof, name)

@@ -45,11 +45,11 @@ MIN_VOTING_PERIOD_MS = 4_000
 """Minimum voting period; extended on slow machines."""
 PROPOSAL_TITLE = "What fee on our sales should fund the network?"
 FEE_BALLOTS_BP = (50, 80, 100, 30, 60)
-"""The five shops' ballots, in basis points."""
+"""The fee that each of the five shops votes for, in basis points."""
 SEARCH_QUERY = "tyre"
 SHOPPING_LIST = ("2 Fahrradschläuche", "M8x40 bolts x 60", "3 LED lamps E27", "carrot seeds")
 TRIP_START = "47.045,8.31"
-"""Coordinates where the trip starts."""
+"""Coordinates where the demo's shopping trip starts."""
 CURATOR_SHOP, STOREFRONT_NAME, STOREFRONT_QUERIES = "bicycles", "Night Ride", ("city tyre", "LED lamp", "oat flakes")
 """The shop that curates a storefront, the storefront's name, and searches for its products."""
 COMMISSION_BP = 800
@@ -65,7 +65,7 @@ class DemoScenario:
     nodes: list[DemoNode] = field(default_factory=list)
     timings: list[tuple[str, float]] = field(default_factory=list)
     roots: dict[str, str] = field(default_factory=dict)
-    """Each member's state root, as reported by its own node."""
+    """The root hash of each member's catalog, as reported by its own node."""
 
     def run(self) -> None:
         """Run all steps. Raises DemoFailedError if a check fails."""
@@ -260,7 +260,7 @@ class DemoScenario:
         self._wait_until("catalogs on all nodes", [partial(self._is_replicated, *pair) for pair in pairs])
 
     def _get_state_roots(self, node: DemoNode) -> dict[str, str]:
-        """Return each member's state root at `node`, or "" if its catalog is incomplete there."""
+        """Return the root hash of each member's catalog on `node`, or "" if the catalog is incomplete there."""
         response = node.get("/api/v1/members") or {"members": []}
         return {member["member"]: member["state_root"] if member["complete"] else "" for member in response["members"]}
 
