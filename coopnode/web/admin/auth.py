@@ -42,7 +42,7 @@ class AdminAuth:
         async def handle(request: web.Request) -> web.StreamResponse:
             csrf.check_host(request, self.node.context.config.public_url)
             if not await self.is_logged_in(request):
-                return _mark_no_store(see_other("/login", to=request.rel_url.raw_path_qs))
+                return _mark_no_store(see_other("/login", next=request.rel_url.raw_path_qs))
             return _mark_no_store(await handler(request))
 
         handle.__doc__ = handler.__doc__

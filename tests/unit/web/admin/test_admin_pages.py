@@ -113,7 +113,7 @@ async def test_login_link_works_once(node: RunningNode) -> None:
     assert (
         "Log in on this browser" in parse_page(await node.get(f"/login/{link}")).text
     )  # a GET does not consume the link
-    response = await submit_login(node, token=link, to="/admin/stock")
+    response = await submit_login(node, token=link, next="/admin/stock")
     assert (response.status, response.headers["Location"]) == (303, "/admin/stock")
     assert {"HttpOnly", "SameSite=Strict", "Path=/"} <= set(response.headers["Set-Cookie"].split("; "))
     assert "has expired or was already used" in parse_page(await submit_login(node, token=link), 403).text
@@ -187,7 +187,7 @@ async def test_admin_pages_require_login(node: RunningNode) -> None:
 
 async def test_open_redirects_are_prevented(node: RunningNode) -> None:
     for to in ("https://elsewhere.example", "//elsewhere.example", "/\\elsewhere.example", "/ownership"):
-        assert (await submit_login(node, token=await new_login_token(node), to=to)).headers["Location"] == "/admin"
+        assert (await submit_login(node, token=await new_login_token(node), next=to)).headers["Location"] == "/admin"
     assert (await node.get("/language/de?to=//elsewhere.example")).headers["Location"] == "/"
 
 

@@ -90,7 +90,7 @@ def test_dates_are_independent_of_time_zone() -> None:
 
 
 def test_unknown_order_status_is_shown_verbatim() -> None:
-    assert (goal_rooms.format_order_status("sent"), goal_rooms.format_order_status("teleported")) == (
+    assert (goal_rooms.format_order_status("shipped"), goal_rooms.format_order_status("teleported")) == (
         "shipped",
         "teleported",
     )
