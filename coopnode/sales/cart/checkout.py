@@ -38,7 +38,7 @@ from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow
 
 ACCESS_TOKEN_BYTES = 21
 MAX_SELLERS_PER_CHECKOUT = 20
-"""Each seller receives a message and reserves stock."""
+"""Limit on sellers per checkout, since each one receives a message and reserves stock."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,7 +62,7 @@ class CheckoutOrderView(OrderView, kw_only=True):
     max_total: PriceSchema | None
     """The price limit, while it applies."""
     is_waiting_for_stops: bool
-    """Whether this is a pickup route that will be ordered once all its sellers have responded."""
+    """Whether this is a pickup route (delivery from several sellers) that is ordered once all of them respond."""
 
 
 def generate_access_token(env: Environment) -> str:
@@ -80,9 +80,9 @@ def check_out(
     *,
     seat: int = buyer.GUEST_SEAT,
 ) -> tuple[bool, PostCommit]:
-    """Send a quote request to every seller. The flag is False if the token was already used.
+    """Send a quote request to every seller. Return whether the checkout is new, and the post-commit work.
 
-    Raises InvalidInputError or NodeError, in which case nothing is sent.
+    Nothing is sent if the access token was already used, or if InvalidInputError or NodeError is raised.
     """
     checkout_id, mailbox = hash_access_token(access_token), MessageBox(tx, context)
     if tx.orders.list_by_cart(checkout_id):
@@ -122,7 +122,7 @@ def check_out(
 
 
 def list_checkout_orders(tx: Transaction, access_token: str, *, guests_only: bool = False) -> list[OrderRow]:
-    """Return a token's orders; with *guests_only*, never the member's own. Raises NotFoundError."""
+    """Return the orders for an access token; with *guests_only*, never the member's own. Raises NotFoundError."""
     rows = tx.orders.list_by_cart(hash_access_token(access_token))
     if not rows or (guests_only and rows[0].side != GUEST_SIDE):
         raise NotFoundError("No orders were found for this link. Orders are deleted some time after they end.")
@@ -130,7 +130,7 @@ def list_checkout_orders(tx: Transaction, access_token: str, *, guests_only: boo
 
 
 def get_checkout_order(tx: Transaction, access_token: str, thread_id: str, *, guests_only: bool = False) -> OrderRow:
-    """Return one of a token's orders by hex ID. Raises NotFoundError."""
+    """Return the order with this hex ID from the access token's checkout. Raises NotFoundError."""
     for row in list_checkout_orders(tx, access_token, guests_only=guests_only):
         if row.thread_id.hex() == thread_id:
             return row
@@ -140,7 +140,7 @@ def get_checkout_order(tx: Transaction, access_token: str, thread_id: str, *, gu
 def build_checkout_views(
     tx: Transaction, context: NodeContext, catalog: CatalogReader, access_token: str, *, guests_only: bool = False
 ) -> list[CheckoutOrderView]:
-    """Return the buyer's view of a token's orders. Raises NotFoundError."""
+    """Return the buyer's view of the orders for an access token. Raises NotFoundError."""
     mailbox = MessageBox(tx, context)
     views = []
     for row in list_checkout_orders(tx, access_token, guests_only=guests_only):

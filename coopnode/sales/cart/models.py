@@ -20,7 +20,7 @@ from coopnode.protocol.limits import MAX_KEY_BYTES, MAX_NAME_BYTES
 
 MAX_CART_ITEMS = 100
 MAX_ITEM_QUANTITY = 100_000
-"""Larger orders should be arranged with the seller."""
+"""Largest quantity of one cart item. Larger orders should be arranged with the seller."""
 MAX_COOKIE_CHARS = 3_900
 """Browsers limit a cookie to 4,096 bytes, including its name."""
 _MAX_DECOMPRESSED_BYTES = 50_000
@@ -59,7 +59,7 @@ class StorefrontReferral:
 
 
 def parse_referral(text: str) -> StorefrontReferral | None:
-    """Parse the output of `str`. Returns None if it is invalid, since a broken link must not block a sale."""
+    """Parse `str(referral)`. Returns None if it is invalid, since a broken link must not block a sale."""
     member, _, storefront = text.partition(":")
     try:
         referral = StorefrontReferral(bytes.fromhex(member), storefront)

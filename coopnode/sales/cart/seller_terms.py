@@ -25,7 +25,7 @@ from coopnode.storage import Transaction
 
 
 class SellerTerms:
-    """One seller's records in a snapshot. Our own include unpublished changes."""
+    """Reads one seller's catalog records from a database snapshot, including our own unpublished changes."""
 
     def __init__(self, tx: Transaction, context: NodeContext, member_id: bytes) -> None:
         self._tx = tx
@@ -79,7 +79,7 @@ class SellerTerms:
         return commissions.get_commission_bp(self._licenses, self._get_operator(operator_id), sku, listing, self.now_ms)
 
     def list_licenses_for(self, operator_id: bytes) -> list[dict[str, Any]]:
-        """Return this seller's unexpired licenses that cover a member."""
+        """Return the unexpired licenses that let a member show this seller's listings in a storefront."""
         return [
             record
             for record in self._licenses
@@ -103,7 +103,7 @@ class SellerTerms:
         return self._operators[member_id]
 
     def get_discount_buyer(self, member_id: bytes) -> DiscountBuyer | None:
-        """Return a member as a buyer for discount rules; None for the seller itself or a non-member."""
+        """Return the buyer data that discount rules match against; None for the seller itself or a non-member."""
         roster, now_ms = self._context.require_membership().roster, self.now_ms
         if member_id == self.member_id or not roster.is_member(member_id):
             return None

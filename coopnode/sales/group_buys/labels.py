@@ -34,9 +34,9 @@ AUTOMATIC_MESSAGES = frozenset(
         SHORTAGE_MESSAGE,
     )
 )
-"""The IDs of the messages to participants, which the node can reproduce. Order events carry the ID as their reason."""
+"""IDs of the rejection and cancellation messages that the node generates. Order events carry them as `reason`."""
 PURCHASE_CANCELED_MESSAGE = Message("The group buy for this order was canceled.")
-"""The message to the supplier."""
+"""The message sent to the supplier when a group buy is canceled."""
 
 
 def describe_group_buy(group_buy: GroupBuy, supplier_name: str) -> str:

@@ -151,7 +151,7 @@ def leave_group_buy(tx: Transaction, context: NodeContext, request: LeaveGroupBu
 
 
 def close_group_buy(tx: Transaction, context: NodeContext, request: CloseGroupBuy) -> tuple[GroupBuyView, PostCommit]:
-    """Close an own group buy early and order the goods."""
+    """Close one of this member's group buys early and order the goods."""
     mailbox, entry = MessageBox(tx, context), _require_organized(tx, context, request.group_buy, GroupBuyStatus.OPEN)
     if entry.group_buy.missing_pieces:  # closing would cancel it, which is not what the user asked for
         raise InvalidInputError(
@@ -163,7 +163,7 @@ def close_group_buy(tx: Transaction, context: NodeContext, request: CloseGroupBu
 
 
 def cancel_group_buy(tx: Transaction, context: NodeContext, request: CancelGroupBuy) -> tuple[GroupBuyView, PostCommit]:
-    """Cancel an own group buy before the goods are bought."""
+    """Cancel one of this member's group buys before the goods are bought."""
     mailbox = MessageBox(tx, context)
     entry = _require_organized(tx, context, request.group_buy, GroupBuyStatus.OPEN, GroupBuyStatus.BUYING)
     service.cancel_group_buy(mailbox, entry.key, entry.group_buy, "by_organizer")

@@ -28,7 +28,7 @@ _ENDED_STATUSES = (OrderStatus.REJECTED, OrderStatus.CANCELED)
 
 
 def request_share(mailbox: MessageBox, entry: GroupBuyEntry, pieces: int, customer: Mapping[str, Any]) -> bytes:
-    """Request a share, commit to ordering it and return its thread ID. Raises InvalidInputError."""
+    """Request a share of a group buy, commit to buying it and return the order's ID. Raises InvalidInputError."""
     group_buy, context = entry.group_buy, mailbox.context
     if entry.organizer == context.member_id:
         raise InvalidInputError("You are the organizer. Your own share is set when you open the group buy.")

@@ -38,7 +38,7 @@ class GroupBuyEntry:
 
     @property
     def checkout_id(self) -> bytes:
-        """The ID shared by its orders."""
+        """The checkout ID shared by all orders of this group buy."""
         return derive_checkout_id(self.organizer, self.key)
 
 
@@ -51,12 +51,15 @@ def derive_checkout_id(organizer: bytes, key: str) -> bytes:
 
 
 def derive_share_id(thread_id: bytes) -> bytes:
-    """Return the pseudonym for a share in the group buy record. Only the share's parties can link it."""
+    """Return the pseudonym under which a participant's order appears in the public group buy record.
+
+    Only the participant and the organizer can link it to the order.
+    """
     return hashlib.sha256(b"coopnode/share/v1\0" + thread_id).digest()[:8]
 
 
 def get_initial_request(order: OrderState) -> Mapping[str, Any]:
-    """Return an order's first request. Later requests cannot change what a share is for."""
+    """Return the body of an order's first quote request, which fixes the group buy that the order belongs to."""
     first = order.history[0]
     return first.message.body if first.reason is None else {}
 
@@ -87,7 +90,7 @@ def list_own_group_buys(tx: Transaction, context: NodeContext) -> dict[str, Grou
 
 
 def publish_group_buy(mailbox: MessageBox, key: str, group_buy: GroupBuy | None) -> None:
-    """Publish an own group buy's state to all members; None deletes it."""
+    """Publish the state of one of this member's group buys to all members; None deletes it."""
     value = None if group_buy is None else group_buy.to_record()
     mailbox.post_commit.merge(
         own_records.publish_records(mailbox.tx, mailbox.context, [(records.GROUP_BUY, key.encode(), value)])

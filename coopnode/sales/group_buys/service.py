@@ -52,7 +52,7 @@ from coopnode.storage.tables.orders import OrderRow
 
 MAX_GROUP_BUY_PIECES = 10**6
 CLOSING_GRACE_MS = 10 * 60 * 1000
-"""Allows for shares that were sent in time but not yet delivered, as when this node was offline."""
+"""Extra wait after the deadline for join requests that were sent in time but have not arrived yet."""
 SUPPLIER_TIMEOUT_MS = 7 * 24 * 3600 * 1000
 """How long to wait for the supplier's response."""
 SHARE_QUOTE_TTL_MS = 30 * 24 * 3600 * 1000
@@ -74,7 +74,7 @@ class _Share:
 
 
 def handle_share(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
-    """Handle a share order as the organizer. Returns whether it needs no further handling."""
+    """As the organizer, process a participant's order for a share. Returns True if no further handling is needed."""
     key = queries.get_initial_request(order)[GROUP_BUY]
     group_buy, share_id = (
         queries.get_own_group_buy(mailbox.tx, mailbox.context, key),
@@ -344,7 +344,7 @@ def _load_shares(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> list[_Sh
 
 
 def _get_rejection_message(mailbox: MessageBox, order: OrderState, group_buy: GroupBuy | None) -> Message | None:
-    """Return why a share cannot be accepted, or None."""
+    """Return why a request to join the group buy cannot be accepted, or None."""
     request = queries.get_initial_request(order)
     if order.buyer[-1] or len(request["items"]) != 1 or request["items"][0][0] != request[GROUP_BUY]:
         return INVALID_SHARE_MESSAGE

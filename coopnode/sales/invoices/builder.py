@@ -1,7 +1,6 @@
-"""Build an order's documents from its state.
+"""Build an order's documents from its state. Pure functions; the caller supplies the buyer and seller details.
 
-Pure functions; the caller supplies the party details. A document reflects the order at the time of its event, so later
-shipments and payments appear only on later documents.
+A document reflects the order at the time of its event, so later shipments and payments appear only on later documents.
 """
 
 from __future__ import annotations
@@ -74,7 +73,7 @@ def build_document(
 
 
 def parse_party(details: Mapping[str, Any], *, member: str = "") -> DocumentParty:
-    """Build a party from a profile, an order's private data or an invoice."""
+    """Build a document's buyer or seller details from a profile, an order's customer data or an invoice."""
     field_names = ("postcode", "city", "country", "email", "phone", "vat_id", "tax_number", "registration", "peppol")
     address = tuple(line.strip() for line in details.get("address", "").splitlines() if line.strip())
     return DocumentParty(

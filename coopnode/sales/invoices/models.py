@@ -82,7 +82,7 @@ class OrderDocument:
     """The shipment, invoice or credit note number; otherwise the order number."""
     issued_ms: int
     order_id: str
-    """The order's thread ID in hex."""
+    """The order's ID in hex, which is the ID of its message thread."""
     order_number: str
     """The seller's order number."""
     reference: str

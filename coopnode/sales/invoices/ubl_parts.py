@@ -24,7 +24,7 @@ NO_TAX_STATED = "No tax is stated."
 
 
 def render_party(party: DocumentParty, *sections: str) -> str:
-    """Render a party's legal entity plus the given sections: name, address, vat, fiscal, contact."""
+    """Render a buyer's or seller's legal entity plus the given sections: name, address, vat, fiscal, contact."""
     return aggregate_element(
         "Party",
         _render_endpoint(party)

@@ -30,7 +30,7 @@ from coopnode.storage.tables.orders import PriceLimitRow
 PRICE_LIMIT_TTL_MS = 7 * 24 * 3600 * 1000
 """How long a price limit stays valid. After that the buyer may have bought elsewhere."""
 MEMBER_SEAT, GUEST_SEAT = 0, 1
-"""The node buys either for its own member or for a guest."""
+"""Sender numbers that distinguish whether the node is buying for its own member or for a guest."""
 
 PICKUP_CONTACT_FIELDS = ("email", "name", "phone")
 """The only customer data that a seller needs for pickup."""
@@ -60,10 +60,10 @@ def request_quote(
     seat: int = MEMBER_SEAT,
     price_limit: PriceLimit | None = None,
 ) -> bytes:
-    """Request a quote for (SKU, quantity) items from one seller and return the thread ID.
+    """Request a quote for (SKU, quantity) items from one seller and return the new order's ID.
 
-    *request_fields* are the event's other fields. *private* is stored until the order is placed. Raises
-    InvalidInputError.
+    *request_fields* are the event's other fields. *private* is the customer data, which is stored until the order is
+    placed. Raises InvalidInputError.
     """
     buyer = messages.make_party_id(mailbox.context.member_id, seat)
     if buyer == messages.make_party_id(seller):

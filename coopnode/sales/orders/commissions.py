@@ -28,9 +28,10 @@ def record_commission(mailbox: MessageBox, thread_id: bytes, order: OrderState) 
 
 
 def report_commission(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
-    """As the seller, send the commission to the storefront unless its node placed the order.
+    """As the seller, report an order's commission to the storefront's owner, unless their node placed the order.
 
-    Centrally billed commissions are always sent, because both accounts are derived from these messages.
+    Commissions settled through the co-op's monthly billing statement are always reported, because both members' totals
+    are derived from these messages.
     """
     commission = _get_commission(order, thread_id)
     if commission is None or (commission.curator == get_party_member_id(order.buyer) and not commission.on_statement):
@@ -73,14 +74,14 @@ def _get_commission(order: OrderState, thread_id: bytes) -> CommissionRow | None
 
 
 def _validate_message(message: DirectMessage, first: DirectMessage | None) -> None:
-    """Reject a message that is not from one seller to one storefront about one order."""
+    """Reject a commission report that is not from one seller to one storefront owner about one order."""
     if len(message.recipients) != 1 or (first is not None and first.author != message.author):
         raise ProtocolError(RejectionReason.NOT_A_PARTY, "only the seller that owes a commission can report it")
     commissions.check_commission(message.body, message.thread_id)
 
 
 def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
-    """Store the seller's latest report and, on both sides, the centrally billed amounts."""
+    """Store the seller's latest commission report and, on both nodes, any amounts that the co-op bills monthly."""
     thread = mailbox.load_thread(thread_id)
     if thread.first_message is None:
         return

@@ -37,7 +37,7 @@ _DELIVERY_ERRORS = {
         "their server has not published an encryption key yet"
     ),
 }
-"""Wording for shoppers, by the reason that the outbox stores."""
+"""Buyer-facing texts for undelivered messages, by the failure reason stored in the outbox."""
 
 
 def get_status_label(status: str) -> str:

@@ -31,7 +31,7 @@ MAX_TITLE_CHARS = 80
 GAP_TIMEOUT_MS = 10 * 60 * 1000
 """A message still missing this long after its successor arrived is considered lost locally."""
 MAX_MESSAGES_PER_SIDE = 500
-"""Bounded because each new message replays the whole thread."""
+"""Messages that the buyer or seller may send per order. Each new one replays the order's whole history."""
 
 
 def validate_order_message(message: DirectMessage, first: DirectMessage | None) -> None:
@@ -94,7 +94,7 @@ def handle_order_thread(mailbox: MessageBox, thread_id: bytes) -> None:
 
 
 def get_next_action(order: OrderState, side: OrderSide) -> str:
-    """Return the event that a side is expected to send next, or ""."""
+    """Return the order event that the buyer or seller (*side*) is expected to send next, or ""."""
     if side is OrderSide.BUYER:
         if order.status is OrderStatus.QUOTED:
             return events.OrderEventKind.PLACE_ORDER
@@ -171,7 +171,7 @@ def _index_order(
 
 
 def run_order_tasks(mailbox: MessageBox) -> None:
-    """Run periodic order tasks: purge expired data, publish accounts and retry deferred orders."""
+    """Run periodic order tasks: purge expired data, publish monthly sales totals and retry deferred orders."""
     guest_retention.purge_expired_guests(mailbox)
     reservations.purge_cooldowns(mailbox)
     notifications.purge_notifications(mailbox)

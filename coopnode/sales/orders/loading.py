@@ -14,7 +14,7 @@ from coopnode.protocol.orders.models import OrderState
 
 
 def reduce_thread(thread: MessageThread) -> OrderState | None:
-    """Return a thread's order, or None while its first message is missing."""
+    """Compute an order's state by replaying its messages. Returns None while the first message is missing."""
     if thread.first_message is None:
         return None
     buyer, seller = thread.first_message.author, thread.first_message.recipients[0]

@@ -67,7 +67,7 @@ def queue_order_notifications(
     *,
     checkout_id: bytes | None,
 ) -> int:
-    """Queue notifications for new counterparty events and return the new processed count.
+    """Queue notifications for the other party's new order events, and return how many are now processed.
 
     *recipient* is "seller", "buyer" or "guest". Guests are notified only if they opted in.
     """

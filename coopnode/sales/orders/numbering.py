@@ -1,7 +1,8 @@
 """Gapless numbering for orders, and for invoices and credit notes together.
 
 A number is allocated within the transaction. A database restored from backup has a stale counter, so it starts a new
-series ("2027-3-00001") based on the store generation. Recovered messages advance the counter of the original series.
+series with an extra component that identifies the restore ("2027-3-00001"). Messages recovered from peers advance the
+counter of the original series.
 """
 
 from __future__ import annotations

@@ -178,7 +178,7 @@ def mark_order_read(tx: Transaction, _: NodeContext, request: MarkOrderRead) -> 
 
 
 def list_outbox(tx: Transaction, context: NodeContext, _: ListOutbox) -> OutboxView:
-    """Return unacknowledged messages with their delivery status, and this member's relays."""
+    """Return unacknowledged messages with their delivery status, and the members that hold messages for this node."""
     catalog = CatalogReader(tx, context)
     pending, contact = tx.messages.list_unacknowledged(), get_contact(tx, context.member_id)
     relays = [] if contact is None else contact.fields["relays"]
@@ -211,7 +211,7 @@ def load_order(mailbox: MessageBox, thread_id: bytes) -> OrderState:
 
 
 def load_order_view(mailbox: MessageBox, thread_id: bytes, side: OrderSide) -> OrderView:
-    """Return one side's current view of an order. Raises NotFoundError."""
+    """Return an order as its buyer or seller currently sees it. Raises NotFoundError."""
     catalog = CatalogReader(mailbox.tx, mailbox.context)
     return views.build_order_view(mailbox, thread_id, load_order(mailbox, thread_id), side, catalog)
 
@@ -219,7 +219,7 @@ def load_order_view(mailbox: MessageBox, thread_id: bytes, side: OrderSide) -> O
 def send_order_event(
     mailbox: MessageBox, thread_id: bytes, side: OrderSide, kind: OrderEventKind, fields: Mapping[str, Any]
 ) -> None:
-    """Send an event for a side hosted on this node. Raises InvalidInputError if it would be rejected."""
+    """Send an order event as the buyer or seller on this node. Raises InvalidInputError if it would be rejected."""
     thread = mailbox.load_thread(thread_id)
     order = load_order(mailbox, thread_id)
     if thread.has_gaps:

@@ -119,7 +119,7 @@ def _get_requester(order: OrderState) -> bytes:
 def reconcile_after_restore(
     mailbox: MessageBox, thread_id: bytes, before: OrderState | None, after: OrderState | None
 ) -> None:
-    """Update an order's recorded deductions for messages recovered after a restore.
+    """Update the stock deductions recorded for an order whose messages were recovered after a backup restore.
 
     *before* and *after* are the order as of the restore, without and with those messages. The stock itself was
     recovered from peers and already reflects them.

@@ -174,7 +174,7 @@ class PendingMessageView(PendingMessageSchema, frozen=True, kw_only=True):
 
 
 class OrderView(Struct, kw_only=True):
-    """One side's full view of an order. `member` is the other party."""
+    """An order in full, as its buyer or seller sees it. `member` is the other party."""
 
     id: str
     side: str
@@ -213,9 +213,9 @@ class OrderView(Struct, kw_only=True):
     balance_due: PriceSchema | None
     """Negative if a refund is due."""
     on_statement: bool
-    """Whether the order is settled through the co-op's monthly statement."""
+    """Whether the order is settled through the co-op's monthly billing statement."""
     statement_month: int
-    """YYYYMM, or 0 until the order is on a statement."""
+    """Month (YYYYMM) of the billing statement that includes the order, or 0 if there is none yet."""
     shipments: list[ShipmentSchema]
     invoices: list[InvoiceSummary]
     credit_notes: list[InvoiceSummary]

@@ -123,7 +123,7 @@ def check_can_accept(mailbox: MessageBox, thread_id: bytes, order: OrderState, q
 
 
 def require_synced(context: NodeContext) -> None:
-    """Raise NodeError if this node may be stale and could reuse stock or numbers."""
+    """Raise NodeError if this node's data may be out of date, so it could oversell or reuse order numbers."""
     if not context.publisher.is_up_to_date:
         raise NodeError(
             "This node must sync with other members first, to avoid selling the same stock twice. If it is "

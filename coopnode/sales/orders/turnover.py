@@ -42,14 +42,14 @@ def record_order_sales(mailbox: MessageBox, thread_id: bytes, order: OrderState,
 
 
 def save_sales(mailbox: MessageBox, thread_id: bytes, thread_sales: Iterable[RecognizedSale]) -> None:
-    """Store a thread's sales from this member's point of view."""
+    """Store the sales derived from one order's or commission's messages, from this member's point of view."""
     mailbox.tx.treasury_sales.set_order_sales(
         thread_id, [_to_sale_row(sale, thread_id, mailbox.context.member_id) for sale in thread_sales]
     )
 
 
 def publish_accounts(mailbox: MessageBox) -> None:
-    """Publish changed account records, at most once per interval."""
+    """Publish this member's monthly sales and purchase totals if they changed, at most hourly."""
     tx, now_ms = mailbox.tx, mailbox.context.env.now_ms()
     if abs(now_ms - tx.meta.get_int(LAST_PUBLISHED_KEY)) < PUBLISH_INTERVAL_MS:
         return
@@ -87,7 +87,7 @@ def _to_sale_row(sale: RecognizedSale, thread_id: bytes, own_member_id: bytes) -
 
 
 def _get_lowest_fee_bp(tx: Transaction, context: NodeContext, at_ms: int) -> int:
-    """Return the lowest fee in force during the 24 hours before *at_ms*."""
+    """Return the co-op's lowest sales fee, in basis points, during the 24 hours before *at_ms*."""
     membership, window_start_ms = context.require_membership(), at_ms - sales.DAY_MS
     current = membership.roster.policy_entries.get(FEE_PARAMETER)
     if current is None or current.since_ms <= window_start_ms:

@@ -73,7 +73,7 @@ def build_order_summary(row: OrderRow, catalog: CatalogReader, unread_events: Se
 def build_order_view(
     mailbox: MessageBox, thread_id: bytes, order: OrderState, side: OrderSide, catalog: CatalogReader
 ) -> OrderView:
-    """Return one side's full view of an order."""
+    """Return an order in full, as its buyer or seller sees it."""
     seller_id, currency, total = get_party_member_id(order.seller), order.currency, order.total
     counterparty = seller_id if side is OrderSide.BUYER else get_party_member_id(order.buyer)
     request, placement = order.request or {}, order.placement or {}
@@ -185,7 +185,7 @@ def build_event_view(event: OrderEvent, order: OrderState) -> OrderEventView:
 
 
 def _build_customer(fields: EventBody) -> CustomerDetails:
-    """Keep the known text fields. The buyer's node may have sent anything."""
+    """Return the customer details, keeping only known text fields since the buyer's node may send anything."""
     return CustomerDetails(
         **{name: fields[name] for name in CustomerDetails.__struct_fields__ if isinstance(fields.get(name), str)}
     )
@@ -278,7 +278,7 @@ def _build_coop_fee(order: OrderState, catalog: CatalogReader) -> OrderCoopFee |
 
 
 def _get_statement_month(thread_id: bytes, order: OrderState) -> int:
-    """Return the month (YYYYMM) of the statement that includes the order, or 0."""
+    """Return the month (YYYYMM) of the co-op's billing statement that includes the order, or 0."""
     if not order.is_centrally_billed:
         return 0
     order_sales = sales.derive_order_sales(thread_id, [event.message for event in order.history], lambda _: 0)

@@ -181,7 +181,7 @@ def _parse_record(collection: str, key: bytes, value: bytes | None) -> RecordBod
 
 
 def quote_pickup_route(tx: Transaction, context: NodeContext, request: Mapping[str, Any]) -> QuoteDraft:
-    """Quote one of our pickup routes for a request with `stops`. The quote is empty if not offered."""
+    """Quote one of this member's pickup routes for the requested `stops`. The quote is empty if no route fits."""
     name, location = request["items"][0][0], request.get("place")
     terms = next((candidate for candidate in load_route_terms(tx, context.member_id) if candidate.name == name), None)
     stops = dict(request["stops"])

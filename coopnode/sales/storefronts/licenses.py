@@ -231,7 +231,7 @@ def _validate_message(message: DirectMessage, first: DirectMessage | None) -> No
 
 
 def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
-    """Store the latest request, or its rejection if that came later."""
+    """Store the latest license request in a message thread, or its rejection if that came later."""
     thread = mailbox.load_thread(thread_id)
     if thread.first_message is None:
         return

@@ -250,7 +250,7 @@ class CommissionSummary(NamedMember):
     due: PriceSchema
     paid: PriceSchema
     on_statement: PriceSchema
-    """The part of `due` that the co-op's monthly statement settles."""
+    """The part of `due` that is settled through the co-op's monthly billing statement."""
     outstanding: PriceSchema
 
 
