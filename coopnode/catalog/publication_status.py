@@ -9,7 +9,6 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.rpc_schemas import AuthorFault, PublicationStatus, ReplicationStatus
 from coopnode.catalog.schemas import MemberSchema
 from coopnode.common.i18n import _, format_integer, ngettext, translate_message
-from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.publisher import HaltReason, PublisherPhase
 from coopnode.protocol.catalog import head as catalog_head
@@ -48,12 +47,6 @@ def get_publication_status(tx: Transaction, context: NodeContext) -> Publication
         )
     has_duplicate_node = halt_reason is HaltReason.DUPLICATE_NODE
     return PublicationStatus(phase.value, reason, tx.pending_edits.count(), has_duplicate_node)
-
-
-def legacy_publication_status(tx: Transaction, context: NodeContext) -> Json:
-    """Return the publication status as untyped data."""
-    status = get_publication_status(tx, context)
-    return {"publishing": status.state, "why": status.reason, "waiting": status.pending_records}
 
 
 def get_replication_status(context: NodeContext, members: list[MemberSchema]) -> ReplicationStatus:

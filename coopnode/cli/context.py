@@ -58,18 +58,6 @@ class CliContext:
             _warn_if_stopped(client)
         return result
 
-    def call(self, name: str, /, **arguments: Any) -> dict[str, Any]:
-        """Call one operation and return its result."""
-        with self.open_client() as client:
-            return client.call(name, **arguments)
-
-    def call_and_broadcast(self, name: str, /, **arguments: Any) -> dict[str, Any]:
-        """Call an operation that sends something to other members, and warn if the node is not running."""
-        with self.open_client() as client:
-            response = client.call(name, **arguments)
-            _warn_if_stopped(client)
-        return response
-
 
 def _warn_if_stopped(client: RpcClient) -> None:
     from coopnode.governance.members.rpc_schemas import GetCoop  # `--help` must import only click

@@ -253,28 +253,6 @@ def print_publication_status(status: PublicationStatus) -> None:
         print_note("Two nodes are using your keys. Stop one of them, then run `coopnode takeover` on the other.")
 
 
-def legacy_print_published(response: dict[str, Any], message: str, *, as_json: bool) -> None:
-    """Print the result of a change to published data, followed by the publishing status."""
-    if as_json:
-        print_json(response)
-        return
-    print_line(message)
-    legacy_print_publishing_status(response)
-
-
-def legacy_print_publishing_status(response: dict[str, Any]) -> None:
-    """Print to standard error whether changes are waiting to be published, and why."""
-    if response["publishing"] == "ready" and not response["waiting"]:
-        return
-    reason = f": {response['why']}." if response["why"] else "."
-    if response["waiting"]:
-        print_note(f"{pluralize(response['waiting'], 'record')} still to be published{reason}")
-    elif response["publishing"] != "ready":
-        print_note(f"Publishing is {response['publishing']}{reason}")
-    if response["publishing"] == "halted" and response["why"].startswith("another node"):
-        print_note("Two nodes are using your keys. Stop one of them, then run `coopnode takeover` on the other.")
-
-
 def print_members(members: Iterable[MemberSchema]) -> None:
     """Print the members and the sync state of their catalogs."""
     rows = [

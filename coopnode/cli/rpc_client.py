@@ -10,7 +10,7 @@ import socket
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Protocol
 
 from coopnode.common.data_dir import DataDirectory, RuntimeInfo, read_runtime_info
 from coopnode.common.errors import NodeError
@@ -23,26 +23,10 @@ LOCK_TIMEOUT_S = 3.0
 """How long to wait for a data directory locked by another process."""
 _CONNECT_TIMEOUT_S = 5.0
 _RESPONSE_TIMEOUT_S = 60.0
-_LONG_RUNNING_OPERATIONS = frozenset(
-    {
-        *(
-            "import.rows",
-            "import.recognise",
-            "import.compare",
-            "import.finish",
-            "stock.export",
-            "feed.run",
-            "feed.accept",
-            "feed.sold",
-        ),
-        *("backup.copy", "coop.join", "shopping_list.plan", "minutes.read", "minutes.verify"),
-    }
-)
-"""Operations that have no timeout."""
 
 
 class RpcClient(Protocol):
-    """Calls operations of the local node by name."""
+    """Runs RPC operations on the local node."""
 
     @property
     def is_running(self) -> bool:
@@ -50,9 +34,6 @@ class RpcClient(Protocol):
 
     def execute(self, request: RpcRequest[ResultT]) -> ResultT:
         """Run an operation and return its result. Raises NodeError or StorageError."""
-
-    def call(self, name: str, /, **arguments: Any) -> Json:
-        """Call an operation and return its result. Raises NodeError or StoreError."""
 
     def close(self) -> None:
         """Release the connection or the data directory."""
@@ -124,10 +105,6 @@ class SocketRpcClient:
         response = self.send(get_operation_name(type(request)), arguments, timeout_s)
         result: ResultT = msgspec.convert(response, get_result_type(type(request)))
         return result
-
-    def call(self, name: str, /, **arguments: Any) -> Json:
-        """Call an operation over the socket."""
-        return self.send(name, arguments, None if name in _LONG_RUNNING_OPERATIONS else _RESPONSE_TIMEOUT_S)
 
     def send(self, name: str, arguments: Json, timeout_s: float | None = _RESPONSE_TIMEOUT_S) -> Json:
         """Send an operation's arguments as plain data and return its result likewise. Raises NodeError."""

@@ -29,24 +29,6 @@ from coopnode.node import registry, upgrade
 from coopnode.p2p.join import fetch_chain
 from coopnode.storage import Transaction
 
-_NOT_RUNNING_MESSAGE = "No node is running in {folder}. Start it with `coopnode run`."
-
-_ONLINE_OPERATIONS = frozenset(
-    {
-        "shopping_list.match",
-        "shopping_list.plan",
-        "login",
-        "notify",
-        "peers",
-        "restart",
-        "stock.known",
-        "stop",
-        "sync.begin",
-        "sync.show",
-    }
-)
-"""Operations that require a running node."""
-
 
 class LocalRpcClient:
     """Runs operations in this process on a locked data directory."""
@@ -74,9 +56,7 @@ class LocalRpcClient:
     def execute(self, request: RpcRequest[ResultT]) -> ResultT:
         """Run an operation. Raises NodeError if it needs a running node."""
         local_operations: dict[type[RpcRequest[Any]], Callable[[Any], Any]] = {
-            # Catalog
             SearchListings: self._search,
-            # Governance
             JoinCoop: self._join_coop,
             RecoverKeys: self._recover_keys,
         }
@@ -101,18 +81,6 @@ class LocalRpcClient:
         if operation.is_read_only:
             return self._context.database.read(operation.run, self._context, request)[0]
         result, post_commit = self._context.write(operation.run, self._context, request)
-        # Update the high-water mark with every stored head, or the next start would assume a restored backup.
-        self._context.mark_announced(post_commit)
-        return result
-
-    def call(self, name: str, /, **arguments: Any) -> Json:
-        """Run an operation in a single transaction."""
-        if name in _ONLINE_OPERATIONS:
-            raise NodeError(_NOT_RUNNING_MESSAGE.format(folder=self._context.data_dir.path))
-        operation = registry.require_operation(name)
-        if operation.is_read_only:
-            return self._context.database.read(operation.run_legacy, self._context, **arguments)[0]
-        result, post_commit = self._context.write(operation.run_legacy, self._context, **arguments)
         # Update the high-water mark with every stored head, or the next start would assume a restored backup.
         self._context.mark_announced(post_commit)
         return result

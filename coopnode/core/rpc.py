@@ -6,28 +6,23 @@ Each operation runs in one transaction. Features list theirs in `OPERATIONS`, an
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import UTC, datetime
-from functools import cache
-from inspect import Parameter, signature
-from typing import Any, get_type_hints
+from typing import Any
 
 import msgspec
 
 from coopnode.common.errors import InvalidInputError, NotFoundError, ParseError
 from coopnode.common.money import parse_price
-from coopnode.common.rpc import RequestT, RpcRequest, get_operation_name, parse_request
-from coopnode.common.schemas import Json
+from coopnode.common.rpc import RequestT, RpcRequest, get_operation_name
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.storage import Transaction
 
-OperationHandler = Callable[..., tuple[Json, PostCommit]]
 _MAX_INTEGER = 2**53
 """No operation needs larger integers, and the database cannot store much larger ones."""
-_ERROR_PATH = re.compile(r" - at `\$\.?(.*)`$")
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,11 +47,6 @@ class RpcOperation:
         result = self.handler(tx, context, request)
         return (result, PostCommit()) if self.is_read_only else result
 
-    def run_legacy(self, tx: Transaction, context: NodeContext, /, **arguments: Any) -> tuple[Json, PostCommit]:
-        """Run the operation with untyped arguments."""
-        result, post_commit = self.run(tx, context, parse_request(self.request_type, arguments))
-        return msgspec.msgpack.decode(msgspec.msgpack.encode(result)), post_commit
-
 
 def query(
     request_type: type[RequestT], handler: Callable[[Transaction, NodeContext, RequestT], object]
@@ -70,38 +60,6 @@ def mutation(
 ) -> RpcOperation:
     """Declare an operation that writes. The handler returns the request's result type and a `PostCommit`."""
     return RpcOperation(request_type, handler, is_read_only=False)
-
-
-@dataclass(frozen=True, slots=True)
-class LegacyOperation:
-    """A named operation. Its handler takes keyword arguments and returns a JSON object."""
-
-    name: str
-    handler: OperationHandler
-    is_read_only: bool = False
-
-    def run_legacy(self, tx: Transaction, context: NodeContext, /, **arguments: Any) -> tuple[Json, PostCommit]:
-        """Run the handler in `tx`. Raises InvalidInputError if `arguments` do not match its signature."""
-        _validate_arguments(self.handler, arguments)
-        return self.handler(tx, context, **arguments)
-
-
-def _validate_arguments(function: OperationHandler, arguments: Mapping[str, Any]) -> None:
-    """Raise InvalidInputError for unknown or mistyped arguments."""
-    _validate_storable(arguments)
-    schema, extra_type = _build_argument_schema(function)
-    try:
-        msgspec.convert({name: value for name, value in arguments.items() if name in schema.__struct_fields__}, schema)
-        for name in arguments.keys() - set(schema.__struct_fields__):
-            if extra_type is None:
-                raise InvalidInputError("Invalid request: unknown argument '{name}'.", name=name[:40])
-            msgspec.convert({name: arguments[name]}, dict[str, extra_type])  # type: ignore[valid-type]
-    except msgspec.ValidationError as error:
-        path_match = _ERROR_PATH.search(str(error))
-        problem = str(error)[: path_match.start()] if path_match else str(error)
-        problem = f"{problem[:1].lower()}{problem[1:]}".replace("`", "'")
-        prefix = f"'{path_match[1]}': " if path_match else ""
-        raise InvalidInputError("Invalid request: {prefix}{reason}.", prefix=prefix, reason=problem) from None
 
 
 def _validate_storable(arguments: object) -> None:
@@ -123,21 +81,6 @@ def _validate_storable(arguments: object) -> None:
                 value.encode()
             except UnicodeEncodeError:  # a lone surrogate, which terminals produce for undecodable input
                 raise InvalidInputError("Invalid request: a text contains invalid characters.") from None
-
-
-@cache
-def _build_argument_schema(function: OperationHandler) -> tuple[type[msgspec.Struct], Any]:
-    """Return a struct of the operation's keyword arguments, and the type of its `**kwargs` or None."""
-    hints, fields, extra_type = get_type_hints(function), [], None
-    for parameter in signature(function).parameters.values():
-        if parameter.kind is Parameter.VAR_KEYWORD:
-            extra_type = hints[parameter.name]
-        elif parameter.kind is Parameter.KEYWORD_ONLY:
-            is_required = parameter.default is Parameter.empty
-            fields.append(
-                (parameter.name, hints[parameter.name], msgspec.UNSET if not is_required else msgspec.NODEFAULT)
-            )
-    return msgspec.defstruct("Arguments", fields, kw_only=True), extra_type
 
 
 def parse_date_ms(text: str) -> int:

@@ -296,7 +296,6 @@ def _run_maintenance(mailbox: MessageBox) -> None:
                 _request_missing_entries(mailbox, room_id, others[now_ms // REQUEST_RETRY_MS % len(others)])
 
 
-service.NEW_ENTRIES_HOOKS.append(handle_new_entries)
 HANDLERS = {
     ROOM_ENTRY_KIND: MessageHandler(
         _validate_message, _handle_thread, _run_maintenance, lambda _: True, admission.admit_message

@@ -335,7 +335,7 @@ def _run_maintenance(mailbox: MessageBox) -> None:
             tx.messages.delete(pending.message_id)
 
 
-def _repost_response(mailbox: MessageBox, room_id: bytes, _: Sequence[bytes]) -> None:
+def repost_response(mailbox: MessageBox, room_id: bytes, _: Sequence[bytes]) -> None:
     """Repost this member's RFQ response in the RFQ's room once the member is invited."""
     own_id, tx = mailbox.context.member_id, mailbox.tx
     responses = [
@@ -374,7 +374,6 @@ def _repost_response(mailbox: MessageBox, room_id: bytes, _: Sequence[bytes]) ->
         log.info("Could not repost an RFQ response in room %s: %s", room_id.hex(), error)
 
 
-service.NEW_ENTRIES_HOOKS.append(_repost_response)
 HANDLERS = {
     RFQ_RESPONSE_KIND: MessageHandler(
         _validate_message, _handle_thread, _run_maintenance, lambda _: True, _admit_message

@@ -241,7 +241,7 @@ def resolve_room(tx: Transaction, context: NodeContext, text: str, seat: int = M
 NewEntriesHook = Callable[[MessageBox, bytes, Sequence[bytes]], None]
 """Callback invoked with the room ID and the IDs of newly stored entries."""
 NEW_ENTRIES_HOOKS: list[NewEntriesHook] = []
-"""Registered by `handlers` and `rfq_responses`, which import this module."""
+"""Set by `node.registry`, because the modules that define the hooks import this one."""
 
 
 def run_new_entries_hooks(mailbox: MessageBox, room_id: bytes, new: Sequence[bytes]) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from coopnode.common.errors import NotFoundError
-from coopnode.core.rpc import LegacyOperation, RpcOperation
+from coopnode.core.rpc import RpcOperation
 from coopnode.goal_rooms import calendar as room_calendar
 from coopnode.goal_rooms import export as room_export
 from coopnode.goal_rooms import guests as room_guests
@@ -13,6 +13,7 @@ from coopnode.goal_rooms import handlers as room_handlers
 from coopnode.goal_rooms import operations as room_operations
 from coopnode.goal_rooms import orders as room_orders
 from coopnode.goal_rooms import rfq_responses, testimonial_operations
+from coopnode.goal_rooms.service import NEW_ENTRIES_HOOKS
 from coopnode.governance import brands, guides
 from coopnode.governance import operations as governance_operations
 from coopnode.governance.members import founding, keys
@@ -44,7 +45,7 @@ from coopnode.shopping import operations as shopping_operations
 from coopnode.shopping import rfq_operations
 from coopnode.treasury import operations as treasury_operations
 
-OPERATIONS: Mapping[str, LegacyOperation | RpcOperation] = {
+OPERATIONS: Mapping[str, RpcOperation] = {
     operation.name: operation
     for operation in (
         *room_calendar.OPERATIONS,
@@ -88,18 +89,11 @@ OPERATIONS: Mapping[str, LegacyOperation | RpcOperation] = {
 """The operations that run in a single transaction, by name."""
 
 
-def require_operation(name: str) -> LegacyOperation | RpcOperation:
+def get_operation(name: str) -> RpcOperation:
     """Return the operation called `name`. Raises NotFoundError if there is none."""
     operation = OPERATIONS.get(name)
     if operation is None:
         raise NotFoundError("Unknown operation '{name}'.", name=name)
-    return operation
-
-
-def get_operation(name: str) -> RpcOperation:
-    """Return the operation called `name`. Raises NotFoundError if there is none."""
-    operation = require_operation(name)
-    assert isinstance(operation, RpcOperation)
     return operation
 
 
@@ -108,3 +102,4 @@ def register_message_handlers() -> None:
     for feature in (order_handlers, commissions, licenses, room_handlers, rfq_responses):
         for kind, handler in feature.HANDLERS.items():
             MESSAGE_HANDLERS.setdefault(kind, handler)
+    NEW_ENTRIES_HOOKS[:] = room_handlers.handle_new_entries, rfq_responses.repost_response

@@ -56,8 +56,6 @@ class ImageStore:
         self._bytes_since_eviction = max_cache_bytes
         """Bytes written to the cache since the last eviction pass."""
         self._add_lock, self._eviction_lock = threading.Lock(), threading.Lock()
-        for directory in (self._own_directory, self._cache_directory):
-            _migrate_flat_layout(directory)
 
     # Own images
 
@@ -202,15 +200,6 @@ def _read_image(directory: Path, name: str) -> bytes | None:
         return get_image_path(directory, name).read_bytes()
     except FileNotFoundError:
         return None
-
-
-def _migrate_flat_layout(directory: Path) -> None:
-    """Move images that an earlier version stored in one flat directory into their shards."""
-    for entry in _list_directory(directory):
-        if _NAME_PATTERN.fullmatch(entry.name):
-            with suppress(FileNotFoundError):  # Another process of this node may be migrating too.
-                get_image_path(directory, entry.name).parent.mkdir(exist_ok=True)
-                Path(entry.path).replace(get_image_path(directory, entry.name))
 
 
 def _iter_files(directory: Path) -> Iterator[ImageFile]:

@@ -25,7 +25,6 @@ from coopnode.catalog.search_service import SearchService
 from coopnode.common.data_dir import DataDirectory, write_durably
 from coopnode.common.errors import NodeError
 from coopnode.common.rpc import RpcRequest, get_operation_name, parse_request
-from coopnode.common.schemas import Json
 from coopnode.governance import audit
 from coopnode.governance.members import founding
 from coopnode.governance.members.rpc_schemas import CreatedInvitation, CreateInvitation, JoinCoop, JoinResult
@@ -35,7 +34,7 @@ from coopnode.inventory.feeds.run_log import FeedRunResult, FeedTrigger
 from coopnode.inventory.rpc_schemas import BarcodeSuggestion, LookUpBarcode
 from coopnode.node.hosting.supervisor import TenantSupervisor
 from coopnode.node.notifications import scheduler
-from coopnode.node.registry import require_operation
+from coopnode.node.registry import get_operation
 from coopnode.node.rpc_schemas import (
     Acknowledgment,
     CreateLoginLink,
@@ -126,7 +125,6 @@ class ControlServer:
             StopNode: self._request_stop,
             RestartNode: self._request_restart,
         }
-        self._handlers: dict[str, Callable[..., Awaitable[Json]]] = {}
 
     async def start(self, data_dir: DataDirectory) -> None:
         """Start listening and record the socket's location in the data directory."""
@@ -170,15 +168,7 @@ class ControlServer:
         for request_type, node_operation in self._node_operations.items():
             if get_operation_name(request_type) == name:
                 return await node_operation(parse_request(request_type, arguments))
-        handler = self._handlers.get(name)
-        if handler is not None:
-            return await handler(**arguments)
-        operation = require_operation(name)
-        context = self._node.context
-        if operation.is_read_only:
-            result, _ = await self._node.read(operation.run_legacy, context, **arguments)
-            return result
-        return await self._node.run_action(lambda tx: operation.run_legacy(tx, context, **arguments))
+        return await self._node.execute(parse_request(get_operation(name).request_type, arguments))
 
     # Operations that need more than a transaction
 

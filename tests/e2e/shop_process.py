@@ -103,7 +103,7 @@ class ShopProcess:
         """Call an operation on the running node directly, avoiding the cost of a CLI process."""
         node = SocketRpcClient.find(DataDirectory(self.home))
         assert node is not None, f"{self.home.name} is not running"
-        return node.call(operation, **arguments)
+        return node.send(operation, arguments, timeout_s=None)
 
     # Process control
 

@@ -111,7 +111,7 @@ def _find_missing(anna: ShopProcess, acknowledged: AcknowledgedWrites) -> list[s
     client = connect(DataDirectory(anna.home), lambda: None)
     for operation, parameter, value in sorted(acknowledged):
         try:
-            client.call(operation, **{parameter: value})
+            client.send(operation, {parameter: value})
         except NodeError as error:
             failures.append(f"{operation} {value}: {error}")
     client.close()

@@ -6,7 +6,6 @@ Every admin route is registered through `page_route` or `form_route`, which appl
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping
-from typing import Any
 from urllib.parse import urlencode
 
 from aiohttp import web
@@ -15,8 +14,6 @@ from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.common import i18n
 from coopnode.common.errors import NodeError
 from coopnode.common.schemas import Json
-from coopnode.core.post_commit import PostCommit
-from coopnode.node.registry import require_operation
 from coopnode.node.runtime import NodeRuntime
 from coopnode.storage import Transaction
 from coopnode.web.middleware import csrf, sessions
@@ -112,18 +109,6 @@ class AdminAuth:
         )
         response.headers["Content-Security-Policy"] = templates.ADMIN_CSP
         return response
-
-    async def run_operation(self, name: str, /, **arguments: Any) -> Json:
-        """Run an RPC operation, as the CLI does."""
-        operation, context = require_operation(name), self.node.context
-        if operation.is_read_only:
-            result, _unused = await self.node.read(operation.run_legacy, context, **arguments)
-            return result
-
-        def run(tx: Transaction) -> tuple[Json, PostCommit]:
-            return operation.run_legacy(tx, context, **arguments)
-
-        return await self.node.run_action(run)
 
 
 def see_other(path: str, **query: str) -> web.Response:

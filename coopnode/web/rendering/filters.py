@@ -9,7 +9,6 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator
 from datetime import datetime
-from decimal import Decimal
 from typing import Any
 from urllib.parse import quote, urlsplit
 
@@ -94,12 +93,6 @@ def format_age(age_s: int) -> str:
     if age_s < 2 * DAY:
         return _("{number} h ago", number=age_s // HOUR)
     return _("{number} days ago", number=count(age_s // DAY))
-
-
-def localize_price(text: str) -> str:
-    """Localize a price given as text, such as "1234.50 EUR"."""
-    number, _unused, currency = text.partition(" ")
-    return i18n.format_currency(Decimal(number), currency)
 
 
 def format_optimality_gap(trip: ShoppingTrip) -> str:
@@ -219,11 +212,6 @@ class _HtmlMessageFormatter(i18n.MessageFormatter):
             return format_datetime(value)
         text = super().format_field(value, format_spec)
         return text if isinstance(value, i18n.Message) else escape(sanitize_text(text))
-
-
-def mark_up_times(text: str) -> Markup:
-    """Wrap the timestamps in a sentence in `<time>` elements."""
-    return Markup("{}").format(sanitize_text(text))
 
 
 def get_avatar_class(member: str) -> str:
@@ -397,7 +385,6 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "policy_name": format_policy_name,
     "policy_value": format_policy_value,
     "price": format_price,
-    "priced": localize_price,
     "quantity": format_quantity,
     "score_component": format_score_component,
     "shipment_status": order_descriptions.get_shipment_status_label,
@@ -405,7 +392,6 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "stock": format_stock,
     "time": format_clock_time,
     "time_until": format_time_until,
-    "timed": mark_up_times,
     "translate": i18n.translate_message,
     "travel_mode": shopping_labels.get_mode_label,
     "unavailable_reason": order_descriptions.get_unavailable_label,

@@ -11,7 +11,7 @@ import pytest
 from coopnode.cli import context
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.rpc import RpcRequest, get_operation_name, get_result_type
-from coopnode.node.registry import get_operation, require_operation
+from coopnode.node.registry import get_operation
 from tests.support.members import InMemoryCoop
 from tests.unit.cli.runner import NodeCli
 
@@ -32,12 +32,6 @@ class InMemoryRpcClient:
         else:
             result = self._net.run_operation(self._name, operation.run, request)
         return msgspec.msgpack.decode(msgspec.msgpack.encode(result), type=get_result_type(type(request)))
-
-    def call(self, name: str, /, **arguments: Any) -> Any:
-        operation, core = require_operation(name), self._net[self._name].context
-        if operation.is_read_only:
-            return core.database.read(operation.run_legacy, core, **arguments)[0]
-        return self._net.run_operation(self._name, operation.run_legacy, **arguments)
 
     def close(self) -> None:
         """Do nothing; the client holds no resources."""

@@ -138,11 +138,11 @@ def test_invalid_rpc_calls_are_reported(member: NodeCli) -> None:
         client = SocketRpcClient.find(DataDirectory(member.home))
         assert client is not None
         with pytest.raises(NodeError, match="Unknown operation"):
-            client.call("frobnicate")
+            client.send("frobnicate", {})
         with pytest.raises(NodeError, match="Invalid request"):
-            client.call("stock.list", sideways=True)
+            client.send("stock.list", {"sideways": True})
     with pytest.raises(NodeError, match="stopped before responding"):
-        client.call("status")
+        client.send("status", {})
 
 
 def test_invitation_is_enough_to_connect_two_nodes(tmp_path: Path) -> None:

@@ -131,12 +131,3 @@ def test_import_from_other_store_works_without_hard_links(
     new.import_own_images(old)
     assert new.get_own_image(name) == old.get_own_image(name) is not None
     assert (get_image_path(tmp_path / "new" / "own", name).stat().st_nlink == 2) is has_links
-
-
-def test_images_in_legacy_flat_layout_are_found(tmp_path: Path) -> None:
-    (tmp_path / "own").mkdir()
-    (tmp_path / "own" / make_digest(0)).write_bytes(b"old")
-    assert ImageStore(tmp_path).get_own_image(make_digest(0)) == b"old"
-    assert [entry.path for entry in ImageStore(tmp_path).iter_own_images()] == [
-        get_image_path(tmp_path / "own", make_digest(0))
-    ]

@@ -138,7 +138,7 @@ def try_operation(market: OrderEnvironment, name: str, operation: str, arguments
     core = market.net[name].context
 
     def run(tables: Any) -> None:
-        OPERATIONS[operation].run_legacy(tables, core, **arguments)
+        rpc(OPERATIONS[operation].request_type)(tables, core, **arguments)
         raise RollbackError
 
     try:

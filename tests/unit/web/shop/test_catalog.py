@@ -351,7 +351,6 @@ def test_quantity_money_and_date_formatting() -> None:
         "5.5 %",
         "0 %",
     )
-    assert filters.localize_price("1000000.50 EUR") == "€1,000,000.50"
     assert (filters.format_distance(800), filters.format_distance(3_400), filters.format_distance(120_000)) == (
         "800\u00a0m",
         "3.4\u00a0km",
