@@ -109,16 +109,16 @@ def benchmark_chain_verification(members: int, years: int) -> Iterator[Benchmark
     assert membership.roster.state_hash == builder.membership.roster.state_hash
     assert len(membership.roster.current) == members
 
-    def store_chain(tables: Transaction) -> None:
-        tables.meta.set("coop_id", builder.coop_id)
-        tables.blocks.append(0, builder.coop_id, builder.bundle)
+    def store_chain(tx: Transaction) -> None:
+        tx.meta.set("coop_id", builder.coop_id)
+        tx.blocks.append(0, builder.coop_id, builder.bundle)
         for slot, certificate in enumerate(certificates, 1):
-            tables.blocks.append(slot, certificate[:32], certificate)
-        core_membership.save_snapshot_if_due(tables, membership)  # A node saves this checkpoint every 32 blocks.
+            tx.blocks.append(slot, certificate[:32], certificate)
+        core_membership.save_snapshot_if_due(tx, membership)  # A node saves this checkpoint every 32 blocks.
         for identity in builder.identities:
             for statement in identity.log:
                 key = statement.statement_id
-                tables.gossip_items.save(
+                tx.gossip_items.save(
                     ItemKind.IDENTITY, key, key, identity.member_id, statement.signed.to_bytes(), 0, None
                 )
 

@@ -147,11 +147,11 @@ class ChainBuilder:
             random_bytes=make_seeded_random_bytes(path.name),
             shuffle=sorted,
         )
-        core, lock = open_context(data_dir, world, None)
-        core.write(core.import_genesis, self.bundle, self.coop_id)
-        core.ingest.membership = self.membership
-        core.write(lambda tables: core.publisher.force_ready(tables, self.membership))
-        return OfflineNode(core, lock)
+        context, lock = open_context(data_dir, world, None)
+        context.write(context.import_genesis, self.bundle, self.coop_id)
+        context.ingest.membership = self.membership
+        context.write(lambda tx: context.publisher.force_ready(tx, self.membership))
+        return OfflineNode(context, lock)
 
 
 def batched(items: Iterable[T], size: int) -> Iterator[list[T]]:

@@ -42,16 +42,16 @@ def create_coop(base: Path, member_count: int, policy: Mapping[str, int | str] |
     urls = {path: f"http://127.0.0.1:{port}" for path, port in zip(paths, ports, strict=True)}
     coop_id, bundle = create_charter(list(keys.values()), policy)
     for path in paths:
-        core, lock = open_context(DataDirectory(path), ENV, None)
+        context, lock = open_context(DataDirectory(path), ENV, None)
 
-        def adopt_charter(tables: Transaction, core: NodeContext, path: Path) -> None:
-            core.import_genesis(tables, bundle, coop_id)
+        def adopt_charter(tx: Transaction, context: NodeContext, path: Path) -> None:
+            context.import_genesis(tx, bundle, coop_id)
             for other in paths:
                 if other != path:
-                    tables.peers.add_address(urls[other], keys[other].identity.member_id, "invitation")
+                    tx.peers.add_address(urls[other], keys[other].identity.member_id, "invitation")
 
-        core.write(adopt_charter, core, path)
-        core.database.close()
+        context.write(adopt_charter, context, path)
+        context.database.close()
         lock.release()
     return paths
 

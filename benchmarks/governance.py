@@ -57,18 +57,18 @@ def benchmark_idle_check(members: int = 1_000) -> Iterator[BenchmarkResult]:
         builder = ChainBuilder(members)
         builder.admit_all()
         node = builder.open_node(Path(base) / "teller", 0)
-        core, iterations = node.context, 500
+        context, iterations = node.context, 500
         try:
-            core.write(core.process_pending)
-            assert core.consensus_due_ms is None, "an idle node must not schedule a wake-up"
+            context.write(context.process_pending)
+            assert context.consensus_due_ms is None, "an idle node must not schedule a wake-up"
 
             def run_checks() -> None:
                 for _ in range(iterations):
-                    core.write(core.process_pending)
+                    context.write(context.process_pending)
 
             def run_empty_transactions() -> None:
                 for _ in range(iterations):
-                    core.database.write(lambda tables: None)
+                    context.database.write(lambda tx: None)
 
             value, baseline = (
                 1e6 / measure_rate(operation, iterations, clock=time.process_time)

@@ -173,25 +173,25 @@ def benchmark_in_process_search(count: int, directory: Path | None = None) -> It
         path = directory or Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="coopnode-bench-"))) / "hub"
         if not path.exists():
             populate_hub(path, count)
-        core, lock = open_context(DataDirectory(path), ENV, None)
+        context, lock = open_context(DataDirectory(path), ENV, None)
         stack.callback(lock.release)
-        stack.callback(core.database.close)
-        indexer = SearchIndexer(core.data_dir.index, core.database)
+        stack.callback(context.database.close)
+        indexer = SearchIndexer(context.data_dir.index, context.database)
         stack.callback(indexer.index.close)
         indexer.catch_up_sync()
-        search_service, cache = SearchService(indexer, core), CatalogCache()
+        search_service, cache = SearchService(indexer, context), CatalogCache()
 
-        def time_query(tables: Transaction, query: SearchQuery) -> float:
+        def time_query(tx: Transaction, query: SearchQuery) -> float:
             started = time.thread_time()
-            shelf = CatalogReader(tables, core, cache)
-            to_json(products.format_results(shelf, search_service.search(tables, query)))
+            shelf = CatalogReader(tx, context, cache)
+            to_json(products.format_results(shelf, search_service.search(tx, query)))
             return (time.thread_time() - started) * 1_000
 
         generator, rng = ListingGenerator(SEED), random.Random(13)
         for name in ("words", "words and filters", "by price and distance", "prefixes and typos", ""):
             queries = build_query_mixes(generator, rng, [generator.random_words(1) for _ in range(100)])
             selected = queries.get(name) or [query for mix in queries.values() for query in mix]
-            times = sorted(core.database.read(time_query, query) for query in selected)
+            times = sorted(context.database.read(time_query, query) for query in selected)
             figure_params = {"listings": count, "load": round(os.getloadavg()[0], 1)}
             yield BenchmarkResult(
                 f"{name or 'all of these, mixed'}: p50", quantile(times, 0.5), "ms", None, "", figure_params

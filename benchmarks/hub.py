@@ -37,8 +37,8 @@ def populate_hub(path: Path, count: int, members: int = MAX_FOUNDERS) -> None:
     rng, listings = random.Random(7), ListingGenerator(SEED).generate_listings(count)
     keys = [create_data_dir(path, "Hub")] + [keystore.generate_keys(ENV.random_bytes)[0] for _ in range(members - 1)]
     coop_id, bundle = create_charter(keys)
-    core, lock = open_context(DataDirectory(path), ENV, None)
-    core.write(core.import_genesis, bundle, coop_id)
+    context, lock = open_context(DataDirectory(path), ENV, None)
+    context.write(context.import_genesis, bundle, coop_id)
     for number, member_keys in enumerate(keys):
         location = {"lat_e7": rng.randrange(10_000_000), "lon_e7": 0}
         deltas = {
@@ -53,29 +53,29 @@ def populate_hub(path: Path, count: int, members: int = MAX_FOUNDERS) -> None:
             )
             for sku in deltas[LISTING]
         }
-        core.write(store_catalog, core, member_keys, coop_id, deltas)
-    indexer = SearchIndexer(core.data_dir.index, core.database)
+        context.write(store_catalog, context, member_keys, coop_id, deltas)
+    indexer = SearchIndexer(context.data_dir.index, context.database)
     indexer.catch_up_sync()
     indexer.index.close()
-    core.database.close()
+    context.database.close()
     lock.release()
 
 
 def store_catalog(
-    tables: Transaction,
-    core: NodeContext,
+    tx: Transaction,
+    context: NodeContext,
     keys: keystore.MemberKeys,
     coop_id: bytes,
     deltas: dict[str, dict[bytes, bytes]],
 ) -> None:
     """Store a member's catalog as if it had been replicated."""
     stream = StreamId(keys.identity.member_id, STREAM_PUBLIC)
-    stream_state, _ = tables.catalogs.apply_deltas(tables.catalogs.get_or_create_stream(stream), deltas)
+    stream_state, _ = tx.catalogs.apply_deltas(tx.catalogs.get_or_create_stream(stream), deltas)
     summaries = stream_state.local_summaries.values()
     body = catalog_head.encode_head_body(
         stream=stream,
         version=StreamVersion(0, ENV.now_us()),
-        instance=core.publisher.instance,
+        instance=context.publisher.instance,
         prev=ZERO_HASH,
         state_root=stream_state.root,
         record_count=sum(summary.count for summary in summaries),
@@ -87,11 +87,11 @@ def store_catalog(
     )
     data = signing.sign_object(catalog_head.HEAD_DOMAIN, coop_id, body, keys.signing_seed).to_bytes()
     head = catalog_head.decode_head(data)
-    tables.gossip_items.save(ItemKind.HEAD, get_head_slot(head), head.head_id, stream.member_id, data, ENV.now_ms())
-    tables.catalogs.set_head(stream_state, data)
+    tx.gossip_items.save(ItemKind.HEAD, get_head_slot(head), head.head_id, stream.member_id, data, ENV.now_ms())
+    tx.catalogs.set_head(stream_state, data)
 
 
-def serve(core: NodeContext, lock: DirectoryLock) -> None:
+def serve(context: NodeContext, lock: DirectoryLock) -> None:
     """Run a populated node, print its URL once everything is searchable, and stop when stdin closes."""
 
     async def serve_until_eof(node: NodeRuntime) -> None:
@@ -102,7 +102,7 @@ def serve(core: NodeContext, lock: DirectoryLock) -> None:
         await asyncio.to_thread(sys.stdin.read)
         raise asyncio.CancelledError
 
-    asyncio.run(serve_while(core, serve_until_eof))
+    asyncio.run(serve_while(context, serve_until_eof))
     lock.release()
 
 

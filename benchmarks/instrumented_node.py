@@ -43,13 +43,13 @@ class NodeRecorder:
         """Start recording events for all nodes in this process."""
         follow, set_head, commit = NodeRuntime.run_post_commit, CatalogTable.set_head, SearchIndex.commit
 
-        async def recording_follow(node: NodeRuntime, news: PostCommit, *args: Any, **kwargs: Any) -> None:
+        async def recording_follow(node: NodeRuntime, post_commit: PostCommit, *args: Any, **kwargs: Any) -> None:
             now = time.time()
             self.published += [
-                (item.head.stream.member_id.hex(), item.head.version.rev, now) for item in news.published
+                (item.head.stream.member_id.hex(), item.head.version.rev, now) for item in post_commit.published
             ]
-            self.accepted += [(item.stream.member_id.hex(), item.version.rev, now) for item in news.heads]
-            await follow(node, news, *args, **kwargs)
+            self.accepted += [(item.stream.member_id.hex(), item.version.rev, now) for item in post_commit.heads]
+            await follow(node, post_commit, *args, **kwargs)
 
         def recording_set_head(catalogs: CatalogTable, stream_state: StreamState, data: bytes) -> int:
             seq = set_head(catalogs, stream_state, data)
@@ -79,12 +79,12 @@ class NodeRecorder:
 
 def main() -> None:
     """Run a node, report that it has started, and print its observations when a line arrives on stdin."""
-    core, lock = open_context(DataDirectory(Path(sys.argv[1])), ENV, None)
+    context, lock = open_context(DataDirectory(Path(sys.argv[1])), ENV, None)
     recorder = NodeRecorder()
     recorder.install()
 
     async def work(_: NodeRuntime) -> None:
-        report_to_parent(member=core.member_id.hex())
+        report_to_parent(member=context.member_id.hex())
         await asyncio.to_thread(sys.stdin.readline)
         report_to_parent(
             published=recorder.published,
@@ -95,7 +95,7 @@ def main() -> None:
         )
         raise asyncio.CancelledError
 
-    asyncio.run(serve_while(core, work))
+    asyncio.run(serve_while(context, work))
     lock.release()
 
 

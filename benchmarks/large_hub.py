@@ -74,9 +74,9 @@ def benchmark_large_hub(
 def _benchmark_replication(
     sender: Path, path: Path, count: int, server: PostgresServer | None
 ) -> Iterator[BenchmarkResult]:
-    core, lock = open_context(DataDirectory(path), ENV, None)
-    core.write(_join_coop, core, (path / "charter").read_bytes(), config.load_config(sender / "config.toml").port)
-    core.database.close()
+    context, lock = open_context(DataDirectory(path), ENV, None)
+    context.write(_join_coop, context, (path / "charter").read_bytes(), config.load_config(sender / "config.toml").port)
+    context.database.close()
     lock.release()
     sender_process = ServerProcess([sys.executable, "-m", "benchmarks.large_hub", "send", str(sender)])
     try:
@@ -193,8 +193,8 @@ def create_nodes(base: Path, count: int) -> None:
     keys += [keystore.generate_keys(ENV.random_bytes)[0] for _ in range(MAX_FOUNDERS - len(keys))]
     coop_id, bundle = create_charter(keys)
     (base / "hub" / "charter").write_bytes(coop_id + keys[0].identity.member_id + bundle)
-    core, lock = open_context(DataDirectory(base / "sender"), ENV, None)
-    core.write(core.import_genesis, bundle, coop_id)
+    context, lock = open_context(DataDirectory(base / "sender"), ENV, None)
+    context.write(context.import_genesis, bundle, coop_id)
     texts = (
         (value, unpack(value)["gtin"].encode())
         for _, value in ListingGenerator(SEED).generate_listings(min(count, DISTINCT_LISTINGS))
@@ -216,8 +216,8 @@ def create_nodes(base: Path, count: int) -> None:
         stock = {records.make_stock_key(sku): stock_records[number % 3] for number, sku in enumerate(skus)}
         shop = {"name": f"Shop {seller_index}", "place": {"lat_e7": seller_index * 100_000, "lon_e7": 0}}  # 1 km apart
         profile = {PROFILE_KEY: records.encode_record(PROFILE, PROFILE_KEY, shop)}
-        core.write(store_catalog, core, seller, coop_id, {LISTING: listings, STOCK: stock, PROFILE: profile})
-    core.database.close()
+        context.write(store_catalog, context, seller, coop_id, {LISTING: listings, STOCK: stock, PROFILE: profile})
+    context.database.close()
     lock.release()
 
 
@@ -228,10 +228,10 @@ def _make_gtin(number: int) -> bytes:
     return f"{code}{-total % 10}".encode()
 
 
-def _join_coop(tables: Transaction, core: NodeContext, join_data: bytes, port: int) -> None:
+def _join_coop(tx: Transaction, context: NodeContext, join_data: bytes, port: int) -> None:
     coop_id, sender, bundle = join_data[:32], join_data[32:52], join_data[52:]
-    core.import_genesis(tables, bundle, coop_id)
-    tables.peers.add_address(f"http://127.0.0.1:{port}", sender, "invitation")
+    context.import_genesis(tx, bundle, coop_id)
+    tx.peers.add_address(f"http://127.0.0.1:{port}", sender, "invitation")
 
 
 async def _run_sender(node: NodeRuntime) -> None:
@@ -245,10 +245,10 @@ async def _run_hub(node: NodeRuntime) -> None:
     while node.indexer.searchable_seq < 0:
         await asyncio.sleep(0.05)
     await wait_until_indexed(node)
-    core = node.context
-    await asyncio.to_thread(_wait_for_workers, core.config.workers, node.url)
+    context = node.context
+    await asyncio.to_thread(_wait_for_workers, context.config.workers, node.url)
     ready_s = time.monotonic()
-    core.write(core.publisher.force_ready, core.membership)  # No peer is running to confirm the latest head.
+    context.write(context.publisher.force_ready, context.membership)  # No peer is running to confirm the latest head.
     times = []
     for iteration in range(CHANGES):
         word, started = "".join(random.choices("bcdfghklmnprstvwz", k=12)), time.perf_counter()
@@ -268,12 +268,12 @@ async def _skip_indexing(_: SearchIndexer) -> None:
 def main() -> None:
     """Run one node: `send FOLDER` or `hub FOLDER`."""
     role, path = sys.argv[1:]
-    core, lock = open_context(DataDirectory(Path(path)), ENV, None)
+    context, lock = open_context(DataDirectory(Path(path)), ENV, None)
     if role == "send":
         with patch.object(SearchIndexer, "catch_up", _skip_indexing):
-            asyncio.run(serve_while(core, _run_sender))
+            asyncio.run(serve_while(context, _run_sender))
     else:
-        asyncio.run(serve_while(core, _run_hub))
+        asyncio.run(serve_while(context, _run_hub))
     lock.release()
 
 

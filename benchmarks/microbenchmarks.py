@@ -131,19 +131,17 @@ def benchmark_trie_updates(count: int, changes: int = 1_000) -> Iterator[Benchma
         value = bytes(300)
         rng = random.Random(3)
 
-        def insert_range(tables: Transaction, first: int, last: int) -> None:
-            stream_state = tables.catalogs.get_or_create_stream(stream)
-            tables.catalogs.apply_deltas(
-                stream_state, {LISTING: {b"%d" % index: value for index in range(first, last)}}
-            )
+        def insert_range(tx: Transaction, first: int, last: int) -> None:
+            stream_state = tx.catalogs.get_or_create_stream(stream)
+            tx.catalogs.apply_deltas(stream_state, {LISTING: {b"%d" % index: value for index in range(first, last)}})
 
         # Insert in key-hash order, as an import does, so that each chunk is written once.
         order = sorted(range(count), key=lambda index: hashlib.sha256(b"%d" % index).digest())
         for start in range(0, count, 16_384):
             batch = order[start : start + 16_384]
             database.write(
-                lambda tables, batch=batch: tables.catalogs.apply_deltas(  # type: ignore[misc]
-                    tables.catalogs.get_or_create_stream(stream), {LISTING: {b"%d" % index: value for index in batch}}
+                lambda tx, batch=batch: tx.catalogs.apply_deltas(  # type: ignore[misc]
+                    tx.catalogs.get_or_create_stream(stream), {LISTING: {b"%d" % index: value for index in batch}}
                 )
             )
 
@@ -154,8 +152,8 @@ def benchmark_trie_updates(count: int, changes: int = 1_000) -> Iterator[Benchma
             }
             started = time.perf_counter()
             database.write(
-                lambda tables, edits=edits: tables.catalogs.apply_deltas(  # type: ignore[misc]
-                    tables.catalogs.get_or_create_stream(stream), {LISTING: edits}
+                lambda tx, edits=edits: tx.catalogs.apply_deltas(  # type: ignore[misc]
+                    tx.catalogs.get_or_create_stream(stream), {LISTING: edits}
                 )
             )
             if attempt:  # Skip the first run, which loads the outline from disk.
@@ -200,16 +198,14 @@ def benchmark_reads(count: int) -> Iterator[BenchmarkResult]:
         generator = ListingGenerator(5)
         rows = dict(generator.generate_listings(count))
         stream_state = database.write(
-            lambda tables: tables.catalogs.apply_deltas(tables.catalogs.get_or_create_stream(stream), {LISTING: rows})[
-                0
-            ]
+            lambda tx: tx.catalogs.apply_deltas(tx.catalogs.get_or_create_stream(stream), {LISTING: rows})[0]
         )
         rng = random.Random(1)
         lookup_keys = rng.choices(sorted(rows), k=2_000)
 
         def get_all() -> None:
             for key in lookup_keys:
-                database.read(lambda tables, key=key: tables.catalogs.get(stream, LISTING, key))  # type: ignore[misc]
+                database.read(lambda tx, key=key: tx.catalogs.get(stream, LISTING, key))  # type: ignore[misc]
 
         baseline = measure_bare_select_rate(Path(directory) / "bare.db", rows, lookup_keys)
         params: dict[str, Any] = {"listings": count}
@@ -234,13 +230,13 @@ def benchmark_proofs(
     state = trie.compute_state_root(stream_state.summaries)
     signed_head, _ = make_signed_head(state)
 
-    def build_one(tables: Transaction, key: bytes) -> bytes:
+    def build_one(tx: Transaction, key: bytes) -> bytes:
         return proof.build_record_proof(
             stream_state.summaries,
             LISTING,
             key,
-            lambda prefix: tables.catalogs.get_entries(stream_state, LISTING, prefix),
-            lambda prefix: tables.catalogs.get_summary(stream_state, LISTING, prefix),
+            lambda prefix: tx.catalogs.get_entries(stream_state, LISTING, prefix),
+            lambda prefix: tx.catalogs.get_summary(stream_state, LISTING, prefix),
         )
 
     def build_all() -> None:

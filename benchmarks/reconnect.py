@@ -95,10 +95,10 @@ class NodePair:
         self.rev = ENV.now_us()
         signed_heads = [self.sign_next_head(keys) for keys in self.keys[2:]]
         for path in self.paths:
-            core, lock = open_context(DataDirectory(path), ENV, None)
-            core.write(core.import_genesis, bundle, self.coop_id)
-            core.write(_store_heads, signed_heads)
-            core.database.close()
+            context, lock = open_context(DataDirectory(path), ENV, None)
+            context.write(context.import_genesis, bundle, self.coop_id)
+            context.write(_store_heads, signed_heads)
+            context.database.close()
             lock.release()
 
     def sign_next_head(self, keys: keystore.MemberKeys) -> SignedHead:
@@ -117,14 +117,14 @@ class NodePair:
 
     async def start(self, index: int, *, dial: bool = False) -> RunningNode:
         """Start one of the two nodes. With *dial*, it connects to the other."""
-        core, lock = open_context(DataDirectory(self.paths[index]), ENV, None)
-        membership = core.require_membership()
+        context, lock = open_context(DataDirectory(self.paths[index]), ENV, None)
+        membership = context.require_membership()
         identities = tuple(keys.identity for keys in self.keys)
         genesis: CoopGenesis = replace(membership.genesis, founders=identities)
-        core.ingest.membership = membership_from_genesis(genesis)
+        context.ingest.membership = membership_from_genesis(genesis)
         if dial:
-            core.write(_add_peer_address, self.urls[0])
-        node = NodeRuntime(core)
+            context.write(_add_peer_address, self.urls[0])
+        node = NodeRuntime(context)
         runner = create_runner(node)
         await runner.setup()
         site = web.TCPSite(runner, "127.0.0.1", self.ports[index])
@@ -133,11 +133,11 @@ class NodePair:
         return RunningNode(node, runner, lock)
 
 
-def _store_heads(tables: Transaction, signed_heads: list[SignedHead]) -> None:
+def _store_heads(tx: Transaction, signed_heads: list[SignedHead]) -> None:
     """Store the heads and their empty states."""
     for signed_head in signed_heads:
         data = signed_head.signed.to_bytes()
-        tables.gossip_items.save(
+        tx.gossip_items.save(
             ItemKind.HEAD,
             get_head_slot(signed_head),
             signed_head.head_id,
@@ -145,11 +145,11 @@ def _store_heads(tables: Transaction, signed_heads: list[SignedHead]) -> None:
             data,
             ENV.now_ms(),
         )
-        tables.catalogs.set_head(tables.catalogs.get_or_create_stream(signed_head.stream), data)
+        tx.catalogs.set_head(tx.catalogs.get_or_create_stream(signed_head.stream), data)
 
 
-def _add_peer_address(tables: Transaction, url: str) -> None:
-    tables.peers.add_address(
+def _add_peer_address(tx: Transaction, url: str) -> None:
+    tx.peers.add_address(
         url, None, "invitation"
     )  # An address without a member ID is dialed regardless of peer selection.
 
@@ -203,8 +203,8 @@ def _is_synced(traffic: TrafficStats, server: NodeRuntime, client: NodeRuntime) 
     return server.context.database.read(_read_frontier) == client.context.database.read(_read_frontier)
 
 
-def _read_frontier(tables: Transaction) -> bytes:
-    return tables.gossip_items.get_frontier()
+def _read_frontier(tx: Transaction) -> bytes:
+    return tx.gossip_items.get_frontier()
 
 
 async def run_scenarios(members: int) -> dict[str, tuple[TrafficStats, int]]:
@@ -225,9 +225,9 @@ async def run_scenarios(members: int) -> dict[str, tuple[TrafficStats, int]]:
             size = await add_heads()
             results[f"{CHANGES} changes"] = await reconnect_and_sync(pair, server), size
             size = await add_heads()
-            core, lock = open_context(DataDirectory(pair.paths[1]), ENV, None)
-            core.write(lambda tables: tables.peers.clear_cursors())
-            core.database.close()
+            context, lock = open_context(DataDirectory(pair.paths[1]), ENV, None)
+            context.write(lambda tx: tx.peers.clear_cursors())
+            context.database.close()
             lock.release()
             results[f"cursor lost, {CHANGES} changes"] = await reconnect_and_sync(pair, server), size
         finally:

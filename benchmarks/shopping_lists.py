@@ -85,12 +85,12 @@ def _open_populated_node(path: Path) -> tuple[NodeContext, DirectoryLock]:
     rng, all_products, builder = random.Random(7), load_example_products(), ChainBuilder(SHOPS)
     builder.admit_all()
     create_data_dir(path, "Hub", keys=builder.keys[0])
-    core, lock = open_context(DataDirectory(path), ENV, None)
-    core.write(core.import_genesis, builder.bundle, builder.coop_id)
-    core.ingest.membership = builder.membership
+    context, lock = open_context(DataDirectory(path), ENV, None)
+    context.write(context.import_genesis, builder.bundle, builder.coop_id)
+    context.ingest.membership = builder.membership
     for number, keys in enumerate(builder.keys):
-        core.write(store_catalog, core, keys, builder.coop_id, _generate_catalog(rng, number, all_products))
-    return core, lock
+        context.write(store_catalog, context, keys, builder.coop_id, _generate_catalog(rng, number, all_products))
+    return context, lock
 
 
 def _generate_catalog(

@@ -65,21 +65,23 @@ class PollSimulation:
             for statement in batch:
                 self.cost.size[_classify_statement(statement)] += len(statement.signed.to_bytes())
             for name in recipients or tuple(self.nodes):
-                core = self.nodes[name].context
-                self.run_timed(name, phase, lambda core=core, items=items: core.write(core.ingest_items, items)[1])  # type: ignore[misc]
+                context = self.nodes[name].context
+                self.run_timed(
+                    name, phase, lambda context=context, items=items: context.write(context.ingest_items, items)[1]
+                )  # type: ignore[misc]
 
     def run_due_work(self, phase: str) -> None:
         """Let both nodes do any work that is due."""
         for name, node in self.nodes.items():
-            self.run_timed(name, phase, lambda core=node.context: core.write(core.process_pending))  # type: ignore[misc]
+            self.run_timed(name, phase, lambda context=node.context: context.write(context.process_pending))  # type: ignore[misc]
 
     def run_timed(self, name: str, phase: str, action: Callable[[], PostCommit]) -> None:
         """Time an action on one node and forward the statements that it publishes."""
         started = time.process_time()
-        news = action()
+        post_commit = action()
         self.cost.seconds[name, phase] += time.process_time() - started
         published = [
-            statements.decode_statement(item.data) for item in news.own_items if item.kind is ItemKind.STATEMENT
+            statements.decode_statement(item.data) for item in post_commit.own_items if item.kind is ItemKind.STATEMENT
         ]
         if published:
             self.deliver(published, phase, [other for other in self.nodes if other != name])

@@ -74,7 +74,7 @@ def read_listing_batches(path: Path) -> Iterator[list[tuple[str, bytes, bytes]]]
                 return
 
 
-async def run_author(core: NodeContext, count: int, seed: int) -> None:
+async def run_author(context: NodeContext, count: int, seed: int) -> None:
     """Create a co-op, invite the follower, publish listings and serve them."""
 
     async def work(node: NodeRuntime) -> None:
@@ -82,7 +82,7 @@ async def run_author(core: NodeContext, count: int, seed: int) -> None:
         result = await node.execute(CreateInvitation(uses=100, days=1, endpoints=[node.url]))
         report_to_parent(invitation=result.invitation)
         await asyncio.to_thread(sys.stdin.readline)  # Wait until the follower has been admitted.
-        listings_path = core.data_dir.path.parent / "listings"
+        listings_path = context.data_dir.path.parent / "listings"
         size = await asyncio.to_thread(write_listing_batches, listings_path, count, seed)
         started, cpu = time.perf_counter(), time.process_time()
         await node.execute(BeginImport())
@@ -102,10 +102,10 @@ async def run_author(core: NodeContext, count: int, seed: int) -> None:
         report_to_parent(memory_mb=get_peak_memory_mb(), cpu_seconds=time.process_time())
         raise asyncio.CancelledError
 
-    await serve_while(core, work)
+    await serve_while(context, work)
 
 
-async def run_follower(core: NodeContext, count: int) -> None:
+async def run_follower(context: NodeContext, count: int) -> None:
     """Replicate all listings and report the timings."""
 
     async def work(node: NodeRuntime) -> None:
@@ -130,11 +130,11 @@ async def run_follower(core: NodeContext, count: int) -> None:
             wire_bytes=sum(connection.bytes_in for connection in connections),
             found=searchable_count,
             memory_mb=get_peak_memory_mb(),
-            disk_bytes=sum(file.stat().st_size for file in core.data_dir.path.rglob("*") if file.is_file()),
+            disk_bytes=sum(file.stat().st_size for file in context.data_dir.path.rglob("*") if file.is_file()),
         )
         raise asyncio.CancelledError
 
-    await serve_while(core, work)
+    await serve_while(context, work)
 
 
 async def wait_until_indexed(node: NodeRuntime) -> None:
@@ -143,15 +143,15 @@ async def wait_until_indexed(node: NodeRuntime) -> None:
         await asyncio.sleep(0.01)
 
 
-def _get_last_change(tables: Any) -> int:
-    return int(tables.catalogs.get_last_change_seq())
+def _get_last_change(tx: Any) -> int:
+    return int(tx.catalogs.get_last_change_seq())
 
 
-def _count_listings(tables: Any) -> int:
-    return int(tables.catalogs.count_records(LISTING))
+def _count_listings(tx: Any) -> int:
+    return int(tx.catalogs.count_records(LISTING))
 
 
-async def serve_while(core: NodeContext, work: Any) -> None:
+async def serve_while(context: NodeContext, work: Any) -> None:
     """Serve the node until *work* finishes."""
     tasks: list[asyncio.Task[None]] = []
     main = asyncio.current_task()
@@ -169,22 +169,22 @@ async def serve_while(core: NodeContext, work: Any) -> None:
         task.add_done_callback(on_done)
 
     try:
-        await serve(core, on_ready=start_work)
+        await serve(context, on_ready=start_work)
     except asyncio.CancelledError:
         pass
 
 
-async def join_and_leave(core: NodeContext, invitation: str) -> None:
+async def join_and_leave(context: NodeContext, invitation: str) -> None:
     """Join a co-op and exit once admitted."""
-    await join_coop(core, invitation)
+    await join_coop(context, invitation)
 
     async def work(node: NodeRuntime) -> None:
-        while not core.is_member:
+        while not context.is_member:
             await asyncio.sleep(0.05)
         await asyncio.sleep(0.2)
         raise asyncio.CancelledError
 
-    await serve_while(core, work)
+    await serve_while(context, work)
     report_to_parent(joined=True)
 
 
@@ -194,13 +194,13 @@ def main() -> None:
     if role == "make":
         init_data_dir(Path(path), args[0])
         return
-    core, lock = open_context(DataDirectory(Path(path)), ENV, None)
+    context, lock = open_context(DataDirectory(Path(path)), ENV, None)
     if role == "author":
-        asyncio.run(run_author(core, int(args[0]), int(args[1])))
+        asyncio.run(run_author(context, int(args[0]), int(args[1])))
     elif role == "join":
-        asyncio.run(join_and_leave(core, args[0]))
+        asyncio.run(join_and_leave(context, args[0]))
     else:
-        asyncio.run(run_follower(core, int(args[0])))
+        asyncio.run(run_follower(context, int(args[0])))
     lock.release()
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 import configparser
 import re
 import shlex
@@ -61,6 +62,24 @@ def test_documented_commands_parse() -> None:
             check_syntax(main, args, is_complete)
         except click.UsageError as error:
             errors.append(f"{location}: {error.format_message()}")
+    assert not errors, "\n".join(errors)
+
+
+def test_commands_named_in_messages_and_help_texts_exist() -> None:
+    texts = [path.read_text("utf-8") for path in ROOT.glob("coopnode/**/*.html")]
+    for path in ROOT.glob("coopnode/**/*.py"):
+        nodes = ast.walk(ast.parse(path.read_text("utf-8")))
+        texts += [node.value for node in nodes if isinstance(node, ast.Constant) and isinstance(node.value, str)]
+    lines = {line for text in texts for line in re.findall(r"`coopnode ([^`]+)`", text)}
+    assert len(lines) > 80
+    errors = []
+    for line in sorted(lines):
+        try:
+            check_syntax(main, shlex.split(line.removesuffix(" ...")), is_complete=False)
+        except click.BadOptionUsage:
+            pass  # a message may name an option without its value
+        except click.UsageError as error:
+            errors.append(f"coopnode {line}: {error.format_message()}")
     assert not errors, "\n".join(errors)
 
 

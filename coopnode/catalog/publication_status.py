@@ -34,7 +34,7 @@ def get_publication_status(tx: Transaction, context: NodeContext) -> Publication
     elif phase is PublisherPhase.WAITING:
         needed = context.publisher.count_required_peers(tx, context.membership)
         responded = context.publisher.synced_peer_count
-        reason = _("{count} of {needed} members have responded since startup", count=responded, needed=needed)
+        reason = _("{count} of {needed} members have responded since this node started", count=responded, needed=needed)
     elif phase is PublisherPhase.BEHIND:
         reason = _("a newer version of this member's catalog was found on another node and is being restored")
     elif context.publish_due_ms is not None:

@@ -120,7 +120,7 @@ def propose_goal(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     elif "budget" not in form and "currency" in current:
         terms |= {name: current[name] for name in ("budget_minor", "currency")}
     if any(proposal.terms == terms for proposal in pending):
-        raise InvalidInputError("This has already been proposed. Sign it or make a change.")
+        raise InvalidInputError("This has already been proposed. Approve it or propose a change.")
     if not pending and current == terms:
         raise InvalidInputError("This goal has already been agreed.")
     return [{"type": ChangeKind.PROPOSE, "terms": terms, **_get_reason_field(form)}]

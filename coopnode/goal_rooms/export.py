@@ -164,10 +164,10 @@ def render_markdown(view: RoomResponse, history: Sequence[RoomHistoryEntry]) -> 
         writer.add_heading(2, _("Goal and metrics"))
         _write_proposal(writer, view.terms, view.metrics)
     if view.past_readings:
-        writer.add_heading(2, _("Readings for earlier goals"))
+        writer.add_heading(2, _("Check-ins for earlier goals"))
     _write_readings(writer, view.past_readings)
     for proposal in view.proposals:
-        writer.add_heading(2, _("Proposal awaiting signatures"))
+        writer.add_heading(2, _("Proposal awaiting approval"))
         _write_proposal(writer, proposal, proposal.metrics)
     _write_scenarios(writer, view.scenarios)
     _write_plan(writer, view)
@@ -251,7 +251,7 @@ def _write_proposal(writer: _MarkdownWriter, proposal: RoomTermsSchema, metrics:
         (_("Proposed by"), f"{proposal.author}, {_format_time(proposal.at_ms)}"),
         (_("Reason"), proposal.reason),
         *((_("Signed by"), f"{signature.name}, {_format_time(signature.at_ms)}") for signature in proposal.signatures),
-        *((_("Not signed by"), name) for name in proposal.pending_signers),
+        *((_("Not yet approved by"), name) for name in proposal.pending_signers),
         *((_("Declined by"), f"{decline.name}: {decline.reason}") for decline in proposal.declines),
     )
     writer.add_table(
@@ -318,7 +318,7 @@ def _write_plan(writer: _MarkdownWriter, view: RoomResponse) -> None:
             text=task.text,
         )
         if task.supplies:
-            writer.add_quote(task.supplies, _("Supplies needed"))
+            writer.add_quote(task.supplies, _("Items to buy"))
     if view.commitments:
         writer.add_heading(2, _("Commitments"))
     for commitment in view.commitments:
@@ -386,7 +386,7 @@ def _write_follow_up(writer: _MarkdownWriter, view: RoomResponse) -> None:
         )
         writer.add_item(renewal.title, *facts, *_describe_conflicts(renewal), text=renewal.text)
     if view.time_entries:
-        writer.add_heading(2, _("Hours of help"))
+        writer.add_heading(2, _("Support hours"))
     writer.add_table(
         (_("Date"), _("Name"), _("Hours"), _("Note")),
         (
@@ -432,7 +432,7 @@ def _describe_history_record(record: RoomHistoryEntry) -> Iterator[tuple[str, ob
     """Yield the labeled parts of a history record. A rejected change may have any shape."""
     change = record.change
     if record.is_withheld:
-        yield "", _("chat from before you joined")
+        yield "", _("messages from before you joined")
     for name, value in change.items():
         if name in ("set", "add", "remove") and isinstance(value, Mapping):
             for field, new in value.items():

@@ -115,7 +115,8 @@ def _describe_consequence(poll: PollState, after: CoopState) -> Phrase:
         return make_phrase("Quorum not reached: the poll is reopened until {time:datetime}.", time=current.closes_at_ms)
     if current.is_extended and not poll.is_extended:
         return make_phrase(
-            "The result changed late: the poll is extended until {time:datetime}.", time=current.closes_at_ms
+            "The result changed at the last minute: the poll is extended until {time:datetime}.",
+            time=current.closes_at_ms,
         )
     return make_phrase("Interim count; the poll stays open until {time:datetime}.", time=current.closes_at_ms)
 
@@ -186,7 +187,8 @@ def _iter_membership_changes(before: CoopState, after: CoopState) -> Iterator[Bl
                 yield BlockChange("member", phrase)
             if entry.fault_slot != previous.fault_slot:
                 text = make_phrase(
-                    "{member} signed two conflicting statements and cannot be a teller until re-elected.",
+                    "{member} certified two conflicting versions of the minutes and cannot be a teller until "
+                    "re-elected.",
                     member=member_id,
                 )
                 yield BlockChange("fault", text)
@@ -223,7 +225,8 @@ def _iter_returned_tellers(block: Block) -> Iterator[BlockChange]:
         if action["kind"] == statements.RETURN:
             statement = statements.decode_statement(action["statement"])
             text = make_phrase(
-                "{member} has restored their node and is signing blocks again.", member=statement.member_id
+                "{member} has restored their node from a backup and can certify the minutes again.",
+                member=statement.member_id,
             )
             yield BlockChange("returned", text)
 

@@ -72,13 +72,13 @@ def get_parameter_label(name: str) -> str:
         "fee_bp": _("the fee on members' sales"),
         "central_billing": _("whether members pay each other through the monthly statement"),
         "admission": _("who admits new members"),
-        "seconders": _("the number of seconds a proposal needs"),
-        "attesters": _("the number of attestations a new member needs per criterion"),
+        "seconders": _("the number of seconders a proposal needs"),
+        "attesters": _("how many members must confirm that an applicant meets each criterion"),
         "wait_ms": _("the waiting period before new members can vote"),
-        "poll_extension_ms": _("the poll extension after a late change of result"),
+        "poll_extension_ms": _("the extra voting time after a last-minute change of result"),
         "dormant_ms": _("the period of inactivity before a member becomes dormant"),
         "teller_seats": _("the number of tellers"),
-        "reconvene_ms": _("the time unreachable tellers have to return"),
+        "reconvene_ms": _("how long the co-op waits for offline tellers before replacing them"),
         "ballot_grace_ms": _("the grace period for ballots after closing"),
     }
     return labels.get(name, f"'{name.removeprefix(CRITERION_PREFIX)}'")

@@ -97,7 +97,7 @@ def describe_unfulfilled(item: UnfulfilledItem) -> str:
         ShortfallReason.NO_OFFER: _("Currently unavailable, or no price is listed."),
         ShortfallReason.SOLD_OUT: _("Not enough in stock."),
         ShortfallReason.OUT_OF_REACH: _("Not reachable within the opening hours and the limits you set."),
-        ShortfallReason.TOO_EXPENSIVE: _("Getting this item would cost more than it is worth."),
+        ShortfallReason.TOO_EXPENSIVE: _("The detour or shipping for this item would cost more than the item itself."),
     }
     return labels[item.reason]
 

@@ -68,7 +68,7 @@ class ShopNetwork:
         await self._stacks.pop(number).aclose()
         shop = self.coop.shops[number]
         shop.lock.release()
-        self.coop.shops[number] = MemberNode(*open_context(shop.core.data_dir, self.coop.clock.environment(), None))
+        self.coop.shops[number] = MemberNode(*open_context(shop.context.data_dir, self.coop.clock.environment(), None))
 
     async def close(self) -> None:
         for number in list(self._stacks):
@@ -100,8 +100,8 @@ async def shipping_network(tmp_path: Path) -> AsyncIterator[ShopNetwork]:
     await network.close()
 
 
-def _add_peer(tables: Transaction, url: str, member_id: bytes) -> None:
-    tables.peers.add_address(url, member_id, "invitation")
+def _add_peer(tx: Transaction, url: str, member_id: bytes) -> None:
+    tx.peers.add_address(url, member_id, "invitation")
 
 
 def _knows_all_endpoints(node: RunningNode, shops: list[RunningNode]) -> bool:
@@ -185,16 +185,16 @@ async def test_member_buys_at_member_price(page: Page, shops: list[RunningNode])
     assert (order_row["total"]["minor"], order_row["for_guest"]) == (450, False)
 
 
-def _known_discounts(tables: Transaction, reader: RunningNode, seller: RunningNode) -> list[object]:
+def _known_discounts(tx: Transaction, reader: RunningNode, seller: RunningNode) -> list[object]:
     """Return the discounts of *seller* that *reader* has replicated."""
-    return list(PriceList(tables, reader.node.context, seller.node.context.member_id).list_discounts())
+    return list(PriceList(tx, reader.node.context, seller.node.context.member_id).list_discounts())
 
 
 def _has_invoice(shop: RunningNode, thread_id: bytes) -> bool:
     """Return whether the guest's node has received the invoice for an order."""
 
-    def count_invoices(tables: Transaction) -> int:
-        return len(order_operations.load_order(MessageBox(tables, shop.node.context), thread_id).invoices)
+    def count_invoices(tx: Transaction) -> int:
+        return len(order_operations.load_order(MessageBox(tx, shop.node.context), thread_id).invoices)
 
     return shop.node.context.database.read(count_invoices) > 0
 

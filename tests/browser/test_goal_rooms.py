@@ -55,7 +55,7 @@ async def test_goal_is_approved_and_planned_on_a_phone(browser: Browser, room_co
     page.on("console", record_console_error)
     async with serve_member(room_coop.net, "bakery") as shop:
         await log_in(page, shop)
-        await page.get_by_role("link", name="Sign the goal").click()
+        await page.get_by_role("link", name="Approve the goal").click()
         await expect(page.get_by_role("heading", level=1)).to_have_text("Energy")
         await check_page(page, "goal-to-sign-phone")
         await page.get_by_role("button", name="Approve").click()

@@ -93,9 +93,7 @@ async def shop(coop: LocalCoop) -> AsyncIterator[RunningNode]:
 async def peer_node(coop: LocalCoop, shop: RunningNode) -> AsyncIterator[RunningNode]:
     """The other shop's node, connected to the first. Consensus needs both."""
     async with running_node(coop.shops[1]) as other:
-        await other.node.write(
-            lambda tables: tables.peers.add_address(shop.url, shop.node.context.member_id, "invitation")
-        )
+        await other.node.write(lambda tx: tx.peers.add_address(shop.url, shop.node.context.member_id, "invitation"))
         assert other.node._dialer is not None
         other.node._dialer.wake()
         await wait_until(lambda: shop.node.context.member_id in other.node.get_connections())

@@ -44,7 +44,7 @@ async def test_member_posts_and_responds_to_requests_on_a_phone(browser: Browser
         await page.screenshot(path=SCREENSHOT_DIR / "rfqs-phone.png", full_page=True)
         await page.get_by_role("button", name="Send response").click()
         await expect(page.get_by_role("status")).to_have_text("Your response has been sent.")
-        await store_response(shop, expert.core.member_id)
+        await store_response(shop, expert.context.member_id)
         await page.get_by_role("link", name="View responses").click()
         await expect(page.get_by_text("What do you bake with it?")).to_be_visible()
         await expect(page.get_by_role("button", name="Accept response Expert")).to_be_visible()
@@ -73,11 +73,11 @@ async def test_request_pages_are_accessible(page: Page, tmp_path: Path) -> None:
 
 async def store_response(shop: RunningNode, responder_id: bytes) -> None:
     """Store a response to the member's own request, as if its message had arrived."""
-    core = shop.node.context
-    requests = core.database.read(lambda tables: rpc(ListRfqs)(tables, core))[0]["rfqs"]
-    key = next(response["key"] for response in requests if response["member"] == core.member_id.hex())
-    thread_id = rfq_response.derive_response_thread_id(core.member_id, responder_id, key)
+    context = shop.node.context
+    requests = context.database.read(lambda tx: rpc(ListRfqs)(tx, context))[0]["rfqs"]
+    key = next(response["key"] for response in requests if response["member"] == context.member_id.hex())
+    thread_id = rfq_response.derive_response_thread_id(context.member_id, responder_id, key)
     request = RfqResponseRow(
-        thread_id, core.member_id, responder_id, key, "help", "I measure it first.", "", core.env.now_ms()
+        thread_id, context.member_id, responder_id, key, "help", "I measure it first.", "", context.env.now_ms()
     )
-    await shop.node.write(lambda tables: tables.rfq_responses.save(request))
+    await shop.node.write(lambda tx: tx.rfq_responses.save(request))

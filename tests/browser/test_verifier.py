@@ -52,11 +52,11 @@ async def shop(coop: LocalCoop) -> AsyncIterator[RunningNode]:
 
 
 def seller_id(coop: LocalCoop) -> str:
-    return coop.shops[0].core.member_id.hex()
+    return coop.shops[0].context.member_id.hex()
 
 
 def coop_id(coop: LocalCoop) -> str:
-    return coop.shops[0].core.require_membership().coop_id.hex()
+    return coop.shops[0].context.require_membership().coop_id.hex()
 
 
 async def visible_text(page: Page, selector: str) -> str:
@@ -103,13 +103,13 @@ async def test_buyer_verifies_listing_from_its_page(page: Page, coop: LocalCoop,
 
 
 async def test_buyer_verifies_testimonial(page: Page, coop: LocalCoop, shop: RunningNode) -> None:
-    core = coop.shops[1].core
+    context = coop.shops[1].context
     fields = {"epoch": 0, "goal": "Bread at six", "result": "partly", "text": "Nearly every day", "minutes": 90}
-    parties = {"buyer": make_party_id(core.member_id), "subject": coop.shops[0].core.member_id}
+    parties = {"buyer": make_party_id(context.member_id), "subject": coop.shops[0].context.member_id}
     extra = {"metrics": [], "at_ms": time.time_ns() // 1_000_000}
-    raw_coop_id = core.require_membership().coop_id
+    raw_coop_id = context.require_membership().coop_id
     testimonial = room_testimonial.sign_testimonial(
-        {**fields, **parties, **extra}, coop_id=raw_coop_id, seed=core.keys.signing_seed
+        {**fields, **parties, **extra}, coop_id=raw_coop_id, seed=context.keys.signing_seed
     )
     await shop.publish(
         (
@@ -122,7 +122,7 @@ async def test_buyer_verifies_testimonial(page: Page, coop: LocalCoop, shop: Run
     await page.get_by_role("link", name="Verify this testimonial").click()
     await expect_verdict(page, "One more step: confirm the co-op ID")
     await page.get_by_role("button", name="The IDs match").click()
-    await expect_verdict(page, "Testimonial verified", f"Member {core.member_id.hex()[:12]} signed this on")
+    await expect_verdict(page, "Testimonial verified", f"Member {context.member_id.hex()[:12]} signed this on")
     about = f"About member {seller_id(coop)[:12]} · Nearly every day · 1.5 h of help"
     assert await visible_text(page, "#offer") == f"Bread at six\nPartly reached\n{about}"
 

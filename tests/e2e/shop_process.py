@@ -63,17 +63,17 @@ class ShopProcess:
     @classmethod
     def create(cls, base: Path, name: str, **settings: Any) -> ShopProcess:
         """Initialize a node in-process with the given settings, without starting it. Faster than `init_with_cli`."""
-        folder = DataDirectory(base / name)
-        folder.create()
+        directory = DataDirectory(base / name)
+        directory.create()
         keys, _ = keystore.generate_keys(os.urandom)
-        keystore.save_keys(folder.keys, keys, None, os.urandom)
+        keystore.save_keys(directory.keys, keys, None, os.urandom)
         defaults: dict[str, Any] = {
             "name": name,
             "port": 0,
             "discovery": False,
             "database_url": cls.get_database_url(base / name),
         }
-        config_module.save_config(folder.config, config_module.NodeConfig(**defaults | settings))
+        config_module.save_config(directory.config, config_module.NodeConfig(**defaults | settings))
         return cls(base / name)
 
     # Commands

@@ -59,7 +59,7 @@ class ContainerRecipe:
         return variables
 
 
-def copy_source(folder: Path) -> None:
+def copy_source(directory: Path) -> None:
     """Copy the files that git does not ignore."""
     listed = subprocess.run(
         ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"],
@@ -69,8 +69,8 @@ def copy_source(folder: Path) -> None:
     )
     for name in filter(None, listed.stdout.decode().split("\0")):
         if (ROOT / name).is_file():
-            (folder / name).parent.mkdir(parents=True, exist_ok=True)
-            shutil.copyfile(ROOT / name, folder / name)
+            (directory / name).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copyfile(ROOT / name, directory / name)
 
 
 @pytest.fixture(scope="module")

@@ -90,7 +90,7 @@ async def buy_plan_items(page: Page, room_url: str) -> None:
     await page.locator("#save_task").get_by_label("Task", exact=True).fill("Mount it all")
     await page.get_by_label("Items to buy").fill("1 solar panel 430 W\n1 heat pump for hot water")
     await page.locator("#save_task").get_by_role("button", name="Save").click()
-    await page.get_by_role("button", name="Find products for this plan").click()
+    await page.get_by_role("button", name="Find products for all tasks").click()
     await page.get_by_role("button", name="Add all to cart").click()
     await page.get_by_role("button", name="Check out").click()
     await page.get_by_label("Name", exact=True).fill("Bea Baker")

@@ -92,7 +92,7 @@ def get_external_address() -> str:
         return str(sock.getsockname()[0])
 
 
-def write_certificate(folder: Path) -> Path:
+def write_certificate(directory: Path) -> Path:
     """Write a self-signed certificate and key for the example host names."""
     key = ec.generate_private_key(ec.SECP256R1())
     name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, HOSTNAMES[0])])
@@ -111,12 +111,12 @@ def write_certificate(folder: Path) -> Path:
     )
     no_encryption = serialization.NoEncryption()
     pem = key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, no_encryption)
-    (folder / "key.pem").write_bytes(pem)
-    (folder / "certificate.pem").write_bytes(certificate.public_bytes(serialization.Encoding.PEM))
-    return folder / "certificate.pem"
+    (directory / "key.pem").write_bytes(pem)
+    (directory / "certificate.pem").write_bytes(certificate.public_bytes(serialization.Encoding.PEM))
+    return directory / "certificate.pem"
 
 
-def start_nginx(folder: Path, port: int, http_port: int, node: str) -> subprocess.Popen[bytes]:
+def start_nginx(directory: Path, port: int, http_port: int, node: str) -> subprocess.Popen[bytes]:
     config = (EXAMPLES / "coopnode.conf").read_text()
     for before, after in (
         ("listen 443 ", f"listen {port} "),
@@ -128,29 +128,29 @@ def start_nginx(folder: Path, port: int, http_port: int, node: str) -> subproces
         assert before in config
         config = config.replace(before, after)
     config = re.sub(r"\n *listen \[::\]\S+[^;]*;", "", config)  # Not every machine has IPv6.
-    config = re.sub(r"/etc/letsencrypt/\S+/fullchain.pem", str(folder / "certificate.pem"), config)
-    config = re.sub(r"/etc/letsencrypt/\S+/privkey.pem", str(folder / "key.pem"), config)
-    (folder / "coopnode.conf").write_text(config)
-    command = nginx.prepare_command(folder)
+    config = re.sub(r"/etc/letsencrypt/\S+/fullchain.pem", str(directory / "certificate.pem"), config)
+    config = re.sub(r"/etc/letsencrypt/\S+/privkey.pem", str(directory / "key.pem"), config)
+    (directory / "coopnode.conf").write_text(config)
+    command = nginx.prepare_command(directory)
     assert command is not None
     return subprocess.Popen(command)
 
 
-def start_caddy(folder: Path, port: int, http_port: int, node: str) -> subprocess.Popen[bytes]:
+def start_caddy(directory: Path, port: int, http_port: int, node: str) -> subprocess.Popen[bytes]:
     config = (EXAMPLES / "Caddyfile").read_text()
     for before, after in (
         ("127.0.0.1:8420", node),
         ("\nshop.example {", f"\nshop.example, {LOCALHOST} {{"),
         ("steg-bakery", "corner"),
-        ("\timport coopnode\n", f"\ttls {folder}/certificate.pem {folder}/key.pem\n\timport coopnode\n"),
+        ("\timport coopnode\n", f"\ttls {directory}/certificate.pem {directory}/key.pem\n\timport coopnode\n"),
     ):
         assert before in config
         config = config.replace(before, after)
-    (folder / "Caddyfile").write_text(CADDY_GLOBAL_OPTIONS.format(port=port, plain=http_port) + config)
-    home_variables = {"XDG_DATA_HOME": str(folder), "XDG_CONFIG_HOME": str(folder), "HOME": str(folder)}
-    with (folder / "log.txt").open("wb") as log:
+    (directory / "Caddyfile").write_text(CADDY_GLOBAL_OPTIONS.format(port=port, plain=http_port) + config)
+    home_variables = {"XDG_DATA_HOME": str(directory), "XDG_CONFIG_HOME": str(directory), "HOME": str(directory)}
+    with (directory / "log.txt").open("wb") as log:
         return subprocess.Popen(
-            ["caddy", "run", "--config", str(folder / "Caddyfile"), "--adapter", "caddyfile"],
+            ["caddy", "run", "--config", str(directory / "Caddyfile"), "--adapter", "caddyfile"],
             env=os.environ | home_variables,
             stdout=log,
             stderr=log,
@@ -162,19 +162,19 @@ def reverse_proxy(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempP
     kind: str = request.param
     if shutil.which(kind, path=f"{os.environ['PATH']}:/usr/sbin") is None:
         pytest.skip(f"requires {kind} (Debian package of the same name)")
-    folder, port, http_port = tmp_path_factory.mktemp(kind), find_free_port(), find_free_port()
+    directory, port, http_port = tmp_path_factory.mktemp(kind), find_free_port(), find_free_port()
     with pytest.MonkeyPatch.context() as patch:
-        patch.setenv("SSL_CERT_FILE", str(write_certificate(folder)))
+        patch.setenv("SSL_CERT_FILE", str(write_certificate(directory)))
         backend = ShopProcess.create(
-            folder, "anna", public_url=f"https://{LOCALHOST}:{port}", requests_per_minute=REQUESTS_PER_MINUTE
+            directory, "anna", public_url=f"https://{LOCALHOST}:{port}", requests_per_minute=REQUESTS_PER_MINUTE
         )
-        shops = [backend, ShopProcess.create(folder, "bert", host="0.0.0.0")]
+        shops = [backend, ShopProcess.create(directory, "bert", host="0.0.0.0")]
         proxy: subprocess.Popen[bytes] | None = None
         try:
             for shop in shops:
                 shop.start()
             start = start_nginx if kind == "nginx" else start_caddy
-            proxy = start(folder, port, http_port, backend.url.removeprefix("http://"))
+            proxy = start(directory, port, http_port, backend.url.removeprefix("http://"))
             wait_until(lambda: is_listening(port), f"{kind} to listen")
             create_coop(shops)
             yield ReverseProxy(kind, port, http_port, shops)

@@ -74,9 +74,9 @@ def parse_duration(text: str) -> float:
 
 def _run_suite(suite: RegisteredSuite, seconds: float, seed: int) -> list[GuaranteeResult]:
     """Run one suite, reporting an exception as a failure."""
-    with tempfile.TemporaryDirectory(prefix=f"coopnode-{suite.name}-") as folder:
+    with tempfile.TemporaryDirectory(prefix=f"coopnode-{suite.name}-") as directory:
         try:
-            return suite.run(SuiteBudget(seconds, seed, Path(folder)))
+            return suite.run(SuiteBudget(seconds, seed, Path(directory)))
         except Exception:
             return [
                 GuaranteeResult(
@@ -89,8 +89,8 @@ def _run_suite(suite: RegisteredSuite, seconds: float, seed: int) -> list[Guaran
             ]
 
 
-def _write_report(report: dict[str, tuple[float, list[GuaranteeResult]]], seed: int, folder: Path) -> None:
-    folder.mkdir(parents=True, exist_ok=True)
+def _write_report(report: dict[str, tuple[float, list[GuaranteeResult]]], seed: int, directory: Path) -> None:
+    directory.mkdir(parents=True, exist_ok=True)
     load = os.getloadavg()[2]  # High load affects only the latency measurements.
     machine = f"Python {platform.python_version()}, {platform.machine()}, {os.cpu_count()} CPUs, load {load:.1f}"
     document = {
@@ -104,7 +104,7 @@ def _write_report(report: dict[str, tuple[float, list[GuaranteeResult]]], seed: 
             for name, (elapsed_s, checks) in report.items()
         },
     }
-    (folder / "report.json").write_text(json.dumps(document, indent=1), "utf-8")
+    (directory / "report.json").write_text(json.dumps(document, indent=1), "utf-8")
     lines = [
         "# Fault injection report",
         "",
@@ -122,7 +122,7 @@ def _write_report(report: dict[str, tuple[float, list[GuaranteeResult]]], seed: 
     for name, (elapsed_s, results) in report.items():
         lines += ["", f"## {name}, {elapsed_s:.0f} s"]
         lines += [f"    {line}" for result in results for line in result.failures] or ["", "No failures."]
-    (folder / "report.md").write_text("\n".join(lines) + "\n", "utf-8")
+    (directory / "report.md").write_text("\n".join(lines) + "\n", "utf-8")
 
 
 if __name__ == "__main__":

@@ -372,22 +372,22 @@ async def _measure_attack(shops: tuple[ShopProcess, ShopProcess], name: str, sec
 
 
 def set_up_shops(
-    folder: Path, first: ShopProcess, second: ShopProcess, listing_count: int = LISTING_COUNT
+    directory: Path, first: ShopProcess, second: ShopProcess, listing_count: int = LISTING_COUNT
 ) -> tuple[ShopProcess, ShopProcess]:
     """Start a co-op of two members and import listings into the first."""
     start_all([first, second])
     create_coop([first, second])
-    first.cli("stock", "import", str(write_stock_csv(folder / "stock.csv", listing_count)))
+    first.cli("stock", "import", str(write_stock_csv(directory / "stock.csv", listing_count)))
     add_editable_listing((first, second))
     wait_until(lambda: first.rpc("search", text="oak", limit=1)["total"], "the listings to be searchable")
     return first, second
 
 
-def run_attacks(folder: Path, names: Sequence[str], seconds: float, seed: int) -> list[AttackResult]:
+def run_attacks(directory: Path, names: Sequence[str], seconds: float, seed: int) -> list[AttackResult]:
     """Run the named attacks against one node, each for about `seconds`."""
-    shops = ShopProcess.create(folder, "Anna"), ShopProcess.create(folder, "Bert")
+    shops = ShopProcess.create(directory, "Anna"), ShopProcess.create(directory, "Bert")
     try:
-        set_up_shops(folder, *shops)
+        set_up_shops(directory, *shops)
         return [
             asyncio.run(_measure_attack(shops, name, seconds, 2 * index + seed + 1)) for index, name in enumerate(names)
         ]

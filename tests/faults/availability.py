@@ -182,7 +182,7 @@ async def _describe_error(response: aiohttp.ClientResponse) -> str:
 class SupervisedHub:
     """A node with workers on PostgreSQL, with methods that kill and restart each part."""
 
-    def __init__(self, folder: Path, server: PostgresServer, *, is_activated: bool) -> None:
+    def __init__(self, directory: Path, server: PostgresServer, *, is_activated: bool) -> None:
         self.server = server
         self._port = socket.create_server(("127.0.0.1", 0), backlog=1_024)
         port = self._port.getsockname()[1]
@@ -190,10 +190,10 @@ class SupervisedHub:
             "port": port,
             "workers": WORKERS,
             "guest_checkouts_per_hour": 10_000,
-            "database_url": server.url(folder),
+            "database_url": server.url(directory),
         }
         shop_class = SocketActivatedShop if is_activated else ShopProcess
-        self.shop = shop_class.create(folder, "hub", **settings)
+        self.shop = shop_class.create(directory, "hub", **settings)
         if isinstance(self.shop, SocketActivatedShop):
             self.shop.port = self._port
         else:

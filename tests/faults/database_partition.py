@@ -101,14 +101,14 @@ def run(budget: SuiteBudget) -> list[GuaranteeResult]:
     return [GuaranteeResult(**fields) for fields in json.loads(output)]
 
 
-def run_in_namespace(folder: str) -> None:
+def run_in_namespace(directory: str) -> None:
     """Run the faults and print the results as JSON."""
     with ExitStack() as stack:
         server = TcpPostgresServer()
         stack.callback(server.remove)
-        hub = PartitionedHub(Path(folder), server, is_activated=True)
+        hub = PartitionedHub(Path(directory), server, is_activated=True)
         stack.callback(hub.close)
-        hub.load = hub.start(write_stock_csv(Path(folder) / "stock.csv", LISTING_COUNT))
+        hub.load = hub.start(write_stock_csv(Path(directory) / "stock.csv", LISTING_COUNT))
         outages = asyncio.run(run_outages(hub, hub.load, FAULTS, 0))
         lost = asyncio.run(hub.find_lost_orders(hub.load.order_tokens))
     results = []

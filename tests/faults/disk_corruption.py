@@ -130,12 +130,12 @@ class CoopSnapshot:
 
 def refetch_chain(net: InMemoryCoop) -> None:
     """Fetch the chain from the peer, as a running node would over the network."""
-    core = net[VICTIM].context
-    if core.membership is None:
-        bundle = net[PEER].context.database.read(lambda tables: tables.blocks.get_genesis())
+    context = net[VICTIM].context
+    if context.membership is None:
+        bundle = net[PEER].context.database.read(lambda tx: tx.blocks.get_genesis())
         assert bundle is not None
         coop_id = blocks.compute_coop_id(bundle)
-        core.write(core.import_genesis, bundle, coop_id)
+        context.write(context.import_genesis, bundle, coop_id)
     net.fetch_blocks(VICTIM, PEER)
 
 
@@ -145,10 +145,10 @@ def settle_network(market: OrderEnvironment) -> None:
     net.connect(VICTIM)
     for _ in range(3):
         for name in (VICTIM, PEER):  # As happens on each new connection.
-            core = net[name].context
+            context = net[name].context
             for head in [
-                *core.publisher.recovery_targets.values(),
-                *core.database.read(find_lagging_heads, core.scope),
+                *context.publisher.recovery_targets.values(),
+                *context.database.read(find_lagging_heads, context.scope),
             ]:
                 net.pull(name, head)
         market.post.publish_contacts()
@@ -177,18 +177,18 @@ def get_message_ids(order: Any) -> list[str]:
     return [entry["message_id"] for entry in order["history"]]
 
 
-def diagnose(folder: DataDirectory, clock: FakeClock) -> DoctorReport:
+def diagnose(directory: DataDirectory, clock: FakeClock) -> DoctorReport:
     """Run all doctor checks on a data directory."""
-    return run_checks(folder, make_environment(clock, "the doctor"), None, None)
+    return run_checks(directory, make_environment(clock, "the doctor"), None, None)
 
 
 def run_trial(snapshot: CoopSnapshot, path: Path, corruption: str, seed: int, *, repair: bool = True) -> str:
     """Corrupt and repair a copy. Return `repaired`, `harmless` or a description of the failure."""
-    folder = snapshot.copy(path)
-    CORRUPTIONS[corruption](folder.database, Rng(f"{corruption} {seed}"))
-    diagnosis = diagnose(folder, snapshot.clock)
+    directory = snapshot.copy(path)
+    CORRUPTIONS[corruption](directory.database, Rng(f"{corruption} {seed}"))
+    diagnosis = diagnose(directory, snapshot.clock)
     if not diagnosis.is_healthy and repair:
-        repair_data_directory(folder, diagnosis, make_environment(snapshot.clock, f"{corruption} {seed}"))
+        repair_data_directory(directory, diagnosis, make_environment(snapshot.clock, f"{corruption} {seed}"))
     try:
         market = snapshot.start_nodes(path)
     except Exception as error:
@@ -212,19 +212,19 @@ def run(budget: SuiteBudget) -> list[GuaranteeResult]:
     return [_check_full_disk(budget.folder), _check_corruption(budget, started)]
 
 
-def _check_full_disk(folder: Path) -> GuaranteeResult:
+def _check_full_disk(directory: Path) -> GuaranteeResult:
     """Run the full-disk scenario with a file size limit and, if possible, on a full tmpfs."""
     failures, tried = [], ["a file size limit of zero"]
     scenarios: list[tuple[str, DiskAction, DiskAction]] = [("limit", block_writes, unblock_writes)]
-    (folder / "full").mkdir()
-    with mount_tmpfs(folder / "full" / "anna") as is_mounted:
+    (directory / "full").mkdir()
+    with mount_tmpfs(directory / "full" / "anna") as is_mounted:
         if is_mounted:
             scenarios.append(("full", fill_disk, free))
             tried.append("a full tmpfs")
         for name, fill_fn, free_fn in scenarios:
-            (folder / name).mkdir(exist_ok=True)
+            (directory / name).mkdir(exist_ok=True)
             try:
-                run_full_disk_scenario(folder / name, fill_fn, free_fn)
+                run_full_disk_scenario(directory / name, fill_fn, free_fn)
             except AssertionError as error:
                 failures.append(f"{name}: {error}")
     return GuaranteeResult(

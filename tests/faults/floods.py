@@ -37,11 +37,11 @@ FLOOD_MODES = {
 }
 
 
-def run_floods(folder: Path, seconds: float, seed: int) -> list[AttackResult]:
+def run_floods(directory: Path, seconds: float, seed: int) -> list[AttackResult]:
     """Run both floods against the node and against nginx. Return [] if namespaces are unavailable."""
     if namespaces.get_skip_reason() is not None:
         return []
-    program = folder / "flood"
+    program = directory / "flood"
     subprocess.run(["gcc", "-O2", "-o", program, SOURCE], check=True)
     bridge = namespaces.VirtualBridge()
     shops: list[ShopProcess] = []
@@ -52,12 +52,12 @@ def run_floods(folder: Path, seconds: float, seed: int) -> list[AttackResult]:
         attacker_host.run("sh", "-c", "echo 1 > /proc/sys/net/ipv4/tcp_tw_reuse || true")
         for name, host in (("Berta", target_host), ("Clara", peer_host)):
             url = f"http://{host.address}:{PORT}"
-            shops.append(ShopProcess.create(folder, name, host="0.0.0.0", port=PORT, public_url=url))
+            shops.append(ShopProcess.create(directory, name, host="0.0.0.0", port=PORT, public_url=url))
             shops[-1].command_prefix = host.command_prefix
-        pair = attacks.set_up_shops(folder, shops[0], shops[1])
+        pair = attacks.set_up_shops(directory, shops[0], shops[1])
         results = []
         for port in (PORT, PROXY_PORT):
-            with _run_nginx(folder, target_host, port) as is_available:
+            with _run_nginx(directory, target_host, port) as is_available:
                 if not is_available:
                     continue
                 for mode, name in FLOOD_MODES.items():

@@ -41,8 +41,8 @@ def build_recorder(directory: Path) -> Path:
 def run_recorded(module: str, *args: str) -> str:
     """Run a test module in a temporary directory with the recorder preloaded. Return its output. Needs gcc."""
     memory = Path("/dev/shm")  # A killed process leaves the same state on tmpfs, without any disk I/O.
-    with tempfile.TemporaryDirectory(dir=memory if os.access(memory, os.W_OK) else None) as folder:
-        return _run_recorded_in(module, Path(folder), args)
+    with tempfile.TemporaryDirectory(dir=memory if os.access(memory, os.W_OK) else None) as directory:
+        return _run_recorded_in(module, Path(directory), args)
 
 
 def _run_recorded_in(module: str, directory: Path, args: Sequence[str]) -> str:

@@ -132,17 +132,17 @@ class SimulatedDisk:
 
     def apply(self, event: RecordedEvent) -> None:
         """Apply one event from the log."""
-        folder, as_folder = str(PurePosixPath(event.path).parent), f"{event.path or '.'}/"
+        directory, as_folder = str(PurePosixPath(event.path).parent), f"{event.path or '.'}/"
         if event.kind == "r":
             moved = self._visible.pop(event.path)
             self._visible[event.data.decode()] = moved
-            self._unsynced.append((folder, {event.data.decode(): moved, event.path: None}))
+            self._unsynced.append((directory, {event.data.decode(): moved, event.path: None}))
         elif event.kind == "u":
             if self._visible.pop(event.path, None) is not None:
-                self._unsynced.append((folder, {event.path: None}))
+                self._unsynced.append((directory, {event.path: None}))
         elif event.kind == "d":
             created = self._visible[as_folder] = _SimulatedFile()
-            self._unsynced.append((folder, {as_folder: created}))
+            self._unsynced.append((directory, {as_folder: created}))
         elif event.kind == "s" and as_folder in self._visible:
             for parent, names in self._unsynced:
                 if f"{parent}/" == as_folder:
@@ -151,7 +151,7 @@ class SimulatedDisk:
         else:
             if event.path not in self._visible:
                 created = self._visible[event.path] = _SimulatedFile()
-                self._unsynced.append((folder, {event.path: created}))
+                self._unsynced.append((directory, {event.path: created}))
             if event.kind == "s":
                 self._visible[event.path].sync()
             else:
@@ -250,7 +250,7 @@ def _apply_mutation(mutation: str) -> None:
     """Disable a safeguard: "normal" stops waiting for durable commits, and "unsynced" disables os.fsync."""
     if mutation == "normal":
         Database.write = lambda self, function, *args, **kwargs: self.write_unsynced(  # type: ignore[method-assign]
-            lambda tables: function(tables, *args, **kwargs)
+            lambda tx: function(tx, *args, **kwargs)
         )
     elif mutation == "unsynced":
         os.fsync = lambda fd: None

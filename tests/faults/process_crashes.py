@@ -14,6 +14,8 @@ from pathlib import Path
 from coopnode.cli.rpc_client import connect
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError
+from coopnode.common.rpc import parse_request
+from coopnode.node.registry import get_operation
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_for_sync, wait_until
 
 MAX_CRASH_POINT = 400
@@ -111,7 +113,7 @@ def _find_missing(anna: ShopProcess, acknowledged: AcknowledgedWrites) -> list[s
     client = connect(DataDirectory(anna.home), lambda: None)
     for operation, parameter, value in sorted(acknowledged):
         try:
-            client.send(operation, {parameter: value})
+            client.execute(parse_request(get_operation(operation).request_type, {parameter: value}))
         except NodeError as error:
             failures.append(f"{operation} {value}: {error}")
     client.close()

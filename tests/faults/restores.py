@@ -106,11 +106,11 @@ class RestoreScenario:
 
     def create_backup(self, name: str) -> None:
         """Back up a running node."""
-        folder, core = self.net.get_data_dir(name), self.net[name].context
-        with backup.backup_lock(folder):
-            header = core.database.read(snapshot_database, core, SnapshotDatabase())
+        directory, context = self.net.get_data_dir(name), self.net[name].context
+        with backup.backup_lock(directory):
+            header = context.database.read(snapshot_database, context, SnapshotDatabase())
             file = backup.write_backup(
-                folder, header, self.net.path, make_environment(self.net.clock, f"backup {self.count}"), None
+                directory, header, self.net.path, make_environment(self.net.clock, f"backup {self.count}"), None
             )
         self.backups[name].append(file)
 
@@ -152,14 +152,14 @@ class RestoreScenario:
         self.net.stop(name)
         shutil.rmtree(self.net.get_data_dir(name).path)
         other = next(candidate for candidate in NAMES if candidate != name)
-        core, peer_context = self.net.create_member(name).context, self.net[other].context
-        bundle = peer_context.database.read(lambda tables: tables.blocks.get_genesis())
+        context, peer_context = self.net.create_member(name).context, self.net[other].context
+        bundle = peer_context.database.read(lambda tx: tx.blocks.get_genesis())
         assert bundle is not None
-        core.write(core.import_genesis, bundle, peer_context.require_membership().coop_id)
+        context.write(context.import_genesis, bundle, peer_context.require_membership().coop_id)
         self.net.fetch_blocks(name, other)
-        result = core.write(
+        result = context.write(
             keys.recover_keys,
-            core,
+            context,
             RecoverKeys(invitation="", member=member_id.hex(), recovery_key=self.recovery_keys[name]),
             {},
         )
@@ -241,10 +241,10 @@ class RestoreScenario:
     def get_pending_listings(self, name: str) -> dict[str, str]:
         """Return a node's unpublished listings, which are applied on top of the recovered state."""
 
-        def read(tables: Transaction) -> dict[str, str]:
+        def read(tx: Transaction) -> dict[str, str]:
             rows = [
                 row
-                for collection, rows in tables.pending_edits.iter_batches()
+                for collection, rows in tx.pending_edits.iter_batches()
                 if collection == LISTING
                 for row in rows.items()
             ]
@@ -294,9 +294,7 @@ class RestoreScenario:
                 head = catalog_head.decode_head(item.data)
                 if head_ids.setdefault((head.stream, head.version), head.head_id) != head.head_id:
                     raise RestoreViolationError("forked", f"two heads of version {head.version}")
-        if any(
-            self.net[name].context.database.read(lambda tables: tables.gossip_items.list_evidence()) for name in NAMES
-        ):
+        if any(self.net[name].context.database.read(lambda tx: tx.gossip_items.list_evidence()) for name in NAMES):
             raise RestoreViolationError("forked", "a node has evidence of equivocation")
 
 
@@ -325,14 +323,14 @@ def create_scenario(folder: Path, seed: str) -> Iterator[RestoreScenario]:
 
 
 def run_scenario(
-    folder: Path, seed: str, restores: int = RESTORES_PER_COOP
+    directory: Path, seed: str, restores: int = RESTORES_PER_COOP
 ) -> tuple[int, int, RestoreViolationError | None, list[str]]:
     """Run one co-op. Return the numbers of restores and clones, any violation, and the steps taken.
 
     Recovery from the recovery key counts as a restore.
     """
     counts = [0, 0]
-    with create_scenario(folder, seed) as scenario:
+    with create_scenario(directory, seed) as scenario:
         try:
             for _ in range(restores):
                 scenario.run_random_steps(scenario.rng.randint(1, 6))
@@ -355,25 +353,25 @@ def run_scenario(
         return counts[0], counts[1], None, scenario.steps
 
 
-def run_with_processes(folder: Path) -> None:
+def run_with_processes(directory: Path) -> None:
     """Back up a real node while it publishes, then restore it in place and again as a duplicate."""
-    shops = [ShopProcess.create(folder, name) for name in NAMES]
+    shops = [ShopProcess.create(directory, name) for name in NAMES]
     anna, *others = shops
-    clone = ShopProcess(folder / "clone")
+    clone = ShopProcess(directory / "clone")
     try:
         start_all(shops)
         create_coop(shops)
         for number in range(20):
             anna.rpc("stock.add", sku=f"{number}", listing=FLOUR)
             if number == 10:
-                anna.cli("backup", str(folder / "anna.backup"))
+                anna.cli("backup", str(directory / "anna.backup"))
         wait_for_sync(shops)
         anna.kill()
-        anna.cli("restore", str(folder / "anna.backup"))
+        anna.cli("restore", str(directory / "anna.backup"))
         anna.start()
         wait_until(lambda: anna.rpc("status")["publication"]["state"] == "ready", "the restored node to be ready")
         _check_stock(anna, 20)
-        clone.cli("restore", str(folder / "anna.backup"))
+        clone.cli("restore", str(directory / "anna.backup"))
         clone.start()
         nodes = (anna, clone)
         wait_until(
@@ -412,13 +410,13 @@ def run(budget: SuiteBudget) -> list[GuaranteeResult]:
             violation_counts[error.kind] += 1
             failures.append(f"real processes: {error}")
     while not number or time.monotonic() < deadline:
-        folder = budget.folder / str(number)
-        restores, clones, violation, steps = run_scenario(folder, f"{budget.seed} {number}")
+        directory = budget.folder / str(number)
+        restores, clones, violation, steps = run_scenario(directory, f"{budget.seed} {number}")
         restored, cloned, number = restored + restores, cloned + clones, number + 1
         if violation is not None:
             violation_counts[violation.kind] += 1
             failures.append(f"co-op '{budget.seed} {number - 1}': {violation}, after {'; '.join(steps)}")
-        shutil.rmtree(folder, ignore_errors=True)
+        shutil.rmtree(directory, ignore_errors=True)
     summary = ", ".join(f"{count} {kind}" for kind, count in violation_counts.items())
     return [
         GuaranteeResult(

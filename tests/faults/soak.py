@@ -173,9 +173,9 @@ class SoakWorkload:
         self.counts[label] = self.counts.get(label, 0) + 1
 
 
-def start_coop(folder: Path, names: Sequence[str]) -> Iterator[list[ShopProcess]]:
+def start_coop(directory: Path, names: Sequence[str]) -> Iterator[list[ShopProcess]]:
     """Yield the running nodes of a new co-op with stock, and kill them afterwards."""
-    shops = [ShopProcess.create(folder, name) for name in names]
+    shops = [ShopProcess.create(directory, name) for name in names]
     for shop in shops:
         if shop.home.name == SMALL_CACHE_NODE:
             shop.module = "tests.faults.small_caches"

@@ -35,16 +35,16 @@ MEMBERS = ("anna", "bert")
 HOUR_US = 3_600_000_000
 
 
-def create_coop(folder: Path) -> None:
+def create_coop(directory: Path) -> None:
     """Create the co-op for all workloads, in which anna sells flour and salt."""
-    market = order_environment.create_environment(folder)
+    market = order_environment.create_environment(directory)
     market.buy()
     market.net.close()
 
 
-def start_nodes(folder: Path, generation: int) -> OrderEnvironment:
+def start_nodes(directory: Path, generation: int) -> OrderEnvironment:
     """Start the nodes in a directory with a frozen clock. Each `generation` uses different random numbers."""
-    net = InMemoryCoop(folder, clock=FakeClock(BEGIN_US + HOUR_US))
+    net = InMemoryCoop(directory, clock=FakeClock(BEGIN_US + HOUR_US))
     net._runs = generation * 1_000
     for name in MEMBERS:
         net.start(name)
@@ -86,8 +86,8 @@ def use_goal_room(market: OrderEnvironment) -> None:
 def import_catalog(market: OrderEnvironment) -> None:
     """Import anna's catalog in two batches."""
 
-    def begin(tables: Transaction, core: NodeContext) -> tuple[None, PostCommit]:
-        rpc(BeginImport)(tables, core)
+    def begin(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
+        rpc(BeginImport)(tx, context)
         return None, PostCommit()
 
     market.net.run_operation("anna", begin)
@@ -149,9 +149,9 @@ class PublishedHeads:
             self.conflicts.append(f"{tuple(head.version)} was used twice")
 
 
-def check_after_restart(folder: Path, generation: int, published: PublishedHeads) -> list[str]:
+def check_after_restart(directory: Path, generation: int, published: PublishedHeads) -> list[str]:
     """Restart the nodes, check that they still work, and return the failures."""
-    return check_liveness(start_nodes(folder, generation), generation, published)
+    return check_liveness(start_nodes(directory, generation), generation, published)
 
 
 def check_liveness(market: OrderEnvironment, generation: int, published: PublishedHeads) -> list[str]:
@@ -179,7 +179,7 @@ def check_liveness(market: OrderEnvironment, generation: int, published: Publish
     for name, other in (MEMBERS, MEMBERS[::-1]):
         if net[other].get_titles(net[name]) != net[name].get_titles():
             failures.append(f"{other} is missing listings of {name}")
-        if net[name].context.database.read(lambda tables: list(tables.messages.list_unacknowledged())):
+        if net[name].context.database.read(lambda tx: list(tx.messages.list_unacknowledged())):
             failures.append(f"{name} has undelivered messages")
     if net["anna"].frontier != net["bert"].frontier:
         failures.append("the frontiers differ")

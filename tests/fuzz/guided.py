@@ -31,14 +31,14 @@ def main() -> int:
     if args.folder is not None:
         _run_atheris(args.parser[0], args.folder, args.seconds)
     for name in args.parser:
-        with tempfile.TemporaryDirectory(prefix="coopnode-guided-") as folder:
+        with tempfile.TemporaryDirectory(prefix="coopnode-guided-") as directory:
             command = [sys.executable, "-m", "tests.fuzz.guided", name, "--seconds", str(args.seconds), "--folder"]
-            result = subprocess.run([*command, folder], capture_output=True, text=True, check=False)
-            _save_findings(name, Path(folder), result.stderr)
+            result = subprocess.run([*command, directory], capture_output=True, text=True, check=False)
+            _save_findings(name, Path(directory), result.stderr)
     return 0
 
 
-def _run_atheris(name: str, folder: Path, seconds: int) -> None:
+def _run_atheris(name: str, directory: Path, seconds: int) -> None:
     """Fuzz one target with atheris, which exits the process when it is done."""
     import atheris
 
@@ -55,7 +55,7 @@ def _run_atheris(name: str, folder: Path, seconds: int) -> None:
     ]
     parts = [part for case in cases for part in runner.iter_byte_strings(case)]
     for number, case in enumerate(cases):
-        (folder / f"{number}").write_text(runner.serialize_case(case))
+        (directory / f"{number}").write_text(runner.serialize_case(case))
 
     def mutate(data: bytes, _max_size: int, seed: int) -> bytes:
         try:
@@ -74,26 +74,26 @@ def _run_atheris(name: str, folder: Path, seconds: int) -> None:
         failure_count = len(stats.failures)
         runner.run_case(target, case, stats)
         if len(stats.failures) > failure_count:
-            (folder / f"fault-{failure_count}").write_text(list(stats.failures.values())[-1].description)
+            (directory / f"fault-{failure_count}").write_text(list(stats.failures.values())[-1].description)
 
     options = [f"-max_total_time={seconds}", f"-max_len={MAX_CASE_BYTES}", "-print_final_stats=1", "-rss_limit_mb=2048"]
     with accept_all_signatures():
-        atheris.Setup([sys.argv[0], *options, str(folder)], run_input, custom_mutator=mutate)
+        atheris.Setup([sys.argv[0], *options, str(directory)], run_input, custom_mutator=mutate)
         atheris.Fuzz()
 
 
-def _save_findings(name: str, folder: Path, stderr: str) -> None:
+def _save_findings(name: str, directory: Path, stderr: str) -> None:
     from tests.fuzz import runner
     from tests.fuzz.protocol_targets import accept_all_signatures, decode_hex
 
     stats, target = runner.FuzzStats(name), runner.FUZZ_TARGETS[name]
     with accept_all_signatures():
-        for path in folder.iterdir():
+        for path in directory.iterdir():
             if not path.name.startswith("fault-") and path.stat().st_size:
                 runner.run_case(target, decode_hex(json.loads(path.read_text())), stats)
     runner.save_corpus([stats])
     executed = [line for line in stderr.splitlines() if "number_of_executed_units" in line] or [stderr[-2000:]]
-    failures = [path.read_text() for path in folder.glob("fault-*")]
+    failures = [path.read_text() for path in directory.glob("fault-*")]
     sys.stdout.write(
         f"{name}: {executed[0]}; {len(stats.cases_by_outcome)} distinct outcomes; {len(failures)} failures\n"
     )

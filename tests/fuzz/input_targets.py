@@ -83,8 +83,8 @@ def make_seeds(*examples: bytes) -> Callable[[], list[FuzzCase]]:
 
 def _text_seeds(*names: str) -> Callable[[], list[FuzzCase]]:
     def load() -> list[FuzzCase]:
-        folder = ROOT / "tests" / "unit" / "shopping"
-        lines = [line.split("\t")[0] for name in names for line in (folder / name).read_text("utf-8").splitlines()]
+        directory = ROOT / "tests" / "unit" / "shopping"
+        lines = [line.split("\t")[0] for name in names for line in (directory / name).read_text("utf-8").splitlines()]
         blocks = ["\n".join(lines[index : index + 12]) for index in range(0, len(lines), 12)]
         return [{"data": text.encode()} for text in (*lines[::3], *blocks) if text]
 
@@ -133,7 +133,7 @@ def _formula_seeds() -> list[FuzzCase]:
 
 def _evaluate_formula(case: FuzzCase) -> str:
     rows = {decode_text(case["called"]): decode_text(case["figure"]), "cost": decode_text(case["data"])}
-    return ", ".join(row["error_message"][:20] for row in scenarios.evaluate_table(rows))
+    return ", ".join(row.error_message[:20] for row in scenarios.evaluate_table(rows))
 
 
 def _resize_image(case: FuzzCase) -> None:

@@ -66,7 +66,13 @@ def accept_all_signatures() -> Iterator[None]:
 
     with ExitStack() as patches:
         patches.enter_context(patch.object(keys, "verify_signature", verify_leniently))
-        for module in (adapters.core, adapters.governance, adapters.state_proofs, adapters.goal_rooms, adapters.orders):
+        for module in (
+            adapters.context,
+            adapters.governance,
+            adapters.state_proofs,
+            adapters.goal_rooms,
+            adapters.orders,
+        ):
             if hasattr(module, "unhex"):
                 patches.enter_context(patch.object(module, "unhex", _as_bytes))
         # Parse inputs that are never mutated only once.
@@ -90,7 +96,9 @@ def accept_all_signatures() -> Iterator[None]:
             )
         )
         patches.enter_context(
-            patch.object(adapters.core, "ids_from_input", _memoize_by_identity(adapters.core.ids_from_input, "ids"))
+            patch.object(
+                adapters.context, "ids_from_input", _memoize_by_identity(adapters.context.ids_from_input, "ids")
+            )
         )
         patches.enter_context(
             patch.object(reconciliation, "_SaltedIdSet", _memoize_by_identity(reconciliation._SaltedIdSet))
@@ -124,7 +132,7 @@ def _resolve_shared(value: Any, shared: dict[str, Any]) -> Any:
 def decode_hex(value: Any, name: str = "") -> Any:
     """Convert the hex strings in a vector value to bytes."""
     if type(value) is str and name not in _TEXT_FIELDS and _HEX.fullmatch(value):
-        return adapters.core.unhex(value)
+        return adapters.context.unhex(value)
     if type(value) is dict:
         return {key: decode_hex(item, key) for key, item in value.items()}
     return [decode_hex(item, name) for item in value] if type(value) is list else value
@@ -176,7 +184,7 @@ def _memoize_by_identity(read: Callable[..., T], field: str = "") -> Callable[..
     return memoized
 
 
-_unhex = adapters.core.unhex
+_unhex = adapters.context.unhex
 
 
 # Multi-step parsers

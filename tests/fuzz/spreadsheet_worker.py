@@ -24,12 +24,12 @@ _EXIT_UNREADABLE = 1
 """Python's exit status after an uncaught exception."""
 
 
-def convert_spreadsheet(path: Path, folder: Path) -> int:
+def convert_spreadsheet(path: Path, directory: Path) -> int:
     """Replacement for the importer's function that starts a process per spreadsheet."""
     process = _get_worker()
     assert process.stdin is not None
     assert process.stdout is not None
-    print(json.dumps([str(path), str(folder)]), file=process.stdin, flush=True)
+    print(json.dumps([str(path), str(directory)]), file=process.stdin, flush=True)
     if status_line := process.stdout.readline():
         return int(status_line)
     stop_worker()
@@ -58,9 +58,9 @@ def _serve() -> None:
     for line in sys.stdin:
         used_s = int(sum(resource.getrusage(resource.RUSAGE_SELF)[:2]))
         resource.setrlimit(resource.RLIMIT_CPU, (used_s + 2, resource.RLIM_INFINITY))
-        path, folder = map(Path, json.loads(line))
+        path, directory = map(Path, json.loads(line))
         try:
-            status = int(spreadsheet_worker.extract_sheets(path, folder, MAX_TEXT_BYTES))
+            status = int(spreadsheet_worker.extract_sheets(path, directory, MAX_TEXT_BYTES))
         except BaseException:  # A panic in the library is not an Exception.
             status = _EXIT_UNREADABLE
         print(status, flush=True)

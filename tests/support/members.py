@@ -145,18 +145,18 @@ class MemberNode:
 
     @property
     def frontier(self) -> bytes:
-        return self.context.database.read(lambda tables: tables.gossip_items.get_frontier())
+        return self.context.database.read(lambda tx: tx.gossip_items.get_frontier())
 
     def get_rejections(self) -> dict[str, int]:
-        return self.context.database.read(lambda tables: tables.meta.get_rejection_counts())
+        return self.context.database.read(lambda tx: tx.meta.get_rejection_counts())
 
     def get_listing(self, author: MemberNode, sku: str) -> bytes | None:
-        return self.context.database.read(lambda tables: tables.catalogs.get(author.stream, LISTING, sku.encode()))
+        return self.context.database.read(lambda tx: tx.catalogs.get(author.stream, LISTING, sku.encode()))
 
     def get_titles(self, author: MemberNode | None = None) -> dict[str, str]:
         """Return the stored listings of `author` (default: this member) as SKU to title."""
         stream = (author or self).stream
-        rows = self.context.database.read(lambda tables: dict(tables.catalogs.iter_records(stream, LISTING)))
+        rows = self.context.database.read(lambda tx: dict(tx.catalogs.iter_records(stream, LISTING)))
         return {
             key.decode(): records.decode_record(LISTING, key, value)["title"] for key, value in sorted(rows.items())
         }
@@ -174,8 +174,8 @@ class MemberNode:
 def open_member(data_dir: DataDirectory, clock: FakeClock, name: str) -> MemberNode:
     """Open a data directory as at node startup. `name` must differ per run to get distinct instance IDs."""
     register_message_handlers()
-    core, lock = open_context(data_dir, make_environment(clock, name), None)
-    return MemberNode(core, lock, clock)
+    context, lock = open_context(data_dir, make_environment(clock, name), None)
+    return MemberNode(context, lock, clock)
 
 
 def sign_head(author: MemberNode, version: StreamVersion, *, seed: bytes | None = None, **changes: Any) -> SignedHead:
@@ -312,29 +312,29 @@ class InMemoryCoop:
         **kw: P.kwargs,
     ) -> T:
         """Run an RPC operation on a node and deliver the resulting items until the queue is empty."""
-        core = self.members[name].context
-        result, news = core.write(action, core, *args, **kw)
-        self.run_post_commit(name, news)
+        context = self.members[name].context
+        result, post_commit = context.write(action, context, *args, **kw)
+        self.run_post_commit(name, post_commit)
         self.deliver_all()
         return result
 
     def run_checks(self, *names: str) -> None:
         for name in names or tuple(self.members):
-            core = self.members[name].context
-            self.run_post_commit(name, core.write(core.process_pending))
+            context = self.members[name].context
+            self.run_post_commit(name, context.write(context.process_pending))
         self.deliver_all()
 
     def publish_listings(self, name: str, rows: Mapping[str, str | None]) -> None:
         """Queue listing edits (SKU to title, None to delete) and publish them if that is safe."""
 
-        def publish(tables: Transaction, core: NodeContext) -> tuple[None, PostCommit]:
-            tables.pending_edits.add(
+        def publish(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
+            tx.pending_edits.add(
                 [
                     (LISTING, sku.encode(), None) if title is None else make_listing_row(sku, title)
                     for sku, title in rows.items()
                 ]
             )
-            return None, core.publish(tables)
+            return None, context.publish(tx)
 
         self.run_operation(name, publish)
 
@@ -350,8 +350,8 @@ class InMemoryCoop:
             self.connect(name)
 
     def create_invitation(self, name: str, uses: int = 1, days: int = 14) -> str:
-        def invite(tables: Transaction, core: NodeContext) -> tuple[str, PostCommit]:
-            return core.create_invitation(tables, uses, days, [f"http://{name}.test"])
+        def invite(tx: Transaction, context: NodeContext) -> tuple[str, PostCommit]:
+            return context.create_invitation(tx, uses, days, [f"http://{name}.test"])
 
         return self.run_operation(name, invite)
 
@@ -359,15 +359,15 @@ class InMemoryCoop:
         """Join through the node `via` (default: the first one online) and return its ingest results."""
         via = via or next(other for other in self.get_online_names() if other != name)
         parsed = invitation.parse_invitation(text)
-        host, core = self.members[via].context, self.members[name].context
-        bundle = host.database.read(lambda tables: tables.blocks.get_genesis())
+        host, context = self.members[via].context, self.members[name].context
+        bundle = host.database.read(lambda tx: tx.blocks.get_genesis())
         assert bundle is not None
 
-        def begin(tables: Transaction) -> bytes:
-            core.import_genesis(tables, bundle, parsed.coop_id)
-            return core.create_application(tables, parsed)
+        def begin(tx: Transaction) -> bytes:
+            context.import_genesis(tx, bundle, parsed.coop_id)
+            return context.create_application(tx, parsed)
 
-        application = core.write(begin)
+        application = context.write(begin)
         self.fetch_blocks(name, via)
         return self.submit_items(via, None, ItemKind.STATEMENT, parsed.statement.signed.to_bytes(), application)
 
@@ -402,33 +402,33 @@ class InMemoryCoop:
         while self._queue:
             source, items = self._queue.popleft()
             for name in self.get_online_names():
-                core = self.members[name].context
-                if name == source or source in self.offline or core.membership is None or not core.is_member:
+                context = self.members[name].context
+                if name == source or source in self.offline or context.membership is None or not context.is_member:
                     continue
                 delivered = [(item.kind, item.data) for item in items if not self.is_lost(source, name, item)]
                 if delivered:
-                    _, news = core.write(core.ingest_items, delivered)
-                    self.run_post_commit(name, news)
+                    _, post_commit = context.write(context.ingest_items, delivered)
+                    self.run_post_commit(name, post_commit)
 
-    def run_post_commit(self, name: str, news: PostCommit) -> None:
+    def run_post_commit(self, name: str, post_commit: PostCommit) -> None:
         """Do a running node's post-commit work: mark as announced, broadcast and pull."""
         member = self.members[name]
-        member.context.mark_announced(news)
-        items = [*news.items, *news.own_items]
+        member.context.mark_announced(post_commit)
+        items = [*post_commit.items, *post_commit.own_items]
         if items and member.context.is_member:
             self.sent.extend(items)
             self._queue.append((name, items))
-        for head in news.heads:
+        for head in post_commit.heads:
             self.pull(name, head)
-        if news.recovery_requests:
-            member.context.write(recovery.serve_recovery_requests, member.context, news.recovery_requests)
-        if news.roster_changed:
+        if post_commit.recovery_requests:
+            member.context.write(recovery.serve_recovery_requests, member.context, post_commit.recovery_requests)
+        if post_commit.roster_changed:
             self.run_post_commit(name, member.context.write(member.context.process_pending))
 
     def submit_items(self, name: str, source: str | None, kind: ItemKind, *data: bytes) -> list[IngestResult]:
-        core = self.members[name].context
-        outcomes, news = core.write(core.ingest_items, [(kind, payload) for payload in data])
-        self.run_post_commit(name, news)
+        context = self.members[name].context
+        outcomes, post_commit = context.write(context.ingest_items, [(kind, payload) for payload in data])
+        self.run_post_commit(name, post_commit)
         self.deliver_all()
         return outcomes
 
@@ -436,30 +436,28 @@ class InMemoryCoop:
         return self.members[name].context.database.read(handle_request, message)
 
     def fetch_blocks(self, name: str, via: str) -> None:
-        core = self.members[name].context
-        response = self.request(via, BlocksRequest(0, core.require_membership().roster.slot))
+        context = self.members[name].context
+        response = self.request(via, BlocksRequest(0, context.require_membership().roster.slot))
         assert isinstance(response, BlocksResponse)
-        news, rejection = core.write(core.import_blocks, response.certificates, response.identities)
+        post_commit, rejection = context.write(context.import_blocks, response.certificates, response.identities)
         assert rejection is None, rejection
-        self.run_post_commit(name, news)
+        self.run_post_commit(name, post_commit)
 
     def pull(self, name: str, head: SignedHead) -> bool:
         """Pull the state of `head` from any online node that has it. Return whether one did."""
-        core = self.members[name].context
+        context = self.members[name].context
         for other in self.get_online_names():
             if other == name:
                 continue
-            stream_state = self.members[other].context.database.read(
-                lambda tables: tables.catalogs.get_stream(head.stream)
-            )
+            stream_state = self.members[other].context.database.read(lambda tx: tx.catalogs.get_stream(head.stream))
             if (
                 stream_state is None
                 or stream_state.head is None
                 or catalog_head.decode_head(stream_state.head).version < head.version
             ):
                 continue
-            core.write(_sync_trie, catalog_head.decode_head(stream_state.head), partial(self.request, other))
-            self.run_post_commit(name, core.write(_resume_publishing, core, head.stream))
+            context.write(_sync_trie, catalog_head.decode_head(stream_state.head), partial(self.request, other))
+            self.run_post_commit(name, context.write(_resume_publishing, context, head.stream))
             return True
         return False
 
@@ -469,24 +467,24 @@ class InMemoryCoop:
             if self.members[name].slot < self.members[peer].slot:
                 self.fetch_blocks(name, peer)
         for name, peer in pairs:
-            core = self.members[name].context
-            own_heads = self.members[peer].context.database.read(_get_heads, core.member_id)
+            context = self.members[name].context
+            own_heads = self.members[peer].context.database.read(_get_heads, context.member_id)
             self.submit_items(name, peer, ItemKind.HEAD, *own_heads)
         for name, peer in pairs:
-            core = self.members[name].context
-            since = core.database.read(_build_since, self.members[peer].member_id)
+            context = self.members[name].context
+            since = context.database.read(_build_since, self.members[peer].member_id)
             if self.members[peer].context.database.read(indicates_rollback, since):
                 self.members[peer].context.write(
-                    self.members[peer].context.publisher.report_data_loss, core.member_id, since.store_nonce
+                    self.members[peer].context.publisher.report_data_loss, context.member_id, since.store_nonce
                 )
-            news = self.request(peer, since)
-            assert isinstance(news, messages.ChangesResponse)
+            post_commit = self.request(peer, since)
+            assert isinstance(post_commit, messages.ChangesResponse)
             for kind in (ItemKind.IDENTITY, ItemKind.STATEMENT, ItemKind.HEAD):
-                self.submit_items(name, peer, kind, *getattr(news, kind.value))
-            core.write(_save_cursor, self.members[peer].member_id, news.store_nonce, news.cursor)
+                self.submit_items(name, peer, kind, *getattr(post_commit, kind.value))
+            context.write(_save_cursor, self.members[peer].member_id, post_commit.store_nonce, post_commit.cursor)
         for name, peer in pairs:
-            core = self.members[name].context
-            core.write(core.publisher.record_peer_synced, self.members[peer].member_id, core.membership)
+            context = self.members[name].context
+            context.write(context.publisher.record_peer_synced, self.members[peer].member_id, context.membership)
             self.run_checks(name)
 
 
@@ -498,46 +496,46 @@ def set_initial_policy(monkeypatch: pytest.MonkeyPatch, policy: Mapping[str, Pol
     )
 
 
-def _create_coop(tables: Transaction, core: NodeContext) -> tuple[None, PostCommit]:
-    return None, core.create_coop(tables, "North", CHARTER_PRESETS["fast"])
+def _create_coop(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
+    return None, context.create_coop(tx, "North", CHARTER_PRESETS["fast"])
 
 
-def _get_heads(tables: Transaction, member_id: bytes) -> list[bytes]:
-    return [item.data for item in tables.gossip_items.list_by_kind(ItemKind.HEAD, member_id)]
+def _get_heads(tx: Transaction, member_id: bytes) -> list[bytes]:
+    return [item.data for item in tx.gossip_items.list_by_kind(ItemKind.HEAD, member_id)]
 
 
-def _build_since(tables: Transaction, peer: bytes) -> ChangesRequest:
-    nonce, cursor = tables.peers.get_cursor(peer) or (bytes(8), 0)
-    return ChangesRequest(0, nonce, cursor, tables.gossip_items.get_frontier())
+def _build_since(tx: Transaction, peer: bytes) -> ChangesRequest:
+    nonce, cursor = tx.peers.get_cursor(peer) or (bytes(8), 0)
+    return ChangesRequest(0, nonce, cursor, tx.gossip_items.get_frontier())
 
 
-def _save_cursor(tables: Transaction, peer: bytes, nonce: bytes, cursor: int) -> None:
-    tables.peers.set_cursor(peer, nonce, cursor)
+def _save_cursor(tx: Transaction, peer: bytes, nonce: bytes, cursor: int) -> None:
+    tx.peers.set_cursor(peer, nonce, cursor)
 
 
-def _sync_trie(tables: Transaction, head: SignedHead, send_request: Callable[[PeerRequest], PeerResponse]) -> None:
-    stream_state = tables.catalogs.get_or_create_stream(head.stream)
+def _sync_trie(tx: Transaction, head: SignedHead, send_request: Callable[[PeerRequest], PeerResponse]) -> None:
+    stream_state = tx.catalogs.get_or_create_stream(head.stream)
     walk = TrieSync(
         head,
         stream_state.local_summaries,
-        lambda name, prefix: tables.catalogs.get_staged_summary(stream_state, name, prefix),
+        lambda name, prefix: tx.catalogs.get_staged_summary(stream_state, name, prefix),
     )
     while not walk.is_done:
         for request in walk.next_requests():
             nodes = send_request(request)
             assert isinstance(nodes, TrieResponse)
             for change in walk.receive(request, nodes):
-                tables.catalogs.stage_subtree(stream_state, change)
-                stream_state = tables.catalogs.get_or_create_stream(head.stream)
-    stream_state, _ = tables.catalogs.commit_staged(stream_state)
+                tx.catalogs.stage_subtree(stream_state, change)
+                stream_state = tx.catalogs.get_or_create_stream(head.stream)
+    stream_state, _ = tx.catalogs.commit_staged(stream_state)
     assert stream_state.root == head.state_root
-    tables.catalogs.set_head(stream_state, head.signed.to_bytes())
+    tx.catalogs.set_head(stream_state, head.signed.to_bytes())
 
 
-def _resume_publishing(tables: Transaction, core: NodeContext, stream: StreamId) -> PostCommit:
-    if stream.member_id == core.member_id:
-        core.publisher.on_own_stream_synced(tables, core.membership)
-    return core.process_pending(tables)
+def _resume_publishing(tx: Transaction, context: NodeContext, stream: StreamId) -> PostCommit:
+    if stream.member_id == context.member_id:
+        context.publisher.on_own_stream_synced(tx, context.membership)
+    return context.process_pending(tx)
 
 
 def decode_statement(item: GossipItem) -> SignedStatement:

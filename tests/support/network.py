@@ -88,23 +88,23 @@ class LiveNode:
         return self.context.publisher.phase
 
     async def run_operation(self, operation: Callable[..., tuple[Any, PostCommit]], **arguments: Any) -> Any:
-        return await self.node.run_action(lambda tables: operation(tables, self.context, **arguments))
+        return await self.node.run_action(lambda tx: operation(tx, self.context, **arguments))
 
     async def add_listing(self, sku: str, title: str) -> None:
         await self.run_operation(rpc(AddListing), sku=sku, listing={"title": title})
 
     def get_stream_state(self, stream: StreamId) -> StreamState | None:
-        return self.context.database.read(lambda tables: tables.catalogs.get_stream(stream))
+        return self.context.database.read(lambda tx: tx.catalogs.get_stream(stream))
 
     def get_roots(self) -> dict[bytes, bytes]:
-        states = self.context.database.read(lambda tables: tables.catalogs.list_streams())
+        states = self.context.database.read(lambda tx: tx.catalogs.list_streams())
         return {state.stream.member_id: state.root for state in states}
 
     def get_frontier(self) -> bytes:
-        return self.context.database.read(lambda tables: tables.gossip_items.get_frontier())
+        return self.context.database.read(lambda tx: tx.gossip_items.get_frontier())
 
     def get_rejections(self) -> dict[str, int]:
-        return self.context.database.read(lambda tables: tables.meta.get_rejection_counts())
+        return self.context.database.read(lambda tx: tx.meta.get_rejection_counts())
 
     def get_open_connections(self) -> list[PeerConnection]:
         return [connection for connection in self.node.gossiper.connections if connection.is_open]
@@ -135,8 +135,8 @@ class LiveCluster:
             create_data_dir(data_dir.path, name, port=0, **settings)
         elif settings:
             config.save_config(data_dir.config, NodeConfig(name=name, discovery=False, port=0, **settings))
-        core, lock = open_context(data_dir, Environment(), None)
-        node = NodeRuntime(core)
+        context, lock = open_context(data_dir, Environment(), None)
+        node = NodeRuntime(context)
         runner = create_runner(node)
         await runner.setup()
         site = web.TCPSite(runner, "127.0.0.1", 0)
@@ -228,9 +228,9 @@ async def run_canary(
 class ScriptedPeer:
     """A manually driven session that uses a real member's key. `responder` produces its replies."""
 
-    def __init__(self, core: NodeContext, socket: aiohttp.ClientWebSocketResponse, responder: Responder) -> None:
-        membership = core.require_membership()
-        self.context = core
+    def __init__(self, context: NodeContext, socket: aiohttp.ClientWebSocketResponse, responder: Responder) -> None:
+        membership = context.require_membership()
+        self.context = context
         self.responder = responder
         self.received: list[WireMessage] = []
         self.all_received: list[WireMessage] = []
@@ -240,8 +240,8 @@ class ScriptedPeer:
         self.reading.set()
         self.closed: SessionClosed | None = None
         self.close_reason = ""
-        me = LocalPeer(membership.coop_id, core.keys.identity, core.keys.signing_seed, b"the liar")
-        self.session = PeerSession(me, SessionRole.DIALER, core.env.random_bytes(32), 0)
+        me = LocalPeer(membership.coop_id, context.keys.identity, context.keys.signing_seed, b"the liar")
+        self.session = PeerSession(me, SessionRole.DIALER, context.env.random_bytes(32), 0)
         self._socket = socket
 
     async def run(self) -> None:
@@ -323,12 +323,12 @@ async def connect_peer(
             await asyncio.wait_for(task, TIMEOUT_S)
 
 
-def honest_responder(core: NodeContext) -> Responder:
+def honest_responder(context: NodeContext) -> Responder:
     """Return a responder that answers from the database, as an honest node does."""
 
     def reply(message: WireMessage) -> WireMessage | None:
         if isinstance(message, messages.PeerRequest):
-            return core.database.read(handle_request, message)
+            return context.database.read(handle_request, message)
         return None
 
     return reply

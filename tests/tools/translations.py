@@ -26,7 +26,19 @@ from coopnode.web.middleware.responses import HTTP_PROBLEMS
 ROOT = Path(__file__).resolve().parents[2]
 MESSAGE_SOURCES = tuple(
     f"coopnode/{package}"
-    for package in ("catalog", "common", "goal_rooms", "governance", "inventory", "node", "sales", "shopping", "web")
+    for package in (
+        "catalog",
+        "common",
+        "core",
+        "goal_rooms",
+        "governance",
+        "inventory",
+        "node",
+        "sales",
+        "shopping",
+        "treasury",
+        "web",
+    )
 )
 """Packages with messages that can appear on a web page or in an email."""
 KEYWORDS = {
@@ -102,8 +114,8 @@ def extract_messages() -> Iterator[tuple[MessageId, str]]:
                     for message in _extract_error_messages(node.args[0]):
                         if _has_words(message):
                             yield message, path.relative_to(ROOT).as_posix()
-    for _kind, message in HTTP_PROBLEMS.values():
-        yield message, "coopnode/web/middleware/responses.py"
+    for _code, problem in HTTP_PROBLEMS.values():
+        yield problem.id, "coopnode/web/middleware/responses.py"
     for label in (*FIELD_LABELS.values(), *MappingReason):
         yield str(label), "coopnode/inventory/importers/column_mapping.py"
     for parameter in PARAMETERS.values():

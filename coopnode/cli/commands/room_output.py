@@ -315,7 +315,7 @@ class RoomPrinter:
             )
             for item in room.time_entries
         ]
-        _print_section("Hours of help", ("key", "date", "assignee", ">hours", "description"), hours)
+        _print_section("Support hours", ("key", "date", "assignee", ">hours", "description"), hours)
 
     def _print_messages(self, limit: int) -> None:
         messages = self._room.messages

@@ -78,7 +78,9 @@ def hide_testimonial(state: CliContext, key: str, *, as_json: bool) -> None:
 @click.argument("room")
 @click.argument("participant", metavar="PARTICIPANT")
 @click.option("--text", default="", help="Public text of the testimonial.")
-@click.option("--hours", default="", help="Hours of help to confirm. Default: the hours logged in the room.")
+@click.option(
+    "--hours", default="", help="Support hours to include in the testimonial. Default: the hours logged in the room."
+)
 @json_option
 @with_examples("coopnode room testimonial Energy 'Valley Solar' --text 'Quick, clean, and it works'")
 @pass_state

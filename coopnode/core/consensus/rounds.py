@@ -21,7 +21,7 @@ VOTE_KINDS = {ACCEPT: VoteKind.ACCEPT, SKIP: VoteKind.SKIP, FINAL: VoteKind.FINA
 
 
 class ConsensusRounds:
-    """This node's view of the consensus rounds (slots) that follow one finalized block."""
+    """The local view of the consensus rounds (slots) that follow one finalized block."""
 
     def __init__(
         self,

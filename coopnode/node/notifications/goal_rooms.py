@@ -95,8 +95,8 @@ def describe_update(kind: str) -> str:
     return {
         RoomNotificationKind.INVITED: _("You have been invited to a goal room."),
         RoomNotificationKind.REMOVED: _("You have been removed from a goal room."),
-        RoomNotificationKind.PROPOSED: _("A goal and its success measures are waiting for your signature."),
-        RoomNotificationKind.APPROVED: _("Everyone has signed a goal and its success measures."),
+        RoomNotificationKind.PROPOSED: _("A goal and its metrics are waiting for your approval."),
+        RoomNotificationKind.APPROVED: _("Everyone has approved a goal and its metrics."),
         RoomNotificationKind.COMMITMENT: _("A commitment has been assigned to you. Please accept or decline it."),
         RoomNotificationKind.TASK: _("You have a new task in a goal room."),
         RoomNotificationKind.ISSUE: _("An issue was reported in a goal room."),

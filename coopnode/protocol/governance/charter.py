@@ -22,7 +22,7 @@ CHARTER, ELECTION, RECALL = "charter", "election", "recall"
 
 @dataclass(frozen=True, slots=True)
 class VotingRule:
-    """Voting rule for one class of decision."""
+    """Voting rule for one type of decision."""
 
     notice_ms: int
     """Notice period between the block that opens a poll and the start of voting."""

@@ -143,7 +143,7 @@ def _validate_discount(context: NodeContext, rule: DiscountRule) -> None:
     if not all(map(roster.is_member, rule.get("members", ()))):
         raise InvalidInputError("One of the selected members is not a current member of the co-op.")
     if audience == CRITERION and rule.get("criterion") not in parameters.get_criteria(roster.policy):
-        raise InvalidInputError("Unknown criterion. Run `coopnode policy list` to see the voted criteria.")
+        raise InvalidInputError("Unknown criterion. Run `coopnode policy` to see the voted criteria.")
     if audience == MUTUAL and "discount_bp" not in rule:
         raise InvalidInputError("A reciprocal discount must be a percentage, not a fixed price.")
     if "until_ms" in rule and rule["until_ms"] < context.env.now_ms():

@@ -175,7 +175,7 @@ def describe_action_error(code: str) -> str:
     labels = {
         RejectionReason.INVALID_TRANSITION.value: _("This order has changed. Check its current status."),
         RejectionReason.QUOTE_MISMATCH.value: _("There is a newer quote. Please review it first."),
-        RejectionReason.LIMIT_EXCEEDED.value: _("That is more than remains in this order."),
+        RejectionReason.LIMIT_EXCEEDED.value: _("This exceeds the quantity or amount remaining on this order."),
     }
     return labels.get(code, "")
 

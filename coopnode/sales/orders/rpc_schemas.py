@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from msgspec import Struct
+from msgspec import Struct, field
 
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import Message
@@ -264,7 +264,7 @@ class BuyItems(RpcRequest[OrderView], tag="order.buy"):
     """A name or an ID prefix."""
     items: list[tuple[str, int]]
     """(SKU, quantity)"""
-    data: dict[str, Any] = {}
+    data: dict[str, Any] = field(default_factory=dict)
     """Optional fields of the `request_quote` event, such as the destination country; see protocol/spec/orders.md."""
     customer: CustomerDetails | None = None
     price_limit: OrderPriceLimit | None = None
@@ -275,7 +275,7 @@ class SubmitOrderAction(RpcRequest[OrderView], tag="order.submit_action"):
 
     order: str
     action: str
-    data: dict[str, Any] = {}
+    data: dict[str, Any] = field(default_factory=dict)
     """The event's fields; see protocol/spec/orders.md. Numbers, dates and amounts have defaults."""
     side: str = ""
     expected_version: int | None = None

@@ -1,6 +1,6 @@
 """Outbox of sales to report to the external systems that listings were imported from.
 
-Each sale has a stable reference that serves as an idempotency key, and is recorded in the transaction that makes the sale.
+Each sale has a stable reference (its idempotency key), and is recorded in the transaction that makes the sale.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""This member's unpublished catalog records: the draft of a running import, and pending edits.
+"""The local member's unpublished catalog records: the draft of a running import, and pending edits.
 
 The publisher applies pending edits to the member's catalog and then clears them.
 """

@@ -1,4 +1,4 @@
-"""This member's sales and purchases, and whether it has reported them to the treasury.
+"""The local member's sales and purchases, and whether it has reported them to the treasury.
 
 An account is the published total for one month, currency and counterparty. The table can be rebuilt from the direct
 messages.

@@ -123,7 +123,7 @@ def get_flash_message(key: str) -> str:
         "saved": _("Saved. The change is now visible to buyers."),
         "discount_saved": _("Saved. The discount is visible to members only."),
         "journal_entry_recorded": _("Entry recorded. It is visible to all members."),
-        "node_cost_saved": _("Saved. Only members can see this, next to the income."),
+        "node_cost_saved": _("Saved. Only members can see your hosting costs."),
         "gone": _("Removed."),
         "list_saved": _("List saved."),
         "rfq_published": _("Published to all members."),

@@ -156,7 +156,7 @@ class ProposalForms:
         others = [policy for policy in numbers if policy.decision == charter.NUMBER and policy not in fee]
         return ProposalForm(
             "set_by_median",
-            _("Fee or other number"),
+            _("Fee or other numeric policy"),
             _(
                 "Each member enters their preferred value and the median wins, so exaggerating does not help. "
                 "The result takes effect as soon as voting ends."
@@ -164,7 +164,7 @@ class ProposalForms:
             _("Our fee for next year"),
             charter.NUMBER,
             lambda form: ProposalQuestion(MedianEffect(name=form.get("name", ""))),
-            (ProposalField("name", _("Number to decide"), choices=_policy_choices(fee + others)),),
+            (ProposalField("name", _("Policy to decide"), choices=_policy_choices(fee + others)),),
         )
 
     def _policy_form(self) -> ProposalForm:
@@ -288,7 +288,7 @@ class ProposalForms:
         return ProposalForm(
             "criterion",
             _("New seller criterion"),
-            _("Members can then attest that a seller meets it, and buyers can filter by it."),
+            _("Members can then verify that a seller meets it, and buyers can filter by it."),
             _("Add a criterion for local growers"),
             charter.ORDINARY,
             parse,
@@ -354,7 +354,7 @@ class ProposalForms:
             _(
                 "For a member who has lost all their keys. The person who created the recovery request will "
                 "control that member's products, orders and vote. Do not rely on a message: visit or call the "
-                "member and have them read out its number."
+                "member and have them read out the request's fingerprint."
             ),
             _("A new key after the fire"),
             charter.ADMISSION,
@@ -393,14 +393,14 @@ class ProposalForms:
         return ProposalForm(
             "set_rule",
             _("Voting rules"),
-            _("Changes the rules for one class of decision. Open proposals keep the rules they started with."),
+            _("Changes the rules for one type of decision. Open proposals keep the rules they started with."),
             _("Two weeks to vote on spending"),
             charter.CHARTER,
             parse,
             (
                 ProposalField(
                     "decision",
-                    _("Class of decision"),
+                    _("Decision type"),
                     choices=tuple(
                         (decision, filters.format_decision_class(decision)) for decision in charter.DEFAULT_RULES
                     ),

@@ -228,8 +228,8 @@ def format_decision_class(name: str) -> str:
     """Return the label for a class of decision in the charter, such as elections or spending."""
     labels = {
         charter.ORDINARY: _("Resolutions"),
-        charter.NUMBER: _("The fee and other numbers"),
-        charter.SPENDING: _("Spending from the common fund"),
+        charter.NUMBER: _("The fee and other numeric policies"),
+        charter.SPENDING: _("Spending from the treasury"),
         charter.ADMISSION: _("Admission, reinstatement and key recovery"),
         charter.SUSPENSION: _("Suspending a member"),
         charter.EXPULSION: _("Expelling a member"),

@@ -65,7 +65,7 @@ def format_result(value: str) -> str:
 def format_pending_action(value: str) -> str:
     """Return the label for the action a room is waiting for."""
     labels = {
-        PendingRoomAction.SIGN: _("Sign the goal"),
+        PendingRoomAction.SIGN: _("Approve the goal"),
         PendingRoomAction.COMMITMENT: _("Accept a commitment"),
         PendingRoomAction.RENEWAL: _("Decide on renewal"),
     }
@@ -78,7 +78,7 @@ def format_update(value: str) -> str:
         RoomNotificationKind.INVITED: _("you were invited"),
         RoomNotificationKind.REMOVED: _("you were removed"),
         RoomNotificationKind.PROPOSED: _("new proposal"),
-        RoomNotificationKind.APPROVED: _("everyone has signed the goal"),
+        RoomNotificationKind.APPROVED: _("everyone has approved the goal"),
         RoomNotificationKind.COMMITMENT: _("new commitment for you"),
         RoomNotificationKind.TASK: _("new task for you"),
         RoomNotificationKind.ISSUE: _("issue reported"),

@@ -7,8 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from tests.conformance.adapters.context import VectorInput, VectorOutput
+
 from tests.conformance.adapters import core, goal_rooms, governance, orders, state_proofs, treasury
-from tests.conformance.adapters.core import VectorInput, VectorOutput
 
 OPERATIONS: dict[str, Callable[[VectorInput], VectorOutput]] = {
     name.removeprefix("op_"): function

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+from tests.conformance.adapters.context import VectorInput, VectorOutput, unhex
+
 from coopnode.protocol.catalog import countersignatures, records
 from coopnode.protocol.treasury import accounts
 from coopnode.protocol.treasury.accounts import ACCOUNT_COLLECTION
-from tests.conformance.adapters.core import VectorInput, VectorOutput, unhex
 
 
 def op_countersignatures(inputs: VectorInput) -> VectorOutput:

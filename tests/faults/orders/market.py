@@ -144,15 +144,15 @@ class SimulatedMarket:
         seller_id = self.net[seller].member_id
         price_limit = PriceLimit(quantity * 100, "EUR") if agrees else None
 
-        def request_quote(tables: Transaction, core: NodeContext) -> tuple[bytes, PostCommit]:
-            box, seat = MessageBox(tables, core), order_buyer.GUEST_SEAT if is_guest else order_buyer.MEMBER_SEAT
+        def request_quote(tx: Transaction, context: NodeContext) -> tuple[bytes, PostCommit]:
+            box, seat = MessageBox(tx, context), order_buyer.GUEST_SEAT if is_guest else order_buyer.MEMBER_SEAT
             thread_id = order_buyer.request_quote(
                 box,
                 seller_id,
                 [(sku, quantity)],
                 {},
                 {"name": "B"},
-                core.env.random_bytes(16),
+                context.env.random_bytes(16),
                 seat=seat,
                 price_limit=price_limit,
             )
@@ -216,8 +216,8 @@ class SimulatedMarket:
 
     def restock(self, name: str, sku: str, quantity: int) -> None:
         """Increase a shop's stock."""
-        core = self.net[name].context
-        if core.publisher.phase is not PublisherPhase.READY or self.is_recovering(name):
+        context = self.net[name].context
+        if context.publisher.phase is not PublisherPhase.READY or self.is_recovering(name):
             return
         new_quantity = self.get_stock(name)[sku] + quantity
         if self._try_action(name, rpc(SetStock), sku=sku, quantity_milli=new_quantity * 1_000) is not None:
@@ -274,17 +274,17 @@ class SimulatedMarket:
 
     def crash(self, name: str, *, before_commit: bool) -> None:
         """Crash a node while it processes orders, either before the commit or before notifying anyone."""
-        core = self.net[name].context
+        context = self.net[name].context
 
-        def crash_in_transaction(tables: Transaction) -> None:
-            box = MessageBox(tables, core)
-            for deferred in tables.orders.list_deferred():
+        def crash_in_transaction(tx: Transaction) -> None:
+            box = MessageBox(tx, context)
+            for deferred in tx.orders.list_deferred():
                 order_handlers.handle_order_thread(box, deferred.thread_id)
             if before_commit:
                 raise KeyboardInterrupt
 
         try:
-            core.write(crash_in_transaction)
+            context.write(crash_in_transaction)
         except KeyboardInterrupt:
             pass
         self.restart(name)
@@ -294,15 +294,15 @@ class SimulatedMarket:
         if not self.post.sent:
             return
         _, to, data = self.post.sent[-1 - number % min(4, len(self.post.sent))]
-        core = self.net[to].context
+        context = self.net[to].context
 
-        def crash_in_transaction(tables: Transaction) -> None:
-            MessageBox(tables, core).receive([data])
+        def crash_in_transaction(tx: Transaction) -> None:
+            MessageBox(tx, context).receive([data])
             if before_commit:
                 raise KeyboardInterrupt
 
         try:
-            core.write(crash_in_transaction)
+            context.write(crash_in_transaction)
         except KeyboardInterrupt:
             pass
         self.restart(to)
@@ -329,7 +329,7 @@ class SimulatedMarket:
             return
         self.post.run_maintenance(name)  # a minute has passed since it was last online
         self.net.connect(name)
-        if self.net[name].context.database.read(lambda tables: tables.pending_edits.count()):
+        if self.net[name].context.database.read(lambda tx: tx.pending_edits.count()):
             return
         stock, before = {sku: self.get_stock(name)[sku] for sku in INITIAL_STOCK}, self.count_sold()
         self.net.stop(name)
@@ -367,34 +367,34 @@ class SimulatedMarket:
 
     def get_stock(self, name: str) -> dict[str, int]:
         """Return a shop's stock by SKU, including changes that are not yet published."""
-        core = self.net[name].context
+        context = self.net[name].context
 
-        def read_stock(tables: Transaction) -> dict[str, int]:
+        def read_stock(tx: Transaction) -> dict[str, int]:
             quantities = {}
             for sku in INITIAL_STOCK:
-                value = own_records.get_own_record(tables, core, STOCK, make_stock_key(sku))
+                value = own_records.get_own_record(tx, context, STOCK, make_stock_key(sku))
                 assert value is not None
                 quantities[sku] = decode_record(STOCK, make_stock_key(sku), value)["quantity_milli"] // 1_000
             return quantities
 
-        return core.database.read(read_stock)
+        return context.database.read(read_stock)
 
     def is_recovering(self, name: str) -> bool:
         """Return whether a shop is, or may be, waiting for messages that it lost."""
-        core = self.net[name].context
-        return core.database.read(
-            lambda tables: not MessageBox(tables, core).can_auto_reply or bool(tables.orders.list_deferred())
+        context = self.net[name].context
+        return context.database.read(
+            lambda tx: not MessageBox(tx, context).can_auto_reply or bool(tx.orders.list_deferred())
         )
 
     def is_awaiting_resend(self, name: str) -> bool:
         """Return whether other nodes have yet to resend messages that a shop lost."""
         member_id, read = self.net[name].member_id, self.net[name].context.database.read
-        requested_ms = read(lambda tables: tables.meta.get_int(RECOVER_SINCE_KEY))
+        requested_ms = read(lambda tx: tx.meta.get_int(RECOVER_SINCE_KEY))
 
-        def has_pending_resend(tables: Transaction) -> bool:
-            handled_ms = tables.meta.get_int(f"recovery_request/{member_id.hex()}")
+        def has_pending_resend(tx: Transaction) -> bool:
+            handled_ms = tx.meta.get_int(f"recovery_request/{member_id.hex()}")
             return handled_ms != requested_ms or any(
-                entry.member_id == member_id for entry in tables.messages.list_unacknowledged()
+                entry.member_id == member_id for entry in tx.messages.list_unacknowledged()
             )
 
         return bool(requested_ms) and any(
@@ -403,9 +403,9 @@ class SimulatedMarket:
 
     def get_order(self, placed: PlacedOrder, name: str) -> OrderState | None:
         """Return an order as one node sees it."""
-        core = self.net[name].context
-        return core.database.read(
-            lambda tables: order_handlers.reduce_thread(MessageBox(tables, core).load_thread(placed.thread_id))
+        context = self.net[name].context
+        return context.database.read(
+            lambda tx: order_handlers.reduce_thread(MessageBox(tx, context).load_thread(placed.thread_id))
         )
 
     def count_sold(self) -> Counter[tuple[str, str]]:
@@ -421,9 +421,7 @@ class SimulatedMarket:
         """Merge both sides' messages. If two share a number, prefer the one that the recipient accepted."""
         by_position: dict[tuple[bytes, int], DirectMessage] = {}
         for name in (placed.buyer, placed.seller):
-            for data in self.net[name].context.database.read(
-                lambda tables: tables.messages.list_thread(placed.thread_id)
-            ):
+            for data in self.net[name].context.database.read(lambda tx: tx.messages.list_thread(placed.thread_id)):
                 message = messages.decode_direct_message(data)
                 if message.member_id != self.net[name].member_id or (message.author, message.number) not in by_position:
                     by_position[message.author, message.number] = message
@@ -448,9 +446,7 @@ class SimulatedMarket:
             ):
                 continue
             stock = self.get_stock(name)
-            for sku, reserved, sold in self.net[name].context.database.read(
-                lambda tables: _read_reservations(tables, now_ms)
-            ):
+            for sku, reserved, sold in self.net[name].context.database.read(lambda tx: _read_reservations(tx, now_ms)):
                 if stock[sku] + sold != self.supply[name, sku] and name not in self.uncertain_stock_shops:
                     raise MarketInvariantError(
                         f"{name} has {stock[sku]} of '{sku}' and sold {sold} of {self.supply[name, sku]}"
@@ -478,7 +474,7 @@ class SimulatedMarket:
         for name in self.names:
             if self.is_recovering(name):
                 raise MarketInvariantError(f"{name} has unprocessed orders")
-            if waiting := self.net[name].context.database.read(lambda tables: tables.messages.list_unacknowledged()):
+            if waiting := self.net[name].context.database.read(lambda tx: tx.messages.list_unacknowledged()):
                 raise MarketInvariantError(f"{name} has undelivered messages: {waiting[0].last_error}")
         self._check_orders_agree()
         for shop_sku, quantity in self.count_sold().items():
@@ -516,23 +512,23 @@ class SimulatedMarket:
                 raise MarketInvariantError(f"acknowledged message {message_id.hex()} was lost")
 
 
-def _holds_relayed_messages(tables: Transaction, sender: bytes) -> bool:
-    return tables.relay.get_size_bytes(sender=sender) > 0
+def _holds_relayed_messages(tx: Transaction, sender: bytes) -> bool:
+    return tx.relay.get_size_bytes(sender=sender) > 0
 
 
-def _get_next_due_ms(tables: Transaction) -> int | None:
-    return tables.messages.get_next_due_ms()
+def _get_next_due_ms(tx: Transaction) -> int | None:
+    return tx.messages.get_next_due_ms()
 
 
-def _get_message(tables: Transaction, message_id: bytes) -> object:
-    return tables.messages.get(message_id)
+def _get_message(tx: Transaction, message_id: bytes) -> object:
+    return tx.messages.get(message_id)
 
 
-def _list_message_ids(tables: Transaction) -> list[bytes]:
-    return [row[0] for row in tables.connection.execute("SELECT message_id FROM messages")]
+def _list_message_ids(tx: Transaction) -> list[bytes]:
+    return [row[0] for row in tx.connection.execute("SELECT message_id FROM messages")]
 
 
-def _read_reservations(tables: Transaction, now_ms: int) -> list[tuple[str, int, int]]:
+def _read_reservations(tx: Transaction, now_ms: int) -> list[tuple[str, int, int]]:
     """Return (SKU, reserved quantity, sold quantity) for each SKU."""
     rows = {
         sku: (sku, reserved // 1_000, sold // 1_000)

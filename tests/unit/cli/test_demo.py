@@ -22,14 +22,14 @@ from tests.unit.cli.runner import wait_for_exit, wait_until
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
 
-def start_demo(folder: Path, *args: str) -> subprocess.Popen[str]:
-    command = [sys.executable, "-u", "-m", "coopnode", "demo", "--dir", str(folder), *args]
+def start_demo(directory: Path, *args: str) -> subprocess.Popen[str]:
+    command = [sys.executable, "-u", "-m", "coopnode", "demo", "--dir", str(directory), *args]
     pipe = subprocess.PIPE
     return subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=pipe, text=True)
 
 
-def read_node_pids(folder: Path) -> list[int]:
-    control_files = [read_runtime_info(DataDirectory(folder / shop.dir_name)) for shop in SHOPS]
+def read_node_pids(directory: Path) -> list[int]:
+    control_files = [read_runtime_info(DataDirectory(directory / shop.dir_name)) for shop in SHOPS]
     return [control_file.pid for control_file in control_files if control_file is not None]
 
 
@@ -67,16 +67,16 @@ def test_once_runs_all_checks(tmp_path: Path) -> None:
 
 
 def test_second_demo_replaces_first_and_sigint_stops_all_nodes(tmp_path: Path, pids: list[int]) -> None:
-    folder = tmp_path / "demo"
-    first = start_demo(folder)
-    wait_until(lambda: len(read_node_pids(folder)) == 5)
-    pids.extend(read_node_pids(folder))
-    second = start_demo(folder)
+    directory = tmp_path / "demo"
+    first = start_demo(directory)
+    wait_until(lambda: len(read_node_pids(directory)) == 5)
+    pids.extend(read_node_pids(directory))
+    second = start_demo(directory)
     assert second.stdout is not None
     assert any("Ctrl-C stops all" in line for line in second.stdout)
     assert wait_for_exit(first)[0] == 1
     assert all(map(has_exited, pids))
-    pids.extend(read_node_pids(folder))
+    pids.extend(read_node_pids(directory))
     assert len(pids) == 10
     second.send_signal(signal.SIGINT)
     assert wait_for_exit(second)[0] == 0
@@ -85,19 +85,19 @@ def test_second_demo_replaces_first_and_sigint_stops_all_nodes(tmp_path: Path, p
 
 @pytest.mark.parametrize("signal_number", [signal.SIGKILL, signal.SIGTERM])
 def test_nodes_exit_with_the_demo(tmp_path: Path, pids: list[int], signal_number: signal.Signals) -> None:
-    folder = tmp_path / "demo"
-    process = start_demo(folder)
-    wait_until(lambda: len(read_node_pids(folder)) == 5)
-    pids.extend(read_node_pids(folder))
+    directory = tmp_path / "demo"
+    process = start_demo(directory)
+    wait_until(lambda: len(read_node_pids(directory)) == 5)
+    pids.extend(read_node_pids(directory))
     process.send_signal(signal_number)
     assert wait_for_exit(process)[0] != 0
 
 
 def test_crashed_node_is_reported(tmp_path: Path, pids: list[int]) -> None:
-    folder = tmp_path / "demo"
-    process = start_demo(folder, "--once")
-    wait_until(lambda: len(read_node_pids(folder)) == 5)
-    pids.extend(read_node_pids(folder))
+    directory = tmp_path / "demo"
+    process = start_demo(directory, "--once")
+    wait_until(lambda: len(read_node_pids(directory)) == 5)
+    pids.extend(read_node_pids(directory))
     os.kill(pids[2], signal.SIGKILL)
     code, _, err = wait_for_exit(process)
     assert code == 1

@@ -33,7 +33,7 @@ def open_offline_cli(market: OrderEnvironment | GroupBuyEnvironment, name: str) 
 @pytest.fixture
 def assume_synced(monkeypatch: pytest.MonkeyPatch) -> None:
     """Let a stopped node accept and number orders as if it had synced with its peers."""
-    monkeypatch.setattr(seller, "require_synced", lambda core: None)
+    monkeypatch.setattr(seller, "require_synced", lambda context: None)
 
 
 def test_accepting_orders_requires_a_running_node(market: OrderEnvironment) -> None:

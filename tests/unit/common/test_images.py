@@ -94,9 +94,7 @@ async def test_member_image_is_fetched_from_its_node_and_verified(tmp_path: Path
     async with run_cluster(tmp_path) as cluster:
         anna, bert = await cluster.create_coop("anna", "bert")
         digest = ImageStore(anna.context.data_dir.images).add_own_image(make_image())
-        await anna.node.run_action(
-            lambda tables: _publish(tables, anna, [listing_record("a", "Lamp", images=[digest])])
-        )
+        await anna.node.run_action(lambda tx: _publish(tx, anna, [listing_record("a", "Lamp", images=[digest])]))
         await wait_until(lambda: bert.get_roots() == anna.get_roots(), "for the lamp")
         path = f"/image/{anna.context.member_id.hex()}/a"
         status, data = await get(bert, f"{path}?size=large")
@@ -117,9 +115,7 @@ async def test_external_image_is_fetched_once_and_never_from_loopback(
     async with run_cluster(tmp_path) as cluster, run_canary(serve_image) as server:
         (anna,) = await cluster.create_coop("anna")
         url = f"http://127.0.0.1:{server.port}/restart?now=1"
-        await anna.node.run_action(
-            lambda tables: _publish(tables, anna, [listing_record("a", "Lamp", image_urls=[url])])
-        )
+        await anna.node.run_action(lambda tx: _publish(tx, anna, [listing_record("a", "Lamp", image_urls=[url])]))
         for _ in range(2):
             status, data = await get(anna, f"/image/{anna.context.member_id.hex()}/a?size=large")
             assert status == (404 if checks else 200)
@@ -138,9 +134,7 @@ async def test_concurrent_requests_share_one_fetch(tmp_path: Path, monkeypatch: 
     async with run_cluster(tmp_path) as cluster, run_canary(serve_image) as server:
         (anna,) = await cluster.create_coop("anna")
         url = f"http://127.0.0.1:{server.port}/lamp.png"
-        await anna.node.run_action(
-            lambda tables: _publish(tables, anna, [listing_record("a", "Lamp", image_urls=[url])])
-        )
+        await anna.node.run_action(lambda tx: _publish(tx, anna, [listing_record("a", "Lamp", image_urls=[url])]))
         path = f"/image/{anna.context.member_id.hex()}/a"
         requests = [asyncio.create_task(get(anna, path)) for _ in range(5)]
         await wait_until(lambda: server.calls == 1, "for the upstream request")
@@ -160,9 +154,7 @@ async def test_failed_fetch_is_not_repeated(tmp_path: Path, monkeypatch: pytest.
     async with run_cluster(tmp_path) as cluster, run_canary(serve_invalid) as server:
         (anna,) = await cluster.create_coop("anna")
         url = f"http://127.0.0.1:{server.port}/lamp"
-        await anna.node.run_action(
-            lambda tables: _publish(tables, anna, [listing_record("a", "Lamp", image_urls=[url])])
-        )
+        await anna.node.run_action(lambda tx: _publish(tx, anna, [listing_record("a", "Lamp", image_urls=[url])]))
         for size in ("small", "small", "large"):
             assert (await get(anna, f"/image/{anna.context.member_id.hex()}/a?size={size}"))[0] == 404
         assert server.calls == 1
@@ -194,7 +186,7 @@ async def test_versioned_image_url_is_cached_as_immutable(tmp_path: Path) -> Non
         (anna,) = await cluster.create_coop("anna")
         digest = ImageStore(anna.context.data_dir.images).add_own_image(make_image(600, 600))
         row = listing_record("a", "Lamp", images=[digest])
-        await anna.node.run_action(lambda tables: _publish(tables, anna, [row]))
+        await anna.node.run_action(lambda tx: _publish(tx, anna, [row]))
         path = f"{anna.node.url}/image/{anna.context.member_id.hex()}/a?size=large"
         async with aiohttp.ClientSession() as client:
             async with client.get(path) as response:
@@ -212,9 +204,9 @@ async def get(live_node: LiveNode, path: str) -> tuple[int, bytes]:
         return response.status, await response.read()
 
 
-def _publish(tables: Transaction, live_node: LiveNode, rows: list[Record]) -> tuple[None, PostCommit]:
-    tables.pending_edits.add(rows)
-    return None, live_node.context.publish(tables)
+def _publish(tx: Transaction, live_node: LiveNode, rows: list[Record]) -> tuple[None, PostCommit]:
+    tx.pending_edits.add(rows)
+    return None, live_node.context.publish(tx)
 
 
 def test_multi_image_jpeg_is_read() -> None:

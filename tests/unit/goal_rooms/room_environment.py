@@ -131,11 +131,11 @@ class RoomEnvironment:
         return any(text.encode() in path.read_bytes() for path in files)
 
 
-def copy_environment(template: Path, folder: Path, clock: FakeClock) -> RoomEnvironment:
+def copy_environment(template: Path, directory: Path, clock: FakeClock) -> RoomEnvironment:
     """Start the nodes of an existing co-op from a copy of its data directories."""
-    shutil.copytree(template, folder)
-    net = InMemoryCoop(folder, clock=replace(clock))
-    names = sorted(path.name for path in folder.iterdir())
+    shutil.copytree(template, directory)
+    net = InMemoryCoop(directory, clock=replace(clock))
+    names = sorted(path.name for path in directory.iterdir())
     for name in names:
         net.start(name)
     for name in names:
@@ -146,9 +146,9 @@ def copy_environment(template: Path, folder: Path, clock: FakeClock) -> RoomEnvi
     return environment
 
 
-def create_environment(folder: Path, *names: str) -> RoomEnvironment:
+def create_environment(directory: Path, *names: str) -> RoomEnvironment:
     """Create a co-op with the given members."""
-    net = InMemoryCoop(folder)
+    net = InMemoryCoop(directory)
     net.create_coop(*(names or ("bakery", "solar", "heat", "expert")))
     post = FakeTransport(net)
     post.publish_contacts()

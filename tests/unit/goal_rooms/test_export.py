@@ -62,7 +62,7 @@ def test_export_contains_all_room_content(room_env: RoomEnvironment) -> None:
         assert expected in text, expected
     assert [line for line in text.split("\n") if line.startswith("## ")] == [
         *("## Outcome", "## Goal and metrics", "## Scenarios", "## Plan", "## Commitments", "## Offers"),
-        *("## Issues", "## Hours of help", "## Participants", "## Chat", "## History"),
+        *("## Issues", "## Support hours", "## Participants", "## Chat", "## History"),
     ]
 
 
@@ -110,7 +110,7 @@ def test_user_text_cannot_inject_markup(room_env: RoomEnvironment) -> None:
     tokens = MarkdownIt("gfm-like", {"linkify": False}).parse(export_room(room_env, room)["markdown"])
     headings = [tokens[index + 1].content for index, token in enumerate(tokens) if token.type == "heading_open"]
     assert headings == [
-        *("Energy", "Proposal awaiting signatures", "Scenarios", r"\`a\` \| b", "Plan", "Issues"),
+        *("Energy", "Proposal awaiting approval", "Scenarios", r"\`a\` \| b", "Plan", "Issues"),
         *("Participants", "Chat", "History"),
     ]
     inner = {child.type for token in tokens for child in token.children or ()}
@@ -143,5 +143,5 @@ def test_guest_export_omits_chat_from_before_joining(room_env: RoomEnvironment) 
     text = export_room(room_env, room, seat=1)["markdown"]
     assert "welcome" in text
     assert "secret" not in text
-    assert "chat from before you joined" in text
+    assert "messages from before you joined" in text
     assert "secret" in export_room(room_env, room)["markdown"]

@@ -14,7 +14,15 @@ from coopnode.common.rpc import RpcRequest, get_operation_name, get_result_type
 from coopnode.core.post_commit import PostCommit
 from coopnode.node.registry import OPERATIONS
 
-OPEN_FIELDS: set[str] = set()
+OPEN_FIELDS = {
+    "AddListing.listing",
+    "BarcodeSuggestion.listing",
+    "BuyItems.data",
+    "InventoryItemDetails.listing",
+    "RoomHistoryEntry.change",
+    "RoomHistoryEntry.old_values",
+    "SubmitOrderAction.data",
+}
 """Fields that hold signed records or other data whose shape the protocol layer validates."""
 
 

@@ -50,9 +50,9 @@ class OrderEnvironment:
         return self.net.run_operation(name, rpc(ListOrders), **filters)
 
 
-def create_environment(folder: Path, *, auto_accept: bool = True) -> OrderEnvironment:
+def create_environment(directory: Path, *, auto_accept: bool = True) -> OrderEnvironment:
     """Create the co-op and stock anna's products."""
-    net = InMemoryCoop(folder)
+    net = InMemoryCoop(directory)
     net.create_coop("anna", "bert")
     post = FakeTransport(net)
     post.publish_contacts()

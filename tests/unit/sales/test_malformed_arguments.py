@@ -135,14 +135,14 @@ def orders(order_env: OrderEnvironment) -> tuple[str, str]:
 
 def try_operation(market: OrderEnvironment, name: str, operation: str, arguments: Mapping[str, Any]) -> str:
     """Return the error message, or "" on success. Exceptions other than `NodeError` fail the test."""
-    core = market.net[name].context
+    context = market.net[name].context
 
-    def run(tables: Any) -> None:
-        rpc(OPERATIONS[operation].request_type)(tables, core, **arguments)
+    def run(tx: Any) -> None:
+        rpc(OPERATIONS[operation].request_type)(tx, context, **arguments)
         raise RollbackError
 
     try:
-        core.database.write(run)
+        context.database.write(run)
     except RollbackError:
         pass
     except NodeError as error:

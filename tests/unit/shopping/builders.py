@@ -73,7 +73,7 @@ class ShoppingScenario:
     @property
     def context(self) -> NodeContext:
         """The context of the node being queried."""
-        return self.coop.shops[0].core
+        return self.coop.shops[0].context
 
     def read(self, function: Callable[[Transaction, CatalogReader], Any]) -> Any:
         """Run a function in a read transaction."""
@@ -132,7 +132,7 @@ def open_scenario(
 ) -> Iterator[ShoppingScenario]:
     """Create and index a co-op, and close it on exit."""
     coop = create_coop(path)
-    context = coop.shops[0].core
+    context = coop.shops[0].context
     indexer = SearchIndexer(context.data_dir.index, context.database)
     indexer.catch_up_sync()
     yield ShoppingScenario(coop, indexer)

@@ -31,9 +31,9 @@ def test_rfq_is_visible_until_it_expires(tmp_path: Path) -> None:
     coop.clock.ahead_ms += 1_000
     bert.run_operation(rpc(AddRfq), item="a plough", days=30)
     coop.sync()
-    assert visible_rfqs(bert.core) == visible_rfqs(anna.core) == [("Bert", "plough"), ("Anna", "rye")]
+    assert visible_rfqs(bert.context) == visible_rfqs(anna.context) == [("Bert", "plough"), ("Anna", "rye")]
     coop.clock.ahead_ms += 2 * 86_400_000
-    assert visible_rfqs(anna.core) == [("Bert", "plough")]
+    assert visible_rfqs(anna.context) == [("Bert", "plough")]
     coop.close()
 
 
@@ -48,7 +48,7 @@ def test_invalid_rfq_record_is_ignored(tmp_path: Path) -> None:
             (RFQ, b"2", records.encode_record(RFQ, b"2", future_rfq)),
         ]
     )
-    assert visible_rfqs(anna.core) == [("Anna", "From tomorrow")]
-    (rfq,) = anna.core.database.read(lambda tx: rfqs.list_rfqs(tx, anna.core, CatalogReader(tx, anna.core)))
-    assert rfq.updated_at_ms <= anna.core.env.now_ms(), "future timestamps are clamped to now"
+    assert visible_rfqs(anna.context) == [("Anna", "From tomorrow")]
+    (rfq,) = anna.context.database.read(lambda tx: rfqs.list_rfqs(tx, anna.context, CatalogReader(tx, anna.context)))
+    assert rfq.updated_at_ms <= anna.context.env.now_ms(), "future timestamps are clamped to now"
     coop.close()

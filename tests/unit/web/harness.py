@@ -61,12 +61,12 @@ class OffsetClock:
 class MemberNode:
     """One member's node context and data directory lock."""
 
-    core: NodeContext
+    context: NodeContext
     lock: DirectoryLock
 
     def run_operation(self, operation: Callable[..., tuple[Any, PostCommit]], **arguments: Any) -> Any:
         """Run an RPC operation as the CLI would."""
-        result, _ = self.core.write(operation, self.core, **arguments)
+        result, _ = self.context.write(operation, self.context, **arguments)
         return result
 
     def publish_records(self, rows: Iterable[Record]) -> None:
@@ -74,12 +74,12 @@ class MemberNode:
 
         def publish(tx: Transaction) -> None:
             tx.pending_edits.add(list(rows))
-            self.core.publish(tx)
+            self.context.publish(tx)
 
-        self.core.write(publish)
+        self.context.write(publish)
 
     def close(self) -> None:
-        self.core.database.close()
+        self.context.database.close()
         self.lock.release()
 
 
@@ -126,32 +126,32 @@ class LocalCoop:
         for name in names[1:]:
             self._join(self.add_node(name), first, text)
         for shop in self.shops:
-            shop.core.write(shop.core.publish_contact, [f"http://{len(self.shops)}.example"])
+            shop.context.write(shop.context.publish_contact, [f"http://{len(self.shops)}.example"])
         self.sync()
         return self.shops
 
     def _join(self, shop: MemberNode, first: MemberNode, text: str) -> None:
         invited = invitation.parse_invitation(text)
-        bundle = first.core.database.read(lambda tx: tx.blocks.get_genesis())
+        bundle = first.context.database.read(lambda tx: tx.blocks.get_genesis())
         assert bundle is not None
-        shop.core.write(shop.core.import_genesis, bundle, invited.coop_id)
+        shop.context.write(shop.context.import_genesis, bundle, invited.coop_id)
         self._copy_blocks(first, shop)
-        application = shop.core.write(shop.core.create_application, invited)
+        application = shop.context.write(shop.context.create_application, invited)
         both = [invited.statement.signed.to_bytes(), application]
-        first.core.write(first.core.ingest_items, [(ItemKind.STATEMENT, data) for data in both])
+        first.context.write(first.context.ingest_items, [(ItemKind.STATEMENT, data) for data in both])
         for _ in range(10):
-            if shop.core.is_member:
+            if shop.context.is_member:
                 break
             self.sync()
-        assert shop.core.is_member
-        shop.core.write(_override, shop.core)
+        assert shop.context.is_member
+        shop.context.write(_override, shop.context)
 
     def advance_time(self, seconds: int) -> None:
         """Advance the clock second by second, running consensus and syncing after each step."""
         for _ in range(seconds):
             self.clock.ahead_ms += 1_000
             for shop in self.shops:
-                shop.core.write(shop.core.process_pending)
+                shop.context.write(shop.context.process_pending)
             self.sync()
 
     def sync(self) -> None:
@@ -159,24 +159,26 @@ class LocalCoop:
         for _ in range(2):
             for source in self.shops:
                 for target in self.shops:
-                    if source is not target and source.core.membership and target.core.membership:
+                    if source is not target and source.context.membership and target.context.membership:
                         self._copy_blocks(source, target)
-                        items = source.core.database.read(lambda tx: tx.gossip_items.list_after(0, 100_000))
-                        target.core.write(target.core.ingest_items, [(item.kind, item.data) for item in items])
-                        target.core.write(
-                            target.core.publisher.record_peer_synced, source.core.member_id, target.core.membership
+                        items = source.context.database.read(lambda tx: tx.gossip_items.list_after(0, 100_000))
+                        target.context.write(target.context.ingest_items, [(item.kind, item.data) for item in items])
+                        target.context.write(
+                            target.context.publisher.record_peer_synced,
+                            source.context.member_id,
+                            target.context.membership,
                         )
         for source in self.shops:
             for target in self.shops:
                 if source is not target:
-                    copy_streams(source.core, target.core)
+                    copy_streams(source.context, target.context)
 
     @staticmethod
     def _copy_blocks(source: MemberNode, target: MemberNode) -> None:
-        slot = target.core.require_membership().roster.slot
-        blocks = source.core.database.read(lambda tx: tx.blocks.list_after(slot, 1000))
-        log = source.core.database.read(lambda tx: tx.gossip_items.list_by_kind(ItemKind.IDENTITY))
-        _, error = target.core.write(target.core.import_blocks, blocks, [item.data for item in log])
+        slot = target.context.require_membership().roster.slot
+        blocks = source.context.database.read(lambda tx: tx.blocks.list_after(slot, 1000))
+        log = source.context.database.read(lambda tx: tx.gossip_items.list_by_kind(ItemKind.IDENTITY))
+        _, error = target.context.write(target.context.import_blocks, blocks, [item.data for item in log])
         assert error is None
 
     def close(self) -> None:
@@ -289,7 +291,7 @@ async def running_node(
     shop: MemberNode, pool_class: type[WorkerPool] = WorkerPool, supervisor: TenantSupervisor | None = None
 ) -> AsyncIterator[RunningNode]:
     """Run a member's node on a free port, hosting the tenants of *supervisor*. The database is closed on exit."""
-    node = NodeRuntime(shop.core)
+    node = NodeRuntime(shop.context)
     workers = pool_class(node)
     runner = create_runner(node, workers, supervisor)
     await runner.setup()

@@ -20,7 +20,7 @@ from tests.unit.web.harness import LocalCoop, listing_record, stock_record
 def test_poller_reports_changes_since_last_poll(tmp_path: Path) -> None:
     coop = LocalCoop(tmp_path)
     (anna,) = coop.create("Anna")
-    database, poller = anna.core.database, ChangePoller()
+    database, poller = anna.context.database, ChangePoller()
     anna.publish_records([listing_record("a", "Claw hammer")])
     database.read(poller.mark_all_seen)
     assert database.read(poller.poll) == []
@@ -30,7 +30,7 @@ def test_poller_reports_changes_since_last_poll(tmp_path: Path) -> None:
     anna.publish_records([removals, listing_record("b", "Hand saw")])
     ((stream, changed, seq),) = database.read(poller.poll)
     assert (stream.member_id, seq) == (
-        anna.core.member_id,
+        anna.context.member_id,
         database.read(lambda tx: tx.catalogs.get_last_change_seq()),
     )
     assert (changed[LISTING].removed, list(changed[LISTING].put)) == ([make_listing_key("a")], [make_listing_key("b")])
@@ -57,7 +57,7 @@ def test_poller_reports_changes_since_last_poll(tmp_path: Path) -> None:
 def test_large_import_is_indexed_incrementally(tmp_path: Path) -> None:
     coop = LocalCoop(tmp_path)
     (anna,) = coop.create("Anna")
-    database, poller = anna.core.database, ChangePoller()
+    database, poller = anna.context.database, ChangePoller()
     titles: dict[int, str] = {}
 
     def publish_titles(changes: dict[int, str]) -> None:
@@ -116,7 +116,7 @@ def _drop_all_deltas(tx: Transaction) -> None:
 def test_failed_poll_does_not_advance_position(tmp_path: Path) -> None:
     coop = LocalCoop(tmp_path)
     (anna,) = coop.create("Anna")
-    database, poller = anna.core.database, ChangePoller()
+    database, poller = anna.context.database, ChangePoller()
     anna.publish_records([listing_record("a", "Claw hammer")])
     database.read(poller.mark_all_seen)
     anna.publish_records([listing_record("b", "Saw")])

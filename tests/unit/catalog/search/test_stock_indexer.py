@@ -27,8 +27,8 @@ class StockHarness:
 
     def __init__(self, directory: Path, coop: LocalCoop) -> None:
         (self._anna,) = coop.create("Anna")
-        self.store, self.folder = self._anna.core.database, directory / "stock"
-        self.stream = StreamId(self._anna.core.member_id, STREAM_PUBLIC)
+        self.store, self.folder = self._anna.context.database, directory / "stock"
+        self.stream = StreamId(self._anna.context.member_id, STREAM_PUBLIC)
         self.snapshot_path = self.folder / self.stream.member_id.hex()
         self.in_stock: set[int] = set()
         self.publish_quantities({number: number % 2 for number in range(2 * MIN_SNAPSHOT_RECORDS)})

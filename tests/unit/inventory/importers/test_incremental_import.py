@@ -44,17 +44,17 @@ class ImportingMember:
     def run_import(self, *rows: list[Row]) -> tuple[dict[str, Any], int]:
         """Import rows. Return the response and the number of records changed by the new head."""
 
-        def run(tables: Transaction) -> tuple[dict[str, Any], int]:
-            rpc(BeginImport)(tables, self.context)
-            rpc(AddImportRows)(tables, self.context, rows=[row for group in rows for row in group])
-            response, post_commit = rpc(FinishImport)(tables, self.context)
+        def run(tx: Transaction) -> tuple[dict[str, Any], int]:
+            rpc(BeginImport)(tx, self.context)
+            rpc(AddImportRows)(tx, self.context, rows=[row for group in rows for row in group])
+            response, post_commit = rpc(FinishImport)(tx, self.context)
             return response, sum(published.head.delta_op_count for published in post_commit.published)
 
         return self.context.write(run)
 
     def get_stock(self, sku: str) -> dict[str, Any]:
         key, stream = records.make_stock_key(sku), StreamId(self.context.member_id, STREAM_PUBLIC)
-        value = self.context.database.read(lambda tables: tables.catalogs.get(stream, STOCK, key))
+        value = self.context.database.read(lambda tx: tx.catalogs.get(stream, STOCK, key))
         return {} if value is None else records.decode_record(STOCK, key, value)
 
 
@@ -93,12 +93,12 @@ def test_import_stays_pending_until_node_joins_a_coop(tmp_path: Path) -> None:
     data_dir, _recovery = create_data_dir(tmp_path / "home", "anna")
     member = open_member(data_dir, FakeClock(), "anna")
 
-    def run(tables: Transaction) -> int:
+    def run(tx: Transaction) -> int:
         for rows in ([*make_rows("A1", 1_000, 5), *make_rows("B2", 1_000, 5)], [*make_rows("A1", 2_000, 6)[1:]]):
-            rpc(BeginImport)(tables, member.context)
-            rpc(AddImportRows)(tables, member.context, rows=rows)
-            assert rpc(FinishImport)(tables, member.context)[0]["unknown_skus"] == 0
-        return tables.pending_edits.count()
+            rpc(BeginImport)(tx, member.context)
+            rpc(AddImportRows)(tx, member.context, rows=rows)
+            assert rpc(FinishImport)(tx, member.context)[0]["unknown_skus"] == 0
+        return tx.pending_edits.count()
 
     assert member.context.write(run) == 4
     member.close()

@@ -31,9 +31,9 @@ def exported(tmp_path: Path) -> tuple[DataDirectory, Path, str]:
     coop = LocalCoop(tmp_path)
     (shop,) = coop.create("mill")
     shop.run_operation(rpc(AddListing), sku="P1", listing={"title": "Blue jug"})
-    shop.core.write(sessions.create_session, ENV, "a browser")
-    shop.core.write(sessions.create_login_token, ENV)
-    data_dir = shop.core.data_dir
+    shop.context.write(sessions.create_session, ENV, "a browser")
+    shop.context.write(sessions.create_login_token, ENV)
+    data_dir = shop.context.data_dir
     (data_dir.path / "images" / "own" / "0a").mkdir(parents=True)
     (data_dir.path / "images" / "own" / "0a" / IMAGE_HASH).write_bytes(b"image")
     (data_dir.path / "images" / "others").mkdir()

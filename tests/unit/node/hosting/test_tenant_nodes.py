@@ -30,7 +30,7 @@ def shop(tmp_path: Path) -> Iterator[MemberNode]:
     """Return a tenant that has reached its limit of two listings."""
     coop = LocalCoop(tmp_path)
     (mill,) = coop.create("mill")
-    mill.core.config = replace(mill.core.config, max_listings=2, public_url="https://harbour.example/at/mill")
+    mill.context.config = replace(mill.context.config, max_listings=2, public_url="https://harbour.example/at/mill")
     for sku in ("P1", "P2"):
         mill.run_operation(rpc(AddListing), sku=sku, listing={"title": "A jug"})
     yield mill
@@ -59,40 +59,40 @@ def test_listings_can_be_edited_and_replaced_at_limit(shop: MemberNode) -> None:
 
 
 def test_listings_can_be_edited_above_lowered_limit(shop: MemberNode) -> None:
-    shop.core.config = replace(shop.core.config, max_listings=1)
+    shop.context.config = replace(shop.context.config, max_listings=1)
     shop.run_operation(rpc(AddListing), sku="P2", listing={"title": "A blue jug"})
     shop.run_operation(rpc(RemoveListing), sku="P1")
     assert list_skus(shop) == ["P2"]
 
 
 def test_zero_limit_means_unlimited(shop: MemberNode) -> None:
-    shop.core.config = replace(shop.core.config, max_listings=0)
+    shop.context.config = replace(shop.context.config, max_listings=0)
     shop.run_operation(rpc(AddListing), sku="P3", listing={"title": "A jug"})
     assert len(list_skus(shop)) == 3
 
 
 async def test_peers_connect_through_host(shop: MemberNode) -> None:
     assert shop.run_operation(rpc(CreateInvitation))["endpoints"] == ["https://harbour.example"]
-    node = NodeRuntime(shop.core)
+    node = NodeRuntime(shop.context)
     node.url = "http://127.0.0.1:8420"
     assert node.contact_urls == []
-    shop.core.config = replace(shop.core.config, public_url="https://mill.example/")
+    shop.context.config = replace(shop.context.config, public_url="https://mill.example/")
     assert node.contact_urls == ["https://mill.example/"]
     assert shop.run_operation(rpc(CreateInvitation))["endpoints"] == ["https://mill.example/"]
 
 
 async def test_disk_quota_applies_to_imports_and_feeds(shop: MemberNode, tmp_path: Path) -> None:
-    shop.core.config = replace(shop.core.config, max_listings=0, max_disk_mb=1)
-    (shop.core.data_dir.path / "ballast").write_bytes(bytes(1_000_000))
+    shop.context.config = replace(shop.context.config, max_listings=0, max_disk_mb=1)
+    (shop.context.data_dir.path / "ballast").write_bytes(bytes(1_000_000))
     shop.run_operation(rpc(BeginImport))
     with pytest.raises(NodeError, match="used up its storage space"):
         shop.run_operation(rpc(AddImportRows), rows=[listing_record("P3", "A jug")])
     (tmp_path / "stock.csv").write_text("sku,title\nP3,A jug\n", "utf-8")
     shop.run_operation(rpc(AddFeed), name="till", source=str(tmp_path / "stock.csv"))
-    run = await NodeRuntime(shop.core).feeds.run("till", FeedTrigger.MANUAL)
+    run = await NodeRuntime(shop.context).feeds.run("till", FeedTrigger.MANUAL)
     assert "used up its storage space" in str(run.error_message)
     shop.run_operation(rpc(RemoveListing), sku="P1")
     assert list_skus(shop) == ["P2"]
-    shop.core.config = replace(shop.core.config, max_disk_mb=100)  # Control: succeeds with a larger quota.
+    shop.context.config = replace(shop.context.config, max_disk_mb=100)  # Control: succeeds with a larger quota.
     shop.run_operation(rpc(AddImportRows), rows=[listing_record("P3", "A jug")])
     assert shop.run_operation(rpc(FinishImport))["published_records"] == 1

@@ -113,13 +113,13 @@ def test_documents_match_ubl_schemas(
     archive_path = SHARED / "ubl21-xsd.tar.gz"
     if not archive_path.exists():
         pytest.skip("shared: the UBL 2.1 schemas are not available")
-    folder = tmp_path_factory.mktemp("ubl")
+    directory = tmp_path_factory.mktemp("ubl")
     with tarfile.open(archive_path) as archive:
-        archive.extractall(folder, filter="data")
+        archive.extractall(directory, filter="data")
     for xml in (*export_documents(invoiced_order).values(), *export_documents(partial_order).values()):
         document = etree.fromstring(xml.encode())
         name = etree.QName(document).localname
-        etree.XMLSchema(etree.parse(folder / "maindoc" / f"UBL-{name}-2.1.xsd")).assertValid(document)
+        etree.XMLSchema(etree.parse(directory / "maindoc" / f"UBL-{name}-2.1.xsd")).assertValid(document)
 
 
 def collect_paths(element: Element, parent_path: str = "") -> set[str]:

@@ -24,12 +24,12 @@ def simulate_route(problem: PurchaserProblem, order: tuple[int, ...]) -> tuple[i
     if not order:
         return 0, 0, 0
     places = [travel.start, *(problem.shops[shop].place for shop in order), travel.end]
-    metres = now = 0
+    meters = now = 0
     for number, (a, b) in enumerate(pairwise(places)):
         if a is not None and b is not None:
             if UNREACHABLE in (travel.distances_m[a][b], travel.durations_s[a][b]):
                 return None
-            metres += travel.distances_m[a][b]
+            meters += travel.distances_m[a][b]
             now += travel.durations_s[a][b]
         if number < len(order):
             shop = problem.shops[order[number]]
@@ -41,13 +41,13 @@ def simulate_route(problem: PurchaserProblem, order: tuple[int, ...]) -> tuple[i
                     return None
                 now = start_times[0]
             now += shop.service_time_s
-    too_far = limits.max_distance_m is not None and metres > limits.max_distance_m
+    too_far = limits.max_distance_m is not None and meters > limits.max_distance_m
     too_long = limits.max_duration_s is not None and now > limits.max_duration_s
     if too_far or too_long or (limits.max_stops is not None and len(order) > limits.max_stops):
         return None
     ends = travel.start, travel.end
     direct_m = 0 if ends[0] is None or ends[1] is None else travel.distances_m[ends[0]][ends[1]]
-    return metres, now, direct_m
+    return meters, now, direct_m
 
 
 def objective(
@@ -56,12 +56,12 @@ def objective(
     """Return the objective of mode BEST, in minor units."""
     times = simulate_route(problem, order)
     assert times is not None
-    metres, seconds, straight = times
+    meters, seconds, straight = times
     ends, costs = (problem.travel.start, problem.travel.end), problem.costs
     straight_s = 0
     if order and ends[0] is not None and ends[1] is not None:
         straight_s = problem.travel.durations_s[ends[0]][ends[1]]
-    travel_cost = Fraction(costs.per_km_minor * (metres - straight), 1000)
+    travel_cost = Fraction(costs.per_km_minor * (meters - straight), 1000)
     travel_cost += Fraction(costs.per_hour_minor * (seconds - straight_s), 3600) + costs.per_stop_minor * len(order)
     missing_cost = sum(
         Fraction(need.penalty_minor * remaining, need.amount)

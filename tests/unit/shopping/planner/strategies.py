@@ -65,7 +65,7 @@ def problems(draw: st.DrawFn, *, sends: bool = True, limited: bool = True) -> Pu
     drawn_shops = draw(st.lists(shops(places, sends), min_size=1, max_size=3))
     distance = st.sampled_from((*range(0, 3000, 250), UNREACHABLE))
     tables = [[[0 if a == b else draw(distance) for b in range(places)] for a in range(places)] for _ in range(2)]
-    metres, seconds = (tuple(map(tuple, table)) for table in tables)
+    meters, seconds = (tuple(map(tuple, table)) for table in tables)
     ends = optional(st.integers(0, places - 1))
     limits = (
         st.builds(
@@ -84,7 +84,7 @@ def problems(draw: st.DrawFn, *, sends: bool = True, limited: bool = True) -> Pu
         demands=tuple(needs),
         offers=tuple(draw(st.lists(offers(len(needs), len(drawn_shops)), max_size=6))),
         shops=tuple(drawn_shops),
-        travel=TravelMatrix(metres, seconds, start=draw(ends), end=draw(ends)),
+        travel=TravelMatrix(meters, seconds, start=draw(ends), end=draw(ends)),
         costs=TravelCosts(draw(st.integers(0, 200)), draw(st.integers(0, 2000)), draw(st.integers(0, 100))),
         limits=draw(limits),
     )

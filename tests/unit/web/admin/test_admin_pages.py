@@ -144,8 +144,8 @@ async def test_login_links_and_sessions_expire(node: RunningNode, coop: LocalCoo
 
 async def test_database_holds_no_usable_tokens(node: RunningNode, member: AdminSession) -> None:
     link = await new_login_token(node)
-    folder = node.node.context.data_dir.path
-    database_bytes = b"".join(path.read_bytes() for path in folder.glob("node.db*"))
+    directory = node.node.context.data_dir.path
+    database_bytes = b"".join(path.read_bytes() for path in directory.glob("node.db*"))
     for secret in (link, member.token):
         assert secret.encode() not in database_bytes
         assert bytes.fromhex(secret) not in database_bytes

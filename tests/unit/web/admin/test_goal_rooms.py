@@ -463,7 +463,7 @@ async def test_orders_can_be_linked_to_tasks(room_coop: RoomEnvironment, room: s
     await submit_action(bakery, room, "save_task", title="Mount them", supplies="25 panels")
     await submit_action(bakery, room, "save_task", title="Clean them", supplies="1 brush")
     page = parse_page(await bakery.get(f"{ROOMS}/{room}")).text
-    assert "Find products for this plan" in page
+    assert "Find products for all tasks" in page
     assert "Select orders" in page
     assert (
         "Enter an order number" in parse_page(await bakery.post_form(f"{ROOMS}/{room}", action="link_order"), 400).text

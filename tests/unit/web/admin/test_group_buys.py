@@ -30,7 +30,7 @@ def coop(tmp_path: Path) -> Iterator[LocalCoop]:
     anna, mill, corner = local_coop.create("Anna's Tools", "The Mill", "Corner Shop")
     mill.run_operation(rpc(AddListing), sku="oil", listing=OIL, quantity_milli=9_000)
     for shop in (anna, corner):
-        shop.run_operation(rpc(SetProfile), profile={"name": shop.core.config.name, "address": "Quay 1"})
+        shop.run_operation(rpc(SetProfile), profile={"name": shop.context.config.name, "address": "Quay 1"})
     local_coop.sync()
     corner.run_operation(
         rpc(CreateGroupBuy),
@@ -104,7 +104,7 @@ async def test_organizer_sees_participants(tmp_path: Path) -> None:
 async def test_member_organizes_and_cancels_a_group_buy(
     coop: LocalCoop, node: RunningNode, member: AdminSession
 ) -> None:
-    mill = coop.shops[1].core.member_id.hex()
+    mill = coop.shops[1].context.member_id.hex()
     assert "/admin/group-buys?member=" in (await member.get(f"/listing/{mill}/oil")).text
     page = parse_page(await member.get(f"{PATH}?member={mill}&sku=oil"))
     assert "oil" in page.attribute_values("input", "value")

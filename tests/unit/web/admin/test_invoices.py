@@ -54,8 +54,8 @@ async def member(coop: LocalCoop) -> AsyncIterator[AdminSession]:
 def place_guest_order(tx: Transaction, context: NodeContext) -> tuple[str, PostCommit]:
     """Place a guest order with this node's own member."""
     share = SellerOrderDraft(context.member_id, (("flour", 6), ("tin", 1)), PriceLimit(100_000, "EUR"))
-    _, news = checkout.check_out(tx, context, ORDER_TOKEN, [share], CUSTOMER, {})
-    return checkout.list_checkout_orders(tx, ORDER_TOKEN)[0].thread_id.hex(), news
+    _, post_commit = checkout.check_out(tx, context, ORDER_TOKEN, [share], CUSTOMER, {})
+    return checkout.list_checkout_orders(tx, ORDER_TOKEN)[0].thread_id.hex(), post_commit
 
 
 async def create_order(node: RunningNode) -> str:

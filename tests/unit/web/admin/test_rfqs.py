@@ -40,12 +40,12 @@ async def test_response_to_a_request_leads_to_a_goal_room(bakery: RunningNode) -
     assert "Send response" not in public_text, "guests cannot respond"
     assert "No responses yet" in parse_page(await member.get("/admin/rfqs")).text
 
-    core = bakery.node.context
-    expert = next(response for response in core.require_membership().roster.current if response != core.member_id)
-    key = core.database.read(lambda tables: rpc(ListRfqs)(tables, core))[0]["rfqs"][0]["key"]
-    thread_id = rfq_response.derive_response_thread_id(core.member_id, expert, key)
-    member_id = RfqResponseRow(thread_id, core.member_id, expert, key, "goal", "Let us see", "panel 1", 1)
-    await bakery.node.write(lambda tables: tables.rfq_responses.save(member_id))
+    context = bakery.node.context
+    expert = next(response for response in context.require_membership().roster.current if response != context.member_id)
+    key = context.database.read(lambda tx: rpc(ListRfqs)(tx, context))[0]["rfqs"][0]["key"]
+    thread_id = rfq_response.derive_response_thread_id(context.member_id, expert, key)
+    member_id = RfqResponseRow(thread_id, context.member_id, expert, key, "goal", "Let us see", "panel 1", 1)
+    await bakery.node.write(lambda tx: tx.rfq_responses.save(member_id))
     assert "1 response to your requests" in parse_page(await member.get("/admin")).text
     page = parse_page(await member.get("/admin/rfqs")).text
     assert "Let us see" in page

@@ -77,7 +77,8 @@ async def test_client_orders_tracks_and_cancels(shop: RunningNode) -> None:
     assert result["status_url"] == f"{shop.url}/order/{ORDER_TOKEN}"
     (order,) = result["orders"]
     assert (order["status"], order["total"]["minor"], order["number"]) == ("accepted", 320, order["number"])
-    assert "customer" not in order and "description" not in order["history"][0], "only the documented fields"
+    assert "customer" not in order, "only the documented fields"
+    assert "description" not in order["history"][0], "only the documented fields"
     assert await post_json(shop, "checkout", body) == result, "checkout is idempotent"
     assert (await shop.perform(rpc(ListOrders)))["total"] == 1
     updated = await post_json(
@@ -179,8 +180,8 @@ async def test_member_orders_are_hidden_from_the_api(shop: RunningNode) -> None:
     members = await member_ids(shop)
     share = SellerOrderDraft(bytes.fromhex(members[CORNER]), (("tin", 1),), None)
 
-    def buy(tables: Transaction) -> tuple[bool, PostCommit]:
-        return cart_checkout.check_out(tables, shop.node.context, ORDER_TOKEN, [share], {}, {}, seat=buyer.MEMBER_SEAT)
+    def buy(tx: Transaction) -> tuple[bool, PostCommit]:
+        return cart_checkout.check_out(tx, shop.node.context, ORDER_TOKEN, [share], {}, {}, seat=buyer.MEMBER_SEAT)
 
     assert await shop.node.run_action(buy)
     assert (await shop.get(f"/api/v1/orders/{ORDER_TOKEN}")).status == 404

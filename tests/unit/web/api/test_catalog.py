@@ -109,7 +109,7 @@ async def test_listing_has_price_stock_and_age(coop: LocalCoop) -> None:
         body = await node.json("/api/v1/listings?q=hammer")
         member = await node.json(f"/api/v1/members/{own_id(node)}")
     assert (item["title"], item["brand"], item["images"]) == ("Hammer", "Forge", ["07" * 32])
-    assert (item["member"], item["member_name"], item["sku"]) == (shop.core.member_id.hex(), "Anna's Tools", "H-1")
+    assert (item["member"], item["member_name"], item["sku"]) == (shop.context.member_id.hex(), "Anna's Tools", "H-1")
     assert item["price"] == {"minor": 1250, "currency": "EUR", "text": "12.50 EUR"}
     (stock_level,) = item["stock"]
     assert 240 <= stock_level.pop("age_s") < 300
@@ -151,8 +151,8 @@ async def test_other_members_listings_report_their_age(coop: LocalCoop) -> None:
 
 async def test_unreplicated_member_counts_as_incomplete(coop: LocalCoop) -> None:
     anna, bert = coop.create("Anna", "Bert")
-    head = StreamId(bert.core.member_id, STREAM_PUBLIC)
-    anna.core.write(lambda tx: tx.catalogs.clear_head(head))
+    head = StreamId(bert.context.member_id, STREAM_PUBLIC)
+    anna.context.write(lambda tx: tx.catalogs.clear_head(head))
     async with running_node(anna) as node:
         body = await node.json("/api/v1/listings")
         members = await node.json("/api/v1/members")

@@ -26,11 +26,11 @@ def coop(tmp_path: Path) -> LocalCoop:
     local_coop = LocalCoop(tmp_path)
     anna, bert, _ = local_coop.create("Anna", "Bert", "Cora")
 
-    def publish_contact(tables: Transaction) -> None:
-        fields = {"encryption_key": keys.ensure_current_key(tables, bert.core), "relays": [anna.core.member_id]}
-        bert.core.publish_contact(tables, [], fields)
+    def publish_contact(tx: Transaction) -> None:
+        fields = {"encryption_key": keys.ensure_current_key(tx, bert.context), "relays": [anna.context.member_id]}
+        bert.context.publish_contact(tx, [], fields)
 
-    bert.core.write(publish_contact)
+    bert.context.write(publish_contact)
     local_coop.sync()
     return local_coop
 
@@ -95,7 +95,7 @@ def encrypted_envelope(author: NodeContext, to: NodeContext) -> bytes:
 
 
 async def test_long_poll_returns_when_a_message_arrives(coop: LocalCoop, anna: RunningNode) -> None:
-    bert, cora = (shop.core for shop in coop.shops[1:])
+    bert, cora = (shop.context for shop in coop.shops[1:])
     relay = anna.node.context.member_id
     polls = [
         asyncio.create_task(post(anna, f"{RELAY_FETCH_PATH}?wait=25", poll_request(bert, relay))) for _ in range(2)
@@ -110,7 +110,7 @@ async def test_long_poll_returns_when_a_message_arrives(coop: LocalCoop, anna: R
 
 async def test_shutdown_releases_long_polls(coop: LocalCoop, anna: RunningNode) -> None:
     """Regression: a long poll by a member without a public address delayed restarts by 20 s."""
-    bert, relay = coop.shops[1].core, anna.node.context.member_id
+    bert, relay = coop.shops[1].context, anna.node.context.member_id
     waiting = asyncio.create_task(post(anna, f"{RELAY_FETCH_PATH}?wait=25", poll_request(bert, relay)))
     assert await post(anna, RELAY_FETCH_PATH, poll_request(bert, relay)) == (200, envelopes.encode_packet_batch([]))
     async with asyncio.timeout(20):  # shorter than the poll's wait
@@ -123,7 +123,7 @@ async def test_shutdown_releases_long_polls(coop: LocalCoop, anna: RunningNode) 
 
 
 async def test_only_the_recipient_can_fetch_messages(coop: LocalCoop, anna: RunningNode) -> None:
-    bert, cora = (shop.core for shop in coop.shops[1:])
+    bert, cora = (shop.context for shop in coop.shops[1:])
     relay = anna.node.context.member_id
     await post(anna, MESSAGES_PATH, envelopes.encode_packet_batch([encrypted_envelope(cora, bert)]))
     for request, problem in (

@@ -147,7 +147,7 @@ async def test_client_over_rate_limit_gets_429(node: RunningNode, monkeypatch: p
 async def test_rate_limit_follows_the_setting(tmp_path: Path, per_minute: int, statuses: list[int]) -> None:
     coop = LocalCoop(tmp_path)
     (shop,) = coop.create("Anna")
-    shop.core.config = replace(shop.core.config, requests_per_minute=per_minute)
+    shop.context.config = replace(shop.context.config, requests_per_minute=per_minute)
     async with running_node(shop) as node:
         responses = [await node.get("/api/v1/status", headers={"X-Forwarded-For": "192.0.2.1"}) for _ in range(2)]
     coop.close()

@@ -80,7 +80,7 @@ async def nodes(tmp_path: Path) -> AsyncIterator[tuple[RunningNode, RunningNode,
     """The host's node, the tenant's node and the supervisor."""
     coop = LocalCoop(tmp_path)
     host, mill = coop.create("harbour", "mill")
-    supervisor = FakeSupervisor(host.core.data_dir, Environment())
+    supervisor = FakeSupervisor(host.context.data_dir, Environment())
     async with running_node(host, supervisor=supervisor) as host_node, running_node(mill) as tenant:
         supervisor.set_tenant(tenant)
         supervisor.configure_tenant(tenant, host_node)

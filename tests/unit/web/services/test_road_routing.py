@@ -32,8 +32,8 @@ async def shop(tmp_path: Path) -> AsyncIterator[RunningNode]:
 async def plan_with_server(shop: RunningNode, handler: Handler) -> TripPlanSchema:
     """Return the best plan for two items, with *handler* as the routing server."""
     async with run_canary(handler) as server:
-        core = shop.node.context
-        core.config = replace(core.config, routing_server_url=f"http://127.0.0.1:{server.port}/")
+        context = shop.node.context
+        context.config = replace(context.config, routing_server_url=f"http://127.0.0.1:{server.port}/")
         request = TripPlanRequest(
             text="2 kg wheat flour\nM8x40 bolts x 60", near="47.005,8.305", departure="2027-03-12T09:00"
         )

@@ -47,9 +47,9 @@ async def test_cart_is_stored_only_in_the_browser(shop: RunningNode) -> None:
     assert "€3.20" in text
     assert "€0.89 each · discount on 6 or more" in text
     assert "from 2 shops €8.54" in text
-    folder = shop.node.context.data_dir.path
+    directory = shop.node.context.data_dir.path
     assert not [
-        path for path in folder.rglob("*") if path.is_file() and guest.cart_cookie.encode() in path.read_bytes()
+        path for path in directory.rglob("*") if path.is_file() and guest.cart_cookie.encode() in path.read_bytes()
     ]
 
 

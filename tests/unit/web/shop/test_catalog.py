@@ -149,7 +149,7 @@ async def test_search_and_listing_pages(coop: LocalCoop) -> None:
         assert page.attribute_values("input", "value") == ["hammer"]
         front = parse_page(await node.get("/"))
         assert "Shop from 2 independent businesses" in front.text
-        assert {f"/members/{seller.core.member_id.hex()}" for seller in (anna, bert)} <= set(
+        assert {f"/members/{seller.context.member_id.hex()}" for seller in (anna, bert)} <= set(
             front.attribute_values("a", "href")
         )
         (link,) = [
@@ -284,8 +284,8 @@ async def test_member_pages_show_counts_and_ages(coop: LocalCoop) -> None:
         assert "Anna 0 products updated 3 days ago" in page.text
         assert "Bert 1,200 products updated 3 days ago" in page.text
         assert "2 of the full catalogs are more than a day old." in page.text
-        detail = parse_page(await node.get(f"/members/{bert.core.member_id.hex()}"))
-        assert bert.core.member_id.hex() in detail.text
+        detail = parse_page(await node.get(f"/members/{bert.context.member_id.hex()}"))
+        assert bert.context.member_id.hex() in detail.text
 
 
 async def test_pages_without_a_coop_show_setup_instructions(coop: LocalCoop) -> None:

@@ -55,7 +55,7 @@ async def member(node: RunningNode) -> AdminSession:
 
 @pytest.fixture
 def anna(coop: LocalCoop) -> str:
-    return coop.shops[0].core.member_id.hex()
+    return coop.shops[0].context.member_id.hex()
 
 
 def reveals_discount(response: HttpResponse) -> bool:
@@ -135,8 +135,8 @@ async def test_catalog_ignoring_the_viewer_would_leak_prices(
     """Second control, with member prices applied for every viewer."""
 
     class LeakyCatalogReader(CatalogReader):
-        def __init__(self, tables: Any, core: Any, memory: Any = None, priced: Any = None) -> None:
-            super().__init__(tables, core, memory, priced or MemberPrices(tables, core))
+        def __init__(self, tx: Any, context: Any, memory: Any = None, priced: Any = None) -> None:
+            super().__init__(tx, context, memory, priced or MemberPrices(tx, context))
 
     monkeypatch.setattr(templates, "CatalogReader", LeakyCatalogReader)
     assert reveals_discount(await node.get(f"/listing/{anna}/flour"))

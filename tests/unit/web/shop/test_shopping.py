@@ -124,8 +124,8 @@ async def test_list_does_not_leak_into_urls_or_files(shop: RunningNode) -> None:
         assert encoded_list(page) not in address.partition("#")[0]
     links = [href for href in page.attribute_values("a", "href") if re.match(r"/list#[\w-]+$", href)]
     assert [shopping_models.decode_list_link(href.partition("#")[2]).text for href in links] == ["7 purple wombats"]
-    folder = shop.node.context.data_dir.path
-    assert not [path for path in folder.rglob("*") if path.is_file() and b"wombat" in path.read_bytes()]
+    directory = shop.node.context.data_dir.path
+    assert not [path for path in directory.rglob("*") if path.is_file() and b"wombat" in path.read_bytes()]
     assert response.headers["Cache-Control"] == "private, no-cache"
 
 

@@ -30,7 +30,7 @@ async def node(tmp_path: Path) -> AsyncIterator[RunningNode]:
             stock_record("a", updated_at_ms=1, quantity_milli=1_000),
         ]
     )
-    anna.core.config = replace(anna.core.config, workers=1)
+    anna.context.config = replace(anna.context.config, workers=1)
     async with running_node(anna) as server:
         await wait_until(lambda: server.workers.ready_count == 1)
         yield server

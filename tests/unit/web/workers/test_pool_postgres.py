@@ -21,9 +21,9 @@ async def test_worker_reads_from_postgresql(tmp_path: Path, monkeypatch: pytest.
     coop = LocalCoop(tmp_path)
     (anna,) = coop.create("Anna")
     anna.publish_records([listing_record("a", "Claw hammer"), stock_record("a", updated_at_ms=1, quantity_milli=1_000)])
-    directory = anna.core.data_dir
+    directory = anna.context.data_dir
     config.update_setting(directory.config, "database_url", postgres.get_server().url(directory.database))
-    anna.core.config = replace(anna.core.config, workers=1)
+    anna.context.config = replace(anna.context.config, workers=1)
     async with running_node(anna) as node:
         await wait_until(lambda: node.workers.ready_count == 1)
         monkeypatch.setattr(SearchService, "search", None)  # searches fail in the main process

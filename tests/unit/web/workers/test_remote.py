@@ -38,7 +38,9 @@ def anna(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> MemberNode:
     """A member whose database is in PostgreSQL."""
     monkeypatch.setattr(database, "Database", postgres.get_server().open_database)
     (anna,) = LocalCoop(tmp_path).create("Anna")
-    anna.core.config = replace(anna.core.config, database_url=postgres.get_server().url(anna.core.data_dir.database))
+    anna.context.config = replace(
+        anna.context.config, database_url=postgres.get_server().url(anna.context.data_dir.database)
+    )
     return anna
 
 
@@ -71,11 +73,11 @@ async def running_worker(path: Path, store: str) -> AsyncIterator[str]:
 
 async def test_worker_reads_database_and_proxies_the_rest(tmp_path: Path, anna: MemberNode) -> None:
     anna.publish_records([listing_record("a", "Claw hammer"), stock_record("a", updated_at_ms=1, quantity_milli=1_000)])
-    store = create_reader_role(anna.core.config.database_url)
+    store = create_reader_role(anna.context.config.database_url)
     async with AsyncExitStack() as stack:
         client = await stack.enter_async_context(aiohttp.ClientSession())
         async with running_node(anna) as node:
-            await wait_until(lambda: bool(anna.core.database.read(lambda tx: tx.meta.get(WORKER_INFO_META_KEY))))
+            await wait_until(lambda: bool(anna.context.database.read(lambda tx: tx.meta.get(WORKER_INFO_META_KEY))))
             url = await stack.enter_async_context(running_worker(tmp_path / "far", store))
 
             async def count_products(query: str) -> int:
@@ -110,7 +112,7 @@ async def test_worker_reads_database_and_proxies_the_rest(tmp_path: Path, anna: 
 
 
 async def test_worker_reports_startup_errors(tmp_path: Path, anna: MemberNode) -> None:
-    store = anna.core.config.database_url
+    store = anna.context.config.database_url
     directory = DataDirectory(tmp_path)
 
     def startup_error(address: str) -> str:
@@ -122,7 +124,7 @@ async def test_worker_reports_startup_errors(tmp_path: Path, anna: MemberNode) -
     assert "has not published its worker settings to this database" in startup_error(store)
     assert "is not responding" in startup_error("postgresql://coopnode@127.0.0.1:9/hub")
     newer = "INSERT INTO _sqlite_migrations (migration_set, name, applied_at) VALUES ('coopnode', 'm999', '2099')"
-    anna.core.database.write(lambda tx: tx.connection.execute(newer))
+    anna.context.database.write(lambda tx: tx.connection.execute(newer))
     assert "uses a newer version of coopnode than this one" in startup_error(store)
 
 
@@ -130,10 +132,10 @@ async def test_worker_enforces_connection_limits(
     tmp_path: Path, anna: MemberNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async with running_node(anna):
-        await wait_until(lambda: bool(anna.core.database.read(lambda tx: tx.meta.get(WORKER_INFO_META_KEY))))
+        await wait_until(lambda: bool(anna.context.database.read(lambda tx: tx.meta.get(WORKER_INFO_META_KEY))))
     monkeypatch.setattr(connection_limits, "SWEEP_INTERVAL_S", 0.01)
     monkeypatch.setattr(connection_limits.ConnectionLimiter.__init__, "__defaults__", (1, 1))
-    async with running_worker(tmp_path / "far", anna.core.config.database_url) as url, asyncio.timeout(20):
+    async with running_worker(tmp_path / "far", anna.context.config.database_url) as url, asyncio.timeout(20):
         streams = [await asyncio.open_connection(*url.removeprefix("http://").split(":")) for _ in range(2)]
         ends = [asyncio.create_task(reader.read()) for reader, _ in streams]
         ended, _ = await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
