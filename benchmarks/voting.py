@@ -66,9 +66,7 @@ class PollSimulation:
                 self.cost.size[_classify_statement(statement)] += len(statement.signed.to_bytes())
             for name in recipients or tuple(self.nodes):
                 context = self.nodes[name].context
-                self.run_timed(
-                    name, phase, lambda context=context, items=items: context.write(context.ingest_items, items)[1]
-                )  # type: ignore[misc]
+                self.run_timed(name, phase, lambda node=context, items=items: node.write(node.ingest_items, items)[1])  # type: ignore[misc]
 
     def run_due_work(self, phase: str) -> None:
         """Let both nodes do any work that is due."""

@@ -67,7 +67,7 @@ def accept_all_signatures() -> Iterator[None]:
     with ExitStack() as patches:
         patches.enter_context(patch.object(keys, "verify_signature", verify_leniently))
         for module in (
-            adapters.context,
+            adapters.base,
             adapters.governance,
             adapters.state_proofs,
             adapters.goal_rooms,
@@ -96,9 +96,7 @@ def accept_all_signatures() -> Iterator[None]:
             )
         )
         patches.enter_context(
-            patch.object(
-                adapters.context, "ids_from_input", _memoize_by_identity(adapters.context.ids_from_input, "ids")
-            )
+            patch.object(adapters.base, "ids_from_input", _memoize_by_identity(adapters.base.ids_from_input, "ids"))
         )
         patches.enter_context(
             patch.object(reconciliation, "_SaltedIdSet", _memoize_by_identity(reconciliation._SaltedIdSet))
@@ -132,7 +130,7 @@ def _resolve_shared(value: Any, shared: dict[str, Any]) -> Any:
 def decode_hex(value: Any, name: str = "") -> Any:
     """Convert the hex strings in a vector value to bytes."""
     if type(value) is str and name not in _TEXT_FIELDS and _HEX.fullmatch(value):
-        return adapters.context.unhex(value)
+        return adapters.base.unhex(value)
     if type(value) is dict:
         return {key: decode_hex(item, key) for key, item in value.items()}
     return [decode_hex(item, name) for item in value] if type(value) is list else value
@@ -184,7 +182,7 @@ def _memoize_by_identity(read: Callable[..., T], field: str = "") -> Callable[..
     return memoized
 
 
-_unhex = adapters.context.unhex
+_unhex = adapters.base.unhex
 
 
 # Multi-step parsers

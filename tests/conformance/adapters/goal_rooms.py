@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import hashlib
 
-from tests.conformance.adapters.context import VectorInput, VectorOutput, format_diagnostic, identity_from_input, unhex
-
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.goal_rooms import entry, testimonial, visibility
 from coopnode.protocol.goal_rooms import reducer as room_reducer
@@ -13,6 +11,7 @@ from coopnode.protocol.goal_rooms.causal_order import build_causal_order
 from coopnode.protocol.goal_rooms.changes import COMMITMENT
 from coopnode.protocol.goal_rooms.models import GoalRoom, RoomItem
 from coopnode.protocol.messaging.messages import get_party_member_id
+from tests.conformance.adapters.base import VectorInput, VectorOutput, format_diagnostic, identity_from_input, unhex
 
 
 def op_room_entry(inputs: VectorInput) -> VectorOutput:

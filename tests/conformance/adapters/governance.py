@@ -5,8 +5,6 @@ from __future__ import annotations
 import json
 from dataclasses import asdict
 
-from tests.conformance.adapters.context import VectorInput, VectorOutput, unhex
-
 from coopnode.protocol import encoding, validation
 from coopnode.protocol.crypto import identity
 from coopnode.protocol.crypto.identity import MemberIdentity
@@ -23,6 +21,7 @@ from coopnode.protocol.governance import (
 from coopnode.protocol.governance.actions.context import BlockContext
 from coopnode.protocol.governance.actions.poll_lifecycle import check_countable
 from coopnode.protocol.governance.state import CoopState
+from tests.conformance.adapters.base import VectorInput, VectorOutput, unhex
 
 
 def action_context_from_input(inputs: VectorInput, coop_state: CoopState) -> BlockContext:

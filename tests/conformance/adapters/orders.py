@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from tests.conformance.adapters.context import VectorInput, VectorOutput, format_diagnostic, identity_from_input, unhex
-
 from coopnode.protocol import allocation
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging import envelopes, messages
 from coopnode.protocol.orders import reducer as order_reducer
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import OrderTotal, compute_total
+from tests.conformance.adapters.base import VectorInput, VectorOutput, format_diagnostic, identity_from_input, unhex
 
 LINE_COUNTERS = ("ordered", "accepted", "canceled", "fulfilled", "received", "returning", "returned", "invoiced")
 

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from tests.conformance.adapters.context import VectorInput, VectorOutput, unhex
-
 from coopnode.protocol.governance import state_proofs
+from tests.conformance.adapters.base import VectorInput, VectorOutput, unhex
 
 
 def op_state_proof(inputs: VectorInput) -> VectorOutput:

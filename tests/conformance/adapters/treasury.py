@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from tests.conformance.adapters.context import VectorInput, VectorOutput, unhex
-
 from coopnode.protocol.catalog import countersignatures, records
 from coopnode.protocol.treasury import accounts
 from coopnode.protocol.treasury.accounts import ACCOUNT_COLLECTION
+from tests.conformance.adapters.base import VectorInput, VectorOutput, unhex
 
 
 def op_countersignatures(inputs: VectorInput) -> VectorOutput:

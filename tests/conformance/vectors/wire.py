@@ -8,11 +8,10 @@ from __future__ import annotations
 import base64
 from typing import Any
 
-from tests.conformance.adapters.context import ids_from_input
-
 from coopnode.protocol.crypto import signing
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.p2p import messages, reconciliation
+from tests.conformance.adapters.base import ids_from_input
 from tests.conformance.vectors.builders import (
     COOP,
     Vector,

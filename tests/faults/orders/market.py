@@ -532,7 +532,7 @@ def _read_reservations(tx: Transaction, now_ms: int) -> list[tuple[str, int, int
     """Return (SKU, reserved quantity, sold quantity) for each SKU."""
     rows = {
         sku: (sku, reserved // 1_000, sold // 1_000)
-        for sku, reserved, sold in tables.connection.execute(
+        for sku, reserved, sold in tx.connection.execute(
             "SELECT sku, sum(quantity_milli * (expires_at_ms > ?)), sum(quantity_milli * (expires_at_ms = 0)) FROM "
             "stock_reservations"
             " GROUP BY sku",
