@@ -30,7 +30,8 @@ help: ## list the targets
 venv: $(VENV)/installed-test ## create .venv with coopnode and the development tools
 
 # The suffix is `runtime` or the name of an extra. Each stamp is a copy of the setup.cfg that was installed, so a
-# changed modification time alone does not reinstall anything.
+# changed modification time alone does not reinstall anything. Modules are compiled when first imported, which
+# saves time and disk space because most are never used.
 $(VENV)/installed-%: setup.cfg
 	@if cmp -s setup.cfg $@ && $(BIN)/python -c 'import coopnode' 2>/dev/null; then touch $@; exit 0; fi; \
 	fail() { echo "$$1" >&2; exit 1; }; \
@@ -43,7 +44,7 @@ $(VENV)/installed-%: setup.cfg
 		$(PYTHON) -m venv --clear $(VENV) || fail "Could not create the virtual environment $(VENV)."; \
 	fi; \
 	echo "Installing coopnode and its $* dependencies in $(VENV)."; \
-	$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-input \
+	$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-input --no-compile \
 		--editable '.$(if $(filter-out runtime,$*),[$*])' >$(VENV)/pip.log 2>&1 \
 		|| { cat $(VENV)/pip.log >&2; fail "Installation failed; see the output of pip above. It requires network access."; }; \
 	cp setup.cfg $@

@@ -18,7 +18,7 @@ from coopnode.protocol.limits import MAX_BATCH_PACKETS, MAX_PACKET_BATCH_BYTES
 from coopnode.protocol.messaging import envelopes, messages
 from coopnode.protocol.messaging.envelopes import RECEIVED, STORED
 from coopnode.storage import Transaction
-from coopnode.storage.tables.messages import OutboxEntry
+from coopnode.storage.tables.messages import DeliveryFailure, OutboxEntry
 from coopnode.storage.tables.peers import PeerAddressRow
 
 INITIAL_BACKOFF_MS = 1_000
@@ -106,7 +106,7 @@ def _encrypt_message(
     else:
         receipt = tx.messages.get_receipt(entry.message_id, entry.member_id)
     if contact is None or "encryption_key" not in contact.fields:
-        raise ProtocolError(RejectionReason.WRONG_RELAY, "the recipient's node has not published an encryption key yet")
+        raise ProtocolError(RejectionReason.WRONG_RELAY, DeliveryFailure.NO_ENCRYPTION_KEY)
     return envelopes.encrypt_envelope(
         message,
         stored.private,

@@ -19,6 +19,7 @@ from coopnode.p2p.address_policy import (
     resolve_host,
 )
 from coopnode.protocol.limits import MAX_PACKET_BATCH_BYTES
+from coopnode.storage.tables.messages import DeliveryFailure
 from coopnode.storage.tables.peers import PeerAddressRow
 
 log = logging.getLogger(__name__)
@@ -49,17 +50,17 @@ class MessageTransport:
 
     async def post(self, addresses: Iterable[PeerAddressRow], path: str, body: bytes, *, wait_s: float = 0) -> bytes:
         """Post to each address in turn and return the first response body. Raises PeerUnreachableError."""
-        reason = "the recipient's node has no public address"
+        reason: str = DeliveryFailure.NO_ADDRESS
         for address in addresses:
             try:
                 return await self._post_to_address(address, path, body, wait_s)
             except AddressNotAllowedError as error:
                 reason = f"the recipient's address is not allowed: {error}"
             except TimeoutError:
-                reason = "the recipient's node timed out"
+                reason = DeliveryFailure.TIMED_OUT
             except (aiohttp.ClientError, OSError, ValueError) as error:
                 log.debug("Request to %s failed: %s", address.url, error)
-                reason = "the recipient's node cannot be reached" if not isinstance(error, ValueError) else str(error)
+                reason = DeliveryFailure.UNREACHABLE if not isinstance(error, ValueError) else str(error)
         raise PeerUnreachableError(reason)
 
     async def _post_to_address(self, address: PeerAddressRow, path: str, body: bytes, wait_s: float) -> bytes:

@@ -154,7 +154,7 @@ def enact_appeal(effect: EffectFields, poll: PollState, state: CoopState) -> Coo
 
 
 def check_rekey(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
-    """Require that the key change follows the member's recorded one, whoever signed it (else not_successor)."""
+    """Require that the key change follows the member's recorded one, regardless of its signer (else not_successor)."""
     _decode_rekey_statement(effect, state)
 
 

@@ -24,18 +24,16 @@ from coopnode.sales.orders.quotes import (
     SOLD_OUT,
     UNKNOWN_SKU,
 )
-from coopnode.storage.tables.messages import OutboxEntry
+from coopnode.storage.tables.messages import DeliveryFailure, OutboxEntry
 
 _ = i18n._
 ngettext = i18n.ngettext
 _MAX_TITLES = 3
-_DELIVERY_ERRORS = {
-    "the recipient's node has no public address": Message("their server does not accept incoming connections"),
-    "the recipient's node timed out": Message("their server is not responding"),
-    "the recipient's node cannot be reached": Message("their server is unreachable"),
-    "the recipient's node has not published an encryption key yet": Message(
-        "their server has not published an encryption key yet"
-    ),
+_DELIVERY_ERRORS: dict[str, Message] = {
+    DeliveryFailure.NO_ADDRESS: Message("their server does not accept incoming connections"),
+    DeliveryFailure.TIMED_OUT: Message("their server is not responding"),
+    DeliveryFailure.UNREACHABLE: Message("their server is unreachable"),
+    DeliveryFailure.NO_ENCRYPTION_KEY: Message("their server has not published an encryption key yet"),
 }
 """Buyer-facing texts for undelivered messages, by the failure reason stored in the outbox."""
 

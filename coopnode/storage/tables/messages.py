@@ -10,7 +10,17 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Iterable
 from dataclasses import dataclass
+from enum import StrEnum
 from typing import NamedTuple
+
+
+class DeliveryFailure(StrEnum):
+    """The common reasons why a message could not be delivered. Pages show a translated label for each."""
+
+    NO_ADDRESS = "the recipient's node has no public address"
+    TIMED_OUT = "the recipient's node timed out"
+    UNREACHABLE = "the recipient's node cannot be reached"
+    NO_ENCRYPTION_KEY = "the recipient's node has not published an encryption key yet"
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,7 +39,7 @@ class OutboxEntry:
     relay_count: int
     """Number of relays that hold a copy."""
     last_error: str
-    """A one-sentence reason for the last failed attempt."""
+    """Why the last attempt failed: a `DeliveryFailure`, or the text of a less common error."""
 
 
 MAX_INT64 = 2**63 - 1
