@@ -1,8 +1,8 @@
 """Bounded in-memory feed of recent catalog changes, with long polling.
 
-An entry identifies what changed; subscribers read the new contents themselves. All subscribers share one buffer, so
-there are no per-subscriber queues. A subscriber that falls too far behind, or resumes after a restart, is told that it
-missed changes.
+An event only identifies what changed; subscribers read the new contents themselves. All subscribers share one buffer,
+so there are no per-subscriber queues. A subscriber that falls too far behind, or resumes after a restart, is told that
+it missed changes.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ MAX_LISTINGS_PER_CHANGE = 1_000
 
 
 class CatalogChangeKind(StrEnum):
-    """The kind of a change feed entry."""
+    """The kind of change that a change feed event reports."""
 
     LISTING = "listing"
     """A listing or its stock changed."""
@@ -37,7 +37,7 @@ class CatalogChangeKind(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class CatalogChangeEvent:
-    """A change feed entry. Numbering restarts at 1 when the node starts."""
+    """One change in the node's change feed. Events are numbered from 1 each time the node starts."""
 
     number: int
     kind: CatalogChangeKind
@@ -47,7 +47,7 @@ class CatalogChangeEvent:
 
 
 class ChangeFeed:
-    """The recent changes of one node. Use only from the event loop."""
+    """A buffer of this node's recent catalog changes that clients can poll. Use only from the event loop."""
 
     def __init__(self, run_id: str = "", max_entries: int = MAX_ENTRIES) -> None:
         self.run_id = run_id
@@ -84,7 +84,7 @@ class ChangeFeed:
             self._notify()
 
     def get_changes_after(self, number: int) -> list[CatalogChangeEvent] | None:
-        """Return the changes after *number*, or None if some are no longer buffered."""
+        """Return the changes with a sequence number above *number*, or None if some are no longer buffered."""
         if not self.last_number - len(self._changes) <= number <= self.last_number:
             return None
         return list(self._changes)[len(self._changes) - (self.last_number - number) :]
@@ -115,6 +115,6 @@ class ChangeFeed:
 
 
 def _get_skus(keys: Iterable[bytes]) -> list[str]:
-    """Return the distinct SKUs of listing and stock keys, skipping invalid keys."""
+    """Return the distinct SKUs in the keys of listing and stock records, skipping invalid keys."""
     skus = (parse_sku(key.partition(b"\0")[0]) for key in keys)
     return list(dict.fromkeys(sku for sku in skus if sku is not None))

@@ -33,7 +33,7 @@ class SearchSort(StrEnum):
 
 
 class ProductGrouping(StrEnum):
-    """Which offers are grouped into one product."""
+    """How similar offers must be for search results to show them as one product."""
 
     SIMILAR = "similar"
     """Same GTIN, else same brand and MPN, else an equivalent title."""

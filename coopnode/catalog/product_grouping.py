@@ -21,7 +21,7 @@ FingerprintLookup = Callable[[OfferHit], Fingerprints]
 def merge_products(
     results: SearchResults, grouping: ProductGrouping, get_fingerprints: FingerprintLookup
 ) -> SearchResults:
-    """Return the page with equivalent products merged, as far as *grouping* allows."""
+    """Return a page of search results with equivalent products merged, as far as *grouping* allows."""
     kinds = {product.match_kind for product in results.products} - {None}
     if (
         grouping is ProductGrouping.NONE or len(kinds) < 2
@@ -42,7 +42,7 @@ def merge_products(
 def find_equivalent_products(
     product_id: int, offer: OfferHit, others: Iterable[ProductHit], get_fingerprints: FingerprintLookup
 ) -> list[int]:
-    """Return the IDs of those *others* that are equivalent to the product to which *offer* belongs."""
+    """Return the IDs of the products in *others* that are the same product as *offer*."""
     fingerprints = {product_id: get_fingerprints(offer)}
     for product in others:
         if product.product_id not in fingerprints:
@@ -57,12 +57,12 @@ def find_equivalent_products(
 
 
 def select_fingerprints(fingerprints: Fingerprints, grouping: ProductGrouping) -> Fingerprints:
-    """Drop the title fingerprint unless *grouping* allows matching by title."""
+    """Return a listing's product fingerprints, with the title's set to 0 unless *grouping* matches by title."""
     return fingerprints if grouping is ProductGrouping.SIMILAR else (*fingerprints[:2], 0)
 
 
 def _merge_group(product_id: int, group: Sequence[ProductHit]) -> ProductHit:
-    """Combine several products into one, represented by the first."""
+    """Merge search results that are the same product into one result, based on the first of them."""
     if len(group) == 1:
         return group[0]
     prices = [product.min_price_minor for product in group if product.min_price_minor is not None]

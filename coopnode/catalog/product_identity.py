@@ -23,7 +23,7 @@ from coopnode.common.units import BaseAmount, BaseUnit
 
 
 class ProductMatchKind(IntEnum):
-    """The data that identifies a listing's product."""
+    """What identifies a listing's product: its GTIN, its brand and MPN, or its title."""
 
     GTIN = 0
     MPN = 1
@@ -111,15 +111,18 @@ def compute_fingerprints(listing: Mapping[str, Any], title: str, amount: BaseAmo
 
 
 def is_same_product(first: Fingerprints, second: Fingerprints) -> bool:
-    """Compare two listings by the most reliable fingerprint that both have. Different GTINs never match."""
+    """Return whether two listings are the same product, judged by the most reliable identifier that both have.
+
+    Listings with different GTINs never match.
+    """
     return next((left == right for left, right in zip(first, second, strict=True) if left and right), False)
 
 
 def find_merge_targets(products: Mapping[int, Fingerprints]) -> dict[int, int]:
-    """Map each product ID to the ID of the same product with a more reliable identifier, such as a GTIN.
+    """Find duplicate products. Map each duplicate's ID to the ID that is based on a more reliable identifier.
 
-    *products* maps product IDs to the fingerprints of one offer. An offer whose title matches two different GTINs is
-    ambiguous and stays unmerged.
+    *products* maps each product ID to the fingerprints (GTIN, MPN, title) of one of its offers. A product whose title
+    matches two different GTINs is ambiguous and stays unmerged.
     """
     kinds = {product_id: _get_strongest_kind(fingerprints) for product_id, fingerprints in products.items()}
     targets = {}
@@ -146,7 +149,10 @@ def extract_gtin(product_id: int) -> str | None:
 
 
 def _resolve_amount(title: str, amount: BaseAmount | None, unit: str) -> BaseAmount | None:
-    """Return the package contents. For a single piece or pair, use the weight or volume in the title, if any."""
+    """Return how much one package contains.
+
+    If *amount* is missing or just one piece or pair, return the weight or volume in the title instead, or None.
+    """
     if amount is None or amount == _ONE_PIECE or (unit == "PR" and amount == _PAIR):
         # Many listings have "500 g" in the title but are sold by the piece.
         return None if tokenizer.is_alphabetic(title) else unit_prices.parse_title_amount(title)
@@ -185,12 +191,12 @@ def _fingerprint_title(title: str, brand: str, attributes: Mapping[str, str], am
 
 
 def _get_strongest_kind(fingerprints: Fingerprints) -> int:
-    """Return the index of the first nonzero fingerprint; 0 means GTIN."""
+    """Return the index of a listing's most reliable product fingerprint: 0 GTIN, 1 brand and MPN, 2 title."""
     return next((kind for kind, fingerprint in enumerate(fingerprints) if fingerprint), len(fingerprints))
 
 
 def _hash_fingerprint(text: str, kind: ProductMatchKind) -> int:
-    """Return a hash tagged with its kind, in a range that GTINs cannot reach."""
+    """Hash *text* into a product ID that encodes *kind* (MPN or title) and cannot collide with a GTIN."""
     hashed = int.from_bytes(blake2b(text.encode("utf-8", "replace"), digest_size=8).digest())
     return (hashed | MIN_HASHED_ID) // _KIND_MODULUS * _KIND_MODULUS + kind
 

@@ -27,7 +27,7 @@ FilterText = Annotated[str, Meta(max_length=100)]
 
 
 class OfferFilterRequest(ApiRequest, frozen=True, kw_only=True):
-    """Seller filters and sort order."""
+    """Request parameters that filter offers by distance, stock and seller criteria, and set their sort order."""
 
     local_only: LocalOnlyFlag = 0
     near: Annotated[

@@ -57,7 +57,10 @@ class RecordProver:
         return self._prove_record(*state, PROFILE, PROFILE_KEY)
 
     def prove_listings(self, listing_keys: Iterable[tuple[bytes, str]]) -> list[ProvedRecord]:
-        """Return records with proofs for as many listings as fit in one response, omitting missing listings."""
+        """Return the catalog records and Merkle proofs of as many listings as fit in one response.
+
+        Listings that do not exist are skipped.
+        """
         rows: list[ProvedRecord] = []
         size = 0
         for member_id, sku in listing_keys:
@@ -91,7 +94,7 @@ class RecordProver:
         return self._streams[member_id]
 
     def _get_entries(self, stream_state: StreamState, collection: str, prefix: str) -> bytes:
-        """Return the trie entries under the hash *prefix*, using a cached ancestor subtree if there is one."""
+        """Return a catalog's Merkle trie entries under the hash *prefix*, from a cached subtree if possible."""
         for length in range(len(prefix) + 1):
             ancestor_entries = self._entries.get((stream_state.stream_id, collection, prefix[:length]))
             if ancestor_entries is not None:

@@ -50,7 +50,7 @@ def get_publication_status(tx: Transaction, context: NodeContext) -> Publication
 
 
 def get_replication_status(context: NodeContext, members: list[MemberSchema]) -> ReplicationStatus:
-    """Return the configured and actual replication of other members' catalogs."""
+    """Return which catalogs of other members this node is configured to store, and how much it has stored."""
     others = [member for member in members if member.member != context.member_id.hex()]
     config = context.config
     return ReplicationStatus(
@@ -69,7 +69,7 @@ def get_replication_status(context: NodeContext, members: list[MemberSchema]) ->
 
 
 def list_feed_warnings(tx: Transaction) -> list[str]:
-    """Return warnings about feeds that need the operator's attention."""
+    """Return warnings about inventory feeds that need the operator's attention."""
     warnings = []
     for feed in tx.feeds.list_all():
         if feed.pending_confirmation is not None:
@@ -100,7 +100,7 @@ def list_feed_warnings(tx: Transaction) -> list[str]:
 
 
 def list_quota_warnings(context: NodeContext, own_head: SignedHead | None) -> list[str]:
-    """Return a warning if this member's catalog exceeds its quota."""
+    """Return a warning if this node's own catalog is larger than the co-op's quota allows."""
     if own_head is None or context.membership is None:
         return []
     quota = context.get_quota(context.member_id)
@@ -115,7 +115,7 @@ def list_quota_warnings(context: NodeContext, own_head: SignedHead | None) -> li
 
 
 def list_author_faults(tx: Transaction, catalog: CatalogReader) -> list[AuthorFault]:
-    """Return the members whose signed data is inconsistent. Only the author can fix this."""
+    """Return the members whose signed catalog is inconsistent. Only the member who signed it can fix that."""
     faults = []
     for stream, head, record_count, size, desync in tx.catalogs.iter_stream_totals():
         reason = desync or describe_head_mismatch(catalog_head.decode_head(head), record_count, size)
@@ -125,7 +125,10 @@ def list_author_faults(tx: Transaction, catalog: CatalogReader) -> list[AuthorFa
 
 
 def describe_rate_quota(quota: AuthorQuota, bucket: str) -> str:
-    """Describe one publishing rate limit. *bucket* is "heads", "statements", "changes" or "bytes"."""
+    """Describe one limit on how fast a member may publish, such as "60 publications per minute".
+
+    *bucket* selects the limit: "heads" (catalog publications), "statements", "changes" or "bytes".
+    """
     return {
         "heads": _("{number} publications per minute", number=format_integer(quota.heads_per_minute)),
         "statements": _("{number} statements per minute", number=format_integer(quota.statements_per_minute)),

@@ -107,7 +107,7 @@ class CatalogCache:
         self._state: _CachedState | None = None
 
     def get_state(self, version: StoreVersion) -> _CachedState:
-        """Return the cached values for *version*, starting empty if the version has changed."""
+        """Return the cached values for the database *version*. The cache is emptied when the version changes."""
         state = self._state
         if state is None or state.version != version:
             state = self._state = _CachedState(version)
@@ -138,15 +138,15 @@ class CatalogReader:
 
     @property
     def is_personalized(self) -> bool:
-        """Whether results contain prices that only this node's member may see."""
+        """Whether results include the logged-in member's special prices, which nobody else may see."""
         return self._apply_prices is not None
 
     def personalize(self, listing: Json) -> Json:
-        """Return a listing with the viewer's individual prices, if any."""
+        """Return a listing with the special prices, if any, that its seller grants to the logged-in member."""
         return listing if self._apply_prices is None else self._apply_prices(listing)
 
     def get_or_compute(self, name: str, compute: Callable[[], T]) -> T:
-        """Return the result of *compute*, cached under *name* for this database version."""
+        """Return the result of *compute*, cached under *name* until the database changes."""
         if name not in self._cache.extras:
             self._cache.extras[name] = compute()
         value: T = self._cache.extras[name]
@@ -195,7 +195,7 @@ class CatalogReader:
         return [], None
 
     def list_skus_by_hash_prefix(self, member_id: bytes, hash_prefix: str) -> list[str]:
-        """Return the SKUs of a member's listings whose hex key hash starts with *hash_prefix*."""
+        """Return the SKUs of a member's listings for which the SKU's hex SHA-256 starts with *hash_prefix*."""
         if self._get_head(member_id) is None:
             return []
         stream = StreamId(member_id, STREAM_PUBLIC)
@@ -336,7 +336,7 @@ class CatalogReader:
         return self._cache.streams[member_id]
 
     def _load_listing(self, member_id: bytes, sku: str) -> Json | None:
-        """Load a listing without the time-dependent `age_s` fields."""
+        """Load a listing with its stock. The `age_s` fields are left out, because they depend on the current time."""
         head = self._get_head(member_id)
         try:
             key = records.make_listing_key(sku)
@@ -349,7 +349,7 @@ class CatalogReader:
         return self._format_listing(head, sku, listing, self._get_record(stream, STOCK, records.make_stock_key(sku)))
 
     def _format_listing(self, head: SignedHead, sku: str, listing: Json, stock: Json | None) -> Json:
-        """Combine a listing and its stock at the default location, without the `age_s` fields."""
+        """Combine a listing and its stock at the seller's default location. The caller adds the `age_s` fields."""
         return {
             "member": head.stream.member_id.hex(),
             "member_name": self.get_member_name(head.stream.member_id),
@@ -362,7 +362,7 @@ class CatalogReader:
         }
 
     def _decode_row(self, head: SignedHead, key: bytes, value: bytes) -> Json | None:
-        """Build a listing from its record, or return None if it is invalid."""
+        """Build a listing from its stored key and value and add its stock. Return None if the listing is invalid."""
         sku = parse_sku(key)
         if sku is None:
             return None
@@ -373,7 +373,7 @@ class CatalogReader:
         return _select_fields(self._get_record(stream, PROFILE, PROFILE_KEY) or {}, PROFILE_FIELDS)
 
     def _get_record(self, stream: StreamId, collection: str, key: bytes) -> Json | None:
-        """Return a decoded record, or None if it is missing or invalid."""
+        """Return a decoded catalog record, or None if it is missing or invalid."""
         stream_state = self._get_stream_state(stream.member_id)
         value = None if stream_state is None else self._tx.catalogs.get_from_state(stream_state, collection, key)
         return None if value is None else _decode_record(collection, key, value)
@@ -383,7 +383,7 @@ class CatalogReader:
 
 
 def _select_fields(record: Mapping[str, Any], names: Iterable[str]) -> Json:
-    """Return the named fields, with image hashes in hex."""
+    """Return the fields *names* of a catalog record, with image hashes converted to hex."""
     selected = {name: record[name] for name in names if name in record}
     if "images" in selected:
         selected["images"] = [digest.hex() for digest in selected["images"]]

@@ -17,7 +17,7 @@ class SearchListings(RpcRequest[ListingSearchResponse], tag="search"):
 
 
 class ReplicationStatus(Struct):
-    """The configured and actual replication of other members' catalogs."""
+    """Which catalogs of other members this node is configured to store, and how much it has stored."""
 
     mode: str
     members: list[str]
@@ -35,7 +35,7 @@ class ReplicationStatus(Struct):
 
 
 class AuthorFault(Struct):
-    """A member whose signed data is inconsistent."""
+    """A member whose signed catalog is inconsistent, and the reason."""
 
     member: str
     name: str
@@ -50,7 +50,7 @@ class NamedMember(Struct):
 
 
 class PublicationStatus(Struct):
-    """Whether this node is publishing its member's changes."""
+    """Whether this node is publishing its own catalog changes to the co-op and, if not, why."""
 
     state: str
     """A `PublisherPhase` value, such as "ready"."""
@@ -62,6 +62,6 @@ class PublicationStatus(Struct):
 
 
 class PublishResult(Struct):
-    """The result of a change to published data. Subclass it to return more."""
+    """The result of an RPC operation that changes this member's published data. Subclass it to add fields."""
 
     publication: PublicationStatus

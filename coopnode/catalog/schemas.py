@@ -55,7 +55,7 @@ class ListingDetailRequest(ListingLookupRequest, frozen=True, kw_only=True):
 
 
 class ListingProofRequest(ApiRequest, frozen=True, kw_only=True):
-    """The listing to prove."""
+    """Identifies the listing for which a Merkle proof is requested."""
 
     member: MemberId
     sku: Annotated[str, describe_field("The seller's SKU.")]
@@ -87,7 +87,7 @@ class StockSchema(ApiResponse, frozen=True, kw_only=True):
 
 
 class UpstreamSchema(ApiResponse, frozen=True, kw_only=True):
-    """The upstream node that supplied a response, which this node has verified."""
+    """The other node from which this node fetched the results. This node has verified the records."""
 
     member: MemberId
     name: str
@@ -200,7 +200,7 @@ class MemberSchema(ApiResponse, frozen=True, kw_only=True):
 
 
 class TestimonialMetricSchema(ApiResponse, frozen=True, kw_only=True):
-    """A metric in a testimonial. Values are decimal strings such as 12.5."""
+    """A measure of the buyer's goal in a testimonial. Values are decimal strings such as 12.5."""
 
     name: str
     unit: str
@@ -308,7 +308,7 @@ class NodeStatusResponse(ApiResponse, frozen=True, kw_only=True):
 
 
 class ListingExportRequest(ApiRequest, frozen=True, kw_only=True):
-    """Export filter and cursor."""
+    """Request parameters for exporting listings: an optional member filter and where to resume."""
 
     member: Annotated[str, Meta(pattern="^([0-9a-f]{40})?$", description="Export only this member's listings.")] = ""
     after: Annotated[
@@ -322,7 +322,7 @@ class ListingExportRequest(ApiRequest, frozen=True, kw_only=True):
 
 
 class ChangeStreamRequest(ApiRequest, frozen=True, kw_only=True):
-    """Change stream cursor."""
+    """Request parameters that say where to resume the stream of catalog changes."""
 
     after: Annotated[str, Meta(max_length=100, description="Alternative to the Last-Event-ID header.")] = ""
 

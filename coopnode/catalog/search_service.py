@@ -114,7 +114,7 @@ class SearchService:
 
 
 def _get_fingerprints(tx: Transaction, offer: OfferHit) -> product_identity.Fingerprints:
-    """Return an offer's product fingerprints, or zeros if the listing has been deleted."""
+    """Return the identifiers that match an offer to a product (GTIN, MPN, title), or zeros if it was deleted."""
     listing = _get_listing(tx, offer.member_id, offer.sku)
     if listing is None:
         return 0, 0, 0

@@ -36,9 +36,9 @@ class ShippingTerms:
     days: tuple[int, int] | None = None
 
     def can_ship_to(self, distance_m: int | None, country: str, seller_country: str) -> bool:
-        """Return whether the method reaches a buyer at this distance in *country*.
+        """Return whether this shipping method reaches a buyer who is *distance_m* away in *country*.
 
-        An unknown country is accepted; an unknown distance is not if the method has a radius.
+        An unknown country is accepted. An unknown distance is rejected if the method has a maximum distance.
         """
         if self.within_m is not None and (distance_m is None or distance_m > self.within_m):
             return False
@@ -52,7 +52,7 @@ def derive_shipping_key(name: str) -> bytes:
 
 
 def parse_shipping_terms(key: bytes, value: Mapping[str, Any]) -> ShippingTerms | None:
-    """Return the shipping terms in a policy, or None if it is not a shipping policy with a fee."""
+    """Parse a seller's `policy` record into shipping terms. Return None unless it is a shipping policy with a fee."""
     if value["kind"] != SHIPPING_KIND or "fee_minor" not in value:
         return None
     days = value.get("days")

@@ -47,12 +47,12 @@ class CliContext:
             client.close()
 
     def execute(self, request: RpcRequest[ResultT]) -> ResultT:
-        """Run one operation and return its result."""
+        """Run one RPC operation on the node and return its result."""
         with self.open_client() as client:
             return client.execute(request)
 
     def execute_and_broadcast(self, request: RpcRequest[ResultT]) -> ResultT:
-        """Run an operation that sends something to other members, and warn if the node is not running."""
+        """Run an RPC operation that sends data to other members, and warn if the node is not running."""
         with self.open_client() as client:
             result = client.execute(request)
             _warn_if_stopped(client)

@@ -79,7 +79,7 @@ def _convert_click_error(error: Exception) -> CommandError | None:
 
 
 def _convert_error(error: Exception) -> CommandError | None:
-    """Return None for bugs and for errors that click handles."""
+    """Convert an exception to a `CommandError`. Return None for bugs and for errors that click handles itself."""
     if isinstance(error, (click.exceptions.Exit, click.ClickException, click.Abort, BrokenPipeError)):
         return None
     if isinstance(error, NodeError):

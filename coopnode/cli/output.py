@@ -234,7 +234,7 @@ def format_stock(quantity: str | None, *, is_available: bool | None) -> str:
 
 
 def print_published(result: PublishResult, message: str, *, as_json: bool) -> None:
-    """Print the result of a change to published data, followed by the publication status."""
+    """Print the result of a command that changed published data, and whether publishing is still pending."""
     if as_json:
         print_json(result)
         return
@@ -243,7 +243,7 @@ def print_published(result: PublishResult, message: str, *, as_json: bool) -> No
 
 
 def print_publication_status(status: PublicationStatus) -> None:
-    """Print to standard error whether changes are waiting to be published, and why."""
+    """Print to standard error whether this member's catalog changes are waiting to be published, and why."""
     reason = f": {status.reason}." if status.reason else "."
     if status.pending_records:
         print_note(f"{pluralize(status.pending_records, 'record')} still to be published{reason}")

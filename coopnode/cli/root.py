@@ -41,7 +41,7 @@ class RootGroup(click.Group):
             return super().parse_args(context, args)
 
     def invoke(self, context: click.Context) -> Any:
-        """Run the subcommand and report user-correctable errors."""
+        """Run the subcommand, and print errors that the user can correct without a traceback."""
         with report_errors(as_json=context.meta[_JSON_KEY]):
             return super().invoke(context)
 

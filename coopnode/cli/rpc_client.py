@@ -33,7 +33,7 @@ class RpcClient(Protocol):
         """Whether calls go to a running node instead of directly to its data directory."""
 
     def execute(self, request: RpcRequest[ResultT]) -> ResultT:
-        """Run an operation and return its result. Raises NodeError or StorageError."""
+        """Run an RPC operation on the node and return its result. Raises NodeError or StorageError."""
 
     def close(self) -> None:
         """Release the connection or the data directory."""
@@ -95,7 +95,7 @@ class SocketRpcClient:
         return cls(runtime_info)
 
     def execute(self, request: RpcRequest[ResultT]) -> ResultT:
-        """Run an operation over the socket."""
+        """Run an RPC operation over the node's control socket."""
         import msgspec
 
         from coopnode.common.rpc import get_operation_name, get_result_type
@@ -107,7 +107,7 @@ class SocketRpcClient:
         return result
 
     def send(self, name: str, arguments: Json, timeout_s: float | None = _RESPONSE_TIMEOUT_S) -> Json:
-        """Send an operation's arguments as plain data and return its result likewise. Raises NodeError."""
+        """Call an RPC operation by name, with plain dicts as arguments and result. Raises NodeError."""
         import msgpack
 
         status, data = self._post(name, msgpack.packb(arguments, use_bin_type=True), timeout_s)

@@ -50,11 +50,11 @@ class LocalRpcClient:
 
     @property
     def context(self) -> NodeContext:
-        """The node context, for commands that go on to run the node."""
+        """The `NodeContext` that this client opened, for commands that then run the node in this process."""
         return self._context
 
     def execute(self, request: RpcRequest[ResultT]) -> ResultT:
-        """Run an operation. Raises NodeError if it needs a running node."""
+        """Run an RPC operation in this process. Raises NodeError if it needs a running node."""
         local_operations: dict[type[RpcRequest[Any]], Callable[[Any], Any]] = {
             SearchListings: self._search,
             JoinCoop: self._join_coop,

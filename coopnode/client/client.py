@@ -109,7 +109,7 @@ class ApiClient(HttpTransport):
         return self.post(endpoints.CART_ESTIMATE, request)
 
     def check_out(self, request: CheckoutRequest) -> CheckoutResponse:
-        """Order a cart as a guest. Save the returned `link`: it is the access token, and the only way to the orders."""
+        """Order a cart as a guest. Save the returned `access_token`: it is the only way to access the orders."""
         return self.post(endpoints.CHECKOUT, request)
 
     def get_orders(self, access_token: str) -> CheckoutResponse:

@@ -154,7 +154,7 @@ def _describe_source(path: Path, name: str) -> str:
 
 
 def _merge_sources(path: Path) -> NodeConfig:
-    """Merge the file and the environment, and check the types."""
+    """Merge the settings from the TOML file and from environment variables, and check their types."""
     values = _read_toml(path)
     types = {item.name: type(getattr(NodeConfig(), item.name)) for item in fields(NodeConfig)}
     _check_environment(types)
@@ -311,7 +311,7 @@ def _get_syntax_hint(value: str) -> str:
 
 
 def _is_dialable_url(url: str) -> bool:
-    """Return whether peers would connect to this URL. A path in it means that another node hosts this one."""
+    """Return whether peers would connect to this URL. It may have a path, as the URL of a hosted node does."""
     try:
         parts = urlsplit(url)
         port = parts.port

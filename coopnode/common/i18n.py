@@ -105,7 +105,7 @@ class MessageFormatter(Formatter):
     """Fills in a message's placeholders as plain text."""
 
     def format_field(self, value: Any, format_spec: str) -> str:
-        """Format one value for the current locale."""
+        """Format the value of one message placeholder for the current locale."""
         if isinstance(value, Message):
             value = value.translate(self)
         if format_spec == "datetime":

@@ -184,7 +184,7 @@ def detect_decimal_separator(texts: Iterable[str]) -> str | None:
 
 
 def _strip_currency(text: str, currency: str) -> str:
-    """Strip the symbol or code of `currency`. Raises ParseError for negative prices."""
+    """Return a price text without its currency symbol or code. Raises ParseError for negative prices."""
     clean = text.translate(_SPACES).strip()
     numeric_part = _NUMERIC_PART.search(clean)
     if numeric_part is None:

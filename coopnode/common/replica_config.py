@@ -134,7 +134,7 @@ def _is_always_replicated(name: str, summary: SubtreeSummary) -> bool:
 def resolve_member_names(
     entries: Sequence[str], ids: Iterable[bytes], names: Mapping[bytes, str]
 ) -> tuple[frozenset[bytes], list[str]]:
-    """Resolve names and ID prefixes. Return the member IDs and a message for each unresolved entry."""
+    """Resolve member names and ID prefixes. Return the member IDs, and a message for each that is unresolved."""
     member_ids = sorted(ids)
     resolved: set[bytes] = set()
     problems = []

@@ -32,13 +32,13 @@ class MatchBounds:
 
 
 def count_subject_terms(dictionary: TermDictionary, form: TermForm, length: int) -> dict[str, int]:
-    """Count the titles of *length* words whose main noun is one of *form*'s words, keyed by index term."""
+    """Return the number of listings per index term for titles of *length* words with a main noun in `form.words`."""
     terms = (subject_term(word, length) for word in form.words)
     return {term: count for term in terms if (count := dictionary.get_doc_frequency(FILTER_TERMS, term))}
 
 
 def estimate_bounds(dictionary: TermDictionary, groups: Sequence[TermGroup], weights: RankingWeights) -> MatchBounds:
-    """Estimate the match count and score bounds for a query that requires all terms."""
+    """Estimate bounds on the match count and scores of a search in which every query word must match."""
     terms = [term for group in groups for term in group.terms]
     max_other_score, subject_share, max_matches = (
         weights.adjacency * SCORE_SCALE if len(terms) > 1 else 0,
@@ -62,7 +62,10 @@ def estimate_bounds(dictionary: TermDictionary, groups: Sequence[TermGroup], wei
 
 
 def _get_field_stats(dictionary: TermDictionary, term: QueryTerm, field: str) -> tuple[int, int]:
-    """Return (best match weight in percent, total document frequency) of a query word's variants in *field*."""
+    """Return (best match weight in percent, total document frequency) for a query word in an index *field*.
+
+    Covers all index terms that the word matches, such as its inflections.
+    """
     best = total = 0
     for form in term.forms:
         count = UNBOUNDED if form.max_edits else sum(dictionary.get_doc_frequency(field, word) for word in form.words)

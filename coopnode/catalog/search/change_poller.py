@@ -1,7 +1,8 @@
-"""Detects catalog changes by polling the database, for processes that the writer does not notify.
+"""Detects catalog changes by polling the database, for processes that get no change notifications.
 
-Changes have sequence numbers, so none is missed. Their contents are derived from the deltas retained for delta sync. If
-those do not reach back far enough, as after a large import, chunk IDs are compared instead.
+Changes have sequence numbers, so none is missed. What changed is read from the deltas that are kept for syncing with
+peers. If those do not reach back far enough, as after a large import, the IDs of the catalog's storage chunks are
+compared instead.
 """
 
 from __future__ import annotations
@@ -36,7 +37,7 @@ class ChangePoller:
         """Each collection's chunk IDs at the last comparison, used to find the chunks that were rewritten since."""
 
     def mark_all_seen(self, tx: Transaction) -> None:
-        """Treat the current state as already seen."""
+        """Treat all catalog changes so far as seen, so that the next poll returns only later ones."""
         self._seq = tx.catalogs.get_last_change_seq()
         for stream, head, *_ in tx.catalogs.iter_stream_totals():
             if stream.number == STREAM_PUBLIC:
@@ -44,7 +45,7 @@ class ChangePoller:
                 _diff_chunks(tx, stream, self._outlines, self._outlines)
 
     def poll(self, tx: Transaction) -> list[StreamChange]:
-        """Return the changes since the last poll. A poll that fails does not advance the position."""
+        """Return the catalog changes since the last poll. If a poll fails, the next one returns its changes."""
         changes: list[StreamChange] = []
         versions: dict[StreamId, StreamVersion | None] = {}
         outlines: ChunkOutlines = {}
@@ -60,7 +61,7 @@ class ChangePoller:
     def _diff_stream(
         self, tx: Transaction, stream: StreamId, outlines: ChunkOutlines
     ) -> tuple[Mapping[str, CollectionChanges], StreamVersion | None]:
-        """Return the changes to a catalog and its current version."""
+        """Return (changes since the last poll, current version) for one member's catalog."""
         if stream.number != STREAM_PUBLIC:
             return {}, None
         before, stream_state = self._versions.get(stream), tx.catalogs.get_stream(stream)
@@ -76,7 +77,7 @@ class ChangePoller:
 def get_changes_since(
     tx: Transaction, stream_state: StreamState, before: StreamVersion
 ) -> dict[str, CollectionChanges] | None:
-    """Return the changes since an earlier version, or None if the retained deltas do not cover them."""
+    """Return a catalog's changes since version *before*, or None if the stored deltas do not reach back to it."""
     assert stream_state.head is not None
     current = catalog_head.decode_head(stream_state.head).version
     deltas = (
@@ -96,7 +97,10 @@ def get_changes_since(
 def _diff_chunks(
     tx: Transaction, stream: StreamId, before: ChunkOutlines, current: ChunkOutlines
 ) -> Mapping[str, CollectionChanges]:
-    """Find a catalog's changes by comparing its chunk IDs with *before*, and store the new IDs in *current*."""
+    """Find a catalog's changes by comparing the IDs of its storage chunks with the earlier IDs in *before*.
+
+    The new IDs are stored in *current*.
+    """
     changed, stream_state = _full_rescan_changes(), tx.catalogs.get_stream(stream)
     if stream_state is None:
         return changed

@@ -175,19 +175,22 @@ def build_document(member_id: bytes, seller: str, key: bytes, value: bytes) -> s
 
 
 def hash_listing(member_id: bytes, key: bytes) -> int:
-    """Return a listing's 64-bit hash: bits from its key, then from its seller's ID. Also used for tie-breaking."""
+    """Return a listing's 64-bit hash, which identifies it in the index and is used for tie-breaking.
+
+    The high bits come from the listing's key and the low bits from its seller's ID.
+    """
     # Two CRCs are five times faster than a cryptographic hash. A collision affects only the seller's own listings.
     key_hash = crc32(key) << 8 | crc_hqx(key, 0) & 255
     return key_hash << SELLER_BITS | int.from_bytes(member_id[: SELLER_BITS // 8])
 
 
 def get_bucket(listing_hash: int) -> int:
-    """Return the sampling bucket of a listing hash, one of `BUCKET_COUNT`."""
+    """Return which of the `BUCKET_COUNT` hash buckets a listing is in. Buckets are used to sample listings."""
     return (listing_hash >> SELLER_BITS) % BUCKET_COUNT
 
 
 def bucket_term(bucket: int) -> str:
-    """Return the index term that selects the listings in a sampling bucket."""
+    """Return the index term that selects one hash bucket. Listings are divided into buckets for sampling."""
     return f"p{bucket:x}"
 
 
@@ -206,9 +209,9 @@ def code_term(code: str) -> str:
 
 
 def product_term(product_id: int) -> str:
-    """Return a filter term shared by all offers of a product.
+    """Return the index term that selects all offers of a product.
 
-    A GTIN term may also match another listing's SKU or MPN.
+    For a product identified by GTIN, it may also select a listing whose SKU or MPN equals that GTIN.
     """
     gtin = product_identity.extract_gtin(product_id)
     return f"g{product_id:x}" if gtin is None else code_term(gtin)

@@ -118,7 +118,10 @@ class SearchExecutor:
         )
 
     def find_top_hits(self, min_rows: int) -> tuple[int, TopHits]:
-        """Return the match count and the top rows, ungrouped: at least *min_rows* if that many match."""
+        """Return the match count and the best-ranked listings, without grouping them by product.
+
+        Returns at least *min_rows* listings if that many match.
+        """
         for variant, match_counts in self._iter_matching_variants():
             for top in self._iter_top_hits(variant, match_counts):
                 if top.is_complete or len(top.rows) >= min_rows:
@@ -127,7 +130,7 @@ class SearchExecutor:
         return 0, TopHits([], [], [], True, TieBreakShuffle(0))
 
     def _iter_matching_variants(self) -> Iterator[tuple[int, MatchCounts]]:
-        """Yield the strictest variant of the query that has any matches, with its match counts."""
+        """Yield the strictest query variant (literal, with synonyms, ...) that has matches, with its match counts."""
         for variant in self._variants.get_fallback_order(None if self._cursor is None else self._cursor.variant):
             match_counts = self._count_variant(variant)
             if not match_counts.total:
@@ -146,7 +149,7 @@ class SearchExecutor:
         return NO_MATCH if text_query is None else self._count_matches(text_query, variant, facets=self._search.facets)
 
     def _count_matches(self, text_query: Query, text_key: Hashable, *, facets: bool = False) -> MatchCounts:
-        """Count matches. *text_key* distinguishes the text queries of one search in the cache."""
+        """Count the listings that match *text_query* and the filters. *text_key* identifies the query in the cache."""
         normalized = replace(
             self._search,
             cursor="",
@@ -163,7 +166,10 @@ class SearchExecutor:
         )
 
     def _get_text_query(self, variant: int) -> Query:
-        """Return the text query of a query variant that is known to apply to this search."""
+        """Return the Tantivy query for the search text in one variant, such as literal or with synonyms.
+
+        The caller must know that the variant applies to this search.
+        """
         text_query = self._variants.build_query(variant)
         return self._builder.match_all() if text_query is None else text_query
 
@@ -219,9 +225,10 @@ class SearchExecutor:
         )
 
     def _choose_first_step(self, total: int) -> tuple[int, int]:
-        """Return the index into `top_k.FETCH_LIMITS` to start with, and the expected number of tied matches.
+        """Choose how many hits to fetch first. Return (index into `top_k.FETCH_LIMITS`, expected tied matches).
 
-        A single very common term produces many ties, which need random tie-breaking from the first fetch.
+        A single very common search word produces many equal scores, which need random tie-breaking from the first
+        fetch.
         """
         terms = [term for group in self.compiled.groups for term in group.terms]
         if self._search.sort is not SearchSort.RELEVANCE or len(terms) > 1 or (terms and self.compiled.filters):
@@ -310,7 +317,7 @@ class SearchExecutor:
         ]
 
     def _get_seller_features(self, signals: SellerSignals) -> tuple[int, int | None, int | None, int]:
-        """Return a seller's scoring inputs: number of attested criteria, catalog age, distance and search radius."""
+        """Return a seller's ranking inputs: number of attested criteria, catalog age, distance and search radius."""
         location = self._search.near
         if location is None:
             return len(signals.criteria), signals.age_ms, None, 0
@@ -417,7 +424,7 @@ class SearchExecutor:
         return (*facets, SearchFacet("stock", (FacetCount("yes", in_stock),) if in_stock else (), exact))
 
     def _collect_products(self, top: TopHits) -> tuple[tuple[ProductHit, ...], RankedHit | None]:
-        """Return the products of the page and the last row that the page covers."""
+        """Group ranked hits into one page of products. Also return the last hit used, for the next page's cursor."""
         products: list[ProductHit] = []
         last_row: RankedHit | None = None
         first_rows = self._iter_first_rows(top.rows)
@@ -440,7 +447,7 @@ class SearchExecutor:
         return tuple(products), last_row
 
     def _iter_first_rows(self, rows: Iterable[RankedHit]) -> Iterator[RankedHit]:
-        """Yield the first row of each product that is not on an earlier page."""
+        """Yield the best-ranked hit of each product, skipping products that were shown on an earlier page."""
         seen: set[int] = set()
         after = None if self._cursor is None else self._cursor.key
         for row in rows:
@@ -451,7 +458,7 @@ class SearchExecutor:
                     yield row
 
     def _get_group_id(self, row: RankedHit) -> int:
-        """Return the ID under which a row is shown: its product ID, or its listing hash if ungrouped."""
+        """Return the ID that groups a hit in the results: its product ID, or its listing hash if it stands alone."""
         grouping = self._search.grouping
         if grouping is ProductGrouping.SIMILAR or (
             grouping is ProductGrouping.CODES
@@ -461,7 +468,10 @@ class SearchExecutor:
         return row.listing_hash
 
     def _fetch_product_offers(self, rows: Sequence[RankedHit]) -> dict[int, list[tuple[int, int | None]]]:
-        """Return (listing hash, price) for all offers of the rows' products, regardless of the search text."""
+        """Return (listing hash, price) for every offer of the products in the search hits *rows*, by product ID.
+
+        The search's filters apply, but its text does not.
+        """
         product_ids = [
             row.product_id
             for row in rows

@@ -45,7 +45,10 @@ _CACHE_SIZE = 64
 
 @dataclass(frozen=True, slots=True)
 class MatchCounts:
-    """Number of matching listings, in total and per single-valued field. Values keep their original spelling."""
+    """The number of matching listings, in total and by seller, category, brand and price range.
+
+    Categories and brands keep their original spelling.
+    """
 
     total: int
     sellers: Mapping[str, int]
@@ -63,7 +66,7 @@ class FacetCounter:
     """Counts matches in one index snapshot. Recent counts are cached because pagination repeats the query."""
 
     def __init__(self, searcher: tantivy.Searcher, sample_query: Callable[[Query, int], Query]) -> None:
-        """*sample_query* restricts a query to the given number of hash buckets."""
+        """Create a counter. *sample_query(query, n)* must restrict a query to *n* hash buckets of listings."""
         self._searcher = searcher
         self._sample_query = sample_query
         self._cache: dict[Hashable, MatchCounts] = {}
@@ -105,10 +108,10 @@ class FacetCounter:
         path: tuple[str, ...],
         criteria: Mapping[str, frozenset[str]],
     ) -> tuple[SearchFacet, ...]:
-        """Return all facets except stock.
+        """Return the match counts for every search facet except "in stock".
 
         *query_without* returns the query without the filter of the named facet. Categories are counted one level below
-        *path*. *criteria* maps each seller to the criteria it meets.
+        the category *path*. *criteria* maps each seller to the co-op's seller criteria that it meets.
         """
         selected_facets = frozenset(selected)
         sellers, brands = (

@@ -41,7 +41,7 @@ _UMLAUT_SPELLINGS = (("ae", "a"), ("oe", "o"), ("ue", "u"))
 
 @dataclass(frozen=True, slots=True)
 class TermForm:
-    """A set of index terms that match a query word with the same weight."""
+    """A set of index terms, such as a word's inflections, that all match one query word equally well."""
 
     percent: int
     words: tuple[str, ...] = ()
@@ -63,7 +63,7 @@ class QueryTerm:
 
 @dataclass(frozen=True, slots=True)
 class TermGroup:
-    """The words of one query token and the product codes that the token may be."""
+    """One token of a search query, read both as words and as possible product codes."""
 
     terms: tuple[QueryTerm, ...]
     codes: tuple[str, ...] = ()
@@ -81,9 +81,10 @@ class TermDictionary:
         self._synonym_cache: dict[tuple[str, str], tuple[str, ...]] = {}
 
     def expand_word(self, word: str, *, is_open_ended: bool = False, before: str = "", after: str = "") -> QueryTerm:
-        """Return the index terms that *word* matches, grouped by weight, given the neighboring query words.
+        """Return the index terms that the query word *word* matches, grouped by how closely they match.
 
-        If *is_open_ended*, the word may be incomplete and is also matched as a prefix.
+        *before* and *after* are the neighboring query words. If *is_open_ended*, the word may be incomplete and is also
+        matched as a prefix.
         """
         cache_key = word, is_open_ended, before, after
         cached = self._term_cache.get(cache_key)
@@ -178,13 +179,13 @@ class TermDictionary:
                 yield term
 
     def _iter_compounds(self, words: Iterable[str]) -> Iterable[str]:
-        """Yield compounds that end with one of the words."""
+        """Yield the indexed compound words that end with one of *words*, such as "dinkelbrot" for "brot"."""
         for word in words:
             for reversed_term, _ in self._searcher.terms_with_prefix(SUFFIXES, word[::-1], limit=_MAX_COMPLETIONS):
                 yield reversed_term[::-1]
 
     def _find_inflections(self, word: str) -> tuple[set[str], dict[str, set[str]]]:
-        """Return the inflections of a word: those valid in all languages, and those valid in one, by language."""
+        """Return a word's indexed inflections as (forms valid in any language, other forms by language)."""
         common_forms: set[str] = set()
         forms_by_language: dict[str, set[str]] = {}
         spellings = {word, *(word.replace(old, new) for old, new in _UMLAUT_SPELLINGS if old in word)}

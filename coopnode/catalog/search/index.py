@@ -87,7 +87,7 @@ class SearchIndex:
 
     @property
     def checkpoint(self) -> int:
-        """The sequence number passed to the last commit, or 0 for a new index."""
+        """The sequence number of the last database change committed to the index, or 0 for a new index."""
         return self._checkpoint
 
     @property
@@ -127,7 +127,7 @@ class SearchIndex:
             self._delete(KEY, member_id + key)
 
     def retain_listings(self, member_id: bytes, listing_hashes: Iterable[int]) -> None:
-        """Remove a member's listings whose hashes are not in *listing_hashes*. Sees only committed documents."""
+        """Remove a member's listings whose hashes are not in *listing_hashes*. Uncommitted listings are not checked."""
         retained, searcher = array("Q", sorted(listing_hashes)), self._builder.searcher
         member_query = self._builder.match_sellers([member_id.hex()])
         for bucket in range(
@@ -152,7 +152,10 @@ class SearchIndex:
         self._delete(SELLER, member_id.hex())
 
     def commit(self, checkpoint: int) -> None:
-        """Atomically make all pending changes and the new *checkpoint* durable and visible."""
+        """Atomically make all pending changes durable and visible.
+
+        *checkpoint* is stored with them: the sequence number of the last database change that is indexed.
+        """
         self._delete(KEY, _CHECKPOINT_KEY)
         document = Document()
         document.add_bytes(KEY, _CHECKPOINT_KEY)
@@ -173,9 +176,9 @@ class SearchIndex:
             self._writer.wait_merging_threads()
 
     def search(self, text: str, limit: int = 20, offset: int = 0) -> ListingHits:
-        """Return ungrouped listings that match *text*. Any string is valid, and an empty one matches everything.
+        """Return the listings that match *text*, not grouped by product. An empty text matches everything.
 
-        Raises CorruptIndexError if the index files are unreadable.
+        Any string is valid. Raises CorruptIndexError if the index files are unreadable.
         """
         first, last = max(offset, 0), min(max(offset, 0) + max(limit, 0), MAX_RESULT_WINDOW)
 
@@ -261,7 +264,10 @@ def _is_corruption_error(error: BaseException) -> bool:
 
 
 def _read_checkpoint(searcher: tantivy.Searcher, schema: tantivy.Schema) -> int:
-    """Return the checkpoint. Also reads a listing, so that most corruption is detected at startup."""
+    """Return the sequence number of the last indexed database change, as stored in the index.
+
+    Also reads a listing, so that most corruption is detected at startup.
+    """
     for _, address in searcher.search(Query.all_query(), 2).hits:
         searcher.doc(address)
     result = searcher.search(Query.term_query(schema, KEY, _CHECKPOINT_KEY, "basic"), 1)

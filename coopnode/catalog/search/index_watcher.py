@@ -16,22 +16,22 @@ from coopnode.storage.trie.collections import CollectionChanges
 
 
 class IndexWatcher(SearchIndexer):
-    """A `SearchIndexer` that does not write. One thread applies changes and any number search."""
+    """A read-only `SearchIndexer` for worker processes. One thread applies changes, and any thread may search."""
 
     def __init__(self, path: Path, database: Database) -> None:
         """Open the writer's index read-only. Raises CorruptIndexError if it does not exist."""
         super().__init__(path, database, writable=False)
 
     def load_sellers(self) -> None:
-        """Load the stock and locations of all members."""
+        """Load every member's in-stock listings and geographic location from the database into memory."""
         run_steps(self._stock_indexer.load_steps())
         self._sellers_loaded = True
 
     def apply_change(self, stream: StreamId, stock: CollectionChanges | None, *, profile_changed: bool) -> None:
-        """Apply a change to a member's stock and, if *profile_changed*, reload its location."""
+        """Update the set of a member's in-stock listings. If *profile_changed*, also reload the member's location."""
         self._stock_indexer.apply_change(stream, stock, profile_changed=profile_changed)
 
     def advance_to(self, seq: int) -> None:
-        """Reload the index, which the writer has committed up to change *seq*."""
+        """Reload the index after the writing process has committed all changes up to sequence number *seq*."""
         self.index.refresh()
         self._searchable_seq = seq

@@ -55,7 +55,7 @@ WriterExecutor = Callable[..., Awaitable[Any]]
 
 
 class SearchIndexer:
-    """Maintains the search index and its checkpoint. Jobs run on the writer thread in submission order."""
+    """Keeps the search index up to date with the database. Jobs run on the writer thread in submission order."""
 
     def __init__(self, path: Path, database: Database, *, writable: bool = True) -> None:
         self._database, self._path = database, path
@@ -120,7 +120,7 @@ class SearchIndexer:
 
     @property
     def searchable_seq(self) -> int:
-        """Sequence number of the latest fully searchable change, or -1 during startup."""
+        """Sequence number of the latest catalog change that searches fully reflect, or -1 during startup."""
         return self._searchable_seq if self._sellers_loaded else -1
 
     @property
@@ -158,7 +158,7 @@ class SearchIndexer:
             self._commit_duration_s = asyncio.get_running_loop().time() - started_s
 
     def _reopen_index(self) -> None:
-        """Reopen the index at its last commit, or empty. The rest is rebuilt from the database."""
+        """Reopen the index at its last commit, or empty if it is corrupt. Missing listings are reindexed later."""
         with suppress(Exception):  # A failed index may also fail to close; only its files matter.
             self.index.close()
         self.index = SearchIndex(self._path)
@@ -167,7 +167,7 @@ class SearchIndexer:
         self._is_broken = False
 
     async def _wait_for_changes(self) -> None:
-        """Wait for listing changes. While idle, refresh the index or persist its checkpoint."""
+        """Wait for listing changes. While idle, refresh the index or save how far indexing has progressed."""
         assert self._run_on_writer is not None
         for seconds in chain(REFRESH_DELAYS_S, repeat(REFRESH_DELAYS_S[-1])):
             try:
@@ -198,7 +198,10 @@ class SearchIndexer:
             self._dirty.set()
 
     async def catch_up(self) -> None:
-        """Load stock and reindex every catalog changed since the checkpoint, letting other writers run in between."""
+        """Load stock levels and reindex every catalog that changed since the index was last committed.
+
+        Works in steps, so that other jobs can use the writer thread in between.
+        """
         await self._run_steps(self._catch_up_steps())
 
     async def _run_steps(self, steps: WorkSteps) -> None:
@@ -231,7 +234,7 @@ class SearchIndexer:
         self._sellers_loaded = True
 
     def _reset_if_rolled_back(self) -> None:
-        """Reset the checkpoint if the database is older than the index.
+        """Start indexing from the beginning if the database is older than the index, as after a restore.
 
         Old documents stay searchable until replaced.
         """
@@ -250,9 +253,9 @@ class SearchIndexer:
             preindexed_chunks.add(chunk_id)
 
     def _get_preindexed_chunks(self, stream: StreamId) -> set[int]:
-        """Return the IDs of the chunks indexed during the current sync.
+        """Return the IDs of the catalog chunks that were already indexed while the catalog is being downloaded.
 
-        The first call removes any documents left by a sync that was interrupted by a crash.
+        The first call removes any documents left by a download that a crash interrupted.
         """
         if stream not in self._preindexed:
             self.index.remove_member(stream.member_id)
@@ -311,7 +314,7 @@ class SearchIndexer:
             self._dirty.set()
 
     def _index_chunks(self, stream: StreamId, chunk_ids: Iterable[int], *, is_new: bool) -> bool:
-        """Index the records of the given chunks. Return False if a chunk no longer exists."""
+        """Index the listings in the given storage chunks of a catalog. Return False if a chunk no longer exists."""
         for chunk_id in chunk_ids:
             rows = self._database.read(_get_chunk_records, chunk_id)
             if rows is None:
@@ -320,7 +323,10 @@ class SearchIndexer:
         return True
 
     def _index_rewritten_chunks(self, stream: StreamId, prefixes: Iterable[str]) -> bool:
-        """Reindex the catalog chunks at these trie prefixes, dropping deleted listings. False if one is missing."""
+        """Reindex the listings in a catalog's storage chunks at these trie prefixes, and drop deleted listings.
+
+        Returns False if one of the chunks no longer exists.
+        """
         pending, listing_hashes = set(prefixes), array("Q")
         if pending:
             # `retain_listings` sees only committed documents, and recently added ones may have been deleted again.

@@ -32,7 +32,7 @@ Clause = tuple[Occur, Query]
 
 @dataclass(frozen=True, slots=True)
 class CompiledQuery:
-    """The components of a query, which can be combined with or without individual filters."""
+    """A search as separate Tantivy queries for its text and each filter, so that a filter can be left out."""
 
     groups: tuple[TermGroup, ...]
     codes: tuple[str, ...]
@@ -76,7 +76,7 @@ class SearchQueryBuilder:
         currency: str,
         measure: BaseUnit | None,
     ) -> CompiledQuery:
-        """Compile the text and filters of a search, except for the distance and criteria filters."""
+        """Compile a search's text and filters into Tantivy queries, except filters on seller distance and criteria."""
         filters = self._build_filters(search, currency, measure)
         tokens = []
         for index, token in enumerate(parsed.tokens):
@@ -184,7 +184,7 @@ class SearchQueryBuilder:
         boosts: list[Clause],
         weights: RankingWeights,
     ) -> Iterable[Query]:
-        """Yield the query that requires all terms, then those that require fewer."""
+        """Yield the query that requires all search words, then fallback queries that require fewer of them."""
         all_terms = Query.boolean_query([*must, *boosts])
         yield (
             Query.boolean_query(
@@ -206,7 +206,10 @@ class SearchQueryBuilder:
     def _build_interpretation_query(
         self, groups: Sequence[TermGroup], required: Sequence[TermGroup], weights: RankingWeights
     ) -> Query:
-        """Return the query for one reading of the search words. Groups that are not required only add to the score."""
+        """Return the query for one way of splitting the search words into thesaurus concepts (*groups*).
+
+        Groups in *required* must match. The others only add to the score.
+        """
         term_count = len(groups)
         clauses = [
             (Occur.Must if group in required else Occur.Should, self._build_group_query(group, weights, term_count))
@@ -259,7 +262,7 @@ class SearchQueryBuilder:
         return self._restrict_language(self._match_any(name, indexed_words), form) if indexed_words else None
 
     def _build_multiword_query(self, name: str, form: TermForm) -> Query | None:
-        """Return the query for a multi-word name. All its words must occur in the same field."""
+        """Return the query for a multi-word synonym such as "petits pains". All words must occur in field *name*."""
         indexed_parts = [
             [word for word in part if self.dictionary.get_doc_frequency(name, word)] for part in form.parts
         ]
@@ -290,7 +293,7 @@ class SearchQueryBuilder:
     def _iter_proximity_clauses(
         self, groups: Sequence[TermGroup], weights: RankingWeights, term_count: int
     ) -> Iterable[Clause]:
-        """Yield the clauses that boost titles containing adjacent query words in the same order."""
+        """Yield query clauses that boost a title in which two consecutive query words also appear consecutively."""
         if weights.adjacency:
             score = weights.adjacency * SCORE_SCALE // max(term_count - 1, 1)
             query_words = [term.word for group in groups for term in group.terms]
@@ -299,7 +302,7 @@ class SearchQueryBuilder:
                 yield Occur.Should, Query.const_score_query(phrase, score)
 
     def _build_subject_query(self, form: TermForm, weights: RankingWeights, term_count: int) -> Query | None:
-        """Return the query for titles whose main noun is one of *form*'s words. Shorter titles score higher."""
+        """Return the query for titles whose main noun is in `form.words`. Shorter titles score higher."""
         clauses = []
         for length in bounds.TITLE_LENGTHS:
             if subject_terms := bounds.count_subject_terms(self.dictionary, form, length):
@@ -388,7 +391,10 @@ class SearchQueryBuilder:
         return Query.boolean_query([(Occur.Must, Query.const_score_query(bucket_query, 0)), (Occur.Must, query)])
 
     def match_products(self, product_ids: Sequence[int]) -> Query:
-        """Return a query for all offers of the given products. It may match others, so check the product field."""
+        """Return a query for all offers of the given products.
+
+        It can also match other listings, so the caller must check each hit's product ID.
+        """
         return Query.const_score_query(
             self._match_any(FILTER_TERMS, [documents.product_term(product_id) for product_id in product_ids]), 0
         )

@@ -36,12 +36,15 @@ class QueryVariants:
         is_quoted: bool,
         synonyms_only: bool,
     ) -> None:
-        """A query that *is_quoted* is not expanded with synonyms. *synonyms_only* excludes literal matches."""
+        """Set up the variants of a query. *is_quoted* disables synonyms; *synonyms_only* excludes literal matches."""
         self._builder, self._compiled, self._weights = builder, compiled, weights
         self._is_quoted, self._synonyms_only = is_quoted, synonyms_only
 
     def get_fallback_order(self, start: int | None) -> Sequence[int]:
-        """Return the variants to try, beginning with *start*, the variant of the previous page, if given."""
+        """Return the query variants to try, from strictest to loosest.
+
+        *start* is the variant that the previous page of results used. If it is given, stricter variants are skipped.
+        """
         order = (SYNONYMS,) if self._synonyms_only else _FALLBACK_ORDER
         if start is None:
             return order
@@ -65,7 +68,7 @@ class QueryVariants:
         return Query.disjunction_max_query([literal, self._expanded.strict])
 
     def explain_score(self, variant: int, listing: Mapping[str, Any], sku: str) -> tuple[ScoreComponent, ...]:
-        """Return the score components of a listing that matched *variant*."""
+        """Return the score components of a listing that the query *variant* (literal, synonyms, ...) matched."""
         arguments = self._compiled.groups, self._compiled.codes, listing, sku
         if variant not in (SYNONYMS, RELAXED_SYNONYMS) or self._expanded is None:
             return ranking.explain_score(*arguments, self._weights)

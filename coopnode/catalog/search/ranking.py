@@ -47,7 +47,7 @@ class RankingWeights:
 
 
 def get_weights(policy: Mapping[str, parameters.PolicyValue]) -> RankingWeights:
-    """Return the voted weights, falling back to the defaults."""
+    """Return the search ranking weights that the members voted on, falling back to the defaults."""
     return RankingWeights(
         *(parameters.get_int_parameter(policy, f"rank_{field.name}") for field in fields(RankingWeights))
     )
@@ -68,7 +68,7 @@ class ScoreComponent:
 
 
 def score_term(weight: int, percent: int, term_count: int) -> int:
-    """Return the score of one of *term_count* terms that matches at *percent* strength."""
+    """Return one query word's share of the score: *weight* times its match *percent*, divided by *term_count*."""
     return weight * percent // term_count
 
 
@@ -83,7 +83,10 @@ def score_brevity(weights: RankingWeights, percent: int, term_count: int, length
 
 
 def score_distance(weight: int, distance_m: int, within_m: int) -> int:
-    """Return the proximity score: full in the first third of *within_m*, falling in thirds to zero beyond it."""
+    """Return a seller's score bonus for being near the buyer.
+
+    It is full in the first third of the radius *within_m*, 2/3 in the second, 1/3 in the last, and zero outside.
+    """
     return weight * SCORE_SCALE * max(3 - 3 * distance_m // max(within_m, 1), 0) // 3
 
 
@@ -127,7 +130,10 @@ def explain_score(
     sku: str,
     weights: RankingWeights,
 ) -> tuple[ScoreComponent, ...]:
-    """Recompute a listing's text score by component. *query_codes* is the whole query read as a product code."""
+    """Return the components of a listing's text relevance score.
+
+    *query_codes* are the product codes, such as a GTIN, that the whole query text could be.
+    """
     analyzed = _AnalyzedListing.from_listing(listing)
     codes = _get_product_codes(listing, sku)
     code_score = CODE_MATCH_SCORE * (not codes.isdisjoint(query_codes)) + sum(
@@ -236,9 +242,10 @@ def score_proximity(weight: int, terms: Sequence[QueryTerm], title: Sequence[str
 
 
 def _get_match_percent(term: QueryTerm, field_words: Set[str], language: str, *, is_full_field: bool = True) -> int:
-    """Return the weight, in percent, of the closest variant of a query word that occurs in *field_words*.
+    """Return how closely a listing field matches a query word, in percent, or 0 if it does not match.
 
-    If not *is_full_field*, the field is a single word, and multi-word names and typos are not considered.
+    *field_words* are the field's words. If not *is_full_field*, they are a single word, and multi-word synonyms and
+    typos are not considered.
     """
     for form in sorted(term.forms, key=lambda form: -form.percent):
         if form.language not in ("", language):
@@ -251,7 +258,7 @@ def _get_match_percent(term: QueryTerm, field_words: Set[str], language: str, *,
 
 
 def _matches_multiword_or_typo(term: QueryTerm, form: TermForm, field_words: Set[str]) -> bool:
-    """Return whether a field contains all words of a multi-word name, or a word within the form's edit distance."""
+    """Return whether a listing field matches a query word through a multi-word synonym or as a typo."""
     if form.parts:
         return not any(field_words.isdisjoint(part) for part in form.parts)
     return bool(form.max_edits) and any(
@@ -273,9 +280,10 @@ def _describe_matches(terms: Sequence[QueryTerm], percents: Sequence[int]) -> st
 
 
 def derive_daily_seed(block_id: bytes, day: int) -> int:
-    """Return the public seed that orders tied results on one day, from the co-op's latest finalized block and the day.
+    """Return the public random seed that orders tied search results on one day.
 
-    The seed is unpredictable before that consensus block and verifiable afterwards.
+    It is derived from the day and the co-op's latest finalized consensus block, so nobody can predict it before that
+    block and anyone can verify it afterwards.
     """
     return int.from_bytes(blake2b(b"%s%d" % (block_id, day), digest_size=16).digest())
 
@@ -287,9 +295,9 @@ def derive_query_seed(day_seed: int, text: str) -> int:
 
 
 def get_hash_parameters(seed: int) -> tuple[int, int, int]:
-    """Return (a, b, p) for the tie-break hash `(number * a + b) % p`.
+    """Return (a, b, p) for the hash `(number * a + b) % p`, which orders tied search results.
 
-    Any two numbers are equally likely to be in either order.
+    Over random seeds, each of two numbers is equally likely to come first.
     """
     return seed % _PRIME or 1, seed // _PRIME % _PRIME, _PRIME
 

@@ -1,7 +1,7 @@
 """Per-seller inputs to search ranking ("signals"): distance, catalog freshness and attested criteria.
 
-Criteria are properties of a seller, defined by the co-op, that have been attested for it. Locations come from the
-indexer. Catalog ages and criteria are cached briefly, so most searches need no database reads for them.
+A criterion is a property of a seller that the co-op has defined. A seller meets it once it has been attested. Locations
+come from the indexer. Catalog ages and criteria are cached briefly, so most searches need no database reads for them.
 """
 
 from __future__ import annotations
@@ -54,7 +54,7 @@ class SellerSignalsCache:
         near: SearchLocation | None,
         now_ms: int,
     ) -> RankingContext:
-        """Return a search's ranking inputs: voted weights, daily tie-break seed and per-seller data."""
+        """Return a search's ranking inputs: the weights that members voted on, the tie-break seed and seller data."""
         if state is None:
             return RankingContext()
         snapshot = self._snapshot
@@ -81,7 +81,10 @@ class SellerSignalsCache:
 
 
 def compute_distance_m(near: SearchLocation, location: tuple[int, int]) -> int | None:
-    """Return the great-circle distance, or None if the latitude alone puts it outside the search radius."""
+    """Return the great-circle distance from the search center *near* to *location*.
+
+    Returns None early if the difference in latitude alone exceeds the search radius.
+    """
     latitude, longitude = location
     latitude_delta_e7 = abs(latitude - near.lat_e7)
     if near.within_m is not None and latitude_delta_e7 * _EARTH_RADIUS_M * math.pi / 1.8e9 > near.within_m:

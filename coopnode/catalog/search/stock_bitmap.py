@@ -48,7 +48,7 @@ class MemberStockSet:
             self.compact()
 
     def compact(self) -> array[int]:
-        """Merge pending changes and return the sorted array."""
+        """Merge pending stock changes into the sorted array of in-stock listing hashes, and return that array."""
         sorted_hashes, pending = self._state
         self._state = (
             _merge_changes(sorted_hashes, pending),
@@ -78,7 +78,10 @@ class StockBitmap:
         return stock_sets is not None and any(stock_set.contains(listing_hash) for stock_set in stock_sets.values())
 
     def update(self, member_id: bytes, records: Iterable[tuple[bytes, Any]]) -> None:
-        """Apply stock records, given as (key, decoded value). An invalid record means out of stock."""
+        """Update which of a member's listings are in stock, from stock records given as (key, decoded value).
+
+        An invalid record means out of stock.
+        """
         split_records = ((key.partition(b"\0"), value) for key, value in records)
         self.get_member_stock(member_id).update(
             (hash_listing(member_id, sku), _is_available(value))
@@ -91,12 +94,12 @@ class StockBitmap:
         self.update(member_id, ((key, None) for key in keys))
 
     def get_member_stock(self, member_id: bytes) -> MemberStockSet:
-        """Return a member's stock set, creating it if necessary. Call only from the writing thread."""
+        """Return the set of a member's in-stock listings, creating it if needed. Call only from the writing thread."""
         stock_set = self._stock_sets.get(_get_seller_bits(member_id), {}).get(member_id)
         return self.set_member_stock(member_id, MemberStockSet()) if stock_set is None else stock_set
 
     def set_member_stock(self, member_id: bytes, stock_set: MemberStockSet) -> MemberStockSet:
-        """Replace a member's stock set."""
+        """Replace the set of a member's in-stock listings."""
         seller_bits = _get_seller_bits(member_id)
         self._stock_sets[seller_bits] = {**self._stock_sets.get(seller_bits, {}), member_id: stock_set}
         return stock_set
@@ -107,7 +110,7 @@ def _get_seller_bits(member_id: bytes) -> int:
 
 
 def _merge_changes(old: array[int], changes: Mapping[int, bool]) -> array[int]:
-    """Return a sorted array with the changes applied."""
+    """Return a copy of the sorted listing hashes *old*, adding those True in *changes* and removing those False."""
     if not old:
         return array("Q", sorted(filter(changes.get, changes)))
     new, copied = array("Q"), 0

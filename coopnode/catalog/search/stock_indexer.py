@@ -52,7 +52,7 @@ class StockSnapshot(NamedTuple):
 
 
 class StockIndexer:
-    """Maintains the stock and locations of all members, with snapshots in *directory*."""
+    """Keeps every member's in-stock listings and location in memory, with stock snapshots in *directory*."""
 
     def __init__(self, directory: Path, database: Database) -> None:
         self._directory, self._database = directory, database
@@ -66,7 +66,7 @@ class StockIndexer:
         self._is_consistent = False
 
     def load_steps(self) -> WorkSteps:
-        """Load the stock and locations of all members."""
+        """Load every member's in-stock listings and location, yielding between steps so that other jobs can run."""
         self._is_consistent = False
         self._seq = dict(self._database.read(_list_stream_seqs))
         for stream in [candidate for candidate in self._seq if candidate.number == STREAM_PUBLIC]:
@@ -79,7 +79,10 @@ class StockIndexer:
     def apply_change(
         self, stream: StreamId, stock: CollectionChanges | None, *, profile_changed: bool, seq: int = 0
     ) -> None:
-        """Apply change *seq* to a member's stock and, if *profile_changed*, reload its location."""
+        """Apply a catalog change with sequence number *seq* to the set of a member's in-stock listings.
+
+        If *profile_changed*, also reload the member's geographic location.
+        """
         self._seq[stream] = seq
         try:
             if profile_changed:
@@ -91,7 +94,7 @@ class StockIndexer:
             raise
 
     def save_steps(self) -> WorkSteps:
-        """Save stale snapshots. Disk errors are logged, not raised."""
+        """Save the outdated stock snapshots, yielding after each. Disk errors are logged, not raised."""
         for stream in list(self._dirty_streams):
             if not self._is_consistent:
                 return
@@ -135,7 +138,10 @@ class StockIndexer:
         self._dirty_streams.add(stream)
 
     def _load_snapshot(self, tx: Transaction, stream: StreamId) -> bool:
-        """Restore a member's stock from its snapshot and later deltas. Return False if either is unavailable."""
+        """Restore a member's in-stock listings from a snapshot file, then apply the catalog changes made since.
+
+        Returns False if the snapshot or those changes are unavailable.
+        """
         stream_state, snapshot = (
             tx.catalogs.get_stream(stream),
             _read_snapshot_file(self._directory / stream.member_id.hex()),
@@ -176,13 +182,13 @@ class StockIndexer:
 
 
 def run_steps(steps: WorkSteps) -> None:
-    """Run all steps synchronously."""
+    """Run a generator that does its work in steps to completion, without pausing between the steps."""
     for _ in steps:
         pass
 
 
 def _write_snapshot_file(path: Path, snapshot: StockSnapshot) -> None:
-    """Write a snapshot without fsync. The checksum detects torn writes."""
+    """Write a stock snapshot file without fsync. Its checksum detects torn writes."""
     payload = _HEADER.pack(*snapshot.version, snapshot.root) + snapshot.listing_hashes.tobytes()
     path.parent.mkdir(exist_ok=True)
     path.write_bytes(_compute_checksum(path, payload) + payload)
@@ -201,7 +207,7 @@ def _read_snapshot_file(path: Path) -> StockSnapshot | None:
 
 
 def _compute_checksum(path: Path, payload: bytes) -> bytes:
-    """Return a checksum that also covers the member, the index format and the byte order."""
+    """Return a stock snapshot's checksum. It also covers the member, the index format and the byte order."""
     return sha256(f"{INDEX_FORMAT} {sys.byteorder} {path.name} ".encode() + payload).digest()
 
 

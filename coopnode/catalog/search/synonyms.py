@@ -47,7 +47,7 @@ class ConceptName:
 
 @dataclass(frozen=True, slots=True)
 class ConceptPhrase:
-    """A sequence of words and the concepts it may refer to."""
+    """A sequence of words and the thesaurus concepts, such as kinds of product, that it may refer to."""
 
     words: tuple[str, ...]
     names: tuple[ConceptName, ...] = ()
@@ -57,12 +57,15 @@ class ConceptPhrase:
 
     @property
     def concepts(self) -> frozenset[int]:
-        """The IDs of the concepts that the phrase may refer to."""
+        """The IDs of the thesaurus concepts that the phrase may refer to."""
         return frozenset(name.concept for name in self.names)
 
 
 class ProductThesaurus:
-    """Kinds of product and qualifiers ("concepts") with their synonyms. Concept IDs are valid only in this process."""
+    """A thesaurus of concepts: kinds of product and qualifiers such as "organic", each with its synonyms.
+
+    Concept IDs are valid only in this process.
+    """
 
     def __init__(self, products_text: str, qualifiers_text: str) -> None:
         """Parse the product and qualifier lists. Raises ValueError for a malformed line."""
@@ -129,15 +132,15 @@ class ProductThesaurus:
         return tuple(phrases)
 
     def get_narrower_concepts(self, concepts: Iterable[int]) -> frozenset[int]:
-        """Return the given concepts and all more specific kinds of them."""
+        """Return the given thesaurus concepts and all of their more specific kinds of product."""
         return frozenset().union(*(self._narrower.get(concept, frozenset((concept,))) for concept in concepts))
 
     def __contains__(self, concept: object) -> bool:
-        """Return whether a concept with this ID exists."""
+        """Return whether the thesaurus has a concept with this ID."""
         return concept in self._names
 
     def iter_names(self, concepts: Iterable[int]) -> Iterator[ConceptName]:
-        """Yield all names of the given concepts."""
+        """Yield all names (synonyms and translations) of the given thesaurus concepts."""
         for concept in sorted(concepts):
             yield from self._names[concept]
 
@@ -155,7 +158,7 @@ class ProductThesaurus:
             )
 
     def _build_hierarchy(self, rows: Sequence[Sequence[str]]) -> None:
-        """Compute the transitive closure of the narrower concepts listed in the last column."""
+        """Compute all descendants of each thesaurus concept. The last column of its row lists its direct children."""
         ids_by_name = {self._names[concept][0].text: concept for concept in range(len(rows))}
         children: dict[int, tuple[int, ...]] = {}
         for concept, columns in enumerate(rows):
@@ -174,7 +177,7 @@ class ProductThesaurus:
             self._narrower[concept] = frozenset(descendants)
 
     def _get_max_name_length(self, word: str, language: str) -> int:
-        """Return the word count of the longest name that starts with *word*."""
+        """Return the word count of the longest thesaurus name that starts with *word*."""
         return self._max_lengths[language].get(stem_word(word, language), 0)
 
     def _look_up_names(self, window: Sequence[str], language: str) -> tuple[ConceptName, ...]:
@@ -218,7 +221,10 @@ def load_thesaurus() -> ProductThesaurus:
 
 
 def _select_closest_names(names: tuple[ConceptName, ...], tokens: Sequence[str]) -> tuple[ConceptName, ...]:
-    """Among names with equal stems, return those closest to the input, so that "fraises" does not match "frais"."""
+    """Return the thesaurus names spelled most like *tokens*, out of several names that have the same stems.
+
+    For example, this keeps "fraises" (strawberries) from matching "frais" (fresh).
+    """
     if len(names) < 2:
         return names
     content_words = [word for word in tokens if word not in STOP_WORDS]
@@ -228,7 +234,10 @@ def _select_closest_names(names: tuple[ConceptName, ...], tokens: Sequence[str])
 
 
 def _suffix_distance(name: str, word: str) -> int:
-    """Return the distance between a word and a name. An extra suffix on the word costs less than a missing one."""
+    """Return how much the endings of *word* and the thesaurus word *name* differ.
+
+    An extra letter at the end of *word* counts 1, and a missing one counts 2.
+    """
     shared = next(
         (index for index, (name_char, word_char) in enumerate(zip(name, word, strict=False)) if name_char != word_char),
         None,
@@ -239,7 +248,7 @@ def _suffix_distance(name: str, word: str) -> int:
 
 
 def _iter_rows(text: str) -> Iterator[tuple[int, list[str]]]:
-    """Yield (paragraph number, columns) for each data line."""
+    """Yield (paragraph number, columns) for each data line of a thesaurus file."""
     paragraph = 0
     for line in text.splitlines():
         if not line.strip():

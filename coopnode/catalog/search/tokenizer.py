@@ -55,7 +55,7 @@ def fold_title(text: str) -> str:
 
 
 def split_words(text: str) -> list[str]:
-    """Split normalized text into words as the index does, except for the combining marks of some scripts."""
+    """Split normalized text into words. The search index splits the same way, except at some combining marks."""
     return _WORD_PATTERN.findall(text)
 
 
@@ -71,7 +71,7 @@ def count_title_words(title: str) -> int:
 
 
 def append_title_length(word: str, length: int) -> str:
-    """Append the title's word count to its main noun, so that one index term encodes both."""
+    """Append a title's word count (*length*) to the title's main noun (*word*), so one index term encodes both."""
     return word + _LENGTH_SUFFIXES[length]
 
 
@@ -104,7 +104,7 @@ def normalize_code(text: str) -> str:
 
 
 def normalize_sku_key(key: bytes) -> str:
-    """Return the normalized code of a listing key. Raises UnicodeDecodeError if the key is not UTF-8."""
+    """Return a UTF-8 encoded SKU as a normalized product code. Raises UnicodeDecodeError if it is not UTF-8."""
     # Fast path: most SKUs are alphanumeric.
     return key.lower().decode() if key.isalnum() else normalize_code(key.decode())
 

@@ -63,31 +63,37 @@ class RankedHit(NamedTuple):
 
     @property
     def key(self) -> SortKey:
-        """The sort key, which is independent of the index snapshot."""
+        """The hit's sort key. It stays valid when the index changes, so a pagination cursor can hold it."""
         return self[:5]
 
 
 @dataclass(frozen=True, slots=True)
 class TieBreakShuffle:
-    """Tie-breaking parameters, which must stay fixed during pagination."""
+    """Parameters for shuffling search results with equal scores. They must stay the same on every page."""
 
     seed: int
     total: int = 0
     """Match count at the time of the first page, or 0 if not known yet."""
 
     def get_rounds(self) -> Sequence[int]:
-        """Return the tie-break group ("round") of each hash bucket, or nothing if all matches fit in one group."""
+        """Return the round of each hash bucket of listings, or an empty sequence if all matches fit in one round.
+
+        A round is a group of tied matches that are shuffled together. Earlier rounds rank first.
+        """
         if self.total <= FETCH_LIMITS[0]:
             return ()
         return _assign_rounds(self.seed, max(_ROUND_SIZE * BUCKET_COUNT // self.total, 1))
 
     def count_fetchable_rounds(self, max_hits: int) -> int:
-        """Return how many tie-break groups ("rounds") of matches fit into a fetch of *max_hits*."""
+        """Return how many rounds fit into *max_hits* hits. A round is a group of tied matches shuffled together."""
         return max(max_hits * 9 // (10 * max(_ROUND_SIZE, self.total // BUCKET_COUNT)), 1)
 
 
 def choose_first_step(expected: int, *, all_tied: bool) -> int:
-    """Return the `FETCH_LIMITS` index to start with for *expected* matches that may be tied (or are *all_tied*)."""
+    """Choose how many hits to fetch first, as an index into `FETCH_LIMITS`.
+
+    *expected* is the number of matches that may have equal scores. *all_tied* means that they certainly do.
+    """
     if all_tied and expected // BUCKET_COUNT * 10 > FETCH_LIMITS[FIRST_SHUFFLED_STEP] * 9:
         return FIRST_SHUFFLED_STEP + 1 + (expected // BUCKET_COUNT * 10 > FETCH_LIMITS[FIRST_SHUFFLED_STEP + 1] * 9)
     limits = (FETCH_LIMITS[0],) if all_tied else _STEP_MATCH_LIMITS
@@ -148,9 +154,9 @@ def fetch_top_hits(
 ) -> TopHits:
     """Return the top-ranked matches; a higher *step* (index into `FETCH_LIMITS`) fetches more.
 
-    Sorts by score, or ascending by a *column* that every match has. *rounds* is the number of tie-break groups to
-    boost, and *max_hits* raises the step's fetch limit. With *all_rows*, every match whose position is certain is
-    ranked, not just enough for a first page.
+    Sorts by score, or ascending by a *column* that every match has. Tied matches are shuffled in groups, and *rounds*
+    is how many of those groups to boost. *max_hits* raises the step's fetch limit. With *all_rows*, ranks every match
+    whose position is certain, not just enough for a first page.
     """
     max_hits = max(max_hits, FETCH_LIMITS[step])
     candidates: list[tuple[float, tantivy.DocAddress]] = []
@@ -199,7 +205,10 @@ def _get_hit_value(hit: tuple[float, tantivy.DocAddress]) -> float:
 def _search_partition(
     searcher: tantivy.Searcher, partition: QueryPartition, round_query: Query | None, max_hits: int, column: str
 ) -> tuple[list[tuple[float, tantivy.DocAddress]], float | None]:
-    """Return the top hits with their score or sort value, and a bound on all other matches (None if there are none)."""
+    """Search one group of sellers. Return the top hits, each with its score or sort value, and a cutoff.
+
+    No match that was left out ranks above the cutoff. It is None if no match was left out.
+    """
     query = partition.query
     if round_query is not None:
         # If all matches are tied, later rounds can be skipped entirely.
@@ -266,7 +275,7 @@ def _break_ties(
 
 
 def build_seller_rank_query(schema: tantivy.Schema, query: Query, ranks: Mapping[str, int]) -> Query:
-    """Restrict *query* to the sellers in *ranks*, scoring the lowest rank highest."""
+    """Restrict *query* to the sellers in *ranks*, and score matches so that the smallest rank comes first."""
     max_score = max(ranks.values(), default=0) + 1
     clauses = [
         (Occur.Should, Query.const_score_query(Query.term_query(schema, SELLER, seller, "basic"), max_score - rank))

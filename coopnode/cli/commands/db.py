@@ -79,7 +79,10 @@ def _resolve_target(target: str) -> str:
 
 
 def migrate_database(data_dir: DataDirectory, target_url: str, *, replace: bool) -> tuple[int, Path | None]:
-    """Copy and verify the database and update the settings. Return the row count and the old file's path."""
+    """Copy the database to *target_url*, verify the copy and switch the node's settings to it.
+
+    Returns the number of rows copied and the path of the old SQLite file, if there is one.
+    """
     from coopnode.common import config
     from coopnode.storage import open_database
     from coopnode.storage.transfer import clear_database, transfer_database

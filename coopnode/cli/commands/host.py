@@ -391,7 +391,7 @@ def _stop_tenant(state: CliContext, tenant: HostedTenant) -> None:
 
 
 def _wait_for_tenant(tenant: HostedTenant) -> SocketRpcClient:
-    """Wait until a tenant's node responds."""
+    """Wait until the node of a tenant (a seller hosted on this machine) responds, and return its RPC client."""
     deadline = time.monotonic() + STARTUP_TIMEOUT_S
     while time.monotonic() < deadline:
         client = SocketRpcClient.find(tenant.data_dir)

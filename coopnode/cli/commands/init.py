@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 
 
 class CreatedNode(Struct):
-    """A new node, with the recovery key that is not stored anywhere."""
+    """A newly created node and its recovery key. The key is shown to the user once and never stored."""
 
     data_dir: str
     member: str

@@ -149,7 +149,7 @@ def _build_listing(state: CliContext, title: str, options: dict[str, Any]) -> di
 
 
 def _fetch_product_data(state: CliContext, gtin: str | None) -> dict[str, Any]:
-    """Return other members' data for a GTIN, and tell the user where it came from."""
+    """Return the product data that other members list for a GTIN, and print which sellers it came from."""
     if gtin is None:
         raise InvalidInputError("Enter a title, or the --gtin of a product that other members sell.")
     result = state.execute(LookUpBarcode(gtin))

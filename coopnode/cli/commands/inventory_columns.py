@@ -50,7 +50,7 @@ def choose_column_mapping(data_dir: DataDirectory, file: Path, changes: Iterable
 
 
 def _apply_change(mapping: dict[str, str], change: str) -> None:
-    """Apply a change such as "VK=price". The column previously mapped to that field is skipped."""
+    """Apply one column mapping, such as "VK=price" (column=field). The field's previous column is then ignored."""
     from coopnode.inventory.importers.column_mapping import ATTRIBUTE_FIELD, FIELD_LABELS, IGNORED
 
     name, equals, field = change.rpartition("=")

@@ -120,7 +120,7 @@ def import_file(
     dry_run: bool = False,
     lookup_mapping: MappingLookup = lambda _: None,
 ) -> tuple[ImportReport, ImportPreview | ImportPublished | None]:
-    """Import a file and return the row report and the node's result.
+    """Import a product file. Return the report on its rows and the node's import result.
 
     The result is None if nothing was imported. For a dry run it describes what would change.
     """
@@ -152,7 +152,7 @@ def import_file(
 def _iter_records(
     file: Path, format_name: str, currency: str, report: ImportReport, lookup_mapping: MappingLookup
 ) -> Iterator[EncodedRecord]:
-    """Yield the records of all valid rows while showing progress."""
+    """Yield the encoded catalog records for all valid rows of an import file, while showing progress."""
     from coopnode.inventory.importers.reader import estimate_row_count
 
     rows = 0
@@ -213,7 +213,7 @@ _CHANGE_LABELS = {"new": "new", "changed": "changed", "missing": "not in the fil
 
 
 def _print_dry_run(preview: ImportPreview) -> None:
-    """Print the pending changes and their totals."""
+    """Print the product changes that the import would make, and their totals."""
     print_differences(preview.differences)
     output.print_line(
         f"{preview.new:,} new, {preview.changed:,} changed, {preview.missing:,} not in the file, "

@@ -393,7 +393,7 @@ def erase_customer(state: CliContext, name: str, *, as_json: bool) -> None:
 
 @dataclass(frozen=True, slots=True)
 class _LineSelection:
-    """The --line options of a command."""
+    """The order lines and quantities that the user selected with `--line` options."""
 
     items: tuple[str, ...]
     """SKU or SKU=QUANTITY"""
@@ -402,7 +402,7 @@ class _LineSelection:
     """Whether the event must list its lines even if it covers all of them."""
 
     def resolve(self, lines: list[OrderLineView]) -> Iterable[list[int]]:
-        """Yield [line number, quantity] for each item. Raises InvalidInputError for an unknown SKU."""
+        """Yield [line number, quantity] for each selected order line. Raises InvalidInputError for an unknown SKU."""
         by_sku = {line.sku: line for line in lines}
         items = self.items or [line.sku for line in lines if self.get_default_quantity(line)]
         for sku, quantity in map(parse_sku_quantity, items):
@@ -452,7 +452,7 @@ def parse_amount_option(text: str, currency: str) -> int:
 
 
 def print_action_result(view: OrderView, action: str, *, as_json: bool) -> None:
-    """Print the recorded event and the order's new status."""
+    """Print the order event that was just recorded and the order's new status."""
     if as_json:
         output.print_json(view)
         return
@@ -495,7 +495,7 @@ def print_order(view: OrderView) -> None:
 
 
 def _print_amounts(view: OrderView) -> None:
-    """Print the lines, the total and how it is paid."""
+    """Print an order's lines, its total and how it is paid."""
     if view.lines:
         columns = (">quantity", "sku", "product", ">unit price", ">total", ">shipped", ">received", ">returned")
         output.print_table(columns, map(_format_line, view.lines))

@@ -23,7 +23,7 @@ def check_sheet_path(file: Path | None) -> None:
 
 
 def write_recovery_sheet(file: Path, sheet: RecoverySheet) -> None:
-    """Write a recovery sheet."""
+    """Write a printable HTML page with the recovery key to a new file that only its owner can read."""
     from coopnode.common.environment import Environment
     from coopnode.governance.members.recovery_sheet import render_recovery_sheet
 

@@ -282,7 +282,7 @@ def remove_room(state: CliContext, room: str, *, as_json: bool) -> None:
 
 
 def _print_link(state: CliContext, access_token: str) -> None:
-    """Print a guest link, using the node's public URL if it has one."""
+    """Print the link with which a guest enters a goal room, using the node's public URL if it has one."""
     from coopnode.common import config as config_module
     from coopnode.common.data_dir import read_runtime_info
 

@@ -36,7 +36,7 @@ def run_room_action(
     as_json: bool,
     format_result: Callable[[RoomActionResponse], str],
 ) -> RoomActionResponse:
-    """Run an action in a room, print the response as JSON or through `format_result`, and return it."""
+    """Run an action in a goal room, print the response as JSON or through `format_result`, and return it."""
     response = state.execute_and_broadcast(PerformRoomAction(room, action, drop_unset_options(options)))
     if as_json:
         output.print_json(response)
@@ -50,7 +50,7 @@ def _format_item(response: RoomActionResponse) -> str:
 
 
 def _require_key(_context: click.Context, _parameter: click.Parameter, key: str) -> str:
-    """Reject an empty item key, which would make an edit command add a new item instead."""
+    """Reject an empty ID for a goal room item, such as a task. An edit command would otherwise add a new item."""
     if not key.strip():
         raise click.BadParameter("must not be empty")
     return key

@@ -35,7 +35,7 @@ _RENEWAL_LABELS = {"next_goal": "next goal", "expire": "expires"}
 
 
 def get_unique_prefix_length(keys: Iterable[str]) -> int:
-    """Return the shortest prefix length that distinguishes all keys."""
+    """Return the shortest prefix length that distinguishes all *keys*, the IDs of a goal room's items."""
     distinct, length = set(keys), MIN_KEY_LENGTH
     while len({key[:length] for key in distinct}) < len(distinct):
         length += 1
@@ -55,7 +55,7 @@ def format_day(at_ms: int | None) -> str:
 
 
 def format_progress(metric: TrackedMetricSchema) -> str:
-    """Format the progress from baseline to target, such as "62 %"."""
+    """Format how far a goal's metric has moved from its baseline to its target, such as "62 %"."""
     if metric.baseline is None or metric.current is None:
         return ""
     start, target, current = float(metric.baseline), float(metric.target), float(metric.current)
@@ -95,7 +95,7 @@ class RoomPrinter:
         self._key_length = get_unique_prefix_length([*self._items, *(terms.proposal for terms in room.proposals)])
 
     def shorten_key(self, key: str) -> str:
-        """Return the unique prefix of a key."""
+        """Shorten the ID of a goal room item to a prefix that is unique in the room."""
         return key[: self._key_length]
 
     def format_item(self, key: str | None) -> str:
@@ -113,14 +113,14 @@ class RoomPrinter:
         return ", ".join([heading.rstrip(": "), *filter(None, details)])
 
     def format_participants(self) -> str:
-        """List the current participants."""
+        """List the goal room's current participants."""
         return (
             f"Participants in {self._room.title}: "
             f"{_join_names(participant.name for participant in self._room.participants if participant.is_active)}."
         )
 
     def print(self, max_messages: int = DEFAULT_MAX_MESSAGES) -> None:
-        """Print the whole room."""
+        """Print the whole goal room."""
         self._print_header()
         self._print_goal()
         self._print_proposals()
@@ -340,7 +340,7 @@ class RoomPrinter:
         _print_section("Participants", ("name", "role", "id", ""), rows)
 
     def _print_conflicts(self) -> None:
-        """Print conflicting edits and rejected entries."""
+        """Print the goal room's conflicting edits and the changes that were rejected."""
         if any(summary.item.conflicts for summary in self._items.values()):
             _print_heading("Conflicting edits")
         for key, summary in self._items.items():
@@ -361,7 +361,7 @@ class RoomPrinter:
 
 
 def print_scenario(scenario: RoomScenarioSchema) -> None:
-    """Print a scenario's table of estimated costs and benefits."""
+    """Print the estimated costs and benefits of a scenario in a goal room, as a table."""
     rows = [
         (
             row.name,
@@ -402,7 +402,7 @@ def _get_field_label(field: str) -> str:
 
 
 def _print_terms(terms: RoomTermsSchema) -> None:
-    """Print a goal with its problem, constraints and budget."""
+    """Print the goal of a goal room with its problem, constraints and budget."""
     _print_text("Goal", terms.goal)
     for label, text in (("Problem", terms.problem), ("Constraints", terms.constraints)):
         if text:

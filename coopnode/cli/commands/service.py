@@ -61,7 +61,7 @@ class SystemdUnit:
         return result.stdout.strip() or "unknown"
 
     def is_installed(self) -> bool:
-        """Return whether our unit file exists. Raises NodeError if someone else wrote it."""
+        """Return whether the unit file exists. Raises NodeError if `coopnode service` did not write it."""
         from coopnode.node.systemd import UNIT_HEADER
 
         try:
@@ -253,7 +253,7 @@ def _get_passwd_entry(account: str) -> pwd.struct_passwd:
 
 
 def _prepare_account(account: str, data_dir: DataDirectory) -> None:
-    """Create the default account and the data directory if missing, and check ownership."""
+    """Create the service's default Unix account and the data directory if missing, and check who owns it."""
     try:
         entry = _get_passwd_entry(account)
     except NodeError:

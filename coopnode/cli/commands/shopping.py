@@ -240,7 +240,7 @@ def plan_route(
 
 
 def print_plan(plan: TripPlanSchema) -> None:
-    """Print a plan's stops, shipments and missing items."""
+    """Print a shopping trip's pickup stops, its shipments and the items that were not found."""
     for number, stop in enumerate(plan.stops, 1):
         arrival = datetime.fromisoformat(stop.arrival)
         output.print_line(f"{number}. {stop.member_name}, {arrival:%H:%M}, {stop.distance_m / 1_000:.1f} km")

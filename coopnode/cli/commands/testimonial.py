@@ -94,6 +94,6 @@ def give_testimonial(state: CliContext, room: str, participant: str, text: str, 
 
 
 def _format_summary(testimonial: TestimonialSchema) -> str:
-    """Summarize a goal's result in one line."""
+    """Summarize a buyer's testimonial in one line: the goal, its result and the hours of help received."""
     summary = f"'{testimonial.goal}' {testimonial.result.replace('_', ' ')}"
     return f"{summary}, {testimonial.minutes / 60:.4g} h of help" if testimonial.minutes else summary

@@ -31,7 +31,10 @@ PROOF_KINDS_BY_PATH = {"/listing/": "listing", "/members/": "member", "/policy/"
 
 @dataclass(frozen=True, slots=True)
 class VerifiedClaim:
-    """A proven fact: its description, whether it is affirmative, and its machine-readable fields."""
+    """What a verified proof shows, as text and as machine-readable fields.
+
+    `is_positive` is false for a negative finding, such as that a listing does not exist.
+    """
 
     text: str
     is_positive: bool
@@ -117,7 +120,7 @@ def _print_claims(
 
 
 def _describe_offer(offer_proof: VerifiedOffer) -> VerifiedClaim:
-    """Describe a proven listing with its price and stock."""
+    """Describe a listing with its price and stock, given the listing's verified proof."""
     from coopnode.common.money import format_milli, format_minor
     from coopnode.protocol.catalog import records
     from coopnode.protocol.errors import ProtocolError
@@ -153,7 +156,7 @@ def _describe_offer(offer_proof: VerifiedOffer) -> VerifiedClaim:
 
 
 def _describe_order(order_proof: OrderProof) -> VerifiedClaim:
-    """Describe a proven order and its status."""
+    """Describe an order and its status, given the order's verified proof."""
     from coopnode.common.money import format_minor
     from coopnode.protocol.messaging.messages import get_party_member_id
 
@@ -184,7 +187,7 @@ def _describe_order(order_proof: OrderProof) -> VerifiedClaim:
 
 
 def _describe_testimonial(testimonial: SignedTestimonial, state_proof: VerifiedState) -> VerifiedClaim:
-    """Describe a proven testimonial."""
+    """Describe a buyer's testimonial, given its verified proof."""
     from coopnode.protocol.messaging.messages import get_party_member_id
 
     buyer, subject = get_party_member_id(testimonial.buyer), testimonial.subject_id.hex()
@@ -215,7 +218,7 @@ def _describe_testimonial(testimonial: SignedTestimonial, state_proof: VerifiedS
 
 
 def _describe_state_entry(state_proof: VerifiedState, key: bytes) -> VerifiedClaim | None:
-    """Describe a proven member, policy value or poll result. Return None for any other kind of entry."""
+    """Describe the member, policy value or poll result that a verified proof shows. Return None for other kinds."""
     kind, _, name = key.partition(b"/")
     if kind == b"member":
         return _describe_member(state_proof, name)
@@ -244,7 +247,7 @@ def _describe_member(state_proof: VerifiedState, member_id: bytes) -> VerifiedCl
 
 
 def _describe_policy_value(state_proof: VerifiedState, name: str) -> VerifiedClaim:
-    """Describe a policy parameter."""
+    """Describe the value of one of the co-op's policy parameters, given a verified proof."""
     from coopnode.governance import labels as governance_labels
     from coopnode.protocol.governance.parameters import PARAMETERS
 
@@ -297,7 +300,7 @@ def _get_proof_path(url: str) -> str:
 
 
 def _matches_request(path: str, fields: dict[str, Any]) -> bool:
-    """Return whether a proof is about the requested object."""
+    """Return whether a proof is about the object, such as a listing, that the API *path* asked for."""
     from urllib.parse import parse_qs, unquote, urlsplit
 
     parts = urlsplit(path)

@@ -190,7 +190,7 @@ def propose(
 
 
 def _build_effect(options: EffectOptions) -> ProposalEffect:
-    """Build the proposal's effect. Raises InvalidInputError for conflicting or incomplete options."""
+    """Build what a proposal does if it passes. Raises InvalidInputError for conflicting or incomplete options."""
     effects = list(_iter_effects(options))
     if len(effects) > 1:
         raise InvalidInputError("A proposal can have only one effect. Submit a separate proposal for each.")

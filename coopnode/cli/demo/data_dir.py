@@ -60,7 +60,7 @@ def _list_node_dirs(path: Path) -> list[DataDirectory]:
 
 
 def _acquire_marker_lock(path: Path, deadline: float) -> DirectoryLock:
-    """Lock the marker file, asking the current holder's nodes to stop until that succeeds."""
+    """Lock the demo directory's marker file. If an earlier demo holds the lock, ask its nodes to stop and retry."""
     while True:
         try:
             return DirectoryLock(path / MARKER_NAME)
@@ -79,7 +79,10 @@ def _sleep_or_time_out(path: Path, deadline: float) -> None:
 
 
 def _is_unlocked(data_dir: DataDirectory) -> bool:
-    """Return whether a node directory is unlocked; if not, ask its node to stop. Requires the marker lock."""
+    """Return whether a node's data directory is unlocked; if it is locked, ask that node to stop.
+
+    The caller must hold the lock on the demo directory's marker file.
+    """
     try:
         data_dir.lock().release()
     except NodeError:

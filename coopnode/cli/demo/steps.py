@@ -201,7 +201,7 @@ class DemoScenario:
         print_plan(plan)
 
     def _order_as_guest(self) -> None:
-        """Order the whole list as a guest, on a node that sells only part of it."""
+        """Order the demo's whole shopping list as a guest, through a shop that sells only some of the items."""
         entry_node = next(node for node in self.nodes if node.shop.dir_name == ENTRY_SHOP)
         with self._timed_step("everything on the list ordered as a guest, in one checkout"):
             client = ApiClient(entry_node.url)
