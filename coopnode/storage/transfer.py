@@ -97,7 +97,7 @@ def _read_batch(source: Transaction, name: str, table: TableLayout, after: Any) 
 
 
 def _select_batch(connection: Any, name: str, table: TableLayout, after: Any) -> list[Any]:
-    """Return the next batch of rows, each prefixed with its order key."""
+    """Return the next batch of a table's rows to copy. Each row starts with the columns that it is sorted by."""
     key, placeholders = ", ".join(table.order_key), ", ".join("?" * len(table.order_key))
     where = "" if after is None else f"WHERE ({key}) > ({placeholders})"
     sql = f"SELECT {key}, {', '.join(table.columns)} FROM {name} {where} ORDER BY {key} LIMIT ?"
@@ -111,7 +111,7 @@ def _build_insert_sql(name: str, table: TableLayout) -> str:
 
 
 def _strip_keys(table: TableLayout, rows: list[Any]) -> Iterator[Any]:
-    """Remove the key prefix from rows, unless it is the rowid, which must be inserted explicitly."""
+    """Remove the leading sort key columns from selected rows. A rowid is kept because the copy must preserve it."""
     return (row if table.order_key == (ROWID,) else row[len(table.order_key) :] for row in rows)
 
 
@@ -135,7 +135,7 @@ def _has_data(target: Transaction) -> bool:
 
 
 def _compute_fingerprint(source: Transaction) -> bytes:
-    """Return a fingerprint of the source's state, to check that it is unchanged when a transfer resumes."""
+    """Return a fingerprint of the source database, to check that it is unchanged when a transfer resumes."""
     counts = [source.connection.execute(f"SELECT count(*) FROM {name}").fetchone()[0] for name in get_table_layouts()]
     metadata = (
         source.connection.execute("SELECT name, value FROM meta ORDER BY name").fetchall(),
@@ -145,7 +145,10 @@ def _compute_fingerprint(source: Transaction) -> bytes:
 
 
 def _verify_transfer(source: Database, target: Database) -> int:
-    """Return the total row count. Raises StorageError if the databases differ or a catalog fails verification."""
+    """Verify a database copy and return its total row count.
+
+    Raises StorageError if the databases differ or a catalog fails verification.
+    """
     total = 0
     for name in get_table_layouts():
         sql = f"SELECT count(*) FROM {name}" + (f" WHERE name <> '{PROGRESS_KEY}'" if name == "meta" else "")
@@ -184,6 +187,6 @@ def _finish_transfer(target: Transaction, last_seq: int) -> None:
 
 
 def _set_item_seq(target: Any, last_seq: int) -> None:
-    """Continue the gossip item sequence from *last_seq*, because peers hold cursors into it."""
+    """Make the target database continue numbering gossip items after *last_seq*, so peers' cursors stay valid."""
     target.execute("DELETE FROM sqlite_sequence WHERE name = ?", (GAPLESS_SEQ_TABLE,))
     target.execute("INSERT INTO sqlite_sequence (name, seq) VALUES (?, ?)", (GAPLESS_SEQ_TABLE, last_seq))

@@ -14,7 +14,7 @@ from coopnode.protocol.treasury.journal import INCOME_KINDS, JournalEntry, Journ
 
 
 class JournalFormat(StrEnum):
-    """Supported export formats."""
+    """File formats in which the accounting journal can be exported."""
 
     HLEDGER = "hledger"
     BEANCOUNT = "beancount"
@@ -36,7 +36,7 @@ CONTRA_ACCOUNTS = {
 def export_journal(
     entries: Iterable[JournalEntry], export_format: JournalFormat, get_payee: Callable[[JournalEntry], str]
 ) -> str:
-    """Format journal entries. *get_payee* returns the name of an entry's payer or payee."""
+    """Format accounting journal entries for export. *get_payee* returns the name of an entry's payer or payee."""
     ordered = sorted(entries, key=lambda entry: entry.at_ms)
     if export_format is JournalFormat.CSV:
         return _format_csv(ordered, get_payee)
@@ -77,7 +77,7 @@ def _format_csv(ordered: Iterable[JournalEntry], get_payee: Callable[[JournalEnt
 
 
 def _get_signed_minor(entry: JournalEntry) -> int:
-    """Return an entry's amount in minor units: positive for money received, negative for money spent."""
+    """Return a journal entry's amount in minor units: positive for money received, negative for money spent."""
     return entry.amount_minor if entry.kind in INCOME_KINDS else -entry.amount_minor
 
 

@@ -213,7 +213,7 @@ def _parse_amount(text: str, currency: str) -> int:
 
 
 def _find_spending_poll(tx: Transaction, context: NodeContext, prefix: str) -> bytes:
-    """Return the full ID of the passed vote to approve spending, given an ID prefix. Raises InvalidInputError."""
+    """Return the full ID of a passed spending proposal, given a prefix of the ID. Raises InvalidInputError."""
     matches = [
         approval
         for approval in reports.list_approved_spending(tx, context.require_membership())

@@ -70,7 +70,7 @@ class TreasuryReport:
 
     @property
     def currencies(self) -> list[str]:
-        """All currencies with sales, journal entries or node costs."""
+        """All currencies that occur in sales, the accounting journal or the costs of running nodes."""
         cost_currencies = {currency for _, currency in self.node_costs.values()}
         return sorted(
             {currency for _, currency in self.reconciliation.totals} | self.summaries.keys() | cost_currencies
@@ -78,7 +78,7 @@ class TreasuryReport:
 
 
 def build_treasury_report(tx: Transaction, context: NodeContext, period: AccountingPeriod) -> TreasuryReport:
-    """Build the report for a period from all members' records."""
+    """Build the treasury report for a period from all members' records."""
     membership = context.require_membership()
     reconciliation = LedgerSnapshot(tx, membership).reconcile(period)
     posted_entries, approvals = list_journal_entries(tx, context), list_approved_spending(tx, membership)
@@ -174,7 +174,7 @@ def _iter_node_costs(tx: Transaction, membership: CoopMembership) -> Iterator[tu
 
 
 def list_approved_spending(tx: Transaction, membership: CoopMembership) -> tuple[ApprovedSpending, ...]:
-    """Return all passed spending proposals."""
+    """Return all spending that the members have approved by vote."""
     proposals = [
         proposal
         for proposal, _ in offices.list_passed_proposals(tx, membership)

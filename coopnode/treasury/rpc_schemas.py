@@ -174,13 +174,13 @@ class StatementReportView(Struct):
 
 
 class TreasuryExport(Struct):
-    """The contents of an exported file."""
+    """The contents of a file exported from the treasury."""
 
     text: str
 
 
 class RecordedJournalEntry(PublishResult):
-    """The record key of a new journal entry."""
+    """The record key of a new entry in the accounting journal."""
 
     key: str
 
@@ -249,7 +249,7 @@ class SetNodeCost(RpcRequest[PublishResult], tag="treasury.set_cost"):
 
 
 class ExportJournal(RpcRequest[TreasuryExport], tag="treasury.export"):
-    """Export the journal as "hledger", "beancount" or "csv"."""
+    """Export the co-op's accounting journal as "hledger", "beancount" or "csv"."""
 
     format: str = "hledger"
     period: str = ""

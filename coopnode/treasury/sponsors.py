@@ -34,7 +34,7 @@ class FeaturedSponsor:
 
 
 def get_current_sponsor(tx: Transaction, context: NodeContext, catalog: CatalogReader) -> FeaturedSponsor | None:
-    """Return today's sponsor, or None if sponsorship is disabled or there is none."""
+    """Return the donor to name on shop pages today, or None if sponsorship is disabled or there is no donor."""
     membership = context.membership
     if membership is None or parameters.get_choice_parameter(membership.roster.policy, SPONSOR_PARAMETER) != "yes":
         return None

@@ -50,7 +50,7 @@ class LedgerSnapshot:
     """All members' current sales and fee totals: the stored totals plus the changes published since they were saved."""
 
     def __init__(self, tx: Transaction, membership: CoopMembership, max_members: int | None = None) -> None:
-        """Load the changed sales reports of up to *max_members* members, or of all if None."""
+        """Load the sales reports that changed since the last save, for up to *max_members* members (None: all)."""
         self._tx = tx
         self._current: dict[bytes, MemberAccount] = {}
         self._deltas: defaultdict[int, defaultdict[tuple[bytes, str], MemberTotals]] = defaultdict(
@@ -114,7 +114,7 @@ class LedgerSnapshot:
         return dict(result)
 
     def save(self) -> None:
-        """Write the updated totals and discrepancies to the database."""
+        """Write the updated sales totals, and the mismatches between sellers' and buyers' reports, to the database."""
         stored = self._tx.treasury_totals
         for member_id, root in self._roots.items():
             previous, current = self._previous[member_id], self._current[member_id]
@@ -190,8 +190,9 @@ class LedgerSnapshot:
         yield from ((*key, totals) for key, totals in merged.items())
 
     def _get_discrepancy(self, month: int, currency: str, seller: bytes, buyer: bytes) -> AccountDiscrepancy | None:
-        """Return the seller's and the buyer's totals for a month's trade, or None if either has not reported that
-        month.
+        """Return what a seller and a buyer each reported for their trade in a month, for comparison.
+
+        Returns None if either has reported nothing for that month.
         """
         if not all(self._has_records(member_id, month) for member_id in (seller, buyer)):
             return None
@@ -210,7 +211,7 @@ class LedgerSnapshot:
 
 
 def update_stored_totals(tx: Transaction, context: NodeContext, max_members: int) -> int:
-    """Update the stored totals for up to *max_members* members and return how many remain."""
+    """Update the stored sales totals of up to *max_members* members and return how many are still out of date."""
     if context.membership is None:
         return 0
     ledger = LedgerSnapshot(tx, context.membership, max_members)
@@ -225,7 +226,10 @@ def _diff_keys(
 
 
 def _load_account(tx: Transaction, member_id: bytes) -> MemberAccount:
-    """Load a member's reported sales and purchases, skipping invalid records. Empty if over `MAX_ACCOUNT_MINOR`."""
+    """Load a member's reported sales and purchases, skipping invalid records.
+
+    Returns nothing if the amounts add up to more than `MAX_ACCOUNT_MINOR`.
+    """
     entries = {}
     for key, value in tx.catalogs.iter_records(StreamId(member_id, STREAM_MEMBERS), ACCOUNT_COLLECTION):
         try:

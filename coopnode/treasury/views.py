@@ -62,7 +62,7 @@ def build_report_view(tx: Transaction, context: NodeContext, period: AccountingP
 
 
 def get_payee_name(entry: JournalEntry, catalog: CatalogReader) -> str:
-    """Return the name of an entry's payer or payee, or ""."""
+    """Return the name of an accounting journal entry's payer or payee, or ""."""
     return (
         catalog.get_member_name(entry.member_id)
         if entry.member_id is not None

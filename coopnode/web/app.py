@@ -73,7 +73,8 @@ def create_app(
 ) -> web.Application:
     """Create the public application: gossip, co-op files, API and pages.
 
-    `worker_pool` handles some of the requests. Tenants run by `supervisor` are served through this application too.
+    `worker_pool` handles some of the requests. The application also proxies to the hosted sellers that `supervisor`
+    runs.
     """
     cache = CatalogCache()
     shopping, checkout = ShoppingService(node, cache), CheckoutService(node, cache)

@@ -203,7 +203,7 @@ class ControlServer:
         return status
 
     async def _start_sync(self, request: StartSync) -> StartSyncResult:
-        """Start syncing with all connected peers. Needs no transaction: incoming data is ingested as usual."""
+        """Start syncing with all connected peers, replacing any earlier manually started sync."""
         membership = self._node.context.require_membership()
         if self._manual_sync is not None:
             self._manual_sync.stop()
@@ -259,7 +259,7 @@ class ControlServer:
         return BarcodeSuggestion(result.gtin, result.fields, list(result.sellers))
 
     async def _add_feed(self, request: AddFeed) -> FeedView:
-        """Add a feed and run it immediately."""
+        """Add an inventory feed and run it immediately."""
         feed = await self._node.execute(request)
         self._node.feeds.wake()
         return feed

@@ -161,7 +161,10 @@ class PublicListener:
 
 
 def _get_inherited_sockets(host: str, port: int) -> list[socket.socket]:
-    """Return the sockets passed to this process. Those from our own restart must still match the settings."""
+    """Return the listening sockets inherited from systemd or from this node's previous process.
+
+    Sockets from the previous process are closed instead if the configured address has changed.
+    """
     listen_env = {name: os.environ.pop(name, "") for name in ("LISTEN_PID", "LISTEN_FDS", "LISTEN_FDNAMES")}
     if listen_env["LISTEN_PID"] != str(os.getpid()) or not listen_env["LISTEN_FDS"].isdecimal():
         return []

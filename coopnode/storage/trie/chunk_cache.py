@@ -31,7 +31,7 @@ class MissingChunkBodyError(sqlite3.DatabaseError):
 
 
 class ChunkCache:
-    """Size-bounded cache of chunk bodies by chunk ID. Thread-safe."""
+    """Size-bounded cache of decoded chunks (batches of catalog records) by chunk ID. Thread-safe."""
 
     def __init__(self, max_bytes: int = MAX_CACHE_BYTES) -> None:
         self._max_bytes = max_bytes
@@ -45,7 +45,7 @@ class ChunkCache:
         return self._size_bytes > self._max_bytes * 3 // 4
 
     def get(self, chunk_id: int) -> dict[bytes, bytes] | None:
-        """Return a cached body, or None."""
+        """Return a chunk's cached records, or None."""
         with self._lock:
             entry = self._bodies.get(chunk_id)
             if entry is None:
@@ -54,7 +54,7 @@ class ChunkCache:
             return entry[0]
 
     def decode_and_put(self, chunk_id: int, packed: bytes) -> dict[bytes, bytes]:
-        """Decode a body, cache it and return it."""
+        """Decode a chunk's compressed records, cache them and return them."""
         if not packed:
             return {}
         body, size = decode_chunk_body(packed)
@@ -62,7 +62,7 @@ class ChunkCache:
         return body
 
     def put(self, chunk_id: int, body: dict[bytes, bytes], size: int) -> None:
-        """Cache a body of *size* bytes, evicting the least recently used ones."""
+        """Cache a chunk's records, which take *size* bytes, evicting the least recently used chunks."""
         with self._lock:
             if chunk_id in self._bodies:
                 return
@@ -73,19 +73,19 @@ class ChunkCache:
                 self._size_bytes -= evicted_size
 
     def discard(self, chunk_id: int) -> None:
-        """Remove the body of a deleted chunk. Otherwise even a small catalog would eventually fill the cache."""
+        """Evict a deleted chunk. Without this, edits to even a small catalog would eventually fill the cache."""
         with self._lock:
             self._size_bytes -= self._bodies.pop(chunk_id, (None, 0))[1]
 
     def clear(self) -> None:
-        """Remove all entries. Required after a rollback, because chunk IDs may be reused."""
+        """Empty the cache. Required after a rollback, because chunk IDs may be reused."""
         with self._lock:
             self._bodies.clear()
             self._size_bytes = 0
 
 
 def decode_chunk_body(packed: bytes) -> tuple[dict[bytes, bytes], int]:
-    """Return the records of a body and their approximate size in memory."""
+    """Decompress a chunk and return its records and their approximate size in memory."""
     if not packed:
         return {}, 0
     raw = inflate(packed, 2 * MAX_CHUNK_BYTES)

@@ -12,7 +12,10 @@ from coopnode.protocol.catalog.trie import HASH_BYTES
 
 
 class PartialReadError(Exception):
-    """The chunk is missing or not split into parts, so the caller must read it in full."""
+    """A record cannot be read on its own because its chunk is missing or was not compressed in separate parts.
+
+    The caller must read the whole chunk instead.
+    """
 
 
 def read_single_record(db: sqlite3.Connection, chunk_id: int, key_hash: bytes, key: bytes) -> bytes | None:

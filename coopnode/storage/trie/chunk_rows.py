@@ -19,7 +19,7 @@ HashedEdit = tuple[bytes, bytes, bytes | None]
 
 
 def build_entries(rows: Iterable[HashedRow]) -> bytes:
-    """Return the packed trie entries (key hash, value hash, size) of sorted rows."""
+    """Pack records sorted by key hash into trie entries: key hash, value hash and size."""
     return b"".join(
         [
             key_hash + _sha256(value).digest() + (len(key) + len(value)).to_bytes(4, "big")
@@ -29,7 +29,7 @@ def build_entries(rows: Iterable[HashedRow]) -> bytes:
 
 
 def apply_edits(rows: Iterable[HashedRow], edits: Iterable[HashedEdit]) -> list[HashedRow]:
-    """Return the sorted rows after applying *edits*."""
+    """Apply insertions, updates and deletions to a chunk's records and return them sorted by key hash."""
     rows_by_hash = {row[0]: row for row in rows}
     for key_hash, key, value in edits:
         if value is None:
@@ -42,9 +42,10 @@ def apply_edits(rows: Iterable[HashedRow], edits: Iterable[HashedEdit]) -> list[
 def filter_effective_edits(
     entries: bytes, edits: list[HashedEdit]
 ) -> tuple[list[HashedEdit], dict[bytes, bytes | None]]:
-    """Drop the edits that would not change *entries*. Return the others and their entry changes.
+    """Drop the edits that would leave a chunk unchanged. Return the remaining edits and their new trie entries.
 
-    If *entries* is empty, all insertions are effective and no entry changes are computed.
+    *entries* holds the chunk's packed record hashes. If it is empty, only deletions are dropped and no new entries are
+    computed.
     """
     if not entries:
         return [edit for edit in edits if edit[2] is not None], {}

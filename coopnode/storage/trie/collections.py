@@ -47,7 +47,7 @@ MAX_CACHED_OUTLINES = 256
 
 @dataclass(slots=True)
 class CollectionChanges:
-    """The effect of a change on one collection, for read models such as the search index."""
+    """The records added, changed and removed in one collection, reported to consumers such as the search index."""
 
     new_chunks: list[int] = field(default_factory=list)
     """Chunks that contain only new records."""
@@ -117,14 +117,14 @@ class CollectionStore:
             yield from self.get_records_by_prefix(collection_id, prefix)
 
     def list_chunk_prefixes(self, collection_id: int) -> list[str]:
-        """Return the sorted prefixes of the live chunks."""
+        """Return the sorted prefixes of a collection's chunks, excluding those of an unfinished sync."""
         rows = self._db.execute(
             "SELECT prefix FROM chunks WHERE collection_id = ? AND staged = 0 ORDER BY prefix", (collection_id,)
         )
         return [row[0] for row in rows]
 
     def get_records_by_prefix(self, collection_id: int, prefix: str) -> list[tuple[bytes, bytes]]:
-        """Return the (key, value) pairs of the live chunk at *prefix*."""
+        """Return the current (key, value) pairs of the chunk at *prefix*."""
         row = self._db.execute(
             "SELECT id, recent FROM chunks WHERE collection_id = ? AND staged = 0 AND prefix = ?",
             (collection_id, prefix),
@@ -136,7 +136,7 @@ class CollectionStore:
         return [(key, value) for _, key, value in self._load_rows(collection_id, prefix, *row)]
 
     def get_chunk_records(self, chunk_id: int) -> dict[bytes, bytes] | None:
-        """Return a chunk's records without later edits (its overlay), or None if the chunk has been replaced."""
+        """Return the records that a chunk was written with, ignoring later edits, or None if it has been replaced."""
         row = self._db.execute("SELECT 1 FROM chunks WHERE id = ?", (chunk_id,)).fetchone()
         return None if row is None else self._load_body(chunk_id)
 
@@ -165,7 +165,7 @@ class CollectionStore:
         return trie.summarize_entries(self.get_entries(collection_id, root, prefix), len(prefix))
 
     def get_entries(self, collection_id: int, root: bytes, prefix: str) -> bytes:
-        """Return the packed (key hash, value hash, size) entries of the records under *prefix*."""
+        """Return the packed trie entries (key hash, value hash, size) of the records whose key hash has *prefix*."""
         return self._read_with_outline(collection_id, root, lambda outline: self._collect_entries(outline, prefix))
 
     def get_encoded_chunk(self, collection_id: int, root: bytes, prefix: str) -> bytes:
@@ -175,9 +175,9 @@ class CollectionStore:
         )
 
     def _read_with_outline(self, collection_id: int, root: bytes, read: Callable[[TrieOutline], T]) -> T:
-        """Call *read* with the cached trie structure, and retry with a fresh one if that is stale.
+        """Call *read* with the cached trie structure, and retry with a fresh one if the cached one is stale.
 
-        An edit that is later reverted restores the same root hash over rewritten chunks.
+        The root hash alone cannot reveal staleness: reverting an edit restores the hash, but may rewrite the chunks.
         """
         try:
             return read(self.get_outline(collection_id, root))
@@ -229,7 +229,7 @@ class CollectionStore:
     def stage_subtree(
         self, collection_id: int, prefix: str, summary: SubtreeSummary, entries: bytes, body: bytes
     ) -> int:
-        """Store a verified subtree alongside the live ones until the sync completes, and return its chunk ID."""
+        """Store a verified subtree from a sync, hidden from readers until the sync ends. Return its chunk ID."""
         self._delete_staged(collection_id, prefix)
         return self._insert_chunk(collection_id, prefix, summary, entries, body, staged=1)
 
@@ -377,7 +377,7 @@ class CollectionStore:
         self._write_chunks(collection_id, outline, prefix, rows, set())
 
     def _split_covering_chunk(self, collection_id: int, outline: TrieOutline, prefix: str, dirty: set[str]) -> None:
-        """Split any live chunk above *prefix* until none covers it."""
+        """Split the chunk that contains the subtree at *prefix* until that subtree can be replaced on its own."""
         ancestor = outline.locate_chunk(prefix)
         while len(ancestor) < len(prefix) and ancestor in outline.chunks:
             rows = self._get_chunk_rows(collection_id, outline, ancestor)
@@ -397,7 +397,7 @@ class CollectionStore:
             ancestor = prefix[: len(ancestor) + 1]
 
     def _remove_subtree(self, collection_id: int, outline: TrieOutline, prefix: str, dirty: set[str]) -> set[bytes]:
-        """Remove the live chunks at or under *prefix*, and return their record keys."""
+        """Remove the current chunks at or under *prefix*, and return the keys of their records."""
         keys: set[bytes] = set()
         for chunk_prefix in [
             candidate for candidate in outline.list_chunks_under(prefix) if candidate in outline.chunks

@@ -1,4 +1,4 @@
-"""Diff of an import draft against the published records.
+"""Compares the draft of a catalog import with the published records.
 
 Both sides are read in key hash order, chunk by chunk, so a million records are compared in one pass with constant
 memory.
@@ -20,7 +20,7 @@ DraftRow = tuple[bytes, bytes, bytes | None]
 
 
 class RecordDiff(NamedTuple):
-    """A record's published and drafted values. None means absent or deleted."""
+    """A record's published value and its value in an import draft. None means absent or deleted."""
 
     key_hash: bytes
     key: bytes
@@ -32,7 +32,10 @@ class RecordDiff(NamedTuple):
 def diff_draft(
     tx: Transaction, stream: StreamId, collection: str, *, include_untouched: bool = False
 ) -> Iterator[RecordDiff]:
-    """Yield a diff for each drafted record of *collection* and, with *include_untouched*, each other published one."""
+    """Yield the published and the drafted value of each record of *collection* in the import draft.
+
+    With *include_untouched*, also yield the published records that the draft does not mention.
+    """
     draft_rows = _deduplicate(tx.pending_edits.iter_draft(collection))
     draft_row = next(draft_rows, None)
     for prefix in tx.catalogs.list_chunk_prefixes(stream, collection):

@@ -24,7 +24,10 @@ class ChunkRow:
 
 
 class TrieOutline:
-    """Chunks by prefix, and the inner nodes above them. No chunk prefix is a prefix of another."""
+    """The structure of a collection's Merkle trie: its chunks by hash prefix, and the inner nodes above them.
+
+    No chunk's prefix is a prefix of another chunk's.
+    """
 
     def __init__(self, chunks: dict[str, ChunkRow]) -> None:
         self.chunks = chunks
@@ -57,7 +60,7 @@ class TrieOutline:
         return None if covered else EMPTY_SUMMARY
 
     def get_children(self, prefix: str) -> list[SubtreeSummary]:
-        """Return the sixteen child summaries of an inner node."""
+        """Return the hash, record count and size of each of an inner trie node's sixteen children."""
         result = []
         for nibble in trie.HEX:
             row = self.chunks.get(prefix + nibble)
@@ -65,7 +68,7 @@ class TrieOutline:
         return result
 
     def compute_inner_summary(self, prefix: str) -> SubtreeSummary:
-        """Compute the summary of an inner node with more than 16 entries from its children."""
+        """Compute an inner trie node's hash, record count and size from its children. Requires over 16 records."""
         return trie.join_summaries(self.get_children(prefix))
 
     def list_chunks_under(self, prefix: str) -> list[str]:

@@ -19,7 +19,7 @@ _LIVE_CHUNKS_SQL = "collection_id = ? AND staged = 0"
 
 
 class ScanBatch(NamedTuple):
-    """One batch of a scan."""
+    """One batch of records from a scan of a collection, with the cursor for the next batch."""
 
     records: dict[bytes, bytes]
     next_start: str | None
@@ -27,7 +27,10 @@ class ScanBatch(NamedTuple):
 
 
 def scan_collection(db: sqlite3.Connection, collection_id: int, start: str, batch_size: int) -> ScanBatch:
-    """Return records whose hex key hash is at least *start*, in whole chunks until *batch_size* is reached."""
+    """Return the next batch of a collection's records, starting at the hex key hash *start*.
+
+    Whole chunks are read until the batch has at least *batch_size* records or the chunk limit is reached.
+    """
     # Chunk prefixes do not overlap, so only the last one at or before the cursor can extend past it.
     (previous_prefix,) = db.execute(
         f"SELECT coalesce(max(prefix), '') FROM chunks WHERE {_LIVE_CHUNKS_SQL} AND prefix <= ?", (collection_id, start)
@@ -49,7 +52,7 @@ def scan_collection(db: sqlite3.Connection, collection_id: int, start: str, batc
 
 
 def _read_chunk_range(db: sqlite3.Connection, collection_id: int, first: str, last: str) -> dict[bytes, bytes]:
-    """Return the records of an inclusive range of chunks, with their overlay changes applied."""
+    """Return the records of the chunks with prefixes *first* through *last*, including their recent edits."""
     records: dict[bytes, bytes] = {}
     for (body,) in db.execute(
         # A subquery, not a join: right after a sync PostgreSQL has no statistics and might scan all bodies.

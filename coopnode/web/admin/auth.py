@@ -86,7 +86,9 @@ class AdminAuth:
         return session is not None
 
     async def get_buyer_id(self, request: web.Request) -> bytes | None:
-        """Return the member's ID if logged in, so their own listings can be excluded, or None for a guest."""
+        """Return the logged-in member's ID, or None for a guest. Shopping pages use it to exclude the member's
+        listings.
+        """
         return self.node.context.member_id if await self.is_logged_in(request) else None
 
     # Helpers for handlers

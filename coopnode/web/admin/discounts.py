@@ -31,7 +31,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     node = admin.node
 
     async def show_discounts(request: web.Request) -> web.StreamResponse:
-        """List the discounts with a form to add one or edit `name`."""
+        """List the discounts, with a form to add one or to edit the one given as `name`."""
         return await render(request, None, "")
 
     async def render(

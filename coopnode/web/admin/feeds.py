@@ -23,11 +23,11 @@ _FIELDS = ("name", "source", "kind", "missing_policy")
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
-    """Return the feed routes."""
+    """Return the routes for managing inventory feeds."""
     node = admin.node
 
     async def list_feeds(request: web.Request) -> web.StreamResponse:
-        """List the feeds with a form to add one."""
+        """List the inventory feeds, with a form to add one."""
         return await render_list(request, {}, "")
 
     async def render_list(
@@ -44,7 +44,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await admin.render_page(request, "admin/feeds.html", lambda *_: values, status=status)
 
     async def add_feed(request: web.Request, form: Form) -> web.StreamResponse:
-        """Add a feed and start its first run."""
+        """Add an inventory feed and start its first run."""
         name, source, kind, missing_policy, secret = (form.get(field, "").strip() for field in (*_FIELDS, "secret"))
         try:
             # The browser may be remote, so it must not gain access to this machine's files or local network.
@@ -57,7 +57,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return see_other(f"{FEEDS_PATH}/{name}", done="feed_started")
 
     async def show_feed(request: web.Request) -> web.StreamResponse:
-        """Show a feed and its run log."""
+        """Show an inventory feed and the log of its runs."""
         return await render_feed(request)
 
     async def render_feed(request: web.Request, preview: FeedRunResult | None = None) -> web.StreamResponse:
@@ -89,7 +89,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
 
 def get_source_labels() -> dict[str, str]:
-    """Return the labels for the kinds of feed source."""
+    """Return the labels for the kinds of source that an inventory feed can read."""
     return {
         "": _("File URL"),
         FeedKind.WOOCOMMERCE: "WooCommerce",
@@ -99,7 +99,7 @@ def get_source_labels() -> dict[str, str]:
 
 
 def get_missing_policy_labels() -> dict[str, str]:
-    """Return the labels for what happens to listings that disappear from the source."""
+    """Return the labels of the options for handling listings that disappear from a feed's source."""
     return {
         MissingProductPolicy.REMOVE: _("Delete them"),
         MissingProductPolicy.SOLD_OUT: _("Mark them as sold out"),

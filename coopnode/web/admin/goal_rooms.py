@@ -39,7 +39,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     node = admin.node
 
     async def list_rooms(request: web.Request) -> web.StreamResponse:
-        """List rooms with pending actions and updates. `invite` preselects an invitee for a new room."""
+        """List goal rooms with their pending actions and updates. `invite` preselects an invitee for a new room."""
         return await render_list(request, request.query, "")
 
     async def render_list(
@@ -63,7 +63,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await admin.render_page(request, "admin/goal_rooms.html", build, status=status)
 
     def find_guest_link(tx: Transaction, guests: Iterable[HostedGuest], guest_key: str) -> GuestLink | None:
-        """Return the name and private link of the guest with this `guest_key`, which is "<room ID>-<guest ID>"."""
+        """Return a goal room guest's name and private link, or None. `guest_key` is "<room ID>-<guest ID>"."""
         guest = next((guest for guest in guests if guest_key == f"{guest.room}-{guest.seat}"), None)
         if guest is None:
             return None
@@ -72,7 +72,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return GuestLink(access_token=token, room=guest.room, seat=guest.seat, name=guest.name)
 
     async def create_room(request: web.Request, form: Form) -> web.StreamResponse:
-        """Open a room as the buyer. Fields: `problem`, `goal`, `title`, and the invitees in `invite`."""
+        """Open a goal room as the buyer. Fields: `problem`, `goal`, `title`, and the invitees in `invite`."""
         title, goal = goal_room_forms.parse_new_room(form)
         try:
             result = await node.execute(CreateRoom(title, goal_room_forms.parse_invitees(form), goal))
@@ -81,7 +81,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return see_other(f"{PATH}/{result.room}")
 
     async def show_room(request: web.Request) -> web.StreamResponse:
-        """Show a room and mark it as read."""
+        """Show a goal room and mark it as read."""
         response = await render_room(request, {}, "")
         await node.execute(MarkRoomSeen(request.match_info["room"]))
         return response
@@ -99,7 +99,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await admin.render_page(request, "goal_room.html", build, status=status)
 
     async def post_action(request: web.Request, form: Form) -> web.StreamResponse:
-        """Perform the room action named by `action`."""
+        """Perform the goal room action named by the form field `action`."""
         room = request.match_info["room"]
         try:
             await node.run_action(lambda tx: goal_room_forms.perform_form_action(tx, node.context, room, form))
@@ -108,7 +108,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return goal_room_forms.redirect_to_result(f"{PATH}/{room}", form)
 
     async def invite(request: web.Request, form: Form) -> web.StreamResponse:
-        """Invite a `member`, or a `guest` by name and show their link. Fields: `role`, `email`, `hide_chat_history`."""
+        """Invite someone to a goal room: a `member`, or a `guest` by name, whose private link is then shown.
+
+        Other form fields: `role`, `email`, `hide_chat_history`.
+        """
         room = request.match_info["room"]
         try:
             result = await node.execute(goal_room_forms.parse_invitation(room, form, email=form.get("email", "")))
@@ -117,7 +120,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return goal_room_forms.redirect_after_invitation(f"{PATH}/{room}", result)
 
     async def reset_guest_link(request: web.Request, form: Form) -> web.StreamResponse:
-        """Replace a `guest`'s link and show it in the room, or in the list if `source` is "list"."""
+        """Replace the private link of the goal room guest named in `guest`.
+
+        The new link is shown in the room, or on the list of rooms if `source` is "list".
+        """
         room, from_list = request.match_info["room"], form.get("source") == "list"
         try:
             result = await node.execute(ResetGuestLink(room, form.get("guest", "")))
@@ -132,11 +138,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return goal_room_forms.redirect_to_private_link(f"{PATH}/{room}", result.seat)
 
     async def export_room(request: web.Request) -> web.StreamResponse:
-        """Download the whole room."""
+        """Download a goal room's entire contents as Markdown."""
         return await node.read(goal_room_forms.export_response, node.context, request.match_info["room"])
 
     async def download_calendar(request: web.Request) -> web.StreamResponse:
-        """Download the room's due dates as iCalendar."""
+        """Download a goal room's due dates as iCalendar."""
         text = await node.read(calendar.render_room_calendar, node.context, request.match_info["room"])
         return goal_room_forms.download_response(text, "plan.ics", calendar.MEDIA_TYPE)
 
@@ -146,7 +152,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return web.Response(status=303, headers={"Location": f"{PATH}#calendar"})
 
     async def remove_room(request: web.Request, _: Form) -> web.StreamResponse:
-        """Delete a room that was closed or left."""
+        """Delete a goal room that was closed or that the member has left."""
         try:
             await node.execute(RemoveRoom(request.match_info["room"]))
         except NodeError as error:

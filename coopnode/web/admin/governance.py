@@ -168,7 +168,7 @@ def build_ballot_form(
 
 
 def _format_option_values(choice: BallotChoice | None, method: str, option_count: int) -> list[str]:
-    """Return each option's input value: its score or rank."""
+    """Return the score or rank that a ballot gives each option, as text to prefill the ballot form."""
     if not isinstance(choice, list):
         return [""] * option_count
     if method == "ranked":

@@ -39,7 +39,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def list_group_buys(request: web.Request) -> web.StreamResponse:
         """List group buys.
 
-        `group_buy` shows the participants of one that this member organizes; `member` and `sku` prefill the form.
+        The `group_buy` parameter shows the participants of a group buy that this member organizes. `member` and `sku`
+        prefill the form for a new one.
         """
         return await render(request, request.query, "")
 
@@ -70,7 +71,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return see_other(PATH, done="group_buy_created")
 
     def action_route(action: str, parse: Callable[[str, Form], RpcRequest[GroupBuyView]], flash: str) -> web.RouteDef:
-        """Return the route of a form that acts on the group buy in its `group_buy` field."""
+        """Return the POST route for an action on a group buy, which the form names in its `group_buy` field."""
 
         async def handle(request: web.Request, form: Form) -> web.StreamResponse:
             try:

@@ -21,7 +21,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the guide editor routes."""
 
     async def show_editor(request: web.Request) -> web.StreamResponse:
-        """List the guides with a form to add one or edit `name` in `language`."""
+        """List the co-op's guides, with a form to add one or to edit the one given by `name` and `language`."""
         name, language = request.query.get("name", ""), request.query.get("language", i18n.get_locale())
         if not name:
             return await render(request, {"language": language}, "")
@@ -31,7 +31,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await render(request, fields | base_version_fields(guide.language, guide.updated_at_ms), "")
 
     def base_version_fields(language: str, updated_at_ms: int) -> dict[str, str]:
-        """Return the hidden fields that identify the version being edited."""
+        """Return the hidden form fields that identify the version of a guide being edited."""
         return {"base_language": language, "base_version_ms": str(updated_at_ms)}
 
     async def render(request: web.Request, form: Form, error_message: str, status: int = 200) -> web.StreamResponse:

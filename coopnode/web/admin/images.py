@@ -61,7 +61,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return see_other(f"/admin/storefronts/{key}", done="saved")
 
     async def store_upload(request: web.Request) -> tuple[str, bytes]:
-        """Store the uploaded image and return its target (SKU or storefront key) and hash."""
+        """Store an uploaded image. Return the SKU or storefront key that it is for, and the image's hash."""
         await admin.require_login(request)
         target, data = await _receive_upload(request, admin.get_session_token(request))
         async with decode_lock:  # decoding a large image uses a lot of memory

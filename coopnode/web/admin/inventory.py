@@ -207,7 +207,7 @@ def _prefill_from_product(product_info: BarcodeLookupResult) -> Json:
 
 
 def _parse_listing_form(form: Form, before: Json) -> Json:
-    """Parse the form with the same rules as an import. Raises ParseError or InvalidInputError."""
+    """Parse the listing form with the same rules as a file import. Raises ParseError or InvalidInputError."""
     values = {name: form.get(name, "").strip() for name in FIELDS}
     form_keys = {"price_minor", "pack_milli", "tax_bp", *FIELDS}
     listing: Json = {name: value for name, value in before.items() if name not in form_keys}

@@ -58,7 +58,7 @@ class UploadOptions:
 
     @classmethod
     def from_form(cls, form: Form) -> UploadOptions:
-        """Read the options from a form."""
+        """Read the import options from the upload form."""
         return cls(form.get("preview") == "1", form.get("skip_bad_rows") == "1")
 
 
@@ -68,11 +68,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     import_lock = asyncio.Lock()  # a double submit must not delete the first request's file
 
     def get_upload_dir() -> Path:
-        """Return the directory that holds the pending upload."""
+        """Return the directory that holds an uploaded inventory file until it is imported."""
         return node.context.data_dir.path / "import"
 
     async def show_upload_form(request: web.Request) -> web.StreamResponse:
-        """Show the upload form."""
+        """Show the form for uploading an inventory file."""
         return await render(request, {})
 
     async def render(request: web.Request, values: Json, status: int = 200) -> web.Response:
@@ -97,7 +97,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return await process_file(request, file, UploadOptions.from_form(form))
 
     async def continue_import(request: web.Request, form: Form) -> web.StreamResponse:
-        """Continue with the stored file, using the submitted column mapping."""
+        """Continue an inventory import with the previously uploaded file and the submitted column mapping."""
         async with import_lock:
             return await continue_locked(request, form)
 
@@ -176,7 +176,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
 
 def _get_column_mapping(admin: AdminAuth, file: Path) -> Json:
-    """Return the template context with a proposed column mapping, if the file needs one."""
+    """Return template context that suggests a listing field for each column of an uploaded file, if needed."""
     saved_mappings = import_pipeline.load_column_mappings(admin.node.context.data_dir)
     try:
         table = open_table(file, saved_mappings)

@@ -119,7 +119,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await admin.render_page(request, "admin/sessions.html", build)
 
     async def revoke_session(_request: web.Request, form: Form) -> web.StreamResponse:
-        """End another session."""
+        """End the admin login session that the form field `id` identifies."""
         try:
             token_hash = bytes.fromhex(form.get("id", ""))
         except ValueError:
@@ -148,7 +148,7 @@ def _get_safe_next_path(path: str) -> str:
 
 
 def _get_tenant_name(config: NodeConfig) -> str:
-    """Return this node's tenant name from its public URL's path or subdomain, or "" if it is not hosted."""
+    """Return the name under which another member hosts this node, taken from its public URL, or "" if not hosted."""
     parts = urlsplit(config.public_url)
     name = parts.path.strip("/").rpartition("/")[2] or (parts.hostname or "").partition(".")[0]
     return name if config.hosting_url else ""

@@ -18,7 +18,7 @@ NUMBER_FIELDS = ("shipment", "shipping_method")
 
 
 def parse_event_data(form: Form) -> Json:
-    """Return the event data in a form. Raises InvalidInputError."""
+    """Parse an admin order form into the data of an order event. Raises InvalidInputError."""
     data: Json = {name: text for name in TEXT_FIELDS if (text := form.get(name, "").replace("\r\n", "\n").strip())}
     data |= {name: _parse_int(form[name]) for name in NUMBER_FIELDS if form.get(name)}
     if form.get("amount", "").strip():

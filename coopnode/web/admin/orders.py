@@ -126,7 +126,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return response
 
     async def show_replies(request: web.Request) -> web.StreamResponse:
-        """Show the saved replies. `name` selects one for editing."""
+        """Show the saved replies (reusable messages to buyers). `name` selects one for editing."""
         return await render_replies(request, {}, "")
 
     async def render_replies(
@@ -139,7 +139,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await admin.render_page(request, "admin/saved_replies.html", lambda *_: values, status=status)
 
     async def save_reply(request: web.Request, form: Form) -> web.StreamResponse:
-        """Create or update a saved reply."""
+        """Create or update a saved reply (a reusable message to buyers)."""
         try:
             await admin.node.execute(SetSavedReply(form.get("name", ""), form.get("text", "").replace("\r\n", "\n")))
         except NodeError as error:
@@ -147,7 +147,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return see_other(f"{PATH}/replies", done="reply_saved")
 
     async def remove_reply(_: web.Request, form: Form) -> web.StreamResponse:
-        """Delete a saved reply."""
+        """Delete a saved reply (a reusable message to buyers)."""
         await admin.node.execute(RemoveSavedReply(form.get("name", "")))
         return see_other(f"{PATH}/replies", done="gone")
 

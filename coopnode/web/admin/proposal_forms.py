@@ -119,7 +119,7 @@ class ProposalForms:
         return [form for form in forms if all(field.choices is None or field.choices for field in form.fields)]
 
     def get(self, key: str) -> ProposalForm:
-        """Return the form for `key`, falling back to the yes/no question."""
+        """Return the proposal form for `key`, falling back to the form for a yes/no question."""
         return next((form for form in self.list_available() if form.key == key), self._question_form())
 
     # Questions and parameters

@@ -49,7 +49,7 @@ def create_routes(admin: AdminAuth, shopping: ShoppingService) -> Iterator[web.R
         return await render(request)
 
     async def save_reorder_rule(request: web.Request, form: Form) -> web.StreamResponse:
-        """Set a product's reorder point and quantity."""
+        """Set the stock level at which a product should be reordered, and the quantity to order."""
         try:
             quantity = form.get("quantity", "").strip() or "1"
             if not (quantity.isascii() and quantity.isdigit() and len(quantity) <= 9):

@@ -1,6 +1,6 @@
 """Admin pages for requests for quotation and their responses.
 
-Requests are public, while responses are visible only to the member.
+Requests are public, while responses are visible only to the requester and the responder.
 """
 
 from __future__ import annotations
@@ -26,10 +26,10 @@ ROOMS_PATH = "/admin/rooms"
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
-    """Return the RFQ routes."""
+    """Return the routes for requests for quotation."""
 
     async def show_responses(request: web.Request) -> web.StreamResponse:
-        """Show the responses that the member has received and sent."""
+        """Show the responses to requests for quotation that the member has received and sent."""
 
         def build(tx: Transaction, _catalog: CatalogReader) -> Json:
             return structs.asdict(rfq_responses.list_rfq_responses(tx, admin.node.context, ListRfqResponses()))
@@ -37,7 +37,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await admin.render_page(request, "admin/rfq_responses.html", build)
 
     async def publish_rfq(_unused: web.Request, form: Form) -> web.StreamResponse:
-        """Publish a request to all members."""
+        """Publish a request for quotation to all members."""
         days = form.get("days", "").strip() or "30"
         if not (days.isascii() and days.isdigit() and len(days) < 5):
             raise InvalidInputError("Enter the number of days as a whole number, such as 30.")
@@ -46,12 +46,12 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return see_other("/rfqs", done="rfq_published")
 
     async def withdraw_rfq(_unused: web.Request, form: Form) -> web.StreamResponse:
-        """Withdraw a request."""
+        """Withdraw a request for quotation."""
         await admin.node.execute(RemoveRfq(form.get("rfq", "")))
         return see_other("/rfqs", done="gone")
 
     async def respond_to_rfq(_unused: web.Request, form: Form) -> web.StreamResponse:
-        """Respond to another member's request."""
+        """Respond to another member's request for quotation."""
         await admin.node.execute(
             RespondToRfq(
                 member=form.get("member", ""),
@@ -64,12 +64,12 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return see_other("/rfqs", done="response_sent")
 
     async def accept_responses(_unused: web.Request, form: Form) -> web.StreamResponse:
-        """Open a goal room with the authors of the selected responses."""
+        """Open a goal room with the sellers whose responses to a request for quotation were selected."""
         room = await admin.node.execute(AcceptRfqResponses(form.get("responses", "").split(), form.get("title", "")))
         return see_other(f"{ROOMS_PATH}/{room.room}")
 
     async def send_private_rfq(_unused: web.Request, form: Form) -> web.StreamResponse:
-        """Send a request only to the given members, one per line."""
+        """Send a request for quotation only to the members listed in the form, one per line."""
         members = [line for line in form.get("members", "").splitlines() if line.strip()]
         goal = {"goal": form["goal"]} if form.get("goal", "").strip() else None
         request = SendPrivateRfq(members, form.get("title", ""), goal, separate=bool(form.get("separate")))

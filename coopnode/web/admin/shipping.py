@@ -26,7 +26,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the shipping method routes."""
 
     async def show_shipping_methods(request: web.Request) -> web.StreamResponse:
-        """List the shipping methods with a form to add one or edit `name`."""
+        """List the shipping methods, with a form to add one or to edit the one given as `name`."""
         return await render(request, None, "")
 
     async def render(
@@ -80,7 +80,7 @@ def _to_form_values(method: ShippingTermsView | None, currency: str) -> Form:
 
 
 def _parse_form(form: Form) -> SetShippingMethod:
-    """Parse the form. Raises ParseError or InvalidInputError."""
+    """Parse the shipping method form. Raises ParseError or InvalidInputError."""
     values = {name: form.get(name, "").strip() for name in FIELDS}
     currency = values["currency"].upper() or "EUR"
     if not values["fee"]:

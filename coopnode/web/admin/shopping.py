@@ -13,20 +13,20 @@ PATH = "/admin/shopping-lists"
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
-    """Return the saved list routes."""
+    """Return the routes for saved shopping lists."""
 
     async def show_lists(request: web.Request) -> web.StreamResponse:
-        """Show the saved lists."""
+        """Show the saved shopping lists."""
         result = await admin.node.execute(ListShoppingLists())
         return await admin.render_page(request, "admin/shopping_lists.html", lambda *_: {"lists": result.lists})
 
     async def save_list(_: web.Request, form: Form) -> web.StreamResponse:
-        """Save a list under a name."""
+        """Save a shopping list under a name."""
         await admin.node.execute(SaveShoppingList(name=form.get("name", ""), encoded=form.get("list", "")))
         return see_other(PATH, done="list_saved")
 
     async def remove_list(_: web.Request, form: Form) -> web.StreamResponse:
-        """Delete a saved list."""
+        """Delete a saved shopping list."""
         await admin.node.execute(RemoveShoppingList(form.get("name", "")))
         return see_other(PATH, done="gone")
 

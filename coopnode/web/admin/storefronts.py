@@ -52,7 +52,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     # Overview
 
     async def show_overview(request: web.Request) -> web.StreamResponse:
-        """Show storefronts, licenses, license requests and earned commission."""
+        """Show the member's storefronts, earned commission, and licenses to sell each other's products."""
         return await render_overview(request, {}, "")
 
     async def render_overview(
@@ -90,7 +90,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return see_other(PATH, done="gone")
 
     async def grant_license(request: web.Request, form: Form) -> web.StreamResponse:
-        """Allow members to list this member's products."""
+        """Allow other members to offer this member's products in their storefronts."""
         try:
             await node.execute(_parse_license_form(form))
         except NodeError as error:
@@ -98,12 +98,12 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return see_other(PATH, done="license_granted")
 
     async def revoke_license(_: web.Request, form: Form) -> web.StreamResponse:
-        """Revoke a license."""
+        """Revoke another member's permission to offer this member's products in their storefront."""
         await node.execute(RevokeLicense(form.get("name", "")))
         return see_other(PATH, done="gone")
 
     async def reject_license_request(request: web.Request, form: Form) -> web.StreamResponse:
-        """Reject a license request."""
+        """Reject another member's request to offer this member's products in their storefront."""
         try:
             await node.execute(RejectLicenseRequest(form.get("member", ""), form.get("reason", "")))
         except NodeError as error:
@@ -111,14 +111,14 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return see_other(PATH, done="response_sent")
 
     async def mark_commission_paid(_: web.Request, form: Form) -> web.StreamResponse:
-        """Mark all commission due from `member` as paid, or due to them if `owed` is set."""
+        """Mark all commission that `member` owes this member as paid. With `owed`, mark what this member owes them."""
         await node.execute(MarkCommissionsPaid(form.get("member", ""), owed="owed" in form))
         return see_other(PATH, done="commission_paid")
 
     # Sections
 
     async def show_storefront(request: web.Request) -> web.StreamResponse:
-        """Show a storefront's sections, including items hidden from buyers and why."""
+        """Show a storefront's sections, including the items hidden from buyers and the reason for each."""
         return await render_storefront(request, request.match_info["key"], "")
 
     async def render_storefront(
@@ -134,7 +134,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await admin.render_page(request, "admin/storefront.html", build, status=status)
 
     async def edit_section(request: web.Request, form: Form) -> web.StreamResponse:
-        """Create or update a section. `remove` deletes it, and `remove_item` one of its items."""
+        """Create or update a storefront section. The field `remove` deletes it; `remove_item` deletes one item."""
         key, section = request.match_info["key"], form.get("section", "")
         try:
             if "remove" in form:
@@ -151,7 +151,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     # Adding items
 
     async def show_add_item(request: web.Request) -> web.StreamResponse:
-        """Show the form to add a listing (`member`, `sku`) to a storefront or request a license for it."""
+        """Show the form to add a listing (`member`, `sku`) to a storefront, or to ask its seller for permission."""
         return await render_add_item(request, request.query.get("member", ""), request.query.get("sku", ""), "")
 
     async def render_add_item(
@@ -178,7 +178,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await admin.render_page(request, "admin/storefront_item.html", build, status=status)
 
     async def add_item(request: web.Request, form: Form) -> web.StreamResponse:
-        """Add a listing to `target`, which is storefront/section. With no section, `new_section` is created."""
+        """Add a listing to the storefront section that the `target` field names as "storefront/section".
+
+        If the section part is empty, a section is created with the title in `new_section`.
+        """
         member, sku = form.get("member", ""), form.get("sku", "")
         storefront, _unused, section = form.get("target", "").partition("/")
         quantity, note = form.get("quantity", "").strip() or "1", _get_multiline(form, "note")
@@ -193,7 +196,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return see_other(f"{PATH}/{storefront}", done="storefront_item_added")
 
     async def request_license(request: web.Request, form: Form) -> web.StreamResponse:
-        """Request a license from a seller."""
+        """Ask a seller for permission to offer their products in this member's storefronts."""
         member, sku = form.get("member", ""), form.get("sku", "")
         try:
             await node.execute(RequestLicense(member, text=_get_multiline(form, "text")))
@@ -220,7 +223,7 @@ def _get_multiline(form: Form, name: str) -> str:
 
 
 def _parse_section_form(storefront: str, form: Form) -> SetSection:
-    """Parse the section form. Raises InvalidInputError."""
+    """Parse the form for a storefront section. Raises InvalidInputError."""
     position = form.get("position", "").strip()
     if position and not (position.isascii() and position.isdigit() and len(position) < 6):
         raise InvalidInputError("Enter the position as a whole number, such as 3.")
@@ -238,7 +241,7 @@ def _parse_section_form(storefront: str, form: Form) -> SetSection:
 
 
 def _parse_license_form(form: Form) -> GrantLicense:
-    """Parse the license form. Raises InvalidInputError."""
+    """Parse the form that lets other members offer this member's products. Raises InvalidInputError."""
     values = {name: form.get(name, "").strip() for name in LICENSE_FIELDS}
     return GrantLicense(
         name=values["name"],

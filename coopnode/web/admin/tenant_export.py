@@ -1,7 +1,7 @@
-"""Self-service export that lets a tenant move their node to another machine.
+"""Self-service export that lets a tenant (a seller hosted by another member) move to their own machine.
 
-The host builds the archive when its tenant proxy sees the command header in the response. The archive contains the
-member's keys, so a recent login is required in case a browser was left open or stolen.
+The tenant's node asks for the archive with a response header, which the host's proxy intercepts. The archive contains
+the member's keys, so a recent login is required in case a browser was left open or stolen.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ RECENT_LOGIN_MS = 15 * sessions.MINUTE_MS
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
-    """Return the tenant export routes."""
+    """Return the routes that let a hosted seller export their data and move to another machine."""
     node = admin.node
 
     def is_recent_login(tx: Transaction, token: str) -> bool:
@@ -43,7 +43,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             )
 
     async def show_export(request: web.Request) -> web.StreamResponse:
-        """Show the export page with a new encryption code for the archive."""
+        """Show a hosted seller's export page, with a newly generated code that will encrypt the archive."""
         require_tenant()
         code = archive_encryption.format_code(node.context.env.random_bytes(archive_encryption.CODE_BYTES))
 
@@ -53,7 +53,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await admin.render_page(request, "admin/tenant_export.html", build)
 
     async def request_export(request: web.Request, form: Form) -> web.StreamResponse:
-        """Ask the host to send the archive."""
+        """Ask the hosting node to send this hosted seller's export archive as a download. Requires a recent login."""
         require_tenant()
         code = archive_encryption.format_code(archive_encryption.parse_code(form.get("code", "")))
         if not await node.read(is_recent_login, admin.get_session_token(request)):
@@ -65,7 +65,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return web.Response(status=204, headers={HOST_COMMAND_HEADER: f"{EXPORT_COMMAND} {code}"})
 
     async def close_tenant(_request: web.Request, _form: Form) -> web.StreamResponse:
-        """Tell the host that this member has moved elsewhere, so that it stops their node for good."""
+        """Tell the hosting node that this hosted seller has moved elsewhere, so that it stops their node for good."""
         require_tenant()
         return web.Response(status=204, headers={HOST_COMMAND_HEADER: CLOSE_COMMAND})
 

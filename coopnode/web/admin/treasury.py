@@ -60,7 +60,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await admin.render_page(request, "admin/treasury.html", build, status=status)
 
     async def record_entry(request: web.Request, form: Form) -> web.StreamResponse:
-        """Record a journal entry (treasurer only)."""
+        """Record a payment in the co-op's accounting journal (treasurer only)."""
         try:
             await node.execute(_read_entry_form(form))
         except NodeError as error:
@@ -76,7 +76,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return see_other(PATH, done="node_cost_saved")
 
     async def export_journal(request: web.Request) -> web.StreamResponse:
-        """Download the journal. Query parameters: `format`, `period`."""
+        """Download the co-op's accounting journal. Query parameters: `format`, `period`."""
         export_format = request.query.get("format", JournalFormat.CSV.value)
         result = await node.execute(ExportJournal(format=export_format, period=request.query.get("period", "")))
         content_type = "text/csv" if export_format == JournalFormat.CSV else "text/plain"
@@ -90,5 +90,5 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
 
 def _read_entry_form(form: Form) -> RecordJournalEntry:
-    """Return the request for the journal entry form, whose fields have the request's names."""
+    """Convert the treasurer's form for a new accounting journal entry to an RPC request."""
     return RecordJournalEntry(**{name: form.get(name, "") for name in RecordJournalEntry.__struct_fields__})

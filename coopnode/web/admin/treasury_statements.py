@@ -21,7 +21,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the monthly statement routes."""
 
     async def show_statement(request: web.Request) -> web.StreamResponse:
-        """Show the statement for `period` and `member`, or download all of them with `format=csv`."""
+        """Show the billing statement for `period` and `member`, or download all statements with `format=csv`."""
         period = request.query.get("period", "")
         if request.query.get("format") == CSV:
             result = await admin.node.execute(ExportStatements(period))
@@ -42,7 +42,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await admin.render_page(request, "admin/treasury_statement.html", lambda *_: values, status=status)
 
     async def mark_paid(request: web.Request, form: Form) -> web.StreamResponse:
-        """Mark a statement as paid (treasurer only). Fields: `member`, `period`, `currency` and `expected_minor`."""
+        """Mark a member's monthly billing statement as paid (treasurer only).
+
+        Form fields: `member`, `period`, `currency` and `expected_minor`.
+        """
         period, expected = form.get("period", ""), form.get("expected_minor", "")
         if expected and not re.fullmatch("-?[0-9]{1,19}", expected):
             raise InvalidInputError("'{text}' is not a number", text=expected[:40])

@@ -71,7 +71,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
         return await respond_with_orders(request.match_info["access_token"])
 
     async def post_order_event(request: web.Request) -> web.Response:
-        """Add an event to one of the orders."""
+        """Add a buyer's event, such as a cancellation, to one of a checkout's orders."""
         access_token, body = request.match_info["access_token"], await parse_json_body(request, OrderEventRequest)
 
         def add_event(tx: Transaction) -> tuple[None, PostCommit]:

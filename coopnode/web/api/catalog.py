@@ -310,7 +310,7 @@ def uncached_response(request: web.Request, value: Json, to_json_ld: JsonLdConve
 
 
 def msgpack_response(body: bytes) -> web.Response:
-    """Respond with a bundle of records and proofs."""
+    """Return a MessagePack response for an encoded bundle of catalog records and their Merkle proofs."""
     return web.Response(body=body, content_type="application/msgpack", headers={"Cache-Control": "no-cache"})
 
 
@@ -322,7 +322,10 @@ def get_site_url(node: NodeRuntime) -> str:
 def get_rfq_page(
     node: NodeRuntime, tx: Transaction, catalog: CatalogReader, limit: int, offset: int, *, help_last: bool = False
 ) -> Json:
-    """Return one page of requests for quotation. With `help_last`, requests for help and offers of help sort last."""
+    """Return one page of requests for quotation.
+
+    With `help_last`, posts that ask for or offer help are sorted after the ordinary requests.
+    """
     rfqs, now_ms = shopping_rfqs.list_rfqs(tx, node.context, catalog), node.context.env.now_ms()
     if help_last:
         rfqs.sort(key=lambda rfq: ("", shopping_rfqs.HELP_REQUEST, shopping_rfqs.HELP_OFFER).index(rfq.kind))
@@ -331,7 +334,7 @@ def get_rfq_page(
 
 
 def require_coop(node: NodeRuntime) -> CoopMembership:
-    """Return the node's membership. Raises NodeError if it has not joined a co-op."""
+    """Return the node's co-op membership. Raises NodeError if it has not joined a co-op."""
     membership = node.context.membership
     if membership is None:
         raise NodeError("This site is not part of a co-op yet.", code="no_coop")

@@ -95,13 +95,13 @@ PATH_PARAMS: dict[str, Any] = {
 
 
 class BlockListRequest(ApiRequest, frozen=True, kw_only=True):
-    """Block list cursor."""
+    """Query parameters for paging through finalized governance blocks."""
 
     after: Annotated[int, Meta(ge=0, le=10**15, description="Return only blocks after this number.")] = 0
 
 
 class BallotListRequest(ApiRequest, frozen=True, kw_only=True):
-    """Ballot list cursor."""
+    """Query parameters for paging through a poll's ballots."""
 
     after: Annotated[
         str, Meta(pattern="^([0-9a-f]{40})?$", description="Return only ballots of voters after this member ID.")
@@ -109,7 +109,7 @@ class BallotListRequest(ApiRequest, frozen=True, kw_only=True):
 
 
 class RelayPollRequest(ApiRequest, frozen=True, kw_only=True):
-    """Relay polling parameters."""
+    """Query parameters for fetching the encrypted messages that a relay node holds for a member."""
 
     wait: Annotated[int, Meta(ge=0, le=30, description="Long-poll timeout in seconds.")] = 0
 
@@ -442,5 +442,5 @@ ENDPOINTS: tuple[ApiEndpoint[Any], ...] = tuple(
 
 
 def list_response_types(endpoints: Iterable[ApiEndpoint[Any]] = ENDPOINTS) -> list[type[msgspec.Struct]]:
-    """Return the distinct response types."""
+    """Return the distinct response types of the API endpoints."""
     return list(dict.fromkeys(endpoint.response_type for endpoint in endpoints if endpoint.response_type is not None))

@@ -28,7 +28,7 @@ def create_routes(node: NodeRuntime, checkout: CheckoutService) -> Iterator[web.
     """Return the goal room API routes."""
 
     async def create_room(request: web.Request) -> web.Response:
-        """Open a room for a guest."""
+        """Open a goal room for a guest (a buyer without an account)."""
         body = await parse_json_body(request, OpenRoomRequest)
         catalog.require_coop(node)
         await checkout.check_room_limit(request)
@@ -42,27 +42,27 @@ def create_routes(node: NodeRuntime, checkout: CheckoutService) -> Iterator[web.
         return await node.read(guest_links.require_guest_by_token, request.match_info["access_token"])
 
     async def get_room(request: web.Request) -> web.Response:
-        """Return a room as the guest sees it."""
+        """Return a goal room as the guest sees it."""
         guest = await require_guest(request)
         room = await node.execute(GetRoom(guest.room_id.hex(), guest.seat))
         return no_store_json_response(msgspec.to_builtins(room))
 
     async def post_action(request: web.Request) -> web.Response:
-        """Perform an action in a room."""
+        """Perform an action in a goal room as a guest."""
         body, guest = await parse_json_body(request, RoomActionRequest), await require_guest(request)
         checkout.check_action_limit(guest)
         room = await node.execute(PerformRoomAction(guest.room_id.hex(), body.action, body.data, guest.seat))
         return no_store_json_response(msgspec.to_builtins(room))
 
     async def get_room_calendar(request: web.Request) -> web.Response:
-        """Return the due dates of a guest's room as iCalendar."""
+        """Return the due dates of a guest's goal room as iCalendar."""
         guest = await require_guest(request)
         return _calendar_response(
             await node.read(room_calendar.render_room_calendar, node.context, guest.room_id.hex(), guest.seat)
         )
 
     async def get_member_calendar(request: web.Request) -> web.Response:
-        """Return the member's polls and room due dates as iCalendar."""
+        """Return the dates of the member's polls and goal room deadlines as iCalendar."""
         access_token = request.match_info["access_token"]
         catalog.require_coop(node)
         return _calendar_response(await node.read(room_calendar.render_member_calendar, node.context, access_token))

@@ -34,7 +34,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
     proofs = ProofService(node, cache)
 
     async def respond(request: web.Request, build: Callable[[PublicGovernanceView], ApiResponse]) -> web.Response:
-        """Respond with the payload that `build` reads from the governance views."""
+        """Call `build` with a view of the co-op's governance data and return its result as a JSON response."""
         require_coop(node)
         return await respond_from_snapshot(
             node,
@@ -55,7 +55,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
         return await respond(request, lambda views: views.get_proposal(requested_id))
 
     async def get_minutes(request: web.Request) -> web.Response:
-        """Return the minutes, newest block first."""
+        """Return the minutes, the co-op's record of decisions, newest first."""
         params = parse_query(request, MinutesRequest)
         return await respond(request, lambda views: views.list_minutes(params.limit, params.offset))
 
@@ -83,7 +83,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
         return await respond(request, lambda views: views.list_members(paging.limit, paging.offset))
 
     async def get_tellers(request: web.Request) -> web.Response:
-        """Return the tellers and office holders."""
+        """Return the tellers, who certify votes, and the other elected office holders."""
         return await respond(request, lambda views: views.governance.get_tellers())
 
     async def get_calendar(_: web.Request) -> web.Response:
@@ -114,7 +114,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
         return response
 
     async def get_offer_proof(request: web.Request) -> web.Response:
-        """Return a listing with proofs for it and its seller, as used by the verification page."""
+        """Return a listing with the proofs that the verification page needs to check the listing and its seller."""
         member_id, sku = parse_listing_path(request)
         allow_forwarding = not parse_query(request, ListingLookupRequest).local_only
         require_coop(node)
@@ -152,7 +152,10 @@ def parse_proposal_id(text: str) -> bytes:
 
 
 def build_state_key(kind: str, name: str) -> bytes:
-    """Return the key under which the co-op's governance state stores an entry. Raises NotFoundError."""
+    """Return the governance state key of a member, poll outcome, policy, office or charter rule.
+
+    Raises NotFoundError for any other `kind`.
+    """
     prefix = kind.encode() + b"/"
     if kind == "member":
         return prefix + parse_member_id(name)

@@ -34,7 +34,7 @@ MAX_BALLOT_RESPONSE_BYTES = MAX_RESPONSE_BYTES // 2
 
 
 def _read_ballots(tx: Transaction, poll_id: bytes, after: bytes) -> list[Any]:
-    """Return `[has_more, ballots]` for the voters after `after`, up to the response size limit."""
+    """Return `[has_more, ballots]`: one page of a poll's ballots, from voters whose ID is greater than `after`."""
     stored = tx.poll_archive.list_statements(poll_id, statements.BALLOT)
     if not stored:
         raise NotFoundError("No ballots for this poll are stored on this node.")
@@ -60,7 +60,7 @@ def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
         return web.Response(body=bundle, content_type=MSGPACK)
 
     async def get_blocks(request: web.Request) -> web.Response:
-        """Return the finalized governance blocks after a given one, with the signed key records that verify them."""
+        """Return the finalized governance blocks after a given number, with the key records needed to verify them."""
         reply = await node.read(handle_request, BlocksRequest(0, parse_query(request, BlockListRequest).after))
         assert isinstance(reply, BlocksResponse)
         return web.Response(body=encode([reply.has_more, reply.certificates, reply.identities]), content_type=MSGPACK)
@@ -75,7 +75,7 @@ def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
         return web.Response(body=encode(await node.read(_read_ballots, poll_id, voter)), content_type=MSGPACK)
 
     async def submit_application(request: web.Request) -> web.Response:
-        """Accept an application with its invitation. The member is admitted later, by a finalized block."""
+        """Receive a membership application and its invitation. Admission happens later, through consensus."""
         # This content type triggers a CORS preflight, which fails, so web pages cannot post here.
         if request.content_type not in endpoints.APPLICATIONS.request_media_types:
             raise NodeError(

@@ -29,7 +29,7 @@ from coopnode.web.api.routing import Handler, bind_operation, parse_query
 
 
 def create_routes(node: NodeRuntime) -> Iterator[web.RouteDef]:
-    """Return the peer messaging routes."""
+    """Return the routes through which nodes exchange encrypted messages."""
     pollers: defaultdict[bytes, set[asyncio.Event]] = defaultdict(set)
     """Pending long polls by member, woken when a message arrives for them."""
 
@@ -44,7 +44,7 @@ def create_routes(node: NodeRuntime) -> Iterator[web.RouteDef]:
         return web.Response(body=messaging_envelopes.encode_delivery_results(verdicts), content_type=MSGPACK)
 
     async def poll_envelopes(request: web.Request) -> web.Response:
-        """Return the encrypted messages held for a member. With `wait`, long-poll until there are some."""
+        """Return the encrypted messages that this node relays for a member. With `wait`, long-poll for them."""
         wait_s, envelope = (
             parse_query(request, RelayPollRequest).wait,
             messaging_envelopes.decode_packet(await _read_body(request)),
@@ -86,7 +86,7 @@ def create_routes(node: NodeRuntime) -> Iterator[web.RouteDef]:
 
 
 async def _read_body(request: web.Request) -> bytes:
-    """Read the body, with a higher size limit than other endpoints."""
+    """Read a request body of encrypted messages, which may be larger than other endpoints allow."""
     data = bytearray()
     async for chunk in request.content.iter_any():
         data += chunk
@@ -101,7 +101,7 @@ async def _read_body(request: web.Request) -> bytes:
 
 
 def _answer_poll(node: NodeRuntime, tx: Transaction, envelope: MessagePacket) -> list[bytes]:
-    """Authenticate a fetch request and return the encrypted messages held for its sender. Raises ProtocolError."""
+    """Authenticate a member's fetch request and return the encrypted messages held for them. Raises ProtocolError."""
     membership = require_coop(node)
     identity = membership.get_identity(envelope.member_id)
     if envelope.kind != FETCH or envelope.recipient_id != node.context.member_id:

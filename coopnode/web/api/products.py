@@ -95,7 +95,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         return json_ld.build_product([offer["listing"] for offer in value["offers"]], get_site_url(node))
 
     async def search_products_with_proofs(request: web.Request) -> web.Response:
-        """Search for products and return their first offers with proofs."""
+        """Search for products and return the first few offers of each, with Merkle proofs."""
         require_coop(node)
         query = to_search_query(parse_query(request, ProductSearchRequest))
         cursor, body = await node.read(remote_products.build_products_bundle, get_search_service(), query)
@@ -105,7 +105,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         return response
 
     async def get_product_with_proofs(request: web.Request) -> web.Response:
-        """Return a product's offers with proofs."""
+        """Return a product's offers with their Merkle proofs."""
         require_coop(node)
         query = SearchQuery(**_get_offer_filters(parse_query(request, OfferFilterRequest)))
         return msgpack_response(
@@ -152,7 +152,7 @@ def to_search_query(params: ProductSearchRequest) -> SearchQuery:
 
 
 def format_results(catalog: CatalogReader, results: SearchResults) -> Json:
-    """Return one page of results as an API payload."""
+    """Return one page of product search results as an API payload."""
     pairs = ((product, _format_offer(catalog, product.offer)) for product in results.products)
     return {
         "total": results.total,

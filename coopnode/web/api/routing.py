@@ -37,7 +37,7 @@ _ERROR_FIELD = re.compile(r"missing required field `(\w+)`|at `\$\.(\w+)")
 
 
 def bind_operation(operation: ApiEndpoint[Any], handler: Handler) -> Iterator[web.RouteDef]:
-    """Yield an operation's routes, including the CORS preflight for read-only operations."""
+    """Yield the routes for an API endpoint, including the CORS preflight if the endpoint is read-only."""
     if operation.request_media_types:
         yield web.post(operation.path, handler)
         if operation.body_type is not None and not operation.is_mutating:

@@ -54,7 +54,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
 
 
 class ShoppingApi:
-    """Serves match and plan requests from the public API and the control socket. Methods raise NodeError.
+    """Shopping list matching and trip planning for the public API and the CLI. Methods raise NodeError.
 
     Requests from the node's own member use their saved preferences, may name towns and exclude their own products.
     """
@@ -65,25 +65,25 @@ class ShoppingApi:
         self._shopping = shopping
 
     async def match_for_guest(self, request: ListMatchRequest) -> ListMatchResponse:
-        """Return the offers that match a list."""
+        """Return the offers that match a guest's shopping list."""
         catalog.require_coop(self._node)
         query = SearchQuery(near=parse_location(request.near), criteria=request.criteria)
         return await self._match(_to_shopping_list(request), query)
 
     async def plan_for_guest(self, request: TripPlanRequest) -> TripPlanResponse:
-        """Return trip plans for a list."""
+        """Return trip plans for a guest's shopping list."""
         catalog.require_coop(self._node)
         trip = _to_trip_options(request, parse_location(request.near), parse_location(request.end))
         return await self._plan(request, _to_shopping_list(request), trip, excluded_seller=None)
 
     async def match_for_member(self, request: MatchShoppingList) -> ListMatchResponse:
-        """Return the other members' offers that match a list."""
+        """Return the other members' offers that match this member's shopping list."""
         shopping_list = await self._load_member_list(request.text)
         query = SearchQuery(near=await self._locate(request.near), excluded_seller=self._node.context.member_id)
         return await self._match(shopping_list, query)
 
     async def plan_for_member(self, request: PlanShoppingTrip) -> TripPlanResponse:
-        """Return trip plans for buying a list from the other members."""
+        """Return trip plans for buying this member's shopping list from the other members."""
         shopping_list = await self._load_member_list(request.text)
         trip = _to_trip_options(request, await self._locate(request.near), await self._locate(request.end))
         adopted = parameters.get_criteria(self._node.context.require_membership().roster.policy)
@@ -131,7 +131,7 @@ class ShoppingApi:
         return ShoppingList(text, await self._node.read(shopping_operations.load_preferences))
 
     async def _locate(self, text: str) -> SearchLocation | None:
-        """Parse coordinates or the name of a town with members, or return None for ""."""
+        """Parse a location given as coordinates or as the name of a member's town. Returns None for ""."""
         if not (text := text.strip()):
             return None
         coordinates = locations.parse_coordinates(text) or await self._read_catalog(

@@ -55,6 +55,6 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
 
 
 def _format_section(section: StorefrontSectionView[Json]) -> Json:
-    """Return the public fields of a section, without commissions and hidden items."""
+    """Return the public fields of a storefront section, without commissions and hidden items."""
     items = [{"listing": item.listing, "quantity": item.quantity, "note": item.note} for item in section.items]
     return {name: getattr(section, name) for name in StorefrontSectionSchema.__struct_fields__} | {"items": items}

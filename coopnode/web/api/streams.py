@@ -41,7 +41,7 @@ HEARTBEAT_INTERVAL_S = 20.0
 
 
 class StreamLimiter:
-    """Limits concurrent streams, in total and per client."""
+    """Limits concurrent streaming responses, in total and per client."""
 
     def __init__(self, max_total: int, max_per_client: int) -> None:
         self._max_total, self._max_per_client = max_total, max_per_client
@@ -122,7 +122,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
         return response
 
     async def stream_changes(request: web.Request) -> web.StreamResponse:
-        """Stream changes as server-sent events."""
+        """Stream catalog and governance changes as server-sent events."""
         require_acceptable(request, endpoints.EVENT_STREAM)
         last_event_id = request.headers.get("Last-Event-ID") or parse_query(request, ChangeStreamRequest).after
         seq = _parse_event_id(node, last_event_id)
@@ -167,12 +167,15 @@ def _get_remaining_members(node: NodeRuntime, only: str, last_member: str) -> li
 
 
 def _format_event_id(node: NodeRuntime, seq: int) -> str:
-    """Return an event ID. Sequence numbers restart with the node, so the ID includes its start time."""
+    """Return the ID of a server-sent event. It includes the node's start time, as numbering restarts with the node."""
     return f"{node.recent_changes.run_id}.{seq}"
 
 
 def _parse_event_id(node: NodeRuntime, event_id: str) -> int:
-    """Return the sequence number to resume from: the latest if empty, or -1 if the ID is from another run."""
+    """Return the sequence number at which a client resumes the event stream, given its last event ID.
+
+    An empty ID gives the latest number. An ID from before the node's last restart gives -1.
+    """
     if not event_id:
         return node.recent_changes.last_number
     run_id, _, seq = event_id.rpartition(".")
@@ -181,9 +184,9 @@ def _parse_event_id(node: NodeRuntime, event_id: str) -> int:
 
 
 async def _encode_change(node: NodeRuntime, event: CatalogChangeEvent) -> bytes:
-    """Encode a change as server-sent events.
+    """Encode a catalog change or a new governance block as server-sent events.
 
-    For a governance block, an event for each poll that it opens comes first. Only the last event has an ID.
+    A block is preceded by one event for each poll that it opens. Only the last event has an ID.
     """
     if event.kind is not CatalogChangeKind.BLOCK:
         payload: Json = {"kind": event.kind.value, "member": event.member_id.hex()}

@@ -24,7 +24,7 @@ def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
     """Return the webhook route."""
 
     async def handle_webhook(request: web.Request) -> web.Response:
-        """Verify a shop's change notification and schedule its feed."""
+        """Verify an external shop's change notification and schedule a run of its inventory feed."""
         name, settings, secret = await node.read(lambda tx: find_feed(tx, request.match_info["token"]))
         is_signed = settings.kind in webhooks.SIGNATURE_HEADERS
         body = await (request.clone(client_max_size=MAX_WEBHOOK_BYTES) if is_signed else request).read()
@@ -36,7 +36,10 @@ def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
         return web.Response(status=204)
 
     def find_feed(tx: Transaction, token: str) -> tuple[str, feed_models.FeedConfig, str]:
-        """Return the name, settings and signing secret of the feed with this token. Raises NotFoundError."""
+        """Return the name, settings and signing secret of the inventory feed with this webhook token.
+
+        Raises NotFoundError.
+        """
         for row in tx.feeds.list_all():
             settings = feed_models.parse_feed_config(row.settings)
             if hmac.compare_digest(webhooks.get_webhook_token(node.context.keys, settings).encode(), token.encode()):

@@ -37,7 +37,10 @@ _TOO_MANY_REQUESTS = (
 
 
 class AcceptQueue:
-    """Delayed connections of one port. `protocol_factory` creates the protocol that serves them."""
+    """Connections to one port that are delayed because their client connects too often.
+
+    `protocol_factory` creates the asyncio protocol that eventually serves them.
+    """
 
     def __init__(
         self, protocol_factory: Callable[[], asyncio.Protocol], proxies: Networks, requests_per_minute: int
@@ -78,7 +81,10 @@ class AcceptQueue:
         await asyncio.gather(*self._handoff_tasks)
 
     def _peek_client(self, connection: socket.socket, address: str) -> str | None:
-        """Return the client behind a proxy connection, or None if it is unknown or the headers are incomplete."""
+        """Identify the client behind a proxy connection by peeking at its X-Forwarded-For header.
+
+        Returns None if the proxy is not trusted, the headers are incomplete or the client is unknown.
+        """
         if not is_trusted_proxy(address, self._proxies):
             return None
         try:

@@ -54,7 +54,7 @@ BLOCK_DURATION_MS = 10_000
 
 @dataclass(slots=True)
 class ConnectionProgress:
-    """State of a connection when it last made progress."""
+    """A connection's byte counts at the time it last sent or received data, used to detect stalls."""
 
     client: str | None
     at_ms: int
@@ -183,7 +183,7 @@ class ConnectionLimiter:
     def _is_stalled(
         self, connection: web.RequestHandler, transport: asyncio.Transport, progress: ConnectionProgress, now_ms: int
     ) -> bool:
-        """Return whether the client has failed for too long to send the body or read the response."""
+        """Return whether a client has made no progress for too long in sending its request or reading the response."""
         request, unsent = self._active_requests.get(connection), transport.get_write_buffer_size()
         awaiting_body = request is not None and not request.content.is_eof()
         read_bytes = request.content.total_bytes if request is not None else 0
@@ -245,7 +245,7 @@ def create_limited_runner(
 
 @lru_cache(maxsize=MAX_TRACKED_CLIENTS)
 def _get_client_key(address: str, proxies: Networks) -> str | None:
-    """Return the client key for an address, or None for localhost and trusted proxies."""
+    """Return the key that identifies a client for connection limits, or None for localhost and trusted proxies."""
     return None if is_trusted_proxy(address, proxies) else address_to_client_key(address)
 
 

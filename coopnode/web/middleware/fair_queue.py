@@ -51,7 +51,10 @@ The forwarded limit applies to partial replicas.
 
 @dataclass(frozen=True, slots=True)
 class SearchClient:
-    """A client of the search limiter. It has one request per connection, so it never needs backpressure."""
+    """An HTTP client as seen by the limiter for concurrent searches.
+
+    It sends one request per connection at a time, so it never needs backpressure.
+    """
 
     name: str | None
     is_full: bool = False
@@ -70,7 +73,7 @@ class ClientQueue:
     """When the next paced request may start, on the event loop's clock."""
 
     def release(self) -> None:
-        """Release a slot, after a pacing delay if the client has many pending requests."""
+        """Let the client's next request start, after a short delay if the client has many requests waiting."""
         if self.pending <= PACING_THRESHOLD:
             self.slots.release()
             return
@@ -80,18 +83,18 @@ class ClientQueue:
 
 
 class ClientSlots:
-    """Request slots for all currently active clients."""
+    """Limits how many requests each client may run concurrently, and queues the rest."""
 
     def __init__(self, slots_per_client: int = SLOTS_PER_CLIENT) -> None:
         self._slots_per_client = slots_per_client
         self._queues: dict[str, ClientQueue] = {}
 
     def is_full(self, client: str) -> bool:
-        """Return whether the client's queue is full."""
+        """Return whether the client has reached its limit of queued requests."""
         return client in self._queues and self._queues[client].pending >= self._slots_per_client + MAX_QUEUED_PER_CLIENT
 
     async def acquire(self, client: str, slot: ExitStack) -> None:
-        """Wait for one of the client's slots and hold it until `slot` is closed."""
+        """Wait until the client may run another request. Closing the exit stack `slot` ends the request's turn."""
         queue = self._queues.setdefault(client, ClientQueue(asyncio.Semaphore(self._slots_per_client)))
         queue.pending += 1
         slot.callback(self._remove_request, client, queue)
@@ -130,16 +133,17 @@ def create_fair_queue_middleware() -> Middleware:
 
 
 async def release_slot_on_prepare(request: web.Request, response: web.StreamResponse) -> None:
-    """Release the slot when the response starts. Streams are long-lived and have their own limits.
+    """Stop counting a request against its client's concurrency limit once the response starts.
 
-    A WebSocket keeps its slot until the peer has authenticated and `release_slot` is called.
+    Long-lived streams have their own limits. A WebSocket counts until the peer has authenticated and `release_slot` is
+    called.
     """
     if not isinstance(response, web.WebSocketResponse):
         release_slot(request)
 
 
 def release_slot(request: web.Request) -> None:
-    """Release the request's slot for the client's next request."""
+    """Stop counting a request against its client's concurrency limit, so the client's next request can start."""
     slot = request.get(SLOT_KEY)
     if slot is not None:
         slot.close()

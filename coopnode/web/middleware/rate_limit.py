@@ -60,7 +60,7 @@ class ClientRateLimiter:
         self._rejections: dict[str, int] = {}
 
     def acquire(self, client: str, now_ms: int) -> RateLimitStatus:
-        """Count one request and return the client's status. `now_ms` must come from a monotonic clock."""
+        """Count one request and return the client's remaining quota. `now_ms` must come from a monotonic clock."""
         bucket = self._buckets.pop(client, None) or TokenBucket(self._per_minute, self._per_minute, now_ms)
         self._buckets[client] = bucket  # reinsert as most recently used
         if len(self._buckets) > self._max_clients:
@@ -90,7 +90,7 @@ def get_client_address(request: web.Request) -> str:
 
 
 def resolve_forwarded_for(address: str, header_values: list[str], proxies: Networks) -> str:
-    """Return the client address behind the peer `address`, given the X-Forwarded-For values.
+    """Return the real client address of a connection from `address`, given its X-Forwarded-For values.
 
     Each proxy appends the address it received the request from, so the list is read from the right for as long as the
     current hop is a trusted proxy.
@@ -126,7 +126,7 @@ def is_private_address(text: str) -> bool:
 
 @lru_cache(MAX_TRACKED_CLIENTS)
 def address_to_client_key(text: str) -> str | None:
-    """Return the client key for an address, or None for localhost and invalid addresses."""
+    """Return the rate limit key for an IP address, or None for localhost and invalid addresses."""
     address = _parse_address(text)
     if address is None or address.is_loopback:
         return None

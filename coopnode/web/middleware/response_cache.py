@@ -49,7 +49,7 @@ class CachedResponse:
     _elapsed_s: int = -1
 
     def to_response(self, request: web.Request, now_ms: int) -> web.Response:
-        """Return the response with up-to-date `age_s` values, or 304 if the client's ETag matches."""
+        """Return the cached response with current data ages (`age_s`), or 304 if the client's ETag matches."""
         if responses.matches_etag(request, self.etag):
             return responses.not_modified_response(self.headers)
         body, headers = self.render_body(now_ms), self.headers
@@ -61,7 +61,7 @@ class CachedResponse:
         return response
 
     def render_body(self, now_ms: int, *, compressed: bool = False) -> bytes:
-        """Return the body with its placeholders replaced by up-to-date `age_s` values."""
+        """Return the cached body with each `age_s` placeholder replaced by the data's current age in seconds."""
         elapsed_s = now_ms // 1_000 - self.created_at_ms // 1_000
         if elapsed_s != self._elapsed_s:
             self._elapsed_s, self._bodies = elapsed_s, {}
@@ -85,7 +85,7 @@ class ResponseCache:
         self._bytes = 0
 
     def get(self, key: Hashable, version: Hashable, now_ms: int) -> CachedResponse | None:
-        """Return the entry for `key` if it was built from this database version and has not expired."""
+        """Return the cached response for `key` if it matches the given database version and has not expired."""
         cached = self._entries.get(key)
         if cached is None:
             return None
@@ -96,7 +96,7 @@ class ResponseCache:
         return cached[1]
 
     def put(self, key: Hashable, version: Hashable, entry: CachedResponse) -> None:
-        """Add an entry, evicting the least recently used ones if necessary."""
+        """Cache a response, evicting the least recently used ones if necessary."""
         self._evict(key)
         self._entries[key] = version, entry
         self._bytes += entry.size
@@ -168,7 +168,7 @@ def create_cache_entry(response: web.Response, now_ms: int) -> CachedResponse:
 
 
 def fill_age_placeholders(response: web.Response) -> web.Response:
-    """Return a copy of the response with its `age_s` placeholders filled in, without caching it."""
+    """Return a copy of a response with the data ages (`age_s`) filled into its placeholders, without caching it."""
     entry = create_cache_entry(response, 0)
     result = web.Response(status=response.status, body=entry.render_body(0), headers=entry.headers)
     result.etag = ETag(entry.etag, is_weak=True)
@@ -176,7 +176,10 @@ def fill_age_placeholders(response: web.Response) -> web.Response:
 
 
 def insert_age_placeholders(value: Any) -> list[int]:
-    """Replace the `age_s` values in `value` with placeholders, in place, and return them in serialization order."""
+    """Replace each `age_s` (data age in seconds) in a payload with a placeholder, in place, for caching.
+
+    Returns the replaced values in serialization order.
+    """
     ages: list[int] = []
     _extract_ages(value, ages)
     return ages

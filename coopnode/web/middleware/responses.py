@@ -278,7 +278,7 @@ def accepts_type(request: web.Request, content_type: str) -> bool:
 
 
 def prefers_type(request: web.Request, content_type: str, other: str) -> bool:
-    """Return whether the client lists `content_type` explicitly and ranks it above `other`."""
+    """Return whether the Accept header lists `content_type` explicitly and ranks it above `other`."""
     accept = request.headers.get(hdrs.ACCEPT, "")
     return content_type in accept and _get_quality(accept, content_type) > _get_quality(accept, other)
 

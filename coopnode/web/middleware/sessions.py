@@ -113,7 +113,7 @@ def set_passphrase(tx: Transaction, env: Environment, passphrase: str) -> None:
 
 
 def has_passphrase(tx: Transaction) -> bool:
-    """Return whether a passphrase is set."""
+    """Return whether an admin login passphrase is set."""
     return tx.meta.get(PASSPHRASE_META_KEY) is not None
 
 
@@ -141,7 +141,7 @@ class LoginThrottle:
     locked_until_ms: int = 0
 
     def check(self, now_ms: int) -> None:
-        """Raise NodeError while attempts are locked out."""
+        """Raise NodeError while login is locked after too many wrong passphrases."""
         if now_ms < self.locked_until_ms:
             minutes = -(-(self.locked_until_ms - now_ms) // MINUTE_MS)
             raise NodeError(
@@ -152,7 +152,7 @@ class LoginThrottle:
             )
 
     def record_attempt(self, now_ms: int, *, success: bool) -> None:
-        """Record the result of an attempt."""
+        """Record whether a passphrase login attempt succeeded."""
         self.failures = 0 if success else self.failures + 1
         excess = self.failures - MAX_FREE_ATTEMPTS
         self.locked_until_ms = 0 if excess < 0 else now_ms + min(MAX_LOCKOUT_MS, MINUTE_MS * 2 ** min(excess, 10))

@@ -51,7 +51,7 @@ _COOKIE_PATH = re.compile(r"(;\s*Path=)(?:/(?=;|$)|(?=/))", re.IGNORECASE)
 
 
 class TenantProxy:
-    """Serves the pages of a node's tenants."""
+    """Reverse proxy for the pages of the sellers that this node hosts (its tenants)."""
 
     def __init__(self, node: NodeRuntime, supervisor: TenantSupervisor | None) -> None:
         self._node = node
@@ -60,10 +60,10 @@ class TenantProxy:
         self._unlock_throttles: defaultdict[str, sessions.LoginThrottle] = defaultdict(sessions.LoginThrottle)
 
     def create_routes(self) -> Iterator[web.RouteDef]:
-        """Return the routes under the host's own domain."""
+        """Return the routes that serve hosted sellers under this node's own domain."""
 
         async def handle_tenant_request(request: web.Request) -> web.StreamResponse:
-            """Proxy the request to the tenant's node, or redirect to the tenant's subdomain."""
+            """Proxy a request to a hosted seller's node, or redirect to that seller's subdomain."""
             name, tenant_url_pattern = request.match_info["name"], self._node.context.config.tenant_url_pattern
             if tenant_url_pattern:  # separate origins isolate tenants from each other in the browser
                 rest = request.rel_url.raw_path_qs.removeprefix(f"{TENANT_PATH_PREFIX}/{name}")
@@ -76,7 +76,7 @@ class TenantProxy:
             yield web.post(path, handle_tenant_request)
 
     def create_subdomain_middleware(self) -> Middleware:
-        """Return middleware that serves tenants on their own subdomains."""
+        """Return middleware that serves hosted sellers on their own subdomains."""
 
         @web.middleware
         async def route_by_host(request: web.Request, handler: Handler) -> web.StreamResponse:
@@ -91,7 +91,7 @@ class TenantProxy:
         return self._supervisor
 
     async def _forward(self, request: web.Request, name: str, prefix: str) -> web.StreamResponse:
-        """Proxy a request to a tenant whose pages are mounted at `prefix`."""
+        """Proxy a request to a hosted seller whose pages are mounted at `prefix`."""
         supervisor = self._require_supervisor()
         if supervisor.is_locked(name):
             return await self._unlock(request, supervisor, name, prefix)
@@ -132,7 +132,7 @@ class TenantProxy:
     async def _unlock(
         self, request: web.Request, supervisor: TenantSupervisor, name: str, prefix: str
     ) -> web.StreamResponse:
-        """Show the locked-shop page, or unlock the tenant's keys with the posted passphrase."""
+        """Ask for the passphrase of a hosted seller's encrypted keys, or unlock them if it was posted."""
         if request.method != "POST":
             return templates.render_locked_page(prefix, "")
         csrf.check_origin(request, self._node.context.config.public_url)
@@ -152,13 +152,13 @@ class TenantProxy:
 
 
 class _TenantDiskQuota:
-    """Enforces tenants' disk quotas from periodically measured usage."""
+    """Enforces the disk quotas of hosted sellers from periodically measured usage."""
 
     def __init__(self) -> None:
         self._usage: dict[str, tuple[int, int]] = {}
 
     def check(self, tenant: HostedTenant, now_ms: int) -> None:
-        """Raise NodeError if the tenant has exceeded its disk quota."""
+        """Raise NodeError if the hosted seller has exceeded their disk quota."""
         measured_at_ms, used_bytes = self._usage.get(tenant.name, (-DISK_USAGE_TTL_MS, 0))
         if now_ms - measured_at_ms >= DISK_USAGE_TTL_MS:
             used_bytes = tenant.get_disk_usage_bytes()
@@ -172,7 +172,7 @@ class _TenantDiskQuota:
 
 
 def _build_upstream_headers(request: web.Request, tenant: HostedTenant) -> list[tuple[str, str]]:
-    """Return the headers for the tenant's node. Host and Origin are kept for its CSRF checks."""
+    """Return the request headers to forward to a hosted seller's node. Host and Origin stay for CSRF checks."""
     headers = filter_proxy_headers(request.headers, hdrs.COOKIE, hdrs.ACCEPT_ENCODING)
     headers.append((hdrs.X_FORWARDED_FOR, get_client_address(request)))  # the tenant trusts this proxy only
     member_id = bytes.fromhex(tenant.member)
@@ -199,7 +199,7 @@ async def _rewrite_response(request: web.Request, prefix: str, upstream: aiohttp
 
 
 async def _send_archive(request: web.Request, file: Path) -> web.StreamResponse:
-    """Send an archive as a download."""
+    """Send a hosted seller's export archive as a download."""
     headers = {
         hdrs.CONTENT_TYPE: "application/octet-stream",
         hdrs.CONTENT_DISPOSITION: f'attachment; filename="{file.name}"',

@@ -41,7 +41,7 @@ class PeerStatusSnapshot:
 
     @property
     def etag_suffix(self) -> str:
-        """A hash that changes when a throttle or ban starts or ends."""
+        """A hash for use in ETags that changes whenever throttling or a ban of a peer starts or ends."""
         entries = [
             *((entry.author, entry.kind) for entry in self.throttled),
             *((head.stream.member_id, "catalog") for head in self.oversized),
@@ -51,7 +51,7 @@ class PeerStatusSnapshot:
 
 
 def take_snapshot(node: NodeRuntime) -> PeerStatusSnapshot:
-    """Take a snapshot. Must be called on the event loop."""
+    """Capture which peers are throttled or banned right now. Must be called on the event loop."""
     env = node.context.env
     return PeerStatusSnapshot(
         node.throttle.get_backlog(),
@@ -80,7 +80,7 @@ async def get_restrictions(node: NodeRuntime) -> PeerRestrictions:
 
 
 async def list_peers(node: NodeRuntime) -> PeerList:
-    """Return the open connections, known addresses and restrictions."""
+    """Return the open peer connections, the known peer addresses and the throttled or banned members."""
     connections = sorted(node.gossiper.get_connections().items())
     names = await get_member_names(node, [member_id for member_id, _connection in connections])
     peers = [

@@ -114,7 +114,7 @@ class RequestMetrics:
 
 
 def get_request_kind(request: web.Request) -> str:
-    """Return the `kind` label for a request."""
+    """Return the `kind` label under which a request is counted in metrics, such as "search" or "page"."""
     resource = request.match_info.route.resource
     if resource is None:
         return "unmatched"

@@ -38,7 +38,10 @@ def contrast_ratio(first: Rgb, second: Rgb) -> float:
 
 
 def _find_readable_shade(accent: Rgb, towards: Rgb, background: Rgb, softness: float) -> tuple[Rgb, Rgb]:
-    """Return the closest shade that is readable on `background` and on its own highlight tint, and that tint."""
+    """Adjust an accent color just enough to be readable. Return the adjusted color and a pale highlight tint of it.
+
+    The adjusted color must contrast with both `background` and the tint.
+    """
     for step in range(STEPS + 1):
         shade = _mix(accent, towards, step / STEPS)
         soft = _mix(background, shade, softness)

@@ -333,7 +333,7 @@ def format_time_until(time_ms: int, now_ms: int) -> str:
 
 
 def layout_stacked_bar(parts: list[int], total: int) -> list[tuple[int, int]]:
-    """Return (start, width) of each part in thousandths of `total`."""
+    """Return the (start, width) of each segment of a stacked bar chart, in thousandths of `total`."""
     segments, start = [], 0
     for part in parts:
         width = 1000 * part // max(total, 1)

@@ -79,9 +79,9 @@ SECTION_BY_ACTION = {
 
 
 def parse_action_fields(form: Form) -> FormFields:
-    """Return an action's fields from a form, omitting those the user did not change.
+    """Return the fields of a goal room action from a form, omitting those the user did not change.
 
-    This avoids overwriting edits that others made after the page was rendered.
+    The omission avoids overwriting edits that others made after the page was rendered.
     """
     fields: FormFields = {
         name: text
@@ -105,13 +105,16 @@ def _normalize_text(text: str) -> str:
 
 
 def _diff_scenario_rows(before: str, after: str) -> tuple[str, ...]:
-    """Return the changed table rows in the format of the `save_scenario` action. Raises InvalidInputError."""
+    """Compare two versions of a what-if scenario's table and return the changed rows as "name = value".
+
+    Raises InvalidInputError.
+    """
     old, new = room_parsing.parse_scenario_table(before), room_parsing.parse_scenario_table(after)
     return tuple(f"{name} = {new.get(name, '')}" for name in {**old, **new} if old.get(name) != new.get(name))
 
 
 def parse_new_room(form: Form) -> tuple[str, FormFields | None]:
-    """Return a new room's title and goal. The goal is None if neither a goal nor a problem was entered."""
+    """Parse the form for a new goal room into its title and goal fields (None if no goal or problem was entered)."""
     goal_text, problem = form.get("goal", "").strip(), form.get("problem", "").strip()
     title = form.get("title", "").strip() or _shorten_title(goal_text or problem)
     terms = {name: value for name, value in parse_action_fields(form).items() if name in ROOM_ACTIONS["propose"].fields}
@@ -119,7 +122,7 @@ def parse_new_room(form: Form) -> tuple[str, FormFields | None]:
 
 
 def _shorten_title(text: str) -> str:
-    """Truncate text to a title, including in languages without spaces between words."""
+    """Shorten text to the maximum title length, at a word boundary if the text has suitable spaces."""
     short, line = textwrap.shorten(text, MAX_TITLE_CHARS, placeholder=" …"), " ".join(text.split())
     return (
         short
@@ -129,7 +132,7 @@ def _shorten_title(text: str) -> str:
 
 
 def parse_invitees(form: Form) -> list[str]:
-    """Return the members to invite, one per line, without duplicates."""
+    """Parse the members to invite to a goal room, given one per line, and drop duplicates."""
     return list(dict.fromkeys(line.strip() for line in form.get("invite", "").split("\n") if line.strip()))
 
 
@@ -149,7 +152,7 @@ def list_member_choices(catalog: CatalogReader, context: NodeContext, *excluded:
 def perform_form_action(
     tx: Transaction, context: NodeContext, room: str, form: Form, seat: int = MEMBER_SEAT
 ) -> tuple[object, PostCommit]:
-    """Perform the form's action: a room action, writing or publishing a testimonial, or setting an email address."""
+    """Perform the action of a goal room form, including testimonials and setting a guest's email address."""
     action, key = form.get("action", ""), form.get("key", "")
     if action == "write_testimonial":
         request = WriteTestimonial(room, key, form.get("text", ""), form.get("hours", ""), seat)
@@ -166,7 +169,7 @@ def perform_form_action(
 
 
 def parse_invitation(room: str, form: Form, *, email: str = "", seat: int = MEMBER_SEAT) -> InviteToRoom:
-    """Return the request for an invitation form with the fields `member`, `guest`, `role` and `hide_chat_history`."""
+    """Parse a goal room invitation form with the fields `member`, `guest`, `role` and `hide_chat_history`."""
     return InviteToRoom(
         room,
         member=form.get("member", ""),
@@ -179,7 +182,7 @@ def parse_invitation(room: str, form: Form, *, email: str = "", seat: int = MEMB
 
 
 class AssignedItem(NamedTuple):
-    """An unfinished task or issue of the viewer, with the action that completes it."""
+    """An unfinished goal room task or issue assigned to the viewer, with the action that completes it."""
 
     action: str
     key: str
@@ -259,7 +262,10 @@ def _count_items(room: RoomResponse) -> int:
 
 
 def _limit_items(items: Sequence[ItemT]) -> tuple[ItemT, ...]:
-    """Keep the user's own and the newest room items (such as tasks) up to the limit, in their original order."""
+    """Choose at most `MAX_ITEMS_SHOWN` goal room items, such as tasks, to display in their original order.
+
+    The viewer's own items have priority, then chosen scenarios, then the newest items.
+    """
 
     def rank(item: RoomItemView) -> tuple[bool, bool, int]:
         return not item.is_mine, not (isinstance(item, RoomScenarioSchema) and item.chosen), -item.at_ms
@@ -269,14 +275,14 @@ def _limit_items(items: Sequence[ItemT]) -> tuple[ItemT, ...]:
 
 
 def redirect_after_invitation(base_path: str, invitation: RoomInvitation) -> web.Response:
-    """Redirect to an invited guest's private link, or to the list of participants."""
+    """After a goal room invitation, redirect to the page with the guest's private link, or to the participant list."""
     if invitation.access_token:
         return redirect_to_private_link(base_path, invitation.seat)
     return web.Response(status=303, headers={"Location": f"{base_path}#participants"})
 
 
 def redirect_to_private_link(base_path: str, seat: int) -> web.Response:
-    """Redirect to the page that shows a guest's private link, so reloading does not invite again."""
+    """Redirect to the page that shows a goal room guest's private link, so a reload does not repeat the invitation."""
     return web.Response(status=303, headers={"Location": f"{base_path}?link={seat}#link"})
 
 
@@ -287,12 +293,12 @@ def download_response(text: str, name: str, media_type: str) -> web.Response:
 
 
 def export_response(tx: Transaction, context: NodeContext, room: str, seat: int = MEMBER_SEAT) -> web.Response:
-    """Return the whole room as a Markdown download."""
+    """Return a goal room's entire contents as a Markdown download."""
     result = export.export_room(tx, context, ExportRoom(room, seat=seat))
     return download_response(result.markdown, f"goal-{result.room.room[:8]}.md", "text/markdown; charset=utf-8")
 
 
 def redirect_to_result(base_path: str, form: Form) -> web.Response:
-    """Redirect to the affected item or its section of the page."""
+    """After a goal room action, redirect to the affected item or its section of the page."""
     anchor = form.get("key") or SECTION_BY_ACTION.get(form.get("action", ""), "main")
     return web.Response(status=303, headers={"Location": f"{base_path}#{quote(anchor)}"})

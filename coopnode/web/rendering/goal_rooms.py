@@ -42,7 +42,7 @@ def format_date_input(time_ms: int | None) -> str:
 
 
 def format_role(value: str) -> str:
-    """Return the label for a participant's role."""
+    """Return the label for a goal room participant's role."""
     labels = {
         RoomRole.BUYER: _("buyer"),
         RoomRole.SELLER: _("seller"),
@@ -53,7 +53,7 @@ def format_role(value: str) -> str:
 
 
 def format_result(value: str) -> str:
-    """Return the label for a goal's result."""
+    """Return the label for the outcome of a goal room's goal."""
     labels = {
         GoalResult.REACHED: _("Goal achieved"),
         GoalResult.PARTLY: _("Goal partly achieved"),
@@ -63,7 +63,7 @@ def format_result(value: str) -> str:
 
 
 def format_pending_action(value: str) -> str:
-    """Return the label for the action a room is waiting for."""
+    """Return the label for an action that a goal room is waiting for, such as approving the goal."""
     labels = {
         PendingRoomAction.SIGN: _("Approve the goal"),
         PendingRoomAction.COMMITMENT: _("Accept a commitment"),
@@ -73,7 +73,7 @@ def format_pending_action(value: str) -> str:
 
 
 def format_update(value: str) -> str:
-    """Return the label for a kind of room update."""
+    """Return the label for a kind of goal room notification."""
     labels = {
         RoomNotificationKind.INVITED: _("you were invited"),
         RoomNotificationKind.REMOVED: _("you were removed"),
@@ -110,7 +110,7 @@ def format_figure(value: str) -> str:
 
 
 def format_range(row: ScenarioRowSchema) -> str:
-    """Format the low-to-high range of a scenario row, or "" if it is a single number."""
+    """Format the low-to-high range of an estimate in a what-if scenario, or "" if it is a single number."""
     if row.low is None or row.high is None:
         return ""
     bounds = sorted((row.low, row.high), key=float)
@@ -121,7 +121,7 @@ def format_range(row: ScenarioRowSchema) -> str:
 
 
 def build_progress_chart(metric: TrackedMetricSchema, created_at_ms: int) -> Json:
-    """Return a metric's progress (0 to 100, or None) and SVG paths for its plan and readings."""
+    """Return a goal metric's progress in percent (or None) and SVG paths for its planned and measured values."""
     points = [(reading.date_ms or reading.at_ms, float(reading.value)) for reading in metric.readings]
     target = float(metric.target)
     baseline = float(metric.baseline) if metric.baseline is not None else points[0][1] if points else target
@@ -154,14 +154,14 @@ def build_progress_chart(metric: TrackedMetricSchema, created_at_ms: int) -> Jso
 
 
 class ComparedRow(NamedTuple):
-    """A row name with one cell per scenario, or None where a scenario lacks the row."""
+    """A row in a comparison of what-if scenarios: a name and one cell per scenario (None if it lacks the row)."""
 
     name: str
     cells: list[ScenarioRowSchema | None]
 
 
 def compare_scenarios(tables: Iterable[Sequence[ScenarioRowSchema]]) -> list[ComparedRow]:
-    """Align the rows of several scenarios by name."""
+    """Align the tables of a goal room's what-if scenarios by row name, for a side-by-side comparison."""
     rows_by_scenario = [{row.name.casefold(): row for row in rows} for rows in tables]
     names: dict[str, str] = {}
     for rows_by_name in rows_by_scenario:
@@ -171,7 +171,10 @@ def compare_scenarios(tables: Iterable[Sequence[ScenarioRowSchema]]) -> list[Com
 
 
 def build_scenario_charts(rows: Sequence[ComparedRow]) -> list[Json]:
-    """Lay out the last computed rows as bars showing likely values and ranges."""
+    """Lay out bar charts that compare a goal room's what-if scenarios, showing likely values and ranges.
+
+    Only the last `MAX_CHARTED_ROWS` table rows that are computed by a formula are charted.
+    """
     computed = [row for row in rows if any(cell and cell.likely is not None and cell.is_formula for cell in row.cells)]
     return [{"name": row.name, "bars": _build_bars(row.cells)} for row in computed[-MAX_CHARTED_ROWS:]]
 

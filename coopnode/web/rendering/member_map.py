@@ -32,7 +32,7 @@ class MapMarker:
 
 @dataclass(frozen=True, slots=True)
 class PlacedMarker:
-    """A marker in map coordinates. Its label is on the right, or on the left near the edge."""
+    """A marker positioned on the member map. Its label is on the right, or on the left near the map's edge."""
 
     name: str
     path: str
@@ -53,7 +53,7 @@ class MemberMap:
 
 
 def layout_map(markers: Sequence[MapMarker]) -> MemberMap | None:
-    """Lay out the markers. Returns None for fewer than two distinct locations."""
+    """Place markers on the member map. Returns None if there are fewer than two distinct locations."""
     if len({(marker.lat_e7, marker.lon_e7) for marker in markers}) < 2:
         return None
     lats, lons = [marker.lat_e7 for marker in markers], [marker.lon_e7 for marker in markers]
@@ -77,6 +77,9 @@ def layout_map(markers: Sequence[MapMarker]) -> MemberMap | None:
 
 
 def build_route_path(member_map: MemberMap, paths: Sequence[str]) -> str:
-    """Return an SVG path through the markers that link to `paths`, in order, skipping missing ones."""
+    """Return SVG path data for a line that connects map markers in order.
+
+    `paths` identifies the markers by the URL paths they link to. Those not on the map are skipped.
+    """
     by_path = {marker.path: marker for marker in member_map.spots}
     return "M" + "L".join(f"{by_path[path].x} {by_path[path].y}" for path in paths if path in by_path)

@@ -119,13 +119,13 @@ def _describe_next_step(order: CheckoutOrderView, *, is_pickup: bool) -> str:
 
 
 def get_list_cart_fields(matches: Sequence[LineMatch]) -> list[tuple[str, str]]:
-    """Return the form fields that add the cheapest offer for each list line to the cart."""
+    """Return the form fields that add the cheapest offer for each line of a shopping list to the cart."""
     offers = (match.cheapest_product.best_offer for match in matches if match.cheapest_product is not None)
     return [("add", _format_cart_item(offer, offer.quantity)) for offer in offers if offer.cost_minor is not None]
 
 
 def get_plan_cart_fields(plan: ShoppingTrip) -> list[tuple[str, str]]:
-    """Return the form fields that add a plan's items to the cart, with the planned shipping or pickup."""
+    """Return the form fields that add a shopping trip plan's items to the cart, with its shipping or pickup choices."""
     shipping_fields = [
         ("shipping_method", f"{shipment.seller.member}:{shipment.shipping_terms.name}") for shipment in plan.deliveries
     ]

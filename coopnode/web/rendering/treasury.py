@@ -15,7 +15,7 @@ WIDTH, HEIGHT = 1_000, 100
 
 
 def format_entry_kind(kind: str) -> str:
-    """Return the label for a kind of journal entry."""
+    """Return the label for a kind of entry in the accounting journal."""
     labels = {
         JournalEntryKind.FEE: _("Fee"),
         JournalEntryKind.CONTRIBUTION: _("Contribution"),
@@ -29,7 +29,7 @@ def format_entry_kind(kind: str) -> str:
 
 
 def build_monthly_chart(months: Sequence[TreasuryMonthView], line_minor: int) -> Json:
-    """Lay out monthly income and expenses as bars in a `WIDTH` by `HEIGHT` box, with a reference line."""
+    """Lay out monthly income and expenses as a `WIDTH` by `HEIGHT` bar chart with a horizontal line at `line_minor`."""
     max_minor = max(1, line_minor, *(max(month.income.minor, month.expenses.minor) for month in months))
     slot_width = WIDTH // max(1, len(months))
     bars = []

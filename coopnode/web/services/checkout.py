@@ -163,7 +163,7 @@ class CheckoutService:
 
 
 def _is_response_expected(tx: Transaction, access_token: str) -> bool:
-    """Return whether a seller's response could arrive at any moment."""
+    """Return whether a checkout still awaits a response from a seller who is not known to be offline."""
     thread_ids = [
         order.thread_id for order in checkout.list_checkout_orders(tx, access_token) if order.status in AWAITING_SELLER
     ]
@@ -173,7 +173,7 @@ def _is_response_expected(tx: Transaction, access_token: str) -> bool:
 
 
 def build_destination(country: str, location: SearchLocation | None) -> dict[str, Any]:
-    """Return the approximate destination that sellers see before an order is placed."""
+    """Return the approximate delivery destination that sellers see before an order is placed."""
     destination: dict[str, Any] = {"country": country} if country else {}
     if location is not None:
         # 0.01 degrees is about 1 km: enough to price shipping without revealing the address.

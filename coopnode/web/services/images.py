@@ -1,7 +1,7 @@
 """Image proxy: fetches, resizes and caches the images shown on pages.
 
-Browsers never load images from sellers, who could otherwise track visitors. Images are requested by the listing that
-references them, so clients cannot make the node fetch URLs that no member has signed.
+Browsers never load images from sellers, who could otherwise track visitors. A request names a listing rather than an
+image URL, so clients cannot make the node fetch URLs that no member has signed.
 """
 
 from __future__ import annotations

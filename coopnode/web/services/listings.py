@@ -24,7 +24,7 @@ _UNREACHABLE_MESSAGE = Message("No other site that has it can be reached right n
 
 
 async def is_partial_replica(node: NodeRuntime, cache: CatalogCache) -> bool:
-    """Return whether any member's listings are not stored here."""
+    """Return whether this node lacks the listings of at least one member."""
     if node.context.scope.replica is ReplicaMode.FULL:
         return False
     return await node.read(lambda tx: bool(CatalogReader(tx, node.context, cache).get_coverage()["not_replicated"]))
@@ -55,7 +55,7 @@ async def search_remote(node: NodeRuntime, cache: CatalogCache, text: str, limit
 async def fetch_remote_listing(node: NodeRuntime, cache: CatalogCache, member_id: bytes, sku: str) -> Json | None:
     """Fetch a listing from another node. Returns None if it is stored here or no node answered.
 
-    Raises NotFoundError if a proof shows that the seller's signed catalog does not contain it.
+    Raises NotFoundError if a Merkle proof shows that the listing is not in the seller's signed catalog.
     """
     if not await _is_remote_listing(node, cache, member_id, sku):
         return None
@@ -79,7 +79,7 @@ async def fetch_remote_listing(node: NodeRuntime, cache: CatalogCache, member_id
 async def search_with_proofs(
     node: NodeRuntime, cache: CatalogCache, text: str, limit: int, offset: int, *, allow_forwarding: bool = True
 ) -> bytes:
-    """Search locally or remotely and return a bundle of records with proofs."""
+    """Search for listings on this or another node and return their records with Merkle proofs."""
     if allow_forwarding and await is_partial_replica(node, cache):
         forwarded = await node.forwarder.search(text, limit, offset)
         if forwarded is not None:
@@ -106,7 +106,10 @@ async def get_listing_bundle(
 async def get_offer_rows(
     node: NodeRuntime, cache: CatalogCache, member_id: bytes, sku: str, *, allow_forwarding: bool = True
 ) -> list[ProvedRecord]:
-    """Return a listing, its stock and its seller's profile with proofs, local or remote. Raises NotFoundError."""
+    """Return the records of a listing, its stock and its seller's profile, with Merkle proofs.
+
+    They are fetched from another node if they are not stored here. Raises NotFoundError.
+    """
     rows = await _get_proved_rows(node, cache, member_id, sku, allow_forwarding=allow_forwarding)
     profile = await node.read(lambda tx: RecordProver(tx).prove_profile(member_id))
     return rows if profile is None else [*rows, profile]
@@ -210,7 +213,7 @@ def format_forwarded_listings(catalog: CatalogReader, forwarded: ForwardedResult
 
 
 def describe_origin(node: NodeRuntime, catalog: CatalogReader, forwarded: ForwardedResult, *, single: bool) -> Json:
-    """Return the `upstream` and `note` fields that explain where forwarded results came from."""
+    """Return the `upstream` and `note` response fields, which tell the buyer which other node supplied the results."""
     name = catalog.get_member_name(forwarded.member_id)
     if not single:
         explanation = _(

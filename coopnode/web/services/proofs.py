@@ -22,7 +22,7 @@ MAX_CACHED_PROOFS = 100
 
 
 class ProofService:
-    """Builds the proofs that a node serves."""
+    """Builds the proofs of offers, testimonials and governance state that a node serves to clients."""
 
     def __init__(self, node: NodeRuntime, cache: CatalogCache) -> None:
         self._node = node
@@ -31,7 +31,7 @@ class ProofService:
         """Cached proofs by block number, state key and the ID of the member's current key record."""
 
     async def get_committed_membership(self) -> CoopMembership:
-        """Return the membership, read on the writer thread so that it reflects only committed blocks."""
+        """Return the node's co-op membership state. It is read on the writer thread to exclude uncommitted changes."""
         return await self._node.write(lambda _: self._node.context.require_membership())
 
     async def get_state_proof(self, membership: CoopMembership, key: bytes) -> bytes:
@@ -48,7 +48,7 @@ class ProofService:
         return self._state_proofs[cache_key]
 
     async def get_offer_proof(self, member_id: bytes, sku: str, *, allow_forwarding: bool = True) -> bytes:
-        """Return a listing with proofs for it and its seller. Raises NotFoundError."""
+        """Return a listing with proofs of its contents and of its seller's membership. Raises NotFoundError."""
         state_proof = await self.get_state_proof(await self.get_committed_membership(), MEMBER_PREFIX + member_id)
         return offer_proof.encode_offer_proof(
             await listings.get_offer_rows(self._node, self._cache, member_id, sku, allow_forwarding=allow_forwarding),
@@ -56,7 +56,7 @@ class ProofService:
         )
 
     async def get_testimonial_proof(self, member_id: bytes, key: str) -> bytes:
-        """Return a published testimonial with a proof for its buyer. Raises NotFoundError."""
+        """Return a published testimonial with proof that its signer is a member. Raises NotFoundError."""
         membership = await self.get_committed_membership()
         testimonial = await self._node.read(
             testimonials.find_testimonial, self._node.context, member_id, key.lower().encode()

@@ -41,9 +41,9 @@ MAX_OFFERS_PER_PRODUCT = 6
 
 
 def build_products_bundle(tx: Transaction, search_service: SearchService, query: SearchQuery) -> tuple[str, bytes]:
-    """Return the next-page cursor and a proof bundle with the first offers of each product on this page.
+    """Search for products; return the next page's cursor and each product's first offers with Merkle proofs.
 
-    The page is shortened if it does not fit in one bundle.
+    The page is shortened if its proofs would exceed the size limit.
     """
     results = search_service.search(tx, query)
     max_offers = min(
@@ -70,7 +70,7 @@ def build_products_bundle(tx: Transaction, search_service: SearchService, query:
 
 
 def build_offers_bundle(tx: Transaction, search_service: SearchService, product_id: int, query: SearchQuery) -> bytes:
-    """Return a proof bundle with a product's offers. Raises NotFoundError."""
+    """Return a product's offers with their Merkle proofs, encoded for another node. Raises NotFoundError."""
     offers = search_service.find_offers(tx, product_id, query)
     if not offers:
         raise NotFoundError(NO_OFFERS_MESSAGE)
@@ -166,7 +166,7 @@ def to_products_request(query: SearchQuery) -> ProductSearchRequest:
 
 
 def _build_forwarded_query(params: OfferFilterRequest) -> dict[str, str | int]:
-    """Return the query parameters for another node, with forwarding and facets disabled."""
+    """Return the query parameters for forwarding a search to another node, with facets and re-forwarding off."""
     fields = {name: value for name, value in structs.asdict(params).items() if value not in ("", None)}
     return {name: value for name, value in fields.items() if name not in ("facets", "explain")} | {"local_only": 1}
 
@@ -209,7 +209,7 @@ def _group_into_products(node: NodeRuntime, listings: Sequence[Json], params: Pr
 
 
 def _get_product_id(listing: Json) -> int:
-    """Return the product ID that the index would assign to a listing."""
+    """Return the product ID that the search index would assign to a listing."""
     return next(filter(None, _get_fingerprints(listing)), _get_tie_break_key(listing))
 
 
@@ -229,7 +229,7 @@ def _get_first_currency(listings: Iterable[Json]) -> str:
 
 
 def _get_lowest_price(offers: Sequence[Json]) -> Json | None:
-    """Return the lowest price in the currency of the first priced offer."""
+    """Return the lowest price among offers, considering only the currency of the first offer that has a price."""
     currency = _get_first_currency(offers)
     prices = [
         listing["price"]["minor"] for listing in offers if listing["price"] and listing["price"]["currency"] == currency

@@ -21,7 +21,7 @@ log = logging.getLogger(__name__)
 
 
 async def add_road_distances(task: TripProblem, server: str) -> TripProblem:
-    """Return the planning problem with road distances, or unchanged if the routing server fails."""
+    """Add road distances to a trip planning problem. Returns it unchanged if the routing server fails."""
     if not task.points:
         return task
     path = distances.build_osrm_table_path(task.points, _PROFILES[task.options.vehicle])

@@ -57,7 +57,8 @@ class ShoppingService:
     async def match_list(
         self, shopping_list: ShoppingList, query: SearchQuery, *, for_member: bool = False
     ) -> list[LineMatch]:
-        """Return the offers that match each line. With `for_member`, use the prices this node's member pays.
+        """Return the offers that match each line of a shopping list. With `for_member`, use this node's member's
+        prices.
 
         Raises InvalidInputError if the list is too long and NodeError if too many lists are queued.
         """
@@ -83,7 +84,7 @@ class ShoppingService:
     async def plan_trip(
         self, matches: Sequence[LineMatch], trip: TripOptions, mode: PlanningMode, solver_time_s: int = 0
     ) -> Mapping[PlanningMode, ShoppingTrip]:
-        """Return a trip plan for every optimization mode, spending the most time on `mode`.
+        """Return a shopping trip plan for each optimization goal, spending the most time on the goal `mode`.
 
         With `solver_time_s`, also run the exact solver for that long and report the optimality gap. Raises NodeError if
         too many solvers are running.
@@ -107,13 +108,16 @@ class ShoppingService:
         return plans
 
     async def close(self, _: object = None) -> None:
-        """Stop the planner processes."""
+        """Stop the processes that plan shopping trips."""
         if self._warmup_task is not None:
             await asyncio.gather(self._warmup_task, return_exceptions=True)
         await asyncio.gather(*(planner.close() for planner in (self._planner, *self._solvers)))
 
     async def _solve_exactly(self, problem: PurchaserProblem, mode: PlanningMode, solver_time_s: int) -> PurchasePlan:
-        """Return a plan with its optimality bound. Uses a dedicated process so other plans are not delayed."""
+        """Plan a shopping trip with the exact solver, which also bounds how far from optimal the plan is.
+
+        Uses a dedicated process so that other plans are not delayed.
+        """
         if len(self._solvers) >= MAX_CONCURRENT_SOLVERS:
             raise NodeError("Too many routes are being optimized. Try again in a moment.", status=503, code="busy")
         solver = PlannerClient()

@@ -270,7 +270,7 @@ def _parse_quantity(text: str) -> int:
 
 
 def _parse_shipping_method(text: str) -> tuple[bytes, str]:
-    """Parse member:name of a shipping method."""
+    """Parse a shipping method given as "member:name"."""
     member, _unused, name = text.partition(":")
     return parse_member_id(member), name
 
@@ -309,7 +309,10 @@ def _build_orders(
     route: ConsolidatedDeliverySchema | None,
     referrals: Mapping[bytes, StorefrontReferral],
 ) -> list[SellerOrderInput]:
-    """Return the orders exactly as shown to the buyer, with the pickup route's order last."""
+    """Build one order per seller at the prices that the buyer saw.
+
+    If a member collects the goods from the sellers and delivers them together (`route`), a final order pays for that.
+    """
     orders = [_build_order(part, referrals.get(bytes.fromhex(part.member))) for part in parts]
     if route is not None:
         orders.append(
@@ -346,7 +349,7 @@ def _to_money_input(price: PriceSchema) -> MoneyInput:
 
 
 def _get_member_contact(catalog: CatalogReader, member_id: bytes) -> Mapping[str, str]:
-    """Return the member's contact details, to prefill the shipping address."""
+    """Return the contact details of this node's member, to prefill the shipping address."""
     member = catalog.get_member(member_id)
     return {"name": member["name"], **{name: member["profile"].get(name, "") for name in ("address", "email", "phone")}}
 

@@ -194,7 +194,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
     def _get_seller_details(
         tx: Transaction, catalog: CatalogReader, offers: list[Json], distances: Mapping[str, int | None]
     ) -> Json:
-        """Return each seller's attested criteria, shipping methods and distance."""
+        """Return each seller's shipping methods, distance and the criteria that other members attest they meet."""
         if not offers:
             return {}
         criteria = {entry.member: entry.criteria for entry in GovernanceView(tx, node.context, catalog).list_roster()}
@@ -290,7 +290,7 @@ def resolve_location(catalog: CatalogReader, text: str, within_m: int | None = N
 
 
 def _build_forwarded_context(params: SearchParams, forwarded: Json, _tx: Transaction, catalog: CatalogReader) -> Json:
-    """Convert another node's search results to the local template context."""
+    """Convert another node's search results to the context for the search results template."""
 
     def get_name(member: str) -> str:
         return catalog.get_member_name(bytes.fromhex(member))
@@ -317,7 +317,7 @@ def _build_forwarded_context(params: SearchParams, forwarded: Json, _tx: Transac
 def _build_seller_map(
     catalog: CatalogReader, params: SearchParams, results: SearchResults, near: SearchLocation | None
 ) -> member_map.MemberMap | None:
-    """Map the sellers in the results. Each marker links to that seller's results."""
+    """Build a map of the sellers in the search results. Each marker links to that seller's results."""
     markers = []
     for seller_count in next((facet.counts for facet in results.facets if facet.name == "seller"), ()):
         seller = catalog.get_member(bytes.fromhex(seller_count.value))

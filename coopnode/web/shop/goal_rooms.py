@@ -42,7 +42,10 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
     # New room
 
     async def show_goal_form(request: web.Request) -> web.Response:
-        """Show the form for a new goal. `invite` preselects a member. Logged-in members are sent to the admin page."""
+        """Show a guest the form for a new goal room. `invite` preselects a member to invite.
+
+        Logged-in members are redirected to the admin page.
+        """
         if await auth.is_logged_in(request):
             return mark_no_store(
                 see_other("/admin/rooms", **({"invite": request.query["invite"]} if "invite" in request.query else {}))
@@ -63,7 +66,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
         return mark_no_store(await render_page(node, cache, request, "shop/new_goal_room.html", build, status=status))
 
     async def create_room(request: web.Request) -> web.Response:
-        """Create a guest's room and redirect to it. Fields: `problem`, `goal`, `name`, `email`, `invite`."""
+        """Create a goal room for a guest and redirect to it. Fields: `problem`, `goal`, `name`, `email`, `invite`."""
         csrf.check_origin(request, node.context.config.public_url)
         form = await read_form(request)
         try:
@@ -83,7 +86,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
     # Existing room
 
     async def show_room(request: web.Request) -> web.Response:
-        """Show the room and mark it as read."""
+        """Show a goal room to a guest and mark it as read."""
         guest = await require_guest(request)
         response = await render_room(request, guest, {}, "")
         await node.execute(MarkRoomSeen(guest.room_id.hex(), guest.seat))
@@ -112,7 +115,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
         return response
 
     async def post_action(request: web.Request) -> web.Response:
-        """Perform the room action named by `action`."""
+        """Perform the goal room action named by the form field `action`."""
         csrf.check_origin(request, node.context.config.public_url)
         guest, form = await require_guest(request), await read_form(request)
 
@@ -127,7 +130,10 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
         return mark_no_store(goal_room_forms.redirect_to_result(_get_room_path(request), form))
 
     async def invite(request: web.Request) -> web.Response:
-        """Invite a `member`, or a `guest` by name and show their link. Fields: `role`, `hide_chat_history`."""
+        """Invite someone to a goal room: a `member`, or a `guest` by name, whose private link is then shown.
+
+        Other form fields: `role`, `hide_chat_history`.
+        """
         csrf.check_origin(request, node.context.config.public_url)
         guest, form = await require_guest(request), await read_form(request)
 
@@ -146,12 +152,12 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
         return mark_no_store(goal_room_forms.redirect_after_invitation(_get_room_path(request), invitation))
 
     async def export_room(request: web.Request) -> web.Response:
-        """Download the whole room."""
+        """Download a goal room's entire contents as Markdown."""
         guest = await require_guest(request)
         return await node.read(goal_room_forms.export_response, node.context, guest.room_id.hex(), guest.seat)
 
     async def require_guest(request: web.Request) -> RoomGuestRow:
-        """Return the guest that the link belongs to. Raises NotFoundError."""
+        """Return the goal room guest that the private link belongs to. Raises NotFoundError."""
         return await node.read(guest_links.require_guest_by_token, request.match_info["token"])
 
     yield web.get(NEW_GOAL_PATH, show_goal_form)

@@ -95,7 +95,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> list[web.RouteDef]:
         return await render(request, "shop/policy_parameter.html", lambda views: {"parameter": views.get_policy(name)})
 
     async def show_minutes(request: web.Request) -> web.Response:
-        """Show the minutes, newest block first."""
+        """Show the minutes, the co-op's record of decisions, newest first."""
         offset = catalog.parse_int_param(request, "offset", 0, 0, catalog.MAX_ROW_OFFSET)
         limit = catalog.parse_int_param(request, "limit", BLOCKS_PER_PAGE, 1, catalog.MAX_ROWS)
         return await render(request, "shop/minutes.html", lambda views: asdict(views.list_minutes(limit, offset)))

@@ -67,7 +67,7 @@ async def render_document(
 
 
 def build_document_context(document: OrderDocument) -> Json:
-    """Return the template context for a document."""
+    """Return the template context for an order document such as an invoice."""
     priced = [row.amounts for row in document.lines if row.amounts is not None]
     return {
         "document": document,

@@ -21,7 +21,7 @@ _SCRIPT_ESCAPES = {"<": "\\u003c", ">": "\\u003e", "&": "\\u0026", "\u2028": "\\
 
 
 def build_product(listings: Sequence[Json], site_url: str) -> Json:
-    """Return a Product with one offer per listing, described by the first listing.
+    """Describe listings as a schema.org Product with one offer each. The first listing supplies the description.
 
     `site_url` has no trailing slash.
     """
@@ -49,7 +49,7 @@ def build_product(listings: Sequence[Json], site_url: str) -> Json:
 
 
 def build_offer(listing: Json, site_url: str) -> Json:
-    """Return an Offer with price, availability and seller."""
+    """Describe a listing as a schema.org Offer with price, availability and seller."""
     price, stock = listing["price"], listing["stock"]
     availability = None
     if stock:
@@ -81,7 +81,7 @@ def build_offer(listing: Json, site_url: str) -> Json:
 
 
 def build_organization(member: Json, site_url: str, *, coop: str = "") -> Json:
-    """Return a member as an Organization. `coop` is the name of its co-op."""
+    """Describe a member as a schema.org Organization. `coop` is the name of the member's co-op."""
     profile = member["profile"]
     place, website = profile.get("place"), profile.get("url", "")
     address = {

@@ -108,7 +108,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         }
 
     async def post_order_event(request: web.Request) -> web.Response:
-        """Add the buyer's event to one of the orders."""
+        """Add a buyer's event, such as a cancellation, to one of a checkout's orders."""
         csrf.check_origin(request, node.context.config.public_url)
         access_token, form = (
             request.match_info["access_token"],
@@ -172,7 +172,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         return mark_no_store(see_other(f"/order/{access_token}"))
 
     async def download_order_record(request: web.Request) -> web.Response:
-        """Download an order as a self-verifying file."""
+        """Download an order's signed record, which can be verified on its own."""
         access_token, order = request.match_info["access_token"], request.match_info["order"]
         if not await can_access(request, access_token):
             return mark_no_store(see_other("/login"))
@@ -191,7 +191,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         )
 
     async def show_verify_form(request: web.Request) -> web.Response:
-        """Show the upload form for verifying an order record."""
+        """Show the form for uploading a downloaded order file to verify its signatures."""
         return await render_verification(request, None, "")
 
     async def verify_order_record(request: web.Request) -> web.Response:
@@ -238,7 +238,10 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         return response
 
     async def can_access(request: web.Request, access_token: str) -> bool:
-        """Return whether these are guest orders or the member is logged in. Raises NotFoundError."""
+        """Return whether the visitor may see a checkout's orders. Raises NotFoundError.
+
+        Guest orders need only the access token. Orders placed by this node's member also need a login.
+        """
         order_rows = await node.read(checkout.list_checkout_orders, access_token)
         return order_rows[0].side == GUEST_SIDE or await auth.is_logged_in(request)
 
@@ -256,7 +259,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
 
 
 def _get_unavailable_lines(order: CheckoutOrderView) -> list[Json]:
-    """Return the lines that a pending quote cannot supply as requested."""
+    """Return the order lines that the seller's pending quote marks as fully or partly unavailable."""
     if order.quote is None or order.status != "quoted":
         return []
     titles = {item.sku: item.title for item in order.requested_items}
@@ -274,7 +277,7 @@ def _list_unavailable_skus(order: CheckoutOrderView) -> list[str]:
 
 
 def _parse_buyer_event(form: Mapping[str, str]) -> tuple[OrderEventKind, dict[str, Any]]:
-    """Parse the buyer's form into an event kind and its data. Raises InvalidInputError."""
+    """Parse a buyer's order form into the kind and data of an order event. Raises InvalidInputError."""
     name = form.get("action", "")
     if name not in BUYER_EVENT_KINDS:
         raise InvalidInputError("The form was invalid and nothing was changed. Reload the page and try again.")

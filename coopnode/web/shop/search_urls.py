@@ -42,7 +42,7 @@ class FilterLink:
 
 @dataclass(frozen=True, slots=True)
 class FilterGroup:
-    """The filter links of one facet."""
+    """The links that filter search results by one facet, such as category or brand."""
 
     name: str
     title: str
@@ -76,7 +76,7 @@ class SearchParams:
         return int(self._params["within"]) * 1_000 if "within" in self._params else None
 
     def to_query(self, limit: int, near: SearchLocation | None = None) -> SearchQuery:
-        """Return the search query. `near` is the resolved location, if known."""
+        """Convert the URL parameters to a search query. `near` is the location to measure distances from, if known."""
         get_param = self._params.get
         low, high = _parse_price_range(get_param("price", ANY))
         seller = get_param("seller", ANY)
@@ -108,7 +108,7 @@ class SearchParams:
         return "/?" + urlencode({"q": "", **params})
 
     def next_page_path(self, cursor: str) -> str:
-        """Return the URL of the next page."""
+        """Return the URL of the next page of search results."""
         return f"{self.path()}&{urlencode({'cursor': cursor})}"
 
     def get_hidden_fields(self, *excluded: str) -> list[tuple[str, str]]:
@@ -132,13 +132,13 @@ class SearchParams:
         ]
 
     def get_filter_groups(self, results: SearchResults, get_name: Callable[[str], str]) -> list[FilterGroup]:
-        """Return the facets that offer a choice."""
+        """Return the filter links for each search facet, omitting facets with nothing to choose from."""
         groups = [self._build_filter_group(facet, get_name, results.currency) for facet in results.facets]
         order = ("category", "stock", "price", "brand", "seller", "criterion")
         return sorted((group for group in groups if group is not None), key=lambda group: order.index(group.name))
 
     def get_sort_links(self, currency: str) -> list[FilterLink]:
-        """Return the sort options. Price sorting is omitted if there is no `currency`."""
+        """Return the links that sort search results. Price sorting needs a `currency`, distance a location."""
         current = self._params.get("sort", SearchSort.RELEVANCE)
         labels = {
             SearchSort.RELEVANCE: _("Best match") if self.text else _("Featured"),

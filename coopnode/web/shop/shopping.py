@@ -41,7 +41,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
     auth = AdminAuth(node, cache)
 
     async def show_list_form(request: web.Request) -> web.Response:
-        """Show the list form. A script prefills it when opened from a shared link."""
+        """Show the shopping list form. A script prefills it when a shared link is opened."""
         return await render_page(
             node,
             cache,
@@ -51,7 +51,11 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
         )
 
     async def show_matches(request: web.Request) -> web.Response:
-        """Show the offers for a list, given as `text`, a `file`, or an encoded `list` with choices."""
+        """Show the offers that match a shopping list.
+
+        The form supplies the list as `text`, as a `file`, or as an encoded `list` that includes the buyer's product
+        choices.
+        """
         form: MultiForm = {}
         try:
             form = await read_multi_form(request)
@@ -87,7 +91,10 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
     async def apply_saved_preferences(
         request: web.Request, form: MultiForm, shopping_list: ShoppingList
     ) -> ShoppingList:
-        """Save the member's product choices and merge in earlier ones. Guests' choices exist only in their link."""
+        """Save a logged-in member's product choices for a shopping list, and add the choices they saved earlier.
+
+        A guest's list is returned unchanged, because guests' choices are never stored.
+        """
         if not await auth.is_authorized_form(request, _get_text(form, csrf.CSRF_FIELD)):
             return shopping_list
         keys = {shopping_models.get_line_key(line) for line in shopping_list.parse_lines()}
@@ -101,7 +108,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
         return replace(shopping_list, preferences=saved | dict(shopping_list.preferences))
 
     async def show_rfqs(request: web.Request) -> web.Response:
-        """Show the members' open requests."""
+        """Show the members' open requests for quotation."""
         offset = catalog_api.parse_int_param(request, "offset", 0, 0, catalog_api.MAX_ROW_OFFSET)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
@@ -125,7 +132,7 @@ async def read_multi_form(request: web.Request) -> MultiForm:
 
 
 def parse_list_form(form: MultiForm) -> ShoppingList:
-    """Parse a list and the choices made on the previous page. Raises InvalidInputError."""
+    """Parse a shopping list and the product choices made on the previous page. Raises InvalidInputError."""
     link, text = _get_text(form, "list"), _get_text(form, "text")
     shopping_list = shopping_models.decode_list_link(link) if link else ShoppingList()
     if "text" in form:
@@ -154,7 +161,10 @@ def _get_product_numbers(form: MultiForm, name: str) -> frozenset[int]:
 
 
 def _get_cheapest_total(matches: Sequence[LineMatch]) -> Json | None:
-    """Return the total of the cheapest offers, or None if nothing has a price."""
+    """Return the cost of a shopping list at the cheapest offers, or None if nothing has a price.
+
+    If the offers use several currencies, only the largest subtotal is returned.
+    """
     sums: Counter[str] = Counter()
     for product in filter(None, (match.cheapest_product for match in matches)):
         if product.best_offer.cost_minor is not None:

@@ -41,7 +41,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
         return web.Response(text=text, content_type="text/plain")
 
     async def get_sitemap_index(_: web.Request) -> web.Response:
-        """Return the sitemap index: the co-op's pages and each member's shards."""
+        """Return the sitemap index, which links to the sitemaps of the co-op's pages and of each member's listings."""
         members = await node.read(lambda tx: CatalogReader(tx, node.context, cache).list_members())
         pages_entry = f"<sitemap><loc>{get_site_url(node)}/sitemap/pages.xml</loc></sitemap>"
         return _xml_response(
@@ -68,7 +68,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
         )
 
     async def get_listings_sitemap(request: web.Request) -> web.Response:
-        """Return one shard of a member's listing URLs."""
+        """Return one of the sitemap files that list a member's listing URLs."""
         member_id, shard = parse_member_id(request.match_info["member"]), request.match_info["part"]
 
         def build(tx: Transaction) -> list[str]:
@@ -111,7 +111,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
 
 
 def _get_shards(member: Json) -> list[str]:
-    """Return a member's shard names: "all", or hash prefixes."""
+    """Return the names of the sitemap files for a member's listings: "all", or hash prefixes if there are many."""
     shards = ["all"] if member["listings"] else []
     if member["listings"] > MAX_URLS_PER_SHARD:
         shards = list(HEX_DIGITS)

@@ -139,7 +139,7 @@ def _is_available(listing: Json) -> bool:
 
 
 def _get_related_sections(sections: Sequence[_Section]) -> dict[tuple[str, str], list[_Section]]:
-    """Return the accessory and alternative sections by the (member, SKU) they belong to."""
+    """Return a storefront's sections of accessories and alternatives, keyed by the (member, SKU) they are for."""
     related: dict[tuple[str, str], list[_Section]] = {}
     for section in sections:
         if section.related_listing is not None and section.items:
@@ -148,7 +148,7 @@ def _get_related_sections(sections: Sequence[_Section]) -> dict[tuple[str, str],
 
 
 def _search_curated(sections: Sequence[_Section], text: str, storefront_member: str) -> list[_Item]:
-    """Search the storefront's items from other sellers. The owner's own are found through the search index."""
+    """Search the items that a storefront offers from other sellers. The search index covers the owner's items."""
     search_terms = text.casefold().split()
     matches: dict[tuple[str, str], _Item] = {}
     for section in sections:

@@ -55,7 +55,7 @@ class TripForm:
 
     @classmethod
     def from_form(cls, form: MultiForm) -> TripForm:
-        """Read the fields without validating them."""
+        """Read the trip planning form's fields without validating them."""
         return cls({name: form[name][0].strip() for name in FIELDS if name in form}, tuple(form.get("criterion", ())))
 
     def __getitem__(self, name: str) -> str:
@@ -64,7 +64,7 @@ class TripForm:
 
     @property
     def mode(self) -> PlanningMode:
-        """The selected optimization mode."""
+        """The selected optimization goal for the shopping trip."""
         return next((mode for mode in PlanningMode if mode.value == self["mode"]), PlanningMode.BEST)
 
     def to_trip(self, catalog: CatalogReader, currency: str) -> TripOptions:
@@ -107,7 +107,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
     auth = AdminAuth(node, cache)
 
     async def show_list_form(request: web.Request) -> web.Response:
-        """Show the list form. A script prefills it when opened from a link to a plan."""
+        """Show the shopping list form for trip planning. A script prefills it when a link to a plan is opened."""
         return await render_page(
             node,
             cache,
@@ -117,7 +117,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
         )
 
     async def show_plan(request: web.Request) -> web.Response:
-        """Show the plan for `mode` in full, with the alternatives for comparison."""
+        """Show the shopping trip plan for the optimization goal `mode` in full, with the other plans for comparison."""
         form = await read_multi_form(request)
         trip_form = TripForm.from_form(form)
         try:
@@ -163,7 +163,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
         )
 
     async def download_gpx(request: web.Request) -> web.Response:
-        """Download a plan as GPX for navigation apps."""
+        """Download a shopping trip plan as GPX for navigation apps."""
         form = await read_multi_form(request)
         trip_form = TripForm.from_form(form)
         _shopping_list, trip, plans = await compute_plans(request, form, trip_form)
@@ -172,7 +172,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
         )
 
     async def download_calendar(request: web.Request) -> web.Response:
-        """Download a plan's stops as iCalendar events."""
+        """Download the stops of a planned shopping trip as iCalendar events."""
         form = await read_multi_form(request)
         trip_form = TripForm.from_form(form)
         _shopping_list, _trip, plans = await compute_plans(request, form, trip_form)

@@ -23,12 +23,12 @@ _EXPORT = re.compile(r"^export (?=(?:async )?function|class|const|let)", re.M)
 
 
 def create_routes() -> list[web.RouteDef]:
-    """Return the verification page route. The page is identical on every node."""
+    """Return the route of the page on which buyers verify offers. The page is identical on every node."""
     return [web.get("/verify", _serve_page)]
 
 
 async def _serve_page(_: web.Request) -> web.Response:
-    """Serve the verification page."""
+    """Serve the page on which buyers verify offers."""
     text, policy = build_page()
     headers = {"Cache-Control": "no-cache", "Content-Security-Policy": f"{policy}; frame-ancestors 'none'"}
     response = web.Response(text=text, content_type="text/html", headers=headers)
@@ -38,9 +38,9 @@ async def _serve_page(_: web.Request) -> web.Response:
 
 @cache
 def build_page() -> tuple[str, str]:
-    """Return the page's HTML and the Content-Security-Policy that is also embedded in it.
+    """Return the offer verification page's HTML and the Content-Security-Policy that is also embedded in it.
 
-    The policy allows only the bundled script. It may connect to any host, so that other nodes can be cross-checked.
+    The policy allows only the bundled script. The script may connect to any host, to cross-check with other nodes.
     """
     script, style = f"\n{bundle_script(ENTRY_MODULE)}", f"\n{_read_static('page.css')}"
     policy = (
@@ -60,7 +60,7 @@ def build_page() -> tuple[str, str]:
 
 
 def bundle_script(entry: str) -> str:
-    """Concatenate `entry` and its dependencies into one script."""
+    """Concatenate the JavaScript module `entry` and its dependencies into one script."""
     modules: dict[str, str] = {}
 
     def add(name: str) -> None:

@@ -21,14 +21,14 @@ _LENGTH_BYTES = 4
 
 
 def encode_message(kind: str, **values: Any) -> bytes:
-    """Encode a message."""
+    """Encode a message from the node to a worker process as length-prefixed MessagePack."""
     body = msgpack.packb({"kind": kind, **values})
     assert isinstance(body, bytes)
     return len(body).to_bytes(_LENGTH_BYTES) + body
 
 
 async def read_message(pipe: asyncio.StreamReader) -> dict[str, Any] | None:
-    """Read the next message, or return None if the pipe is closed."""
+    """Read the node's next message to this worker, or return None if the pipe is closed."""
     try:
         length = int.from_bytes(await pipe.readexactly(_LENGTH_BYTES))
         message: dict[str, Any] = msgpack.unpackb(await pipe.readexactly(length), strict_map_key=False)
@@ -38,7 +38,7 @@ async def read_message(pipe: asyncio.StreamReader) -> dict[str, Any] | None:
 
 
 def encode_change(stream: StreamId, changed: Mapping[str, CollectionChanges]) -> bytes | None:
-    """Encode a change to stock or seller locations. Returns None if it affects neither."""
+    """Encode a catalog change for worker processes. Returns None unless it affects stock or the seller's profile."""
     if stream.number != STREAM_PUBLIC or changed.keys().isdisjoint((STOCK, PROFILE)):
         return None
     stock = changed.get(STOCK)
@@ -51,7 +51,7 @@ def encode_change(stream: StreamId, changed: Mapping[str, CollectionChanges]) ->
 
 
 def decode_change(message: dict[str, Any]) -> tuple[StreamId, CollectionChanges | None, bool]:
-    """Decode a change into the catalog's stream ID, its stock changes and whether the seller's profile changed."""
+    """Decode a change message from the node into (catalog ID, stock changes, whether the seller's profile changed)."""
     stock = message["stock"]
     return (
         StreamId(message["member"], STREAM_PUBLIC),

@@ -38,7 +38,7 @@ log = logging.getLogger(__name__)
 
 
 def open_read_only_node(init: dict[str, Any]) -> NodeRuntime:
-    """Open the running node's data directory, using the node's `init` message."""
+    """Open the running node's data directory read-only. `init` is the node's startup message to this worker."""
     data_dir = DataDirectory(Path(init["data_dir"]))
     keys = MemberKeys(b"", b"", tuple(init["identity_log"]), init["claim_id"])
     config = config_module.load_config(data_dir.config)
@@ -57,7 +57,10 @@ def create_app(node: NodeRuntime) -> web.Application:
 
     @web.middleware
     async def add_cache_headers(request: web.Request, handler: Handler) -> web.StreamResponse:
-        """Add headers with the database state that the response reflects and the `age_s` values to fill in."""
+        """Add the headers that the main process needs to cache a worker's response.
+
+        They state how up to date the worker's data was, and the values for the body's `age_s` (data age) placeholders.
+        """
         progress = f"{node.indexer.searchable_seq}.{node.context.require_membership().roster.slot}"
         response = await handler(request)
         response.headers[ipc.PROGRESS_HEADER] = progress
@@ -79,7 +82,7 @@ def create_app(node: NodeRuntime) -> web.Application:
 
 
 async def follow_node(node: NodeRuntime, pipe: asyncio.StreamReader) -> None:
-    """Apply the node's messages until the pipe closes."""
+    """Keep this worker up to date by applying the main process's change messages until the pipe closes."""
     watcher, context = node.indexer, node.context
     assert isinstance(watcher, IndexWatcher)
     while (message := await ipc.read_message(pipe)) is not None:

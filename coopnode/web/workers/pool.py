@@ -61,7 +61,10 @@ MAX_BACKLOG_BYTES = 64 * 1024 * 1024
 
 
 def publish_worker_info(tx: Transaction, node: NodeRuntime) -> None:
-    """Store the node's details for remote workers, or clear them if it is not a full replica."""
+    """Store the node's identity, URL and settings in the database for remote workers to read.
+
+    Clears them if the node stores only some catalogs, because workers need all of them.
+    """
     context = node.context
     info = {
         "identity_log": list(context.keys.identity_log),
@@ -94,7 +97,7 @@ class WorkerProcess:
 
 @dataclass
 class WorkerPool:
-    """The workers of one node. All methods run on the event loop."""
+    """A node's worker processes, which serve read-only requests. All methods run on the event loop."""
 
     node: NodeRuntime
     workers: dict[int, WorkerProcess] = field(default_factory=dict)
@@ -106,7 +109,10 @@ class WorkerPool:
     """Number of requests the main process is handling."""
 
     def start(self) -> None:
-        """Start the configured workers. Partial replicas run none, since workers cannot forward queries to peers."""
+        """Start the configured number of worker processes.
+
+        A node that stores only some catalogs starts none, because workers cannot forward queries to other nodes.
+        """
         if self.node.context.config.database_url:
             self._tasks = [asyncio.create_task(self.node.write(publish_worker_info, self.node), name="worker-info")]
         worker_count = self.node.context.config.workers
@@ -165,7 +171,7 @@ class WorkerPool:
         return None if candidate is None or candidate.in_flight > self._local_in_flight else candidate
 
     async def _forward(self, worker: WorkerProcess, request: web.Request) -> web.Response | None:
-        """Return the worker's response, or None if it failed."""
+        """Forward a request to a worker process and return its response, or None if the worker failed."""
         url = URL(f"http://worker{request.rel_url.raw_path_qs}", encoded=True)
         headers = {name: request.headers[name] for name in _REQUEST_HEADERS if name in request.headers}
         worker.in_flight += 1
@@ -184,7 +190,10 @@ class WorkerPool:
         return self._apply_age_headers(response, upstream.headers)
 
     def _apply_age_headers(self, response: web.Response, headers: Mapping[str, str]) -> web.Response:
-        """Mark a worker's response as cacheable, or finish it without caching if the worker's data is out of date."""
+        """Mark a worker's response as cacheable if the worker's data was up to date.
+
+        Otherwise fill in the response's `age_s` (data age) placeholders now and leave it uncached.
+        """
         if ipc.AGES_HEADER not in headers:
             return response
         response[CACHEABLE_AGES_KEY] = [int(age) for age in headers[ipc.AGES_HEADER].split(",") if age]

@@ -55,7 +55,7 @@ async def stream_upstream_response(
 
 
 class NodeProxy:
-    """Forwards requests to one node."""
+    """Forwards HTTP requests from a remote worker to its node."""
 
     def __init__(self, url: str) -> None:
         self._url = url.rstrip("/")

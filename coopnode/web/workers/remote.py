@@ -96,7 +96,7 @@ class RemoteWorker:
         await self.node.indexer.start(partial(_run_in, self._index_executor))
 
     async def follow_changes(self) -> None:
-        """Follow database changes. Raises once the database belongs to another node or schema version."""
+        """Watch the database for changes. Raises if it is taken over by another node or its schema version changes."""
         while True:
             try:
                 notified = await _run_in(self._listen_executor, self.database.wait_for_change, POLL_INTERVAL_S)
