@@ -164,7 +164,7 @@ def string_map(max_count: int, key_bytes: int, value_bytes: int) -> FieldValidat
 
 
 def check_version(value: Any, description: str) -> None:
-    """Raise ProtocolError (wrong_version) if the map's `v` is an integer other than 1.
+    """Raise ProtocolError (wrong_version) if a decoded map's version field `v` is an integer other than 1.
 
     Call this before validating other fields, which may differ in later versions.
     """
@@ -199,7 +199,7 @@ def check_fields(
 
 
 def check_row(value: Any, checks: tuple[tuple[str, FieldValidator], ...]) -> list[Any]:
-    """Validate a list with exactly one element per validator, and return it."""
+    """Validate each element of a list with the validator at the same position, and return the list."""
     if type(value) is not list or len(value) != len(checks):
         raise ProtocolError(RejectionReason.WRONG_SHAPE, f"expected a list of {len(checks)} items")
     for item, (name, check) in zip(value, checks, strict=True):
@@ -208,7 +208,7 @@ def check_row(value: Any, checks: tuple[tuple[str, FieldValidator], ...]) -> lis
 
 
 def tuple_of(*checks: tuple[str, FieldValidator]) -> FieldValidator:
-    """Return a validator for a list with exactly one element per validator."""
+    """Return a validator for a fixed-length list whose elements are each checked by their own validator."""
 
     def check(value: Any, name: str) -> None:
         check_row(value, checks)

@@ -154,7 +154,7 @@ class MoneyInput(ApiRequest, frozen=True, kw_only=True):
 
 
 class PickupStopInput(ApiRequest, frozen=True, kw_only=True):
-    """A seller to collect goods from."""
+    """A seller to collect goods from on a pickup route."""
 
     member: MemberId
     weight_g: Annotated[int, Meta(ge=0, le=10**9)]
@@ -286,7 +286,7 @@ class ShipmentSchema(ApiResponse, frozen=True, kw_only=True):
 
 
 class OrderEventSchema(ApiResponse, frozen=True, kw_only=True):
-    """An entry in the order history."""
+    """An event in an order's history."""
 
     side: Literal["buyer", "seller"]
     action: str | None

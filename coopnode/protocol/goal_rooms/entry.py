@@ -83,7 +83,7 @@ def sign_entry(
     coop_id: bytes,
     seed: bytes,
 ) -> RoomEntry:
-    """Sign an entry. *payload* comes from `encode_payload`; *room_id* is None for the first entry."""
+    """Sign a room log entry. *payload* comes from `encode_payload`; *room_id* is None for a room's first entry."""
     value = {
         "v": 1,
         "room": room_id,
@@ -98,7 +98,7 @@ def sign_entry(
 
 
 def decode_entry(data: bytes) -> RoomEntry:
-    """Decode an entry without checking its signature.
+    """Decode a room log entry without checking its signature.
 
     Raises ProtocolError: encoding errors, wrong_version, wrong_shape, out_of_range, or not_canonical (unsorted
     parents).
@@ -128,10 +128,11 @@ def decode_entry(data: bytes) -> RoomEntry:
 
 
 def verify_entry(entry: RoomEntry, coop_id: bytes, identity: MemberIdentity) -> None:
-    """Verify that the entry was signed by its author or, for a guest, by the member who hosts them.
+    """Verify that a room log entry was signed by its author or, for a guest, by the member who hosts them.
 
-    Raises ProtocolError: bad_signature, epoch_not_fenced or identity_frozen. An epoch number reserved for the member's
-    next key gives epoch_not_fenced, since only a key thief would choose it.
+    Raises ProtocolError: bad_signature, epoch_not_fenced or identity_frozen. The entry's epoch number selects the
+    signing key. An epoch reserved for the member's next key gives epoch_not_fenced, since only a key thief would use
+    it.
     """
     identity.verify(entry.signed, ROOM_ENTRY_KIND, coop_id, entry.epoch)
     if entry.key_number > identity.current.epoch // EPOCHS_PER_KEY:
@@ -142,9 +143,9 @@ def verify_entry(entry: RoomEntry, coop_id: bytes, identity: MemberIdentity) -> 
 
 
 def encode_payload(changes: Iterable[Mapping[str, Any]], salt: bytes) -> bytes:
-    """Encode changes as a payload. *salt* (16 random bytes) prevents guessing it from its hash.
+    """Encode the changes of a room log entry as its payload. Raises ProtocolError (too_large).
 
-    Raises ProtocolError: too_large.
+    *salt* (16 random bytes) prevents guessing the payload from its hash.
     """
     if len(salt) != SALT_BYTES:
         raise InternalError("the salt must be 16 bytes")
@@ -157,7 +158,7 @@ def encode_payload(changes: Iterable[Mapping[str, Any]], salt: bytes) -> bytes:
 
 
 def count_changes(payload: bytes) -> int:
-    """Return the change count in a payload's array header, or 0 if it is not an array.
+    """Return how many changes a room log entry's payload declares, without decoding them; 0 if it is no array.
 
     The count is capped at the per-entry limit, since a longer payload is invalid anyway.
     """
@@ -168,10 +169,11 @@ def count_changes(payload: bytes) -> int:
 
 
 def check_payload(entry: RoomEntry, payload: bytes | None) -> None:
-    """Reject a missing or mismatched payload, which would make this node's state diverge.
+    """Reject a room log entry whose payload (its changes) is missing or does not match the signed hash.
 
-    Only chat entries may lack a payload. A matching but malformed payload is accepted, because other entries may depend
-    on this one. Raises ProtocolError: wrong_shape or proof_mismatch.
+    Accepting it would make this node's state diverge. Only chat entries may lack a payload. A matching but malformed
+    payload is accepted, because other entries may depend on this one. Raises ProtocolError: wrong_shape or
+    proof_mismatch.
     """
     if payload is None and not entry.is_chat:
         raise ProtocolError(RejectionReason.WRONG_SHAPE, "the entry's payload is missing")
@@ -180,7 +182,7 @@ def check_payload(entry: RoomEntry, payload: bytes | None) -> None:
 
 
 def decode_payload(entry: RoomEntry, payload: bytes) -> list[dict[str, Any]]:
-    """Decode an entry's changes without validating each one.
+    """Decode the changes in a room log entry's payload without validating each one.
 
     Raises ProtocolError: encoding errors, or proof_mismatch if this is not the signed payload.
     """

@@ -58,7 +58,7 @@ class FieldRegister:
 
     @property
     def current(self) -> FieldWrite:
-        """The winning write."""
+        """The field's current value: the write that wins over all earlier and concurrent ones."""
         return self.writes[-1]
 
 
@@ -91,7 +91,7 @@ class RoomItem:
 
     @property
     def rows(self) -> dict[str, str]:
-        """The non-empty table rows, in the order first written."""
+        """The item's non-empty table rows as name-to-text pairs, in the order first written."""
         values = {
             name.removeprefix(ROW_PREFIX): register.current.value
             for name, register in self.fields.items()

@@ -54,7 +54,7 @@ MAX_CONFLICTS = 8
 
 @dataclass(frozen=True, slots=True)
 class _ReducerStep:
-    """The room state so far and the entry being applied."""
+    """The context for applying one log entry to a goal room: the entry and the room's state so far."""
 
     room: GoalRoom
     causal_order: CausalOrder
@@ -82,9 +82,10 @@ class _ReducerStep:
 
 
 def reduce_room(causal_order: CausalOrder, payloads: Mapping[bytes, bytes]) -> GoalRoom | None:
-    """Build a room's state from its log entries and their *payloads* by ID. Return None without the first entry.
+    """Build a room's state from its log entries and their *payloads* by entry ID.
 
-    A missing payload is chat that this node may not read. Invalid changes are recorded in the history, not raised.
+    Return None if the room's first entry is missing. An entry without a payload is chat that this node may not read.
+    Invalid changes are recorded in the history, not raised.
     """
     if not causal_order.order:
         return None
@@ -103,10 +104,11 @@ def reduce_room(causal_order: CausalOrder, payloads: Mapping[bytes, bytes]) -> G
 def reduce_incrementally(
     previous: GoalRoom, causal_order: CausalOrder, payloads: Mapping[bytes, bytes], new: Sequence[RoomEntry]
 ) -> GoalRoom | None:
-    """Apply *new* entries, which come last in the causal order, to a copy of the previous room state.
+    """Apply *new* log entries, which come last in the causal order, to a copy of the previous room state.
 
-    The result equals that of `reduce_room`. Return None if a full rebuild is needed, because a departure or key
-    rotation is concurrent with earlier entries and could invalidate them.
+    The result equals that of `reduce_room`. Return None if a full rebuild is needed. That happens when a new entry
+    records a participant's departure or key change, which could invalidate concurrent entries that were already
+    applied.
     """
     decoded = {
         room_entry.entry_id: _decode_changes(room_entry, payloads.get(room_entry.entry_id)) for room_entry in new
@@ -127,7 +129,7 @@ def _apply_entries(
     decoded: Mapping[bytes, Any],
     authorizer: EntryAuthorizer,
 ) -> None:
-    """Apply entries in order."""
+    """Apply log entries to a goal room's state, in the given order."""
     prerequisites = {key for item in room.items.values() for key in item.lists.get(DEPENDENCIES_FIELD, ())}
     for room_entry in entries:
         step, payload = _ReducerStep(room, causal_order, room_entry, prerequisites), decoded[room_entry.entry_id]
@@ -155,7 +157,7 @@ def _apply_entries(
 
 
 def _decode_changes(room_entry: RoomEntry, payload: bytes | None) -> list[dict[str, Any]] | ProtocolError | None:
-    """Return an entry's changes, the error that invalidates them, or None if the payload is withheld."""
+    """Return a room log entry's changes, the error that invalidates them, or None if its payload is withheld."""
     if payload is None:
         return None
     try:
@@ -251,7 +253,10 @@ def _apply_agree(step: _ReducerStep, change: RoomChange) -> None:
 
 
 def _sign_proposal(step: _ReducerStep, proposal: GoalProposal) -> None:
-    """Sign a proposal, withdrawing the author's previous signature unless that proposal was adopted."""
+    """Record a participant's signature on a proposed goal.
+
+    Their signature on the proposal that they signed before is withdrawn, unless that one was adopted.
+    """
     previous = step.room.proposals.get(step.room.last_signed.get(step.author, b""))
     if previous is not None and not previous.is_adopted:
         previous.agreed.pop(step.author, None)
@@ -271,7 +276,7 @@ def _apply_decline(step: _ReducerStep, change: RoomChange) -> None:
 
 
 def _adopt_if_signed(room: GoalRoom) -> None:
-    """Adopt the proposal that the buyer signed last, if all required signers have signed it."""
+    """Adopt the proposed goal that the buyer signed last, if all active sellers have signed it too."""
     proposal = room.proposals.get(room.last_signed.get(room.buyer, b""))
     if proposal is not None and not proposal.is_adopted and all(party in proposal.agreed for party in room.signers):
         proposal.is_adopted, room.adopted_proposal = True, proposal
@@ -307,11 +312,11 @@ def _apply_testimonial(step: _ReducerStep, change: RoomChange) -> None:
 
 
 def _apply_new_key(_: _ReducerStep, __: RoomChange) -> None:
-    """Do nothing: `EntryAuthorizer` has already indexed the rotation."""
+    """Do nothing for a participant's key change, which `EntryAuthorizer` has already recorded."""
 
 
 def _check_open(step: _ReducerStep) -> None:
-    """Reject changes made after the goal was closed. Changes concurrent with the closing are accepted."""
+    """Reject changes to a room made after its goal was closed. Changes concurrent with the closing are accepted."""
     outcome = step.room.outcome
     if outcome is not None and step.has_seen(outcome.entry_id):
         raise ProtocolError(RejectionReason.INVALID_TRANSITION, "the buyer has closed this goal")
@@ -367,7 +372,7 @@ def _apply_upsert(step: _ReducerStep, change: RoomChange) -> None:
 
 
 def _write_field(step: _ReducerStep, item: RoomItem, name: str, value: Any) -> None:
-    """Write a field, keeping concurrent writes with other values as conflicts."""
+    """Write a field of a room item, such as a task. Concurrent writes of other values are kept as conflicts."""
     register = item.fields.setdefault(name, FieldRegister([]))
     candidates = (*register.conflicts, *register.writes[-1:])
     register.conflicts = tuple(
@@ -377,7 +382,7 @@ def _write_field(step: _ReducerStep, item: RoomItem, name: str, value: Any) -> N
 
 
 def _is_answered(step: _ReducerStep, commitment: RoomItem) -> bool:
-    """Return whether the assignee has answered the current version of a commitment."""
+    """Return whether the assignee of a commitment has responded since its text, assignee or due date changed."""
     answer = commitment.fields.get("response")
     writes = (commitment.fields[name].current for name in ("text", "assignee", "due_ms") if name in commitment.fields)
     return answer is not None and all(
@@ -386,7 +391,7 @@ def _is_answered(step: _ReducerStep, commitment: RoomItem) -> bool:
 
 
 def _check_permissions(step: _ReducerStep, item: RoomItem, fields: Mapping[str, Any]) -> None:
-    """Reject writes to fields reserved for the buyer or the assignee."""
+    """Reject writes to a room item's fields that only the buyer or the item's assignee may change."""
     if item.kind == SCENARIO and "chosen" in fields:
         step.require_buyer("choose a scenario")
     if item.kind == RENEWAL and not fields.keys().isdisjoint(("decision", "decided_for_ms")):

@@ -20,7 +20,7 @@ RFQ_RESPONSE_KIND = "rfq_response"
 
 
 class RfqResponseKind(StrEnum):
-    """The type of a response."""
+    """The type of a member's response to a request for quotation (RFQ)."""
 
     OFFER = "offer"
     """The responder can supply what was requested."""
@@ -40,13 +40,16 @@ _OPTIONAL_FIELDS: dict[str, validation.FieldValidator] = {
 
 
 def derive_response_thread_id(requester_id: bytes, responder_id: bytes, rfq_key: str) -> bytes:
-    """Return the thread ID for one member's response to another's RFQ."""
+    """Return the ID of the message thread in which one member answers another's request for quotation."""
     preimage = b"coopnode/rfq-response/v1\0" + requester_id + responder_id + rfq_key.encode()
     return hashlib.sha256(preimage).digest()[:THREAD_ID_BYTES]
 
 
 def validate_response(body: Mapping[str, Any], thread_id: bytes, *, requester_id: bytes, responder_id: bytes) -> None:
-    """Validate a response body and its thread ID. Raises ProtocolError: wrong_shape or out_of_range."""
+    """Validate the body and thread ID of a response to a request for quotation (RFQ).
+
+    Raises ProtocolError: wrong_shape or out_of_range.
+    """
     validation.check_fields(dict(body), _REQUIRED_FIELDS, _OPTIONAL_FIELDS, allow_extra=True)
     if thread_id != derive_response_thread_id(requester_id, responder_id, body["rfq"]):
         raise ProtocolError(RejectionReason.OUT_OF_RANGE, "the response is not in the thread derived from its RFQ")

@@ -133,9 +133,9 @@ def encode_testimonial_proof(data: bytes, state_proof: bytes) -> bytes:
 
 
 def verify_testimonial_proof(data: bytes, coop_id: bytes | None) -> tuple[SignedTestimonial, VerifiedState]:
-    """Verify a testimonial proof given only the co-op ID.
+    """Verify a testimonial and its signer's membership, trusting only the co-op ID.
 
-    Raises ProtocolError: unknown_author if the state proof lacks the buyer, or any decoding or verification error.
+    Raises ProtocolError: unknown_author if the membership proof lacks the buyer, or any decoding or verification error.
     """
     encoded, encoded_proof = validation.check_row(decode(data, MAX_MESSAGE_BYTES), PROOF_FIELDS)
     testimonial, verified_state = decode_testimonial(encoded), state_proofs.verify_state_proof(encoded_proof, coop_id)

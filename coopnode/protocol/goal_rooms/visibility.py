@@ -18,7 +18,7 @@ from coopnode.protocol.messaging.messages import get_party_member_id
 
 
 class EntryVisibility(IntEnum):
-    """How much of an entry a participant may receive."""
+    """How much of a room log entry a participant may receive."""
 
     NONE = 0
     HEADER_ONLY = 1
@@ -34,7 +34,7 @@ def get_active_members(room: GoalRoom) -> frozenset[bytes]:
 
 
 def get_visibility(room: GoalRoom, causal_order: CausalOrder, member_id: bytes, entry: RoomEntry) -> EntryVisibility:
-    """Return how much of an entry a member's node may receive. Its own entries are always visible."""
+    """Return how much of a room log entry a member's node may receive. Members always see their own entries."""
     if get_party_member_id(entry.author) == member_id:
         return EntryVisibility.FULL
     participants = [
@@ -63,9 +63,10 @@ def _get_participant_visibility(
 def get_entries_to_forward(
     room: GoalRoom, causal_order: CausalOrder, sender: bytes, member_id: bytes
 ) -> list[RoomEntry]:
-    """Return the entries that *sender* must send a member: its own, and the history before it invited that member.
+    """Return the room log entries that member *sender* must send to *member_id*.
 
-    A departed member gets only what preceded the departure, including the removal itself.
+    These are the sender's own entries and, if the sender invited that member, the history before the invitation. A
+    member who left gets only the entries up to and including their removal.
     """
     if member_id == sender:
         return []
@@ -92,7 +93,7 @@ def get_entries_to_forward(
 def get_requested_entries(
     causal_order: CausalOrder, requested_ids: Iterable[bytes], known_ids: Iterable[bytes]
 ) -> list[RoomEntry]:
-    """Return the requested entries and their ancestors, except those the requester already has."""
+    """Return the requested room log entries and their ancestors, except those the requester already has."""
     needed, present = causal_order.get_causal_past(requested_ids), causal_order.get_causal_past(known_ids)
     return [entry for entry in causal_order.order if entry.entry_id in needed and entry.entry_id not in present]
 

@@ -45,11 +45,11 @@ def verify_application(data: bytes, state: CoopState) -> tuple[MemberIdentity, S
 def check_invitation(
     data: bytes, application: SignedStatement, state: CoopState, get_identity: IdentityLookup
 ) -> SignedStatement:
-    """Verify that an invitation admits `application`.
+    """Verify that the signed invitation in `data` admits `application`, and return it decoded.
 
-    Newcomers may invite others before they have a vote. The application refers to the invitation by a key that does not
-    depend on its signature (its slot), so it stays valid if the inviter signs again with a new key. Raises
-    ProtocolError (invitation_void) or for an invalid signature.
+    Newcomers may invite others before they have a vote. The application identifies the invitation independently of its
+    signature, so it stays valid if the inviter signs again with a new key. Raises ProtocolError (invitation_void) or
+    for an invalid signature.
     """
     invitation = statements.decode_statement_as(data, INVITATION)
     inviter = state.members.get(invitation.member_id)
@@ -66,7 +66,10 @@ def check_invitation(
 
 
 def apply_attestations(state: CoopState, data: Iterable[bytes], get_identity: IdentityLookup) -> CoopState:
-    """Return the state with the attestations recorded. Raises ProtocolError if one is invalid."""
+    """Return the co-op state with new attestations that members meet a membership criterion.
+
+    Raises ProtocolError if one is invalid.
+    """
     for attestation in (statements.decode_statement_as(encoded, ATTESTATION) for encoded in data):
         check_attestation(attestation, state)
         state.verify_statement(attestation, get_identity)

@@ -37,7 +37,7 @@ class BallotRef:
 
 @dataclass(frozen=True, slots=True)
 class BallotList:
-    """The ballots that one teller received in time."""
+    """The list of a poll's ballots that one teller received before the poll closed."""
 
     list_hash: bytes
     """SHA-256 of the concatenated IDs."""
@@ -62,9 +62,9 @@ def make_ballot_ref(statement: SignedStatement) -> BallotRef:
 
 
 def build_earlier_field(current: SignedStatement | None) -> bytes:
-    """Return the `earlier` field for a ballot that replaces `current`.
+    """Return the IDs of a voter's previous ballots, concatenated, for the ballot that replaces `current`.
 
-    Without it the voter could lose their vote if the new ballot reaches only some tellers in time.
+    They let the previous ballot count if the new one reaches only some tellers in time.
     """
     if current is None:
         return b""
@@ -85,7 +85,7 @@ def select_latest_ballot_ids(ballots: Iterable[BallotRef]) -> list[bytes]:
 
 
 def make_ballot_list(ids: Iterable[bytes]) -> BallotList:
-    """Return the ballot list for the IDs, given in any order."""
+    """Build a teller's list of received ballots from their IDs, given in any order."""
     ordered = sorted(set(ids))
     return BallotList(hashlib.sha256(b"".join(ordered)).digest(), tuple(ordered))
 
@@ -96,10 +96,10 @@ def make_ballot_list(ids: Iterable[bytes]) -> BallotList:
 def encode_list_parts(
     ids: Iterable[bytes], bases: Iterable[BallotList] = (), *, poll: bytes, count_index: int
 ) -> list[dict[str, Any]]:
-    """Return the fields of the signed statements in which a teller publishes its ballot list, in signing order.
+    """Return the fields of the signed statements in which a teller lists the ballots that it received.
 
-    A long list is sent as a diff against the closest of `bases` (other tellers' lists for the same count) if that fits
-    in one statement.
+    Sign them in the order returned. A long list is sent as a diff against the most similar of `bases` (other tellers'
+    lists for the same count) if that fits in one statement.
     """
     ballot_list = make_ballot_list(ids)
     header = {
@@ -129,10 +129,11 @@ def encode_list_parts(
 
 
 def assemble_ballot_lists(statements: Iterable[SignedStatement], tellers: Collection[bytes]) -> dict[bytes, BallotList]:
-    """Return each teller's latest complete list from the `ballot_list` statements of one count, in any order.
+    """Return each teller's latest complete list of received ballots, assembled from its signed parts.
 
-    A teller has no list if parts are missing, the hash does not match or the base is unavailable; it must then
-    republish without a base. Statements from non-tellers are ignored.
+    `statements` are the parts for one count, in any order; those from non-tellers are ignored. A teller is omitted if
+    parts are missing, the hash does not match, or its list is a diff against an unavailable list. It must then publish
+    its list again in full.
     """
     latest: dict[tuple[bytes, int], SignedStatement] = {}
     for statement in statements:
@@ -161,12 +162,12 @@ def assemble_ballot_lists(statements: Iterable[SignedStatement], tellers: Collec
 
 
 def _sort_key(statement: SignedStatement) -> tuple[tuple[int, int], bytes]:
-    """Return the sort key for the signed parts of one teller's ballot lists. At equal revision the higher ID wins."""
+    """Return a key that sorts a teller's signed ballot list parts from oldest to newest, with ties broken by ID."""
     return (statement.order, statement.statement_id)
 
 
 def _get_complete_parts(statements: list[SignedStatement]) -> list[dict[str, Any]]:
-    """Return the parts of the latest list in order, or an empty list if one is missing."""
+    """Return the parts of a teller's latest ballot list in order, or an empty list if a part is missing."""
     last = max(statements, key=_sort_key).fields
     matching = [
         statement.fields
@@ -185,9 +186,10 @@ def _split_ids(joined: bytes) -> tuple[bytes, ...]:
 
 
 def find_missing_ballots(ballot_list: BallotList, ballots: Mapping[bytes, BallotRef | None]) -> tuple[bytes, ...]:
-    """Return the IDs in the list that are not in `ballots`, in order.
+    """Return the IDs in a teller's ballot list that are not in `ballots`, in order.
 
-    They must be fetched before `select_ballots`. The leader omits lists whose ballots are unavailable.
+    They must be fetched before `select_ballots`. The teller who proposes the block omits lists whose ballots are
+    unavailable.
     """
     return tuple(ballot_id for ballot_id in ballot_list.ids if ballot_id not in ballots)
 
@@ -195,9 +197,10 @@ def find_missing_ballots(ballot_list: BallotList, ballots: Mapping[bytes, Ballot
 def select_ballots(
     lists: Iterable[BallotList], ballots: Mapping[bytes, BallotRef | None], teller_count: int
 ) -> BallotSelection:
-    """Return the ballots that count, given lists from a quorum of distinct tellers in any order.
+    """Return the ballots that count, given the lists of received ballots from a quorum of distinct tellers.
 
-    `ballots` must contain every listed ID. A value of None marks an invalid ballot, which is ignored.
+    The lists may be in any order. `ballots` must contain every listed ID. A value of None marks an invalid ballot,
+    which is ignored.
     """
     id_sets = [frozenset(entry.ids) for entry in lists]
     list_counts = Counter(ballot_id for ids in id_sets for ballot_id in ids)
@@ -246,6 +249,6 @@ def support_threshold(teller_count: int) -> int:
 
 
 def hash_ballots(ballots: Iterable[BallotRef]) -> bytes:
-    """Return the SHA-256 of the ballot IDs concatenated in voter order, to which a count commits."""
+    """Return the hash that identifies the ballots of a count: SHA-256 of their IDs, concatenated in voter order."""
     ordered = sorted(ballots, key=lambda ballot: ballot.voter)
     return hashlib.sha256(b"".join(ballot.ballot_id for ballot in ordered)).digest()

@@ -105,10 +105,10 @@ def build_block(
 
 
 def verify_certificate(certificate: FinalityCertificate, before: CoopState, block_context: BlockContext) -> CoopState:
-    """Verify a finality certificate and return the resulting state.
+    """Verify a finality certificate (blocks and the votes that finalize them) and return the new co-op state.
 
     Empty blocks after a teller change only serve to finalize it and do not affect the result. Raises ProtocolError
-    (not_enough_finals), or for an invalid block, vote or reconvene call.
+    (not_enough_finals), or for an invalid block, vote or call to replace the tellers.
     """
     block_context = block_context.for_finalized_blocks()
     state = after = base_state = before
@@ -137,9 +137,9 @@ def verify_certificate(certificate: FinalityCertificate, before: CoopState, bloc
 
 
 def find_reconvene_index(certificate: FinalityCertificate) -> int | None:
-    """Return the index of a certificate's first block by tellers who replaced unresponsive ones, or None.
+    """Return the index of the first block in a finality certificate that replacement tellers made, or None.
 
-    Blocks accepted by the old tellers may precede it; the members' calls for replacement name the last of those.
+    Members replace unresponsive tellers by signing calls, which name the last block of the old tellers.
     """
     if not certificate.calls:
         return None
@@ -148,9 +148,9 @@ def find_reconvene_index(certificate: FinalityCertificate) -> int | None:
 
 
 def trim_certificate(certificate: FinalityCertificate, state: CoopState) -> FinalityCertificate | None:
-    """Return the part of a certificate after the latest block of `state`, or None if nothing is new.
+    """Return a finality certificate without the blocks that `state` already includes, or None if none is new.
 
-    Nodes receive final votes at different times, so they split the same chain into different certificates.
+    Certificates can overlap, because nodes receive votes at different times and so group the same blocks differently.
     """
     indexes = [index for index, block in enumerate(certificate.blocks, 1) if block.block_id == state.block_id]
     if not indexes:
@@ -179,10 +179,11 @@ def verify_final_vote(final: SignedStatement, block: Block, base_state: CoopStat
 def apply_reconvene(
     before: CoopState, calls: Sequence[SignedStatement], time_ms: int, block_context: BlockContext
 ) -> CoopState:
-    """Return the state after more than two thirds of the active members replace unresponsive tellers.
+    """Return the co-op state after more than two thirds of the active members replace unresponsive tellers.
 
-    `calls` must name the block of `before`. Members who did not call become dormant. Raises ProtocolError
-    (wrong_parent, not_entitled, not_enough_finals, wrong_time), or for an invalid signature.
+    `calls` are their signed requests, which must name the latest block of `before`. Members who sent none become
+    dormant (lose their vote). Raises ProtocolError (wrong_parent, not_entitled, not_enough_finals, wrong_time), or for
+    an invalid signature.
     """
     call_times_ms: dict[bytes, int] = {}
     for call in calls:
@@ -210,5 +211,8 @@ def apply_reconvene(
 
 
 def reconvene_quorum_size(active_count: int) -> int:
-    """Return how many active members it takes to replace unresponsive tellers: over two thirds, or two of three."""
+    """Return how many active members it takes to replace unresponsive tellers.
+
+    More than two thirds are needed, except that two suffice in a co-op of three.
+    """
     return 2 if active_count == 3 else active_count * 2 // 3 + 1

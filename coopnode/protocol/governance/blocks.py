@@ -111,23 +111,23 @@ def encode_genesis_body(
 
 
 def sign_genesis(body: bytes, seed: bytes) -> bytes:
-    """Return one founder's 64-byte signature of the genesis body."""
+    """Return one founder's 64-byte signature of the co-op's founding document (genesis)."""
     return signing.sign_object(GENESIS_DOMAIN, hashlib.sha256(body).digest(), body, seed).signature
 
 
 def encode_genesis_bundle(body: bytes, signatures: Sequence[bytes], identity_log: Iterable[bytes]) -> bytes:
-    """Bundle the genesis with the founders' signatures (ordered by member ID) and identity statements."""
+    """Bundle the co-op's founding document with the founders' signatures (by member ID) and key histories."""
     return encode([body, list(signatures), list(identity_log)])
 
 
 def compute_coop_id(bundle: bytes) -> bytes:
-    """Return the co-op ID of a genesis bundle. This does not show that it is the expected co-op."""
+    """Return the co-op ID of a signed founding document. The caller must compare it with the expected ID."""
     body: bytes = validation.check_row(decode(bundle, MAX_MESSAGE_BYTES), _BUNDLE)[0]
     return hashlib.sha256(body).digest()
 
 
 def verify_genesis(bundle: bytes, coop_id: bytes) -> CoopGenesis:
-    """Decode a genesis bundle and verify it against a co-op ID obtained from a trusted source.
+    """Decode the co-op's signed founding document and verify it against a co-op ID from a trusted source.
 
     Raises ProtocolError (wrong_coop, wrong_version, not_canonical, unknown_author, bad_signature), or for invalid
     encoding or identities.
@@ -220,7 +220,10 @@ def parse_block(statement: SignedStatement) -> Block:
 def encode_certificate(
     blocks: Iterable[Block], finals: Iterable[SignedStatement], calls: Iterable[SignedStatement] = ()
 ) -> bytes:
-    """Encode a finality certificate, with its signed votes and calls for new tellers sorted by member ID."""
+    """Encode a finality certificate: blocks, the votes for them and any members' calls to replace the tellers.
+
+    Votes and calls are sorted by member ID.
+    """
     groups = [sorted(group, key=lambda statement: statement.member_id) for group in (finals, calls)]
     return encode(
         [

@@ -36,7 +36,7 @@ class VotingRule:
     """Delay between the result and its effect, allowing time to prepare or appeal."""
 
     def to_row(self) -> list[int]:
-        """Return the five values in field order."""
+        """Encode the rule as [notice_ms, window_ms, quorum_bp, threshold_bp, timelock_ms]."""
         return [self.notice_ms, self.window_ms, self.quorum_bp, self.threshold_bp, self.timelock_ms]
 
 
@@ -69,12 +69,12 @@ DEFAULT_RULES: dict[str, VotingRule] = {
 
 
 def parse_rule(value: Any) -> VotingRule:
-    """Parse a rule from its five values. Raises ProtocolError (wrong_shape, out_of_range)."""
+    """Parse a voting rule from its encoded list of integers. Raises ProtocolError (wrong_shape, out_of_range)."""
     return VotingRule(*validation.check_row(value, RULE_FIELDS))
 
 
 def validate_charter(value: Any, name: str) -> None:
-    """Validate a map of rules by class of decision, as found in the genesis."""
+    """Validate a charter, which maps each class of decision to its voting rule."""
     if type(value) is not dict:
         raise ProtocolError(RejectionReason.WRONG_SHAPE, f"'{name}' must be a map")
     for decision, row in value.items():
@@ -84,5 +84,5 @@ def validate_charter(value: Any, name: str) -> None:
 
 
 def resolve_rules(charter: Mapping[str, list[int]]) -> dict[str, VotingRule]:
-    """Return the rule for every class of decision, using defaults where the charter has none."""
+    """Return the voting rule for every class of decision, using defaults where the charter has none."""
     return {name: parse_rule(charter[name]) if name in charter else rule for name, rule in DEFAULT_RULES.items()}

@@ -77,7 +77,7 @@ def get_ballot_range(proposal: SignedStatement, state: CoopState) -> tuple[int, 
 
 
 def enact_poll(poll: PollState, state: CoopState) -> CoopState:
-    """Return the state after a passed poll takes effect. Raises ProtocolError if it no longer can."""
+    """Return the co-op state after a passed poll takes effect. Raises ProtocolError if its effect is now invalid."""
     check_effect(poll.proposal, state)
     return get_effect_definition(poll.proposal).enact(poll.effect, poll, state)
 
@@ -170,7 +170,7 @@ def _set_office_holders(state: CoopState, office: str, holders: dict[bytes, int]
 
 
 def _enact_resolution(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
-    """Leave the state unchanged. The recorded outcome is the only effect."""
+    """Leave the co-op state unchanged: a resolution only records the members' decision."""
     return state
 
 

@@ -35,18 +35,21 @@ REKEY_FIELDS: dict[str, validation.FieldValidator] = {
 
 
 def check_admit(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
-    """Raise ProtocolError if the application is invalid."""
+    """Raise ProtocolError if the membership application in an admission proposal is invalid."""
     verify_application(effect["application"], state)
 
 
 def enact_admit(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
-    """Admit the applicant with the proposer as sponsor."""
+    """Admit an applicant after a vote, recording the poll's proposer as their sponsor."""
     newcomer, application = verify_application(effect["application"], state)
     return admit_member(state, newcomer, application, poll.proposal.member_id)
 
 
 def check_suspend(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
-    """Require a member who is not the only voter. Raises ProtocolError (not_member, bad_action)."""
+    """Require that the target of a suspension is a member and not the only voter.
+
+    Raises ProtocolError (not_member, bad_action).
+    """
     _check_not_last_voter(effect["member"], state)
 
 
@@ -58,7 +61,10 @@ def enact_suspend(effect: EffectFields, poll: PollState, state: CoopState) -> Co
 
 
 def check_expel(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
-    """Require a member who is not the only voter. Raises ProtocolError (not_member, bad_action)."""
+    """Require that the target of an expulsion is a member and not the only voter.
+
+    Raises ProtocolError (not_member, bad_action).
+    """
     _check_not_last_voter(effect["member"], state)
 
 
@@ -96,7 +102,10 @@ def get_pending_expulsions(state: CoopState) -> frozenset[bytes]:
 
 
 def check_reinstate(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
-    """Require a suspended, non-voting or former member with no pending expulsion (else bad_action)."""
+    """Require that the person to reinstate is a suspended, non-voting or former member.
+
+    Raises ProtocolError (bad_action) otherwise, or if their expulsion is pending.
+    """
     entry = state.members.get(effect["member"])
     if entry is None or (entry.status in (ACTIVE, NEWCOMER, DORMANT) and not entry.suspended_until_ms):
         raise ProtocolError(RejectionReason.BAD_ACTION, "the member does not need to be reinstated")
@@ -122,7 +131,7 @@ def enact_reinstate(effect: EffectFields, poll: PollState, state: CoopState) -> 
 
 
 def check_appeal(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
-    """Require a pending expulsion of the proposer. Raises ProtocolError (bad_action, not_entitled)."""
+    """Require that the member who appeals has a pending expulsion. Raises ProtocolError (bad_action, not_entitled)."""
     poll = state.polls.get(effect["poll"])
     if poll is None or poll.effect["kind"] != "expel" or poll.enact_at_ms is None:
         raise ProtocolError(
@@ -144,7 +153,7 @@ def get_open_appeals(poll: PollState, state: CoopState) -> list[PollState]:
 
 
 def enact_appeal(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
-    """Void the expulsion and lift the suspension, unless another expulsion is pending."""
+    """Cancel the appealed expulsion and lift the member's suspension, unless another expulsion is pending."""
     expulsion = state.polls[effect["poll"]]
     entry = state.require_member(expulsion.effect["member"])
     after = state.with_outcome(expulsion, PollResult.VOID)
@@ -154,12 +163,18 @@ def enact_appeal(effect: EffectFields, poll: PollState, state: CoopState) -> Coo
 
 
 def check_rekey(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
-    """Require that the key change follows the member's recorded one, regardless of its signer (else not_successor)."""
+    """Require that a key change put to a vote directly follows the member's last recorded key change.
+
+    It does not matter who signed it. Raises ProtocolError (not_successor).
+    """
     _decode_rekey_statement(effect, state)
 
 
 def enact_rekey(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
-    """Record a member's key change. The vote overrides an unauthorized signer or settles conflicting key changes."""
+    """Record a member's key change that a vote approved.
+
+    A vote can approve a change that lacks an authorized signature, or choose between conflicting changes.
+    """
     return record_key_change(state, effect["member"], [_decode_rekey_statement(effect, state)])
 
 
@@ -174,7 +189,10 @@ def _decode_rekey_statement(effect: EffectFields, state: CoopState) -> IdentityS
 
 
 def record_key_change(state: CoopState, member_id: bytes, log: list[IdentityStatement]) -> CoopState:
-    """Return the co-op state with the last key change in `log` as the member's key, overriding conflicting ones."""
+    """Return the co-op state with the member's key set by the last key change in `log`.
+
+    The recorded change takes precedence over any conflicting ones.
+    """
     last = log[-1]
     entry = replace(state.members[member_id], identity_id=last.statement_id, key=last.key, epoch=last.epoch)
     return replace(

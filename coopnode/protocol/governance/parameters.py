@@ -137,7 +137,7 @@ def get_choice_parameter(policy: Mapping[str, PolicyValue], name: str) -> str:
 
 
 def get_allowed_range(policy: Mapping[str, PolicyValue], name: str) -> tuple[int, int]:
-    """Return the range to which one decision may set a parameter.
+    """Return the lowest and highest value to which a single vote may set a policy parameter.
 
     Raises ProtocolError (out_of_range) if it is not a numeric parameter.
     """
@@ -153,7 +153,7 @@ def get_allowed_range(policy: Mapping[str, PolicyValue], name: str) -> tuple[int
 
 
 def check_parameter_value(policy: Mapping[str, PolicyValue], name: str, value: PolicyValue) -> None:
-    """Raise ProtocolError (out_of_range) if one decision cannot set the parameter to `value`."""
+    """Raise ProtocolError (out_of_range) if a single vote may not set the policy parameter to `value`."""
     parameter = PARAMETERS.get(name)
     if parameter is None:
         return
@@ -168,13 +168,13 @@ def check_parameter_value(policy: Mapping[str, PolicyValue], name: str, value: P
 
 
 def get_decision_class(name: str) -> str:
-    """Return the class of decision that selects the voting rule for changing a parameter."""
+    """Return the class of decision that selects the voting rule for changing a policy parameter."""
     parameter = PARAMETERS.get(name)
     return CHARTER if parameter is None else parameter.decision
 
 
 def get_criteria(policy: Mapping[str, PolicyValue]) -> dict[str, str]:
-    """Return the questions of all membership criteria by name, omitting those cleared by vote."""
+    """Return each membership criterion's question by criterion name, omitting criteria removed by vote."""
     return {
         name.removeprefix(CRITERION_PREFIX): value
         for name, value in sorted(policy.items())

@@ -115,7 +115,7 @@ class PollState:
 
     @property
     def due_ms(self) -> int | None:
-        """When the next count is due, or None once the poll has passed."""
+        """When the poll's ballots must next be counted, or None once the poll has passed."""
         if self.enact_at_ms is not None:
             return None
         return self.closes_at_ms - self.extension_ms if self.is_interim_count else self.closes_at_ms
@@ -126,7 +126,7 @@ class PollState:
         return b"poll/" + self.poll_id, encode(self.to_row())
 
     def to_row(self) -> list[Any]:
-        """Return the poll's fields in their state encoding order."""
+        """Return the poll's fields as the list that is stored in the co-op state."""
         return [
             self.proposal.signed.to_bytes(),
             self.decision,
@@ -231,9 +231,9 @@ def tally_ballots(poll: PollState, ballots: Iterable[SignedStatement]) -> PollTa
 
 
 def advance_poll(poll: PollState, tally: PollTally, now_ms: int) -> tuple[PollState, PollResult | None]:
-    """Return the poll after an official count, and its result if it has ended.
+    """Return the poll after the tellers' official count, and its result if it has ended.
 
-    A passed poll has not ended: it waits until `enact_at_ms` to take effect.
+    A poll that passed ends only at `enact_at_ms`, when it takes effect.
     """
     last_count = InterimResult(tally.has_quorum, tally.is_passed, tally.count.chosen, tally.count.voters)
     counted = replace(poll, count_index=poll.count_index + 1, last_count=last_count)

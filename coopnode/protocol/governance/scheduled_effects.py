@@ -21,7 +21,7 @@ def begin_block(state: CoopState) -> CoopState:
 
 
 def apply_due_effects(state: CoopState) -> CoopState:
-    """Apply everything that is due at the state's time, repeating until nothing remains."""
+    """Apply all time-triggered changes that are due, such as passed polls taking effect, until none remain."""
     while True:
         state = _end_terms(_restore_voting_rights(state))
         due_polls = [poll for poll in state.polls.values() if _is_due(poll, state)]
@@ -76,9 +76,10 @@ def _end_terms(state: CoopState) -> CoopState:
 
 
 def _remove_expired_attestations(state: CoopState) -> CoopState:
-    """Remove expired attestations. This never requires a block by itself.
+    """Remove expired attestations (confirmations that a member meets a membership criterion).
 
-    Once per block is enough, because attestations added by the block are not expired.
+    Expiry alone never triggers a new block. One call per block is enough, because the attestations that a block adds
+    have not expired.
     """
     if all(attestation.until_ms > state.time_ms for entries in state.attested.values() for attestation in entries):
         return state

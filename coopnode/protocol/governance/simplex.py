@@ -25,25 +25,28 @@ def max_faulty(teller_count: int) -> int:
 
 
 def quorum_size(teller_count: int) -> int:
-    """Return how many tellers form a quorum, such that any two quorums share an honest one. Up to three, all do."""
+    """Return how many tellers form a quorum, such that any two quorums share an honest teller.
+
+    With three or fewer tellers, all of them are needed.
+    """
     return teller_count if teller_count <= 3 else (teller_count + max_faulty(teller_count)) // 2 + 1
 
 
 def can_store_proposal(stored_count: int, accept_count: int, teller_count: int) -> bool:
     """Return whether to store another block proposal for a consensus round that already has `stored_count`.
 
-    This bounds the proposals of a Byzantine leader without harming liveness. An honest teller accepts one proposal and
-    that vote is always stored. A proposal accepted by a quorum has accept votes from honest tellers, more than may be
-    faulty, so every node eventually stores it. Each proposal beyond the limit has its own honest vote, so there are at
-    most `teller_count` of them.
+    The limit stops a Byzantine leader from flooding nodes. A proposal is exempt once more tellers have accepted it than
+    may be faulty, so one that a quorum accepted is always stored eventually. Each honest teller accepts only one
+    proposal, so at most `teller_count` are exempt.
     """
     return stored_count < MAX_PROPOSALS_PER_SLOT or accept_count > max_faulty(teller_count)
 
 
 def can_store_vote(has_block: bool, stored_count: int) -> bool:
-    """Return whether to store another vote, given `stored_count` with the same teller, kind and consensus round.
+    """Return whether to store a consensus vote. Votes for blocks that we do not have are limited.
 
-    Dropped votes are gossiped again, so they count once the block has arrived.
+    `stored_count` is the number of stored votes with the same teller, kind and round. Dropped votes are gossiped again,
+    so they count once the block has arrived.
     """
     return has_block or stored_count < MAX_PROPOSALS_PER_SLOT
 
@@ -113,9 +116,10 @@ class SimplexConsensus:
 
     Pass only proposals and votes of this epoch. A node that is not a teller passes `own_id=None` and only observes.
 
-    A teller restored from backup may have forgotten votes, so it passes `is_abstaining=True` and never votes through
-    this instance. With more than three tellers it creates a voting instance once a block that records its return is
-    finalized. With up to three it does so once all others have sent its votes back.
+    A teller restored from backup may have forgotten its votes and could contradict them, so it passes
+    `is_abstaining=True`. To vote again it creates a new instance. With more than three tellers, it first waits for a
+    finalized block that records its return. With three or fewer, it waits until all other tellers have sent it copies
+    of its earlier votes.
     """
 
     def __init__(
@@ -241,7 +245,7 @@ class SimplexConsensus:
         return self._finalized_id
 
     def is_teller_change_pending(self) -> bool:
-        """Return whether an unfinalized teller change requires the next proposal to be empty."""
+        """Return whether a block that changes the tellers awaits finalization. Until then, new blocks must be empty."""
         return self._follows_teller_change(self.get_parent_id())
 
     def get_finalized_chain(self) -> FinalizedChain | None:
@@ -339,7 +343,7 @@ class SimplexConsensus:
         return ConsensusVote(self._own_id, kind, slot, block_id)
 
     def _record_equivocation(self, slot_state: _SlotState, vote: ConsensusVote, bit: int) -> None:
-        """Store `vote` with the earlier vote that it conflicts with."""
+        """Store `vote` and the same teller's earlier, conflicting vote as evidence of misbehavior."""
         if vote.teller in self._evidence:
             return
         votes = slot_state.accepts if vote.kind is VoteKind.ACCEPT else slot_state.finals

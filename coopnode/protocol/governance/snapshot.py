@@ -30,9 +30,9 @@ ENTRY_KINDS = ("member", "poll", "outcome", "policy", "charter", "office", "atte
 
 
 def restore_state(entries: Iterable[tuple[bytes, bytes]], genesis: CoopGenesis, block: Block) -> CoopState:
-    """Return the state after a finalized block from its (key, value) entries.
+    """Rebuild the co-op state after a finalized block from the state's (key, value) entries.
 
-    Raises ProtocolError (wrong_state) unless they match the block's state hash.
+    Raises ProtocolError (wrong_state) unless the entries match the block's state hash.
     """
     encoded = dict(entries)
     if trie.hash_subtree(trie.make_entries(encoded.items()), 0) != block.state_hash:

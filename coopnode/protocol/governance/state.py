@@ -116,7 +116,7 @@ class PolicyEntry:
 
 @dataclass(frozen=True, slots=True)
 class AttestationEntry:
-    """A time-limited attestation that a member meets a criterion."""
+    """A member's time-limited confirmation that another member meets a membership criterion."""
 
     attester_id: bytes
     until_ms: int
@@ -137,7 +137,7 @@ class MemberRoster(dict[bytes, MemberEntry]):
 
     @cached_property
     def seniors(self) -> tuple[bytes, ...]:
-        """IDs of the most senior active members, who serve as tellers where too few are elected."""
+        """IDs of the most senior active members, who serve as tellers if too few tellers are elected."""
         active = (entry for entry in self.values() if entry.is_active)
         first = nsmallest(
             2 * MAX_TELLERS, active, key=lambda entry: (entry.fault_slot, entry.since_ms, entry.member_id)
@@ -157,7 +157,7 @@ class MemberRoster(dict[bytes, MemberEntry]):
 
     @cached_property
     def second_member_since_ms(self) -> int:
-        """Admission time of the second-oldest roster entry."""
+        """When the co-op's second member was admitted, or the first if there has only been one."""
         return nsmallest(2, (entry.since_ms for entry in self.values()))[-1]
 
 
@@ -222,7 +222,7 @@ class CoopState:
 
     @cached_property
     def policy(self) -> dict[str, PolicyValue]:
-        """Policy values by name."""
+        """The current values of the policy parameters (settings decided by vote), by name."""
         return {name: entry.value for name, entry in self.policy_entries.items()}
 
     def is_member(self, member_id: bytes) -> bool:
@@ -254,8 +254,9 @@ class CoopState:
     def get_voting_start_ms(self, newcomer: MemberEntry) -> int:
         """Return when a newcomer gains voting rights.
 
-        The waiting period stops a group from joining just to win a vote or control consensus. It is capped at the time
-        for which the co-op has had two members, or a founder would decide alone for the first month.
+        The waiting period stops a group from joining just to win a vote or control consensus. It is never longer than
+        the time between the second member's admission and the newcomer's. Otherwise a sole founder would decide alone
+        for the first month.
         """
         coop_age_ms = newcomer.since_ms - self.members.second_member_since_ms
         return newcomer.since_ms + min(parameters.get_int_parameter(self.policy, "wait_ms"), coop_age_ms)
@@ -278,7 +279,7 @@ class CoopState:
             )
 
     def verify_statement(self, statement: SignedStatement, get_identity: IdentityLookup) -> None:
-        """Verify that a statement is signed with the author's key in this state, or a later one.
+        """Verify that a signed statement uses its author's key as recorded in this state, or a later key.
 
         Raises ProtocolError (unknown_author, bad_signature, epoch_not_fenced, identity_frozen).
         """

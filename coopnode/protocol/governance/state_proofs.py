@@ -57,7 +57,7 @@ _ROW: tuple[tuple[str, validation.FieldValidator], ...] = (
 
 @dataclass(frozen=True, slots=True)
 class StateEntryProof:
-    """A state entry with its Merkle path. A `value` of None proves that the key is absent."""
+    """One key and value of the co-op state with its Merkle path. A `value` of None proves that the key is absent."""
 
     key: bytes
     value: bytes | None
@@ -88,7 +88,7 @@ class StateProofStep:
 
 @dataclass(frozen=True, slots=True)
 class VerifiedState:
-    """State entries after one finalized block, as established by a state proof."""
+    """The parts of the co-op state that a verified state proof establishes, as of one finalized block."""
 
     coop_id: bytes
     name: str
@@ -102,7 +102,7 @@ class VerifiedState:
     """Signed key changes of the signing tellers and of the proved members, by member ID."""
 
     def get_entry(self, key: bytes) -> Any:
-        """Return the decoded value of an entry, or None if it is proved absent.
+        """Return the decoded value under a key of the co-op state, or None if the key is proved absent.
 
         Raises ProtocolError (proof_mismatch) if the proof does not cover the key.
         """
@@ -117,7 +117,7 @@ class VerifiedState:
         return None if value is None else snapshot.parse_member_entry(member_id, value)
 
     def get_identity(self, member_id: bytes) -> MemberIdentity | None:
-        """Return a proved member's identity, or None if the proof lacks the key change that their entry names."""
+        """Return a member's key history, or None if the proof lacks the member or their last recorded key change."""
         entry, log = self.get_member(member_id), self.identity_logs.get(member_id, ())
         if entry is None or all(statement.statement_id != entry.identity_id for statement in log):
             return None  # A partial log could contradict the missing statements.
@@ -133,12 +133,12 @@ class VerifiedState:
 
 
 def encode_state_proof(genesis: bytes, identity_log: Iterable[bytes], steps: Iterable[StateProofStep]) -> bytes:
-    """Encode a proof of co-op state from the signed founding document, the signers' key logs and the proof's steps."""
+    """Encode a proof of co-op state from the signed founding document, the signers' key histories and `steps`."""
     return encode([1, genesis, list(identity_log), steps_to_rows(steps)])
 
 
 def steps_to_rows(steps: Iterable[StateProofStep]) -> list[Any]:
-    """Return the steps of a state proof in their wire representation."""
+    """Encode the steps of a state proof, each a finalized block with its votes, as lists for transmission."""
     return [
         [
             blocks.encode_certificate(step.certificate.blocks, step.certificate.finals, step.certificate.calls),
@@ -150,7 +150,7 @@ def steps_to_rows(steps: Iterable[StateProofStep]) -> list[Any]:
 
 
 def parse_steps(value: Any) -> list[StateProofStep]:
-    """Parse the steps of a state proof without verifying them."""
+    """Parse the steps of a state proof, each a finalized block with its votes, without verifying them."""
     _STEPS(value, "steps")
     return [
         StateProofStep(
@@ -213,7 +213,7 @@ def group_by_member(log: Iterable[IdentityStatement]) -> dict[bytes, list[Identi
 
 
 class StateProofVerifier:
-    """Light-client state while following a proof: the tellers known so far and their keys."""
+    """Verifies a state proof step by step as a light client, tracking the tellers known so far and their keys."""
 
     def __init__(self, genesis: CoopGenesis, log: Mapping[bytes, Sequence[IdentityStatement]]) -> None:
         start = create_genesis_state(genesis)
@@ -228,7 +228,7 @@ class StateProofVerifier:
         self.is_complete = True
 
     def apply_step(self, step: StateProofStep) -> None:
-        """Verify one step. Raises ProtocolError, after which the verifier must be discarded."""
+        """Verify one step of a state proof. Raises ProtocolError, after which the verifier must be discarded."""
         if step.parent_state is not None:
             self._replay_certificate(step.certificate, step.parent_state)
             return
@@ -274,7 +274,7 @@ class StateProofVerifier:
             raise ProtocolError(RejectionReason.NOT_ENOUGH_FINALS, detail)
 
     def _is_valid_vote(self, final: SignedStatement) -> bool:
-        """Return whether the vote is signed with its author's recorded key or a later one."""
+        """Return whether a teller's vote is signed with the key last proved for that teller, or a later key."""
         log = self._identity_logs.get(final.member_id, ())
         recorded = next(
             (statement for statement in log if statement.statement_id == self.recorded_identities.get(final.member_id)),
@@ -302,7 +302,7 @@ class StateProofVerifier:
         )
 
     def _replay_certificate(self, certificate: FinalityCertificate, entries: tuple[tuple[bytes, bytes], ...]) -> None:
-        """Validate a certificate against the full parent state, as a full node does."""
+        """Validate a finality certificate by executing its blocks on the complete co-op state, like a full node."""
         before = create_genesis_state(self._genesis)
         if self.block is not None:
             before = snapshot.restore_state(entries, self._genesis, self.block)

@@ -91,7 +91,7 @@ SLOT_BY_ID = "id"
 
 @dataclass(frozen=True, slots=True)
 class StatementSchema:
-    """The fields of one kind of signed statement, and those that form the key (slot) under which it is replaced."""
+    """The fields of one kind of signed statement, and which of them identify the statement that it replaces."""
 
     required: Mapping[str, validation.FieldValidator]
     slot_fields: tuple[str, ...] = ()
@@ -248,7 +248,7 @@ class SignedStatement:
 
     @property
     def slot(self) -> bytes:
-        """The 32-byte key under which newer statements supersede this one."""
+        """The 32-byte key for the statement's subject. A newer statement with the same key replaces this one."""
         values = {**self.fields, "epoch": self.epoch, "revision": self.revision, SLOT_BY_ID: self.statement_id}
         return compute_slot(
             self.kind, self.member_id, *(values[name] for name in STATEMENT_SCHEMAS[self.kind].slot_fields)

@@ -167,7 +167,7 @@ def decrypt_envelope(envelope: MessagePacket, coop_id: bytes, private_key: bytes
 
 
 def encode_packet_batch(packets: list[bytes]) -> bytes:
-    """Encode packets for a delivery request or a fetch response."""
+    """Encode several message packets as one batch, for delivery to a node or for a relay's response."""
     return encode(packets)
 
 
@@ -179,12 +179,15 @@ def decode_packet_batch(data: bytes) -> list[bytes]:
 
 
 def encode_delivery_results(results: list[tuple[str, bytes]]) -> bytes:
-    """Encode one (status, data) per packet. The data is the receipt for RECEIVED or the rejection detail."""
+    """Encode the result of delivering each packet of a batch, as (status, data).
+
+    The data is the receipt if the status is RECEIVED, or the detail of a rejection.
+    """
     return encode([list(result) for result in results])
 
 
 def decode_delivery_results(data: bytes) -> list[tuple[str, bytes]]:
-    """Decode delivery results. Raises ProtocolError if they are malformed."""
+    """Decode the (status, data) result for each delivered packet. Raises ProtocolError if malformed."""
     results = decode(data, MAX_PACKET_BATCH_BYTES)
     _RESULTS(results, "results")
     return [(status, detail) for status, detail in results]

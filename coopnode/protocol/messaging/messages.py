@@ -225,11 +225,10 @@ def decode_plaintext(content: bytes) -> tuple[DirectMessage, bytes | None]:
 
 
 def merge_messages(leading: Sequence[DirectMessage], other: Sequence[DirectMessage]) -> list[DirectMessage]:
-    """Merge two parties' messages into the order in which the `leading` party processed them.
+    """Merge two parties' direct messages into the order in which the `leading` party processed them.
 
-    Both sequences must be ordered by number, without gaps. Of two concurrent messages the leading party's comes first,
-    so its order never changes and the other party converges to it. The result ends before the first message that
-    depends on a missing one.
+    Both sequences must be ordered by number, without gaps. Of two concurrent messages, the leading party's comes first,
+    so only the other party ever has to reorder. The result ends before the first message that depends on a missing one.
     """
     merged: list[DirectMessage] = []
     merged_count = 0

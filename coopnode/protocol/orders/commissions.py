@@ -34,7 +34,7 @@ _TEXT = validation.text(1, MAX_TEXT_BYTES, multiline=True)
 
 @dataclass(frozen=True, slots=True)
 class StorefrontOperator:
-    """The attributes of a storefront's operator that licenses depend on."""
+    """The member who runs a storefront, with the attributes that decide which sellers' licenses cover them."""
 
     member_id: bytes
     country: str = ""
@@ -75,12 +75,15 @@ def calculate_commission_minor(order: OrderState) -> int:
 
 
 def check_license_request(body: LicenseRule) -> None:
-    """Validate the body of a license request. Raises ProtocolError (wrong_shape, out_of_range)."""
+    """Validate a storefront's request to show a seller's listings. Raises ProtocolError (wrong_shape, out_of_range)."""
     validation.check_fields(dict(body), {"storefront": _KEY}, {"text": _TEXT}, allow_extra=True)
 
 
 def check_license_denial(body: LicenseRule) -> None:
-    """Validate the body of a license denial. Approval needs no message: the seller publishes the license."""
+    """Validate a seller's refusal to let a storefront show its listings.
+
+    Approval needs no message, because the seller then publishes the license.
+    """
     validation.check_fields(dict(body), {"reason": _TEXT}, allow_extra=True)
 
 
@@ -90,9 +93,10 @@ def derive_commission_thread_id(order_id: bytes) -> bytes:
 
 
 def check_commission(body: LicenseRule, thread_id: bytes) -> None:
-    """Validate a commission report. Raises ProtocolError (wrong_shape, out_of_range).
+    """Validate a seller's report of the commission owed to a storefront for one order.
 
-    Each order has exactly one commission thread, which prevents conflicting reports.
+    Each order has exactly one message thread for these reports, which prevents conflicting ones. Raises ProtocolError
+    (wrong_shape, out_of_range).
     """
     validation.check_fields(dict(body), _COMMISSION_FIELDS, {"on_statement": validation.boolean}, allow_extra=True)
     if thread_id != derive_commission_thread_id(body["order"]):

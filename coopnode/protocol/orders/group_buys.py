@@ -79,7 +79,7 @@ class GroupBuy:
         return {name: value for name, value in values.items() if value or name not in optional}
 
     def calculate_order_quantity(self, requested_pieces: int) -> int:
-        """Return the quantity to order for the requested pieces, or 0 if the minimum is not reached.
+        """Return how many units of sale (such as cases) to order for the requested pieces; 0 if below the minimum.
 
         A partly filled last unit is ordered only if the organizer takes the remainder.
         """
@@ -91,20 +91,20 @@ class GroupBuy:
 
     @property
     def missing_pieces(self) -> int:
-        """Number of additional pieces needed before anything is ordered."""
+        """How many more pieces participants must request before the group buy can be ordered."""
         if self.calculate_order_quantity(self.claimed_pieces):
             return 0
         return max(1, self.min_quantity * self.pieces_per_unit - self.max_extra_pieces - self.claimed_pieces)
 
 
 def parse_group_buy(value: Mapping[str, Any]) -> GroupBuy:
-    """Convert a decoded record to a group buy."""
+    """Build a group buy from its decoded catalog record."""
     values = {field.name: value[field.name] for field in fields(GroupBuy) if field.name in value}
     return GroupBuy(**values | {"status": GroupBuyStatus(value["status"]), "shares": tuple(value.get("shares", ()))})
 
 
 def is_group_buy_share(order: OrderState) -> bool:
-    """Return whether the order started as a share of a group buy. Later requests do not change this."""
+    """Return whether the order is a participant's share of a group buy, judging only by its first message."""
     first = order.history[0]
     return first.reason is None and GROUP_BUY in first.message.body
 
@@ -116,9 +116,9 @@ def is_group_buy_purchase(order: OrderState) -> bool:
 
 
 def allocate_pieces(available: int, requested: Sequence[int]) -> list[int]:
-    """Allocate the available pieces. The first entry is the organizer, who takes any surplus.
+    """Divide a group buy's `available` pieces among participants, given the number that each `requested`.
 
-    A shortage is shared proportionally.
+    The first participant is the organizer, who takes any surplus. A shortage is shared proportionally.
     """
     if sum(requested) > available:
         return allocate_by_weight(available, requested)
@@ -126,7 +126,10 @@ def allocate_pieces(available: int, requested: Sequence[int]) -> list[int]:
 
 
 def split_amount(pieces: int, amount_minor: int) -> list[tuple[int, int]]:
-    """Return (pieces, unit price) rows that total exactly `amount_minor`; prices differ by at most 1."""
+    """Split `amount_minor` over `pieces` without rounding loss, as one or two (pieces, unit price) rows.
+
+    The unit prices differ by at most one minor unit.
+    """
     unit_price_minor, remainder = divmod(amount_minor, pieces)
     rows = [(pieces - remainder, unit_price_minor), (remainder, unit_price_minor + 1)]
     return [row for row in rows if row[0]]

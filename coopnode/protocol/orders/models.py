@@ -46,7 +46,7 @@ class OrderLine:
 
     @property
     def in_transit(self) -> int:
-        """The quantity that the buyer may still receive. Returned goods are no longer in transit."""
+        """The quantity that was shipped but has been neither received nor returned."""
         return self.fulfilled - max(self.received, self.returned)
 
     @property
@@ -70,7 +70,7 @@ class OrderShipment:
 
 @dataclass(frozen=True, slots=True)
 class OrderInvoice:
-    """An invoice or a credit note."""
+    """An invoice or a credit note issued for an order."""
 
     message_id: bytes
     number: str
@@ -87,7 +87,7 @@ class OrderInvoice:
 
 @dataclass(frozen=True, slots=True)
 class OrderEvent:
-    """One message in an order's history."""
+    """One event in an order's history: a message from the buyer or seller, and whether it was rejected."""
 
     message: DirectMessage
     side: OrderSide

@@ -98,7 +98,7 @@ def _verify_message(message: DirectMessage, state_proof: VerifiedState) -> None:
 def _verify_receipts(
     messages: Iterable[DirectMessage], receipts: Iterable[bytes], state_proof: VerifiedState
 ) -> Mapping[bytes, int]:
-    """Verify the receipts and return delivery times by message ID."""
+    """Verify the delivery receipts of an order's messages and return the delivery times by message ID."""
     expected_parties = {
         message.message_id: (get_party_member_id(message.recipients[0]), message.member_id) for message in messages
     }

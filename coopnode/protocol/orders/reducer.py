@@ -57,7 +57,7 @@ def apply_message(order: OrderState, message: DirectMessage) -> OrderState:
 
 
 def validate_event(order: OrderState, side: OrderSide, body: EventBody) -> None:
-    """Raise ProtocolError if the event would be rejected were *side* to send it now."""
+    """Raise ProtocolError if the order would reject this event from the buyer or seller (*side*)."""
     _apply_event(order, side, events.parse_event_kind(body), body, bytes(32))
 
 
@@ -260,7 +260,7 @@ def _on_refund(order: OrderState, body: EventBody, _: bytes) -> OrderState:
 
 
 def _add_amount(before_minor: int, body: EventBody) -> int:
-    """Add the event's amount to a running total, rejecting results that are out of range."""
+    """Add an order event's amount to a running total, such as the amount paid. Raises ProtocolError if out of range."""
     after_minor = int(before_minor + body["amount_minor"])
     if not 0 <= after_minor <= MAX_PRICE_MINOR:
         raise ProtocolError(
@@ -306,7 +306,7 @@ _HANDLERS: dict[OrderEventKind, Callable[[OrderState, EventBody, bytes], OrderSt
 
 
 def _select_quantities(order: OrderState, body: EventBody, available: Sequence[int]) -> dict[int, int]:
-    """Return the quantities by order line that an event names, or all of *available* if it names none.
+    """Return the quantity per order line that an event applies to; all of *available* if it lists no lines.
 
     Raises ProtocolError (out_of_range, limit_exceeded).
     """
@@ -326,7 +326,7 @@ def _select_quantities(order: OrderState, body: EventBody, available: Sequence[i
 
 
 def _add_quantities(order: OrderState, field_name: str, deltas: Mapping[int, int]) -> OrderState:
-    """Add *deltas* to the named quantity field of each line."""
+    """Add *deltas*, keyed by line number, to one quantity field (such as `accepted`) of the order's lines."""
     lines = list(order.lines)
     for number, delta in deltas.items():
         lines[number] = replace(lines[number], **{field_name: getattr(lines[number], field_name) + delta})
@@ -334,7 +334,7 @@ def _add_quantities(order: OrderState, field_name: str, deltas: Mapping[int, int
 
 
 def _replace_shipment(order: OrderState, shipment: OrderShipment) -> OrderState:
-    """Replace the shipment with the same number."""
+    """Return the order with *shipment* replacing the stored shipment of the same number."""
     return replace(
         order, shipments=(*order.shipments[: shipment.number - 1], shipment, *order.shipments[shipment.number :])
     )

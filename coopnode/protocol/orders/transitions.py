@@ -40,7 +40,7 @@ class OrderStatus(StrEnum):
 
 
 class StatusRule(Enum):
-    """How to determine the next status when a transition does not name one."""
+    """How to determine an order's next status when a state transition does not name a fixed one."""
 
     UNCHANGED = "unchanged"
     FROM_QUANTITIES = "from_quantities"
@@ -48,7 +48,7 @@ class StatusRule(Enum):
 
 @dataclass(frozen=True, slots=True)
 class OrderTransition:
-    """One row of the transition table."""
+    """One rule of the order state machine: who may send an event in which statuses, and the resulting status."""
 
     allowed: frozenset[OrderStatus]
     target: OrderStatus | StatusRule
@@ -97,7 +97,10 @@ TRANSITIONS: dict[tuple[OrderSide, OrderEventKind], OrderTransition] = {
 
 
 def get_next_status(side: OrderSide, kind: OrderEventKind, status: OrderStatus) -> OrderStatus | StatusRule:
-    """Return the result of *side* sending an event in *status*. Raises ProtocolError (invalid_transition)."""
+    """Return the order's next status, or the rule to derive it, when *side* sends an event in *status*.
+
+    Raises ProtocolError (invalid_transition) if the event is not allowed.
+    """
     transition = TRANSITIONS.get((side, kind))
     if transition is None:
         raise ProtocolError(RejectionReason.INVALID_TRANSITION, f"the {side} cannot send '{kind}'")
@@ -107,7 +110,7 @@ def get_next_status(side: OrderSide, kind: OrderEventKind, status: OrderStatus) 
 
 
 def get_allowed_events(side: OrderSide, status: OrderStatus) -> frozenset[OrderEventKind]:
-    """Return the events that *side* may send in *status*."""
+    """Return the order events that the buyer or seller (*side*) may send while the order is in *status*."""
     return frozenset(
         kind for (sender, kind), transition in TRANSITIONS.items() if sender is side and status in transition.allowed
     )

@@ -50,11 +50,11 @@ class ReceivedItems:
 def should_reconcile(
     checkpoint: SyncCheckpoint | None, peer_nonce: bytes | None, item_count: int, arrived_count: int
 ) -> bool:
-    """Return whether to compare whole ID sets with a peer instead of fetching its changes since the checkpoint.
+    """Return whether to sync with a peer by comparing whole ID sets instead of fetching its recent changes.
 
-    This pays off if the checkpoint is invalid or old and we hold many gossip items. `arrived_count` is the number of
-    items received since the checkpoint was saved; the peer has probably received mostly the same ones. It is low for a
-    node that was offline, which therefore uses the checkpoint.
+    Comparing pays off if we hold many gossip items and the checkpoint, our saved position in the peer's changes, is
+    invalid or old. It is old if `arrived_count`, the number of items received since it was saved, is high: the peer's
+    changes would mostly repeat those. A node that was offline has a low count and so uses the checkpoint.
     """
     is_stale = checkpoint is None or checkpoint[0] != peer_nonce or arrived_count > RECON_AFTER_ITEMS
     return is_stale and item_count > RECON_MIN_ITEMS

@@ -115,7 +115,10 @@ class PushMessage:
 
 @dataclass(frozen=True, slots=True)
 class ChangesRequest:
-    """Request for the gossip items that the peer has stored since position `cursor` in its database `store_nonce`."""
+    """Request for the gossip items that the peer has stored since position `cursor`.
+
+    `store_nonce` identifies the database in which that position is valid.
+    """
 
     request: int
     store_nonce: bytes
@@ -305,7 +308,7 @@ class ReconcileRequest:
 
 @dataclass(frozen=True, slots=True)
 class ReconcileResponse:
-    """The requested ranges or their subranges, with the responder's current cursor.
+    """Response to a set reconciliation request: the key ranges or their subranges, and the responder's cursor.
 
     Each range is skipped, fingerprinted, listed by ID, or given as `[IDs the requester lacks, keys the responder
     lacks]`.

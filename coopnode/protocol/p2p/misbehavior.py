@@ -62,11 +62,11 @@ def classify_bad_signature(
 ) -> PeerVerdict:
     """Decide whether a peer misbehaved by relaying an object whose signature we rejected.
 
-    `epoch` is the key epoch that the object names. `log` holds all known key changes of its author, including losing
-    forks. `has_peer_log` says that the peer's have been merged in.
+    `log` holds all known key changes of the object's author, including conflicting ones. `has_peer_log` says whether it
+    includes those known to the peer. `epoch` is the object's counter that selects the author's key.
 
-    The peer is excused if any key in the log verifies the signature, since it may lag behind or follow another fork. Up
-    to the log's first epoch only one key can exist, so a failure there is conclusive.
+    The peer is excused if any key in `log` verifies the signature, since the peer may know different key changes. If
+    `epoch` selects the author's first key, no other key is possible, so a failure proves misbehavior.
     """
     log = list(log)
     for key in {statement.key for statement in log}:

@@ -43,7 +43,7 @@ def select_peers_to_dial(
     shuffle: Shuffle,
     reachable: Collection[bytes] | None = None,
 ) -> list[bytes]:
-    """Return the members to dial now. Sampling is limited to `reachable` if it is given."""
+    """Return the members to connect to now. If `reachable` is given, random peers are chosen only from it."""
     others = set(members) - {own_id}
     existing = [connection for peer, connection in connections.items() if peer in others]
     if is_full_mesh(len(others) + 1):

@@ -108,7 +108,7 @@ class PlumtreeBroadcast(Generic[ConnectionT]):
             self._start_fast_repair(now_ms)
 
     def mark_suspect(self, connection: ConnectionT, now_ms: int) -> None:
-        """Stop waiting for an unresponsive connection until it sends something."""
+        """Mark a connection as unresponsive, so that gossip is not awaited from it until it sends something again."""
         link_state = self._links.get(connection)
         if link_state is not None and not link_state.suspect:
             link_state.suspect = True
@@ -271,7 +271,7 @@ class PlumtreeBroadcast(Generic[ConnectionT]):
     def _forward_deferred(
         self, deferred: _DeferredItem[ConnectionT], sender: ConnectionT, now_ms: int
     ) -> list[ConnectionT]:
-        """Forward a held-back gossip item now that the broadcast tree has delivered it too."""
+        """Forward a gossip item that was held back until it also arrived through the broadcast tree."""
         self._tree_delay_ms = max(self._tree_delay_ms, now_ms - deferred.received_at_ms)
         to_wake = []
         for connection, link_state in self._links.items():
@@ -341,7 +341,10 @@ class PlumtreeBroadcast(Generic[ConnectionT]):
             missing.announcers.append(connection)
 
     def _get_graft_timeout_ms(self, now_ms: int) -> int:
-        """Return how long to wait for an announced item before requesting it, based on twice the recent delay."""
+        """Return how long to wait for an announced gossip item before requesting it.
+
+        The timeout grows with the delay recently observed in the broadcast tree.
+        """
         if now_ms < self._fast_repair_until_ms:
             return FAST_GRAFT_TIMEOUT_MS
         return min(MAX_GRAFT_TIMEOUT_MS, MIN_GRAFT_TIMEOUT_MS + 2 * self._tree_delay_ms)
@@ -351,7 +354,7 @@ class PlumtreeBroadcast(Generic[ConnectionT]):
         heapq.heappush(self._timers, (due_ms, short_id))
 
     def _is_timer_active(self, due_ms: int, short_id: bytes) -> bool:
-        """Return whether a timer in the heap is still current."""
+        """Return whether a scheduled timer still applies, rather than having been canceled or replaced."""
         pending = self._missing.get(short_id) or self._deferred.get(short_id)
         return pending is not None and pending.due_ms == due_ms
 

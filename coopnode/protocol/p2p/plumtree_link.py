@@ -63,14 +63,17 @@ class PlumtreeLink:
             del self.announcements[next(iter(self.announcements))]
 
     def discard_queued(self, short_id: bytes, item: GossipItem | None) -> bool:
-        """Remove an item or announcement that the peer already has, and return whether it was queued."""
+        """Remove a queued gossip item or announcement that the peer already has, and return whether it was queued."""
         if item is not None and self.queue.get((item.kind, item.slot), (None, False))[0] is item:
             del self.queue[item.kind, item.slot]
             return True
         return self.announcements.pop(short_id, short_id) is None
 
     def make_lazy(self) -> list[bytes]:
-        """Switch to sending only announcements. Dequeue the items that need not go in full; return their short IDs."""
+        """Switch to announcing gossip items instead of sending them in full.
+
+        Remove the queued items, except those that must be sent in full, and return their short IDs.
+        """
         self.eager, self.score = False, 0
         slots = [slot for slot, (_, force_eager) in self.queue.items() if not force_eager]
         return [self.queue.pop(slot)[0].item_id[:SHORT_ID_BYTES] for slot in slots]
@@ -111,7 +114,7 @@ class PlumtreeLink:
 
 
 def split_short_ids(joined: bytes) -> list[bytes]:
-    """Split the concatenated short IDs of a have or graft message."""
+    """Split the concatenated short item IDs of a Plumtree IHAVE or GRAFT message."""
     return [joined[offset : offset + SHORT_ID_BYTES] for offset in range(0, len(joined), SHORT_ID_BYTES)]
 
 

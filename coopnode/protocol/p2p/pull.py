@@ -54,7 +54,10 @@ SummaryLookup = Callable[[str, str], SubtreeSummary]
 
 @dataclass(frozen=True, slots=True)
 class SubtreeReplacement:
-    """Replaces the subtree at `prefix` with `chunk` (None if empty). `packed` is the chunk as received."""
+    """A change to the local copy of a catalog: replace the records under trie `prefix` with `chunk`.
+
+    `chunk` is None if the subtree is empty. `packed` holds the chunk's bytes as received.
+    """
 
     collection: str
     prefix: str
@@ -115,7 +118,7 @@ class TrieSync:
 
     @property
     def is_done(self) -> bool:
-        """Whether all differences have been returned."""
+        """Whether the sync is complete: every subtree that differs has been received."""
         return self.collections is not None and not self._expected
 
     @property
@@ -157,7 +160,7 @@ class TrieSync:
         return batches
 
     def requeue(self, request: TrieRequest) -> None:
-        """Queue a request's prefixes again because no response will arrive."""
+        """Queue a request's trie prefixes to be fetched again, because no response will arrive."""
         if not request.collection:
             self._state_requested = False
         for prefix in request.prefixes:
@@ -256,11 +259,11 @@ class TrieSync:
     def _receive_node(
         self, prefix: str, expected: SubtreeSummary, children: list[SubtreeSummary]
     ) -> list[tuple[str, SubtreeSummary]]:
-        """Verify the 16 children of a node and return each with its prefix.
+        """Verify the 16 children of a Merkle trie node and return each with its prefix.
 
-        A node's hash does not commit to how its count is distributed among the children. Counts are therefore used only
-        to detect empty subtrees, and must agree with the hash on that, or a malicious peer could make us delete a
-        subtree.
+        The node's hash does not cover how many records each child holds, so these counts are used only to detect empty
+        subtrees. A count must be zero exactly if the child's hash is the empty hash; otherwise a malicious peer could
+        make us delete a subtree.
         """
         count, total = sum(child.count for child in children), sum(child.size for child in children)
         if len(prefix) >= MAX_TRIE_DEPTH or count <= LEAF_ENTRIES:

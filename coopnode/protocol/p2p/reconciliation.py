@@ -47,7 +47,7 @@ def _split_fixed(data: bytes, length: int) -> list[bytes]:
 
 
 def _iter_ranges(ranges: list[RangeRow]) -> Iterator[tuple[bytes, bytes, int, Any]]:
-    """Yield (lower, upper, mode, payload). Message validation guarantees ascending bounds."""
+    """Yield (lower bound, upper bound, mode, payload) for each key range of a reconciliation message."""
     lower = b""
     for bound, mode, payload in ranges:
         upper = bound or _END
@@ -180,7 +180,7 @@ class SetReconciler:
     def _process_difference(
         self, difference: SetDifference, lower: bytes, upper: bytes, payload: RangeRow, local_keys: list[bytes]
     ) -> None:
-        """Record the difference that the peer computed from our list for a range."""
+        """Record which IDs in a key range only one side holds, as the peer computed from the list that we sent."""
         remote = self._parse_remote_ids(lower, upper, payload[0])
         needed = _split_fixed(payload[1], RECON_KEY_BYTES)
         if not set(needed) <= set(local_keys):
@@ -198,9 +198,9 @@ class SetReconciler:
 def build_reconcile_response(
     ids: Iterable[bytes], request: ReconcileRequest, store_nonce: bytes, cursor: int
 ) -> ReconcileResponse:
-    """Return the response of a node that holds `ids` and whose store is at `cursor`.
+    """Answer a set reconciliation request, given this node's `ids` and its current database position, `cursor`.
 
-    The response is stateless and may be truncated at one of the request's bounds.
+    No state is kept. If the response would be too large, it covers only the first of the requested ranges that fit.
     """
     id_set = _SaltedIdSet(ids, request.salt)
     rows: list[RangeRow] = []

@@ -2,7 +2,7 @@
 
 Any peer with spare capacity takes the next request. Requests of peers that disconnect, lack the data or are busy are
 reassigned. Slow requests are *hedged*: also sent to an idle peer, and the first response wins. A slow peer thus delays
-only its own share. See protocol/spec/gossip.md.
+only the requests assigned to it. See protocol/spec/gossip.md.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ class RequestAssignment(Generic[ConnectionT]):
 
 @dataclass(slots=True)
 class _PeerWindow(Generic[ConnectionT]):
-    """Per-peer flow control: limits on concurrent requests and on prefixes per request."""
+    """Per-peer flow control: limits on concurrent requests and on the number of trie nodes per request."""
 
     window: int = MAX_REQUESTS_IN_FLIGHT
     max_prefixes: int = MAX_TRIE_PREFIXES
@@ -51,7 +51,7 @@ class _PeerWindow(Generic[ConnectionT]):
         return any(assignment.sent_at_ms + HEDGE_AFTER_MS <= now_ms for assignment in self.in_flight)
 
     def adjust_window(self, request: TrieRequest, latency_ms: int) -> None:
-        """Adapt the limits to a response's latency."""
+        """Lower the peer's limits on request count and size after a slow response; raise them after a fast one."""
         if latency_ms > SLOW_RESPONSE_MS:
             if self.window > 1:
                 self.window //= 2
@@ -98,7 +98,7 @@ class RequestScheduler(Generic[ConnectionT]):
             self.requeue(assignment.request)
 
     def requeue(self, request: TrieRequest) -> None:
-        """Reassign a request with top priority."""
+        """Put a failed request at the front of the queue, unless it is no longer needed or another peer also has it."""
         others = [assignment for assignment in self._get_assignments() if assignment.request is request]
         for assignment in others:
             assignment.is_hedged = False
@@ -106,7 +106,7 @@ class RequestScheduler(Generic[ConnectionT]):
             self._ready.appendleft(request)
 
     def refill(self) -> None:
-        """Queue the sync's new requests. Do not call while it is processing a response."""
+        """Queue the trie sync's new requests. Do not call while the sync is processing a response."""
         self._ready.extend(self._sync.next_requests())
 
     def assign_requests(self, now_ms: int) -> list[RequestAssignment[ConnectionT]]:
@@ -143,7 +143,7 @@ class RequestScheduler(Generic[ConnectionT]):
         return True
 
     def mark_processed(self) -> None:
-        """Record that a needed response has been processed."""
+        """Record that the caller has finished processing a response for which `on_response` returned True."""
         self._unprocessed_count -= 1
 
     def count_stalled_peers(self, now_ms: int) -> int:

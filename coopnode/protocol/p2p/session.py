@@ -242,7 +242,7 @@ class PeerSession:
             return self.close(error.reason, error.detail)
 
     def send(self, message: WireMessage) -> None:
-        """Queue a response or a message that expects none."""
+        """Queue a message that needs no reply, such as a response."""
         if self.state is not SessionState.OPEN:
             raise InternalError(f"cannot send in state {self.state.name}")
         self._write(message)
@@ -406,7 +406,7 @@ class PeerSession:
         return [ResponseReceived(request, response)]
 
     def _on_busy(self, busy: BusyMessage, now_ms: int) -> list[SessionEvent]:
-        """Fail the request that the peer declined. Any request can be declined once."""
+        """Fail the request that the peer declined as busy. Raises ProtocolError (unsolicited) if it is unknown."""
         request, _ = self._in_flight.pop(busy.request, (None, 0))
         if request is None:
             if self._timed_out.pop(busy.request, None) is None:

@@ -43,7 +43,7 @@ OPTIONAL_FIELDS: dict[str, validation.FieldValidator] = {
 
 @dataclass(frozen=True, slots=True, order=True)
 class AccountKey:
-    """Identifies an account record by month, currency and counterparty."""
+    """Identifies one of a member's published sales and purchase totals by month, currency and counterparty."""
 
     month: int
     currency: str
@@ -51,7 +51,7 @@ class AccountKey:
     """Member ID; the member's own for guest sales on its own node."""
 
     def to_key(self) -> bytes:
-        """Encode the record key."""
+        """Encode the month, currency and counterparty as the key of a catalog record."""
         return f"{self.month}/{self.currency}/{self.counterparty.hex()}".encode()
 
 
@@ -65,7 +65,7 @@ class SalesTotal:
     root: bytes = sales.compute_sales_root(())
 
     def to_row(self) -> list[Any]:
-        """Encode the total as a record row."""
+        """Encode the total as [net amount, fee, number of sales, hash of the sale IDs]."""
         return [self.net_minor, self.fee_minor, self.count, self.root]
 
 
@@ -105,7 +105,7 @@ NO_GROUP_BUY_FEES = GroupBuyFees()
 
 
 class SaleAmounts(Protocol):
-    """The fields of a sale that an account needs, whether derived or stored."""
+    """The fields of a sale that are needed to compute a member's monthly totals."""
 
     @property
     def sale_id(self) -> bytes: ...
@@ -123,7 +123,7 @@ class SaleAmounts(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class AccountEntry:
-    """One record: a member's sales to and purchases from one counterparty."""
+    """A member's published totals of sales to and purchases from one counterparty in one month and currency."""
 
     sold: SalesTotal = field(default=SalesTotal())
     bought: SalesTotal = field(default=SalesTotal())
@@ -132,7 +132,7 @@ class AccountEntry:
     group_buy_fees: GroupBuyFees = field(default=GroupBuyFees())
 
     def to_value(self) -> dict[str, Any]:
-        """Encode the record value."""
+        """Encode these monthly totals as the value of a catalog record."""
         optional = {name: list(astuple(getattr(self, name))) for name in OPTIONAL_FIELDS}
         return {"sold": self.sold.to_row(), "bought": self.bought.to_row()} | {
             name: row for name, row in optional.items() if any(row)
@@ -140,7 +140,7 @@ class AccountEntry:
 
 
 def parse_account_key(key: bytes) -> AccountKey:
-    """Parse a record key. Raises ProtocolError (record_key)."""
+    """Parse an account record's key into month, currency and counterparty. Raises ProtocolError (record_key)."""
     month, _, rest = key.decode("ascii", "replace").partition("/")
     currency, _, counterparty = rest.partition("/")
     try:
@@ -156,7 +156,10 @@ def parse_account_key(key: bytes) -> AccountKey:
 
 
 def parse_account_entry(value: Mapping[str, Any]) -> AccountEntry:
-    """Parse a decoded record value. Raises ProtocolError (wrong_shape, out_of_range)."""
+    """Parse a member's published monthly totals for one counterparty.
+
+    Raises ProtocolError (wrong_shape, out_of_range).
+    """
     validation.check_fields(dict(value), FIELDS, OPTIONAL_FIELDS, allow_extra=True)
     return AccountEntry(
         SalesTotal(*value["sold"]),
@@ -168,7 +171,7 @@ def parse_account_entry(value: Mapping[str, Any]) -> AccountEntry:
 
 
 def build_account(member_id: bytes, all_sales: Iterable[RecognizedSale]) -> dict[AccountKey, AccountEntry]:
-    """Return a member's account records for these sales, ignoring those of other members."""
+    """Total a member's sales and purchases by month, currency and counterparty. Other members' sales are ignored."""
     grouped: defaultdict[AccountKey, tuple[list[RecognizedSale], list[RecognizedSale]]] = defaultdict(lambda: ([], []))
     for sale in all_sales:
         month = sales.to_month(sale.at_ms)
@@ -180,7 +183,7 @@ def build_account(member_id: bytes, all_sales: Iterable[RecognizedSale]) -> dict
 
 
 def sum_billed_amounts(amounts_minor: Iterable[int]) -> BilledAmounts:
-    """Sum charges and credits separately."""
+    """Sum the positive amounts as charges and the negative amounts as credits."""
     charged_minor = credited_minor = 0
     for amount_minor in amounts_minor:
         charged_minor += max(0, amount_minor)
@@ -189,7 +192,7 @@ def sum_billed_amounts(amounts_minor: Iterable[int]) -> BilledAmounts:
 
 
 def build_account_entry(sold: Sequence[SaleAmounts], bought: Sequence[SaleAmounts]) -> AccountEntry:
-    """Return the record for one month's sales to and purchases from a counterparty."""
+    """Return a member's account record for one month's sales to and purchases from one other member."""
     return AccountEntry(
         _sum_sales(sold),
         _sum_sales(bought),
@@ -271,7 +274,7 @@ GroupBuyTotalsRow = tuple[int, bytes, str, MemberTotals]
 
 @dataclass(frozen=True, slots=True)
 class AccountReconciliation:
-    """The result of reconciling all members' accounts."""
+    """The result of cross-checking all members' sales reports: totals, discrepancies and fees."""
 
     totals: Mapping[tuple[bytes, str], MemberTotals]
     """By member and currency."""
@@ -281,7 +284,7 @@ class AccountReconciliation:
 
 
 def reconcile_accounts(accounts: Mapping[bytes, Mapping[AccountKey, AccountEntry]]) -> AccountReconciliation:
-    """Reconcile all members' accounts, which must cover every month since trading began."""
+    """Cross-check all members' sales reports and compute the fees due. Pass every month since trading began."""
     months = {account_key.month for entries in accounts.values() for account_key in entries}
     group_buy_rows = []
     for month in months:
@@ -301,11 +304,13 @@ def charge_uncovered_shares(
     first: int = 0,
     last: int = MAX_MONTH,
 ) -> AccountReconciliation:
-    """Charge group buy organizers the fee on the shares they sold, as far as no supplier owes it on the bulk order.
+    """Charge group buy organizers any part of the co-op's fee on their resales that no supplier has covered.
 
-    This stops ordinary sales from posing as fee-free shares. *group_buy_rows* holds the monthly totals up to *last* of
-    everyone involved in group buys. Later purchases reverse the charge. Months are accumulated before comparing, so
-    returns of other goods do not increase it.
+    Resales to participants (shares) are normally free of fees, because the supplier owes the fee on the bulk order.
+    Charging the difference stops ordinary sales from posing as shares. A later bulk purchase reverses the charge.
+
+    *group_buy_rows* holds the monthly totals up to *last* of everyone involved in group buys. Months are accumulated
+    before comparing, so returns of other goods do not increase the charge.
     """
     totals, fees = dict(reconciliation.totals), dict(reconciliation.fees)
     cumulative: defaultdict[tuple[bytes, str], MemberTotals] = defaultdict(MemberTotals)
@@ -322,15 +327,16 @@ def charge_uncovered_shares(
 
 
 def _compute_uncovered_fee(totals: MemberTotals) -> int:
-    """Return the fee on an organizer's group buy shares, less what suppliers already owe on the bulk orders."""
+    """Return the co-op's fee on a group buy organizer's resales, less the fee that their suppliers already owe."""
     return max(0, totals.shares_fee_minor - min(totals.group_buy_fee_minor, max(0, totals.supplier_fee_minor)))
 
 
 def compare_accounts(accounts: Mapping[bytes, Mapping[AccountKey, AccountEntry]]) -> AccountReconciliation:
-    """Compare sellers' and buyers' reports of their monthly sales. Results for disjoint sets of reports add up.
+    """Compare sellers' and buyers' reports of their monthly sales, and return totals, fees and discrepancies.
 
     On a mismatch the higher fee is due and the lower amount counts toward patronage refunds, so neither omitting nor
     inventing a sale pays off. A discrepancy is reported only once both members have published records for that month.
+    Disjoint sets of reports can be compared separately and the results added.
     """
     totals: defaultdict[tuple[bytes, str], MemberTotals] = defaultdict(MemberTotals)
     fees: defaultdict[tuple[int, str], int] = defaultdict(int)
@@ -381,7 +387,7 @@ def compare_accounts(accounts: Mapping[bytes, Mapping[AccountKey, AccountEntry]]
 
 
 def detect_mismatches(entry: AccountEntry | None, counterparty_entry: AccountEntry | None) -> tuple[bool, bool]:
-    """Return whether two members' records disagree, as (sales differ, purchases differ)."""
+    """Compare two members' reports of their trade with each other; return (sales differ, purchases differ)."""
     mine, theirs = entry or AccountEntry(), counterparty_entry or AccountEntry()
     return (
         _normalize_report(mine.sold, mine.group_buy_fees.sold_minor)
@@ -392,7 +398,7 @@ def detect_mismatches(entry: AccountEntry | None, counterparty_entry: AccountEnt
 
 
 def _normalize_report(total: SalesTotal, shares_fee_minor: int) -> tuple[SalesTotal, int]:
-    """Return a report in comparable form; one without sales counts as empty."""
+    """Return a member's reported sales total and group buy fee for comparison; both are zero without sales."""
     return (total, shares_fee_minor) if total.count else (NO_SALES, 0)
 
 
@@ -403,7 +409,10 @@ def _get_reported_total(reports: Mapping[TradeKey, _TradeReport], trade: TradeKe
 def _index_by_trade(
     accounts: Mapping[bytes, Mapping[AccountKey, AccountEntry]],
 ) -> tuple[dict[TradeKey, _TradeReport], dict[TradeKey, _TradeReport], ReportedMonths]:
-    """Return sellers' reports, buyers' reports, and the (member, month) pairs that have records."""
+    """Index the sellers' and the buyers' sales reports by (month, currency, seller, buyer).
+
+    Also return the (member, month) pairs for which any report was published.
+    """
     seller_reports: dict[TradeKey, _TradeReport] = {}
     buyer_reports: dict[TradeKey, _TradeReport] = {}
     reported_months: ReportedMonths = set()

@@ -137,9 +137,9 @@ def summarize_journal(
     first: int = 0,
     last: int = MAX_MONTH,
 ) -> JournalSummary:
-    """Summarize one currency for the months *first* to *last*. Pass the complete journal.
+    """Total the treasury journal in one currency for the months *first* to *last*. Pass all its entries.
 
-    *approved* maps each passed poll to (amount, currency).
+    *approved* maps the ID of each poll that approved spending to (amount, currency).
     """
     balance_minor = pass_through_minor = 0
     totals_by_kind: defaultdict[JournalEntryKind, int] = defaultdict(int)

@@ -20,7 +20,7 @@ REFUND_BASIS_PARAMETER, RESERVE_PARAMETER = "refund_basis", "reserve_bp"
 
 @dataclass(frozen=True, slots=True)
 class PatronageRefund:
-    """The distribution of a surplus."""
+    """How the co-op's annual surplus is divided between the treasury and the members."""
 
     reserve_minor: int
     """Retained in the treasury."""

@@ -55,10 +55,10 @@ class RecognizedSale:
 def derive_order_sales(
     thread_id: bytes, messages: Sequence[DirectMessage], fee_at: Callable[[int], int]
 ) -> list[RecognizedSale]:
-    """Return the sales that result from an order's messages, given in canonical thread order.
+    """Return the sales and returns that an order's messages give rise to. Pass the messages in their agreed order.
 
-    *fee_at* returns the lowest fee in force during the day before a timestamp; a seller cannot quote less. It is called
-    with the latest message time up to the quote, so backdating the quote alone has no effect.
+    *fee_at* returns the co-op's lowest sales fee during the day before a timestamp; a seller cannot quote a lower fee.
+    It is called with the latest timestamp of any message up to the quote, so backdating only the quote has no effect.
     """
     sales: list[RecognizedSale] = []
     order: OrderState | None = None
@@ -165,7 +165,7 @@ def compute_fee(net_minor: int, fee_bp: int) -> int:
 
 
 def compute_sales_root(sale_ids: Iterable[bytes]) -> bytes:
-    """Return the root hash of the trie whose keys are the sale IDs and whose values are empty."""
+    """Return a hash that identifies a set of sales: the root of a Merkle trie with their IDs as keys."""
     return trie.summarize_entries(trie.make_entries((sale_id, b"") for sale_id in sale_ids)).hash
 
 

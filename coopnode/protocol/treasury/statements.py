@@ -30,7 +30,7 @@ SETTLEMENT_KINDS = frozenset({JournalEntryKind.FEE, JournalEntryKind.PAYMENT, Jo
 
 @dataclass(frozen=True, slots=True)
 class StatementLine:
-    """One member's sales to another in a month, as far as both report them as billed through the co-op."""
+    """One member's monthly sales to another that the co-op bills, limited to the amount that both report."""
 
     month: int
     currency: str
@@ -69,7 +69,7 @@ class MemberStatement:
 
     @property
     def balance_minor(self) -> int:
-        """The net balance."""
+        """The amount owed to the member: sales less purchases, credits and the co-op's fee. Negative if they owe."""
         return (
             self.sold_minor
             - self.sales_credits_minor
@@ -80,7 +80,7 @@ class MemberStatement:
 
     @property
     def outstanding_minor(self) -> int:
-        """The balance left after the journal entries."""
+        """The balance that remains after the payments recorded in the treasury journal."""
         return self.balance_minor + self.fee_paid_minor + self.net_paid_minor
 
     def get_settlement_entries(self) -> list[tuple[JournalEntryKind, int]]:
@@ -111,7 +111,7 @@ class StatementRun:
 
 
 def is_central_billing_enabled(policy: Mapping[str, PolicyValue]) -> bool:
-    """Return whether newly quoted orders are settled through monthly statements."""
+    """Return whether new orders between members are paid through the co-op's monthly billing statements."""
     return parameters.get_choice_parameter(policy, CENTRAL_BILLING_PARAMETER) == "yes"
 
 

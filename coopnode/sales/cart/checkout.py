@@ -80,9 +80,10 @@ def check_out(
     *,
     seat: int = buyer.GUEST_SEAT,
 ) -> tuple[bool, PostCommit]:
-    """Send a quote request to every seller. Return whether the checkout is new, and the post-commit work.
+    """Check out a cart by sending a quote request to every seller.
 
-    Nothing is sent if the access token was already used, or if InvalidInputError or NodeError is raised.
+    Return whether the checkout is new, and the work to do after the transaction commits. Nothing is sent if the access
+    token was already used, or if InvalidInputError or NodeError is raised.
     """
     checkout_id, mailbox = hash_access_token(access_token), MessageBox(tx, context)
     if tx.orders.list_by_cart(checkout_id):
@@ -122,7 +123,10 @@ def check_out(
 
 
 def list_checkout_orders(tx: Transaction, access_token: str, *, guests_only: bool = False) -> list[OrderRow]:
-    """Return the orders for an access token; with *guests_only*, never the member's own. Raises NotFoundError."""
+    """Return the orders of the checkout that an access token unlocks. Raises NotFoundError.
+
+    With *guests_only*, orders that this node's member placed are never returned.
+    """
     rows = tx.orders.list_by_cart(hash_access_token(access_token))
     if not rows or (guests_only and rows[0].side != GUEST_SIDE):
         raise NotFoundError("No orders were found for this link. Orders are deleted some time after they end.")
@@ -130,7 +134,7 @@ def list_checkout_orders(tx: Transaction, access_token: str, *, guests_only: boo
 
 
 def get_checkout_order(tx: Transaction, access_token: str, thread_id: str, *, guests_only: bool = False) -> OrderRow:
-    """Return the order with this hex ID from the access token's checkout. Raises NotFoundError."""
+    """Return one order, by hex ID, of the checkout that the access token unlocks. Raises NotFoundError."""
     for row in list_checkout_orders(tx, access_token, guests_only=guests_only):
         if row.thread_id.hex() == thread_id:
             return row
@@ -140,7 +144,7 @@ def get_checkout_order(tx: Transaction, access_token: str, thread_id: str, *, gu
 def build_checkout_views(
     tx: Transaction, context: NodeContext, catalog: CatalogReader, access_token: str, *, guests_only: bool = False
 ) -> list[CheckoutOrderView]:
-    """Return the buyer's view of the orders for an access token. Raises NotFoundError."""
+    """Return the buyer's view of the orders in the checkout that an access token unlocks. Raises NotFoundError."""
     mailbox = MessageBox(tx, context)
     views = []
     for row in list_checkout_orders(tx, access_token, guests_only=guests_only):
@@ -167,10 +171,10 @@ def submit_buyer_event(
     *,
     guests_only: bool = False,
 ) -> tuple[None, PostCommit]:
-    """Send an event as the buyer of one of a token's orders. Raises NotFoundError or InvalidInputError.
+    """Send an order event as the buyer, authorized by the checkout's access token.
 
     To place an order, *fields* must name the quote and total that the buyer saw, so that a newer quote is never ordered
-    unseen.
+    unseen. Raises NotFoundError or InvalidInputError.
     """
     row = get_checkout_order(tx, access_token, thread_id, guests_only=guests_only)
     if kind not in order_operations.MANUAL_EVENTS:
@@ -188,7 +192,7 @@ def submit_buyer_event(
 def erase_guest_data(
     tx: Transaction, context: NodeContext, access_token: str, erasure_request: str
 ) -> tuple[None, PostCommit]:
-    """Erase a guest's data and invalidate the token.
+    """Erase a guest's personal data and invalidate the access token of their checkout.
 
     Unaccepted orders are canceled; sellers of accepted ones receive *erasure_request*. Pending messages are still
     delivered, without name and address.

@@ -97,7 +97,7 @@ def sum_by_currency(estimates: Iterable[SellerEstimate]) -> dict[str, int]:
 
 
 def build_seller_cart(estimate: SellerEstimate, catalog: CatalogReader) -> SellerCartSchema:
-    """Return an estimate as the API and the cart page show it."""
+    """Return the cost estimate for one seller's part of a cart, as the API and the cart page show it."""
     currency, total = estimate.currency, estimate.total
     return SellerCartSchema(
         member=estimate.seller.hex(),

@@ -139,7 +139,7 @@ def encode_cart(cart: ShoppingCart) -> str:
 
 
 def decode_cart(text: str) -> ShoppingCart:
-    """Decode a cart. Corrupt or incompatible input gives an empty cart."""
+    """Decode a cart from its cookie value. Corrupt or incompatible input gives an empty cart."""
     try:
         data = urlsafe_b64decode(text.encode("ascii") + b"=" * (-len(text) % 4))
         items_by_seller, shipping_methods, country, near, consolidate, raw_referrals = json.loads(

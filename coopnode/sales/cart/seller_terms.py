@@ -126,7 +126,7 @@ class SellerTerms:
 
 
 def _parse_record(collection: str, key: bytes, value: bytes) -> dict[str, Any] | None:
-    """Parse a record; None if it is invalid."""
+    """Parse one of a seller's catalog records; None if it is invalid."""
     try:
         return records.decode_record(collection, key, value)
     except ProtocolError:

@@ -141,7 +141,7 @@ def join_group_buy(tx: Transaction, context: NodeContext, request: JoinGroupBuy)
 
 
 def leave_group_buy(tx: Transaction, context: NodeContext, request: LeaveGroupBuy) -> tuple[GroupBuyView, PostCommit]:
-    """Withdraw this member's share, if the group buy allows it."""
+    """Withdraw this member's order from a group buy, if its terms allow that."""
     mailbox, entry = MessageBox(tx, context), _find_group_buy(tx, context, request.group_buy, include_inactive=True)
     share = participation.find_own_share(tx, entry)
     if share is None or entry.organizer == context.member_id:

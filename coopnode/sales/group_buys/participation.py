@@ -58,7 +58,7 @@ def find_own_share(tx: Transaction, entry: GroupBuyEntry) -> OrderRow | None:
 
 
 def check_can_withdraw(mailbox: MessageBox, order: OrderState) -> None:
-    """Raise InvalidInputError if the order is a group buy share that is binding."""
+    """Raise InvalidInputError if the order is a participant's part of a group buy and cannot be withdrawn."""
     key = queries.get_initial_request(order).get(GROUP_BUY)
     # A share that is still quoted was not ordered automatically, so it differs from the agreed terms.
     if key is None or order.status is OrderStatus.QUOTED:

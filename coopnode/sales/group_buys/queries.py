@@ -43,9 +43,9 @@ class GroupBuyEntry:
 
 
 def derive_checkout_id(organizer: bytes, key: str) -> bytes:
-    """Return the checkout ID shared by a group buy's orders.
+    """Return the ID that links a group buy's orders, stored where ordinary orders have their checkout ID.
 
-    Anyone can compute it. It is shorter than the hash of an access token, so no token can match it.
+    Anyone can compute it, but it grants no access: it is shorter than the hash of an access token, so no token matches.
     """
     return hashlib.sha256(b"coopnode/group-buy/v1\0" + organizer + key.encode()).digest()[:16]
 
@@ -59,13 +59,16 @@ def derive_share_id(thread_id: bytes) -> bytes:
 
 
 def get_initial_request(order: OrderState) -> Mapping[str, Any]:
-    """Return the body of an order's first quote request, which fixes the group buy that the order belongs to."""
+    """Return the body of an order's first quote request, which names its group buy, if any; {} if it was rejected."""
     first = order.history[0]
     return first.message.body if first.reason is None else {}
 
 
 def get_group_buy_checkout_id(order: OrderState, side: OrderSide) -> bytes | None:
-    """Return the checkout ID of the group buy that this side of an order belongs to, if any."""
+    """Return the checkout ID that links an order to its group buy, or None if it belongs to none.
+
+    A bulk order belongs to the group buy only on the buyer's (organizer's) side, not on the supplier's.
+    """
     request = get_initial_request(order)
     if GROUP_BUY in request:
         return derive_checkout_id(get_party_member_id(order.seller), request[GROUP_BUY])
@@ -81,7 +84,7 @@ def get_own_group_buy(tx: Transaction, context: NodeContext, key: str) -> GroupB
 
 
 def list_own_group_buys(tx: Transaction, context: NodeContext) -> dict[str, GroupBuy]:
-    """Return this member's group buys by key."""
+    """Return the group buys that this member organizes, by record key."""
     parsed = (
         (key, _parse_group_buy(key, value))
         for key, value in own_records.get_own_records(tx, context, records.GROUP_BUY).items()
@@ -100,7 +103,7 @@ def publish_group_buy(mailbox: MessageBox, key: str, group_buy: GroupBuy | None)
 def list_known_group_buys(
     tx: Transaction, context: NodeContext, *, include_inactive: bool = False
 ) -> list[GroupBuyEntry]:
-    """Return the group buys of members that may sell; with *include_inactive*, of all members."""
+    """Return the group buys of members who may currently sell, or of all members with *include_inactive*."""
     membership, own_member_id = context.membership, context.member_id
     entries = [
         GroupBuyEntry(own_member_id, key, group_buy) for key, group_buy in list_own_group_buys(tx, context).items()
@@ -130,7 +133,7 @@ def _iter_member_group_buys(tx: Transaction, member_id: bytes) -> Iterator[Group
 
 
 def _parse_group_buy(key: bytes, value: bytes) -> GroupBuy | None:
-    """Parse a record; None if it is invalid."""
+    """Parse a group buy's catalog record; None if it is invalid."""
     try:
         return group_buys.parse_group_buy(records.decode_record(records.GROUP_BUY, key, value))
     except ProtocolError:

@@ -113,7 +113,7 @@ class JoinGroupBuy(RpcRequest[GroupBuyView], tag="group_buy.join"):
 
 
 class LeaveGroupBuy(RpcRequest[GroupBuyView], tag="group_buy.leave"):
-    """Withdraw this member's share, if the group buy allows it."""
+    """Withdraw this member's order from a group buy, if its terms allow that."""
 
     group_buy: str
 

@@ -198,7 +198,7 @@ def cancel_group_buy(mailbox: MessageBox, key: str, group_buy: GroupBuy, reason:
 
 
 def get_own_delivery_details(mailbox: MessageBox) -> tuple[dict[str, Any], dict[str, Any]]:
-    """Return this member's destination and customer data from its profile."""
+    """Return this member's delivery destination and customer data for an order, taken from their profile."""
     value = own_records.get_own_record(mailbox.tx, mailbox.context, PROFILE, PROFILE_KEY)
     profile = {} if value is None else records.decode_record(PROFILE, PROFILE_KEY, value)
     return (
@@ -229,7 +229,10 @@ def _request_bulk_order(mailbox: MessageBox, key: str, group_buy: GroupBuy, quan
 
 
 def _track_bulk_order(mailbox: MessageBox, key: str, group_buy: GroupBuy, purchase: OrderRow | None) -> None:
-    """React to the supplier order's status. A missing order was lost locally and will be resynced."""
+    """Advance or cancel a group buy according to the status of its bulk order with the supplier.
+
+    *purchase* is None if this node lost that order and has not yet recovered it from peers.
+    """
     elapsed_ms = mailbox.context.env.now_ms() - group_buy.closes_ms
     if purchase is None or purchase.status in (OrderStatus.REQUESTED, OrderStatus.ORDERED):
         if elapsed_ms > SUPPLIER_TIMEOUT_MS:
@@ -243,7 +246,7 @@ def _track_bulk_order(mailbox: MessageBox, key: str, group_buy: GroupBuy, purcha
 
 
 def _review_quote(mailbox: MessageBox, key: str, group_buy: GroupBuy, thread_id: bytes) -> None:
-    """Order if the quote is within the agreed terms; otherwise cancel the group buy."""
+    """Place a group buy's bulk order if the supplier's quote is within the price limit; otherwise cancel."""
     order, authorization = _load_order(mailbox, thread_id), mailbox.tx.orders.get_price_limit(thread_id)
     if order.status is not OrderStatus.QUOTED or order.request is None:
         return
@@ -262,7 +265,7 @@ def _review_quote(mailbox: MessageBox, key: str, group_buy: GroupBuy, thread_id:
 
 
 def _quote_shares(mailbox: MessageBox, key: str, group_buy: GroupBuy, purchase: OrderState) -> None:
-    """Quote each participant their part of the goods, the cost and the shipping."""
+    """Send each group buy participant a quote for their part of the purchased goods and of the shipping cost."""
     billable = [(line.quoted, purchase.get_billable_quantity(line)) for line in purchase.lines]
     total_pieces = sum(quantity for _, quantity in billable) * group_buy.pieces_per_unit
     shares = _load_shares(mailbox, key, group_buy)
@@ -301,7 +304,7 @@ def _build_share_quote(
     rows: list[tuple[int, int]],
     fee_minor: int,
 ) -> dict[str, Any]:
-    """Build the quote for one share. Prices include tax at the supplier's rate."""
+    """Build the quote for one group buy participant. Prices include tax at the supplier's rate."""
     assert purchase.quote is not None, "a purchase always has a quote"
     quoted = purchase.lines[0].quoted
     line = {"sku": key, "title": group_buy.title, **({"tax_bp": quoted["tax_bp"]} if "tax_bp" in quoted else {})}
@@ -330,7 +333,7 @@ def _build_share_quote(
 
 
 def _load_shares(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> list[_Share]:
-    """Return the enrolled shares in order of arrival, rejecting those of former members."""
+    """Return the participants' orders in a group buy, oldest first. Orders of former members are rejected."""
     roster, shares = mailbox.context.require_membership().roster, []
     for row in mailbox.tx.orders.list_group_buy_shares(queries.derive_checkout_id(mailbox.context.member_id, key)):
         if row.status != OrderStatus.REQUESTED or queries.derive_share_id(row.thread_id) not in group_buy.shares:
@@ -369,7 +372,7 @@ def _get_rejection_message(mailbox: MessageBox, order: OrderState, group_buy: Gr
 
 
 def get_share_pieces(order: OrderState) -> int:
-    """Return the number of pieces that a share requests."""
+    """Return how many pieces a participant's order requests from a group buy."""
     return int(queries.get_initial_request(order)["items"][0][1])
 
 
@@ -386,7 +389,7 @@ def _is_due_to_close(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> bool
 
 
 def _deadline_key(key: str) -> str:
-    """Return the `meta` key for when this node first saw the deadline pass."""
+    """Return the `meta` table key that stores when this node first saw a group buy's deadline pass."""
     return f"group_buy_deadline/{key}"
 
 

@@ -56,7 +56,7 @@ class LineAmounts:
 
 @dataclass(frozen=True, slots=True)
 class ShippingCharge:
-    """A document-level charge for shipping."""
+    """A shipping charge that applies to a whole invoice or order rather than to one line."""
 
     name: str
     cost: QuotedCost
@@ -74,7 +74,7 @@ class TaxSubtotal:
 
 @dataclass(frozen=True, slots=True)
 class DocumentTotals:
-    """The totals of a document."""
+    """The totals of an invoice or other order document."""
 
     taxes: tuple[TaxSubtotal, ...] = ()
     goods_minor: int = 0
@@ -145,7 +145,7 @@ def get_tax_category(rate_bp: int | None, exemption_category: str = "") -> TaxCa
 
 
 def group_by_tax_category(total: OrderTotal, exemption_category: str = "") -> list[tuple[TaxCategory, int, int]]:
-    """Convert an order total to the *agreed* argument of `compute_net_amounts`."""
+    """Return an order total as (tax category, gross amount, tax amount) for each tax rate."""
     return [
         (get_tax_category(rate.tax_bp, exemption_category), rate.net_minor + rate.tax_minor, rate.tax_minor)
         for rate in total.rates
@@ -167,7 +167,10 @@ def compute_line_amounts(cost: QuotedCost, net_minor: int, discount_reasons: Ite
 
 
 def _find_net_amount(gross_minor: int, agreed_tax_minor: int, rate_bp: int) -> int:
-    """Return the net amount whose gross is closest to *gross_minor*; ties go to the agreed tax."""
+    """Return the net amount that, with tax added, comes closest to *gross_minor*.
+
+    On a tie, choose the one whose tax is closest to *agreed_tax_minor*.
+    """
     estimate = gross_minor * BP_SCALE // (BP_SCALE + rate_bp)
 
     def distance(net_minor: int) -> tuple[int, int]:

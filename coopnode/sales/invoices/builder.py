@@ -163,7 +163,7 @@ def _build_invoice(order: OrderState, invoice: OrderInvoice, base: OrderDocument
 
 
 def _infer_exemption_category(order: OrderState, base: OrderDocument) -> str:
-    """Return the tax category for untaxed goods. A seller without a tax ID is out of scope, not exempt."""
+    """Return the tax category for untaxed goods: "out of scope" if the seller has no tax ID, else "exempt" or ""."""
     rates = {*(line.quoted.get("tax_bp") for line in order.lines), (order.shipping_method or {}).get("tax_bp")}
     is_registered = bool(base.seller.vat_id or base.seller.tax_number)
     if not is_registered and (rates == {None} or (base.exemption_reason and rates <= {None, 0})):
@@ -233,12 +233,12 @@ def _build_line(index: int, line: OrderLine, quantity: int, outstanding: int = 0
 
 
 def _iter_applied_events(order: OrderState) -> Iterable[OrderEvent]:
-    """Yield the events that took effect, in order."""
+    """Yield the order's events chronologically, skipping rejected ones."""
     return (event for event in order.history if event.reason is None)
 
 
 def _find_last_event(order: OrderState, event_kind: OrderEventKind) -> OrderEvent | None:
-    """Return the last applied event of a kind."""
+    """Return the order's last event of the given kind that was not rejected, or None."""
     events = [event for event in _iter_applied_events(order) if event.kind is event_kind]
     return events[-1] if events else None
 

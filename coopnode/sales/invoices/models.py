@@ -75,7 +75,7 @@ class DocumentLine:
 
 @dataclass(frozen=True, slots=True)
 class OrderDocument:
-    """One document of an order."""
+    """A document generated from an order, such as a confirmation, packing slip or invoice."""
 
     kind: DocumentKind
     number: str

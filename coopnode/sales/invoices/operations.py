@@ -61,7 +61,7 @@ def set_invoice_settings(
 
 
 def export_document(tx: Transaction, context: NodeContext, request: ExportOrderDocument) -> OrderDocumentFile:
-    """Return a document as UBL."""
+    """Return an invoice or other order document as UBL XML."""
     row = order_operations.find_order(tx, request.order, request.side)
     document = load_document(MessageBox(tx, context), row.thread_id, request.kind, request.number)
     return OrderDocumentFile(xml_export.get_ubl_filename(document), document.number, xml_export.render_ubl(document))

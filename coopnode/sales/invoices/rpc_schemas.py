@@ -55,7 +55,7 @@ class InvoiceSettings(InvoiceIssuer, frozen=True):
 
 
 class InvoiceSettingsView(InvoiceSettings, frozen=True, kw_only=True):
-    """The invoice settings and their effect."""
+    """The invoice settings, with the resulting seller details and the required fields that are still missing."""
 
     issuer: InvoiceIssuer
     """The settings, completed from the profile."""

@@ -84,7 +84,10 @@ def list_missing_fields(issuer: Mapping[str, Any]) -> list[str]:
 def build_invoice_fields(
     mailbox: MessageBox, order: OrderState, kind: OrderEventKind, overrides: Mapping[str, Any]
 ) -> Json:
-    """Return the generated fields of an invoice or credit note. Raises InvalidInputError."""
+    """Return the automatically filled fields of an invoice or credit note, such as its number and date.
+
+    Raises InvalidInputError.
+    """
     settings, now_ms = load_invoice_settings(mailbox.tx), mailbox.context.env.now_ms()
     if settings.exemption_reason and order.exemption_category:
         raise InvalidInputError(
@@ -151,7 +154,7 @@ def issue_automatic_invoice(mailbox: MessageBox, thread_id: bytes, order: OrderS
 
 
 def get_due_invoice(tx: Transaction, order: OrderState) -> tuple[OrderEventKind, Json] | None:
-    """Return the kind and fields of the document to issue automatically, if any."""
+    """Return the kind and fields of the invoice or credit note to issue automatically for an order, if any."""
     if not order.number or not load_invoice_settings(tx).automatic:
         return None
     # Never re-invoice automatically: the seller may have credited those items on purpose.

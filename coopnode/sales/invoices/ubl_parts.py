@@ -43,7 +43,7 @@ def render_party(party: DocumentParty, *sections: str) -> str:
 
 
 def render_item(line: DocumentLine, tax: TaxCategory | None = None) -> str:
-    """Render an item, with its tax category if *tax* is given."""
+    """Render a line's product as UBL XML, with its tax category if *tax* is given."""
     return aggregate_element(
         "Item",
         basic_element("Name", line.title)

@@ -38,7 +38,7 @@ PICKUP_CONTACT_FIELDS = ("email", "name", "phone")
 
 @dataclass(frozen=True, slots=True)
 class PriceLimit:
-    """The terms that a buyer accepts before there is a quote."""
+    """The maximum total and shipping method that a buyer accepts in advance, so that ordering is automatic."""
 
     max_total_minor: int
     """For one seller's goods and shipping."""
@@ -157,13 +157,16 @@ def advance_buyer_order(mailbox: MessageBox, thread_id: bytes, order: OrderState
 
 
 def _is_request_recent(order: OrderState, now_ms: int) -> bool:
-    """Return whether the price limit is still valid. Later quotes need the buyer's confirmation."""
+    """Return whether the quote request is recent enough to order automatically, without asking the buyer again."""
     request = next(event.message for event in reversed(order.history) if event.kind is OrderEventKind.REQUEST_QUOTE)
     return now_ms - request.sent_at_ms <= PRICE_LIMIT_TTL_MS
 
 
 def find_authorized_method(order: OrderState, authorization: PriceLimitRow) -> int | None:
-    """Return the index of the shipping method with which the quote meets the price limit, or None."""
+    """Return the index of the shipping method to order with automatically, or None if the buyer must decide.
+
+    The quote must match the request and stay within the buyer's price limit.
+    """
     if order.status is not OrderStatus.QUOTED or order.quote is None or order.request is None:
         return None
     if GROUP_BUY in order.request:
@@ -186,14 +189,17 @@ def find_authorized_method(order: OrderState, authorization: PriceLimitRow) -> i
 
 
 def is_waiting_for_stops(order: OrderState, authorization: PriceLimitRow) -> bool:
-    """Return whether a pickup route will be ordered automatically once all its sellers respond."""
+    """Return whether an order for a pickup route only awaits the responses of the sellers along the route."""
     return "stops" in (order.request or {}) and find_authorized_method(order, authorization) is not None
 
 
 def _order_pickup_route(
     mailbox: MessageBox, thread_id: bytes, order: OrderState, authorization: PriceLimitRow, method_index: int
 ) -> None:
-    """Order a pickup route once all its sellers respond; request a new quote if any dropped out."""
+    """Order a pickup route once all sellers on it have responded to their own orders.
+
+    If some sellers dropped out, request a new quote without them. If all did, cancel the route.
+    """
     assert order.request is not None, "a quote always follows a request"
     sibling_orders = [
         row for row in mailbox.tx.orders.list_by_cart(authorization.cart_id) if row.thread_id != thread_id
@@ -266,10 +272,9 @@ def place_order(
 
 
 def find_shipping_method(order: OrderState, name: str, *, can_ship: bool = True) -> int | None:
-    """Return the index of the named shipping method, or the default described in `PriceLimit`.
+    """Return the index of the quote's shipping method called *name*, or None if there is none.
 
-    The seller controls the order of methods, so it implies no preference. Without *can_ship*, only pickup is
-    considered.
+    Without a name, choose the cheapest delivery method, or else pickup. Without *can_ship*, only pickup is considered.
     """
     assert order.quote is not None, "shipping methods come from the quote"
     methods = [

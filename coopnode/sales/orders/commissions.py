@@ -28,10 +28,10 @@ def record_commission(mailbox: MessageBox, thread_id: bytes, order: OrderState) 
 
 
 def report_commission(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
-    """As the seller, report an order's commission to the storefront's owner, unless their node placed the order.
+    """As the seller, report an order's commission to the storefront's owner.
 
-    Commissions settled through the co-op's monthly billing statement are always reported, because both members' totals
-    are derived from these messages.
+    No report is needed if the owner's node placed the order, since it can compute the commission itself. The exception
+    is a commission settled through the co-op's monthly billing statement, whose totals are derived from these reports.
     """
     commission = _get_commission(order, thread_id)
     if commission is None or (commission.curator == get_party_member_id(order.buyer) and not commission.on_statement):
@@ -81,7 +81,10 @@ def _validate_message(message: DirectMessage, first: DirectMessage | None) -> No
 
 
 def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
-    """Store the seller's latest commission report and, on both nodes, any amounts that the co-op bills monthly."""
+    """Process a thread of commission reports from a seller to a storefront's owner.
+
+    Both nodes store any amounts that the co-op bills monthly. The storefront's node also stores the latest report.
+    """
     thread = mailbox.load_thread(thread_id)
     if thread.first_message is None:
         return

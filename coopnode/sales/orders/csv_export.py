@@ -37,7 +37,7 @@ SHIPPING_SKU = "shipping"
 
 
 def export_orders(tx: Transaction, context: NodeContext, request: ExportOrders) -> OrderCsvBatch:
-    """Return one batch of orders, oldest first."""
+    """Export one batch of orders as CSV, oldest first."""
     mailbox, catalog = MessageBox(tx, context), CatalogReader(tx, context)
     order_filter = build_order_filter(tx, catalog, ListOrders(request.side, status=request.status, query=request.query))
     limit = max(0, min(request.limit, MAX_ORDER_ROWS))

@@ -54,7 +54,7 @@ def get_status_label(status: str) -> str:
 
 
 def get_next_action_label(kind: str) -> str:
-    """Return a short prompt for the next action, or "" if there is none."""
+    """Return a short prompt for what the user should do next on an order, or "" if there is nothing to do."""
     labels = {
         OrderEventKind.ACCEPT: _("Accept order"),
         OrderEventKind.SHIPMENT: _("Ship order"),
@@ -91,7 +91,7 @@ def get_unavailable_label(reason: str) -> str:
 
 
 def describe_event(order: OrderState, event: OrderEvent) -> str:
-    """Describe an event, without its actor or attached text."""
+    """Describe an order event for display, without saying who sent it or quoting its text."""
     body = event.message.body
     match event.kind:
         case OrderEventKind.REQUEST_QUOTE:
@@ -156,7 +156,7 @@ def get_event_text(event: OrderEvent) -> str:
 
 
 def describe_rejection(reason: RejectionReason | None) -> str:
-    """Explain why an event had no effect; "" if it was applied."""
+    """Explain why an order event was rejected; "" if it was applied."""
     if reason is None:
         return ""
     labels = {
@@ -169,7 +169,7 @@ def describe_rejection(reason: RejectionReason | None) -> str:
 
 
 def describe_action_error(code: str) -> str:
-    """Return the user message for a rejection code, or "" if the error's own message applies."""
+    """Return the user message for a rejected order action, or "" if the error's own message should be shown."""
     labels = {
         RejectionReason.INVALID_TRANSITION.value: _("This order has changed. Check its current status."),
         RejectionReason.QUOTE_MISMATCH.value: _("There is a newer quote. Please review it first."),

@@ -35,7 +35,7 @@ MAX_MESSAGES_PER_SIDE = 500
 
 
 def validate_order_message(message: DirectMessage, first: DirectMessage | None) -> None:
-    """Reject a message that is not between the order's buyer and seller, or is over the quota."""
+    """Reject an order message that is not between the order's buyer and seller, or exceeds the message quota."""
     if len(message.recipients) != 1:
         raise ProtocolError(RejectionReason.NOT_A_PARTY, "an order must have exactly one seller")
     if message.number >= MAX_MESSAGES_PER_SIDE:
@@ -47,7 +47,7 @@ def validate_order_message(message: DirectMessage, first: DirectMessage | None) 
 
 
 def handle_order_thread(mailbox: MessageBox, thread_id: bytes) -> None:
-    """Index an order and take any automatic action, or defer it to the periodic task."""
+    """Update the order index after new messages and take any automatic action, or defer that to a periodic task."""
     tx, context, now_ms = mailbox.tx, mailbox.context, mailbox.context.env.now_ms()
     thread = mailbox.load_thread(thread_id)
     order = reduce_thread(thread)
@@ -190,7 +190,10 @@ def run_order_tasks(mailbox: MessageBox) -> None:
 
 
 def should_resend(message: DirectMessage) -> bool:
-    """Return whether to resend an event after a restore. Automatic events are regenerated instead."""
+    """Return whether to send an order message again after a restore from backup.
+
+    Quotes and other automatic messages are not resent, because the node generates them anew.
+    """
     body = message.body
     return (
         body.get("event") != events.OrderEventKind.QUOTE

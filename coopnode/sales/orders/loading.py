@@ -1,6 +1,6 @@
 """Load an order and its customer data from a message thread.
 
-Signed content is permanent, so erasable data is kept in the messages' private parts.
+Signed content is permanent, so customer data is kept in a separate, erasable part of each message.
 """
 
 from __future__ import annotations
@@ -33,5 +33,5 @@ def load_customer(mailbox: MessageBox, order: OrderState) -> dict[str, Any]:
 
 
 def get_buyer_vat_id(mailbox: MessageBox, order: OrderState) -> str:
-    """Return the buyer's VAT ID, or "". Older messages carry it in the signed body."""
+    """Return the buyer's VAT ID from the order's customer data or else its quote request; "" if there is none."""
     return str(load_customer(mailbox, order).get("vat_id", (order.request or {}).get("vat_id", "")))

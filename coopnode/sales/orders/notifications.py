@@ -1,6 +1,6 @@
 """Decide which order events trigger notifications, and on which channels.
 
-This module only queues notifications. It counts the counterparty's messages in order, so a duplicate is notified once.
+Notifications are only queued here. A count of the other party's processed events prevents duplicate notifications.
 """
 
 from __future__ import annotations
@@ -67,9 +67,9 @@ def queue_order_notifications(
     *,
     checkout_id: bytes | None,
 ) -> int:
-    """Queue notifications for the other party's new order events, and return how many are now processed.
+    """Queue notifications for the other party's order events after the first *processed_count*.
 
-    *recipient* is "seller", "buyer" or "guest". Guests are notified only if they opted in.
+    Return the new count. *recipient* is "seller", "buyer" or "guest". Guests are notified only if they opted in.
     """
     side = get_order_side(recipient)
     notices, now_ms = mailbox.tx.notifications, mailbox.context.env.now_ms()
@@ -100,7 +100,7 @@ def get_notification_channels(config: NodeConfig, *, is_guest: bool, has_email: 
 
 
 def get_order_side(name: str) -> OrderSide:
-    """Map a stored side name to an order side. Guests are buyers."""
+    """Convert a notification recipient ("seller", "buyer" or "guest") to an order side. Guests are buyers."""
     return OrderSide.BUYER if name == GUEST_SIDE else OrderSide(name)
 
 
@@ -142,7 +142,7 @@ def request_email_opt_in(
 
 
 def make_opt_in_code(context: NodeContext, checkout_id: bytes) -> str:
-    """Return the confirmation code, which only the email's recipient receives."""
+    """Return the code that is emailed to a guest so that they can confirm that they want order emails."""
     mac = bytes.fromhex(keystore.derive_secret(context.keys, f"opt-in code {_token_context(checkout_id)}"))[
         :_CODE_BYTES
     ]
@@ -150,7 +150,7 @@ def make_opt_in_code(context: NodeContext, checkout_id: bytes) -> str:
 
 
 def resolve_opt_in_code(tx: Transaction, context: NodeContext, code: str) -> str:
-    """Return the access token for a confirmation code. Raises NotFoundError."""
+    """Return the checkout's access token for a code from an opt-in email. Raises NotFoundError."""
     access_token = get_access_token(tx, context, _verify_opt_in_code(context, code))
     if not access_token:
         raise NotFoundError("This confirmation link is invalid or has expired.")
@@ -158,7 +158,7 @@ def resolve_opt_in_code(tx: Transaction, context: NodeContext, code: str) -> str
 
 
 def confirm_opt_in(tx: Transaction, context: NodeContext, code: str) -> str:
-    """Enable emails for a checkout and return its access token. Raises NotFoundError."""
+    """Confirm a guest's opt-in to order emails and return the checkout's access token. Raises NotFoundError."""
     access_token = resolve_opt_in_code(tx, context, code)
     tx.notifications.confirm_guest_email(_verify_opt_in_code(context, code) or b"")
     return access_token
@@ -179,7 +179,7 @@ def _normalize_email(email: str) -> str:
 
 
 def get_access_token(tx: Transaction, context: NodeContext, checkout_id: bytes | None) -> str:
-    """Return a guest's access token, or "" if none is stored or it cannot be decrypted."""
+    """Return the token for a guest's private order link, or "" if none is stored or it cannot be decrypted."""
     encrypted = None if checkout_id is None else tx.notifications.get_guest_token(checkout_id)
     if checkout_id is None or encrypted is None:
         return ""

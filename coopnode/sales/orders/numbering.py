@@ -19,7 +19,7 @@ _NUMBER_PATTERN = re.compile(r"([0-9]{4})-([0-9]{5,12})$")
 
 
 def allocate_number(tx: Transaction, series: str, now_ms: int) -> str:
-    """Allocate the next number of a series, such as "2027-00001"."""
+    """Allocate the next order or invoice number, such as "2027-00001"."""
     year, generation = datetime.fromtimestamp(now_ms / 1_000, UTC).year, tx.meta.get_int(RESTORE_EPOCH_KEY)
     key, prefix = (
         (f"{_counter_key(series, year)} {generation}", f"{year}-{generation}")
@@ -32,7 +32,7 @@ def allocate_number(tx: Transaction, series: str, now_ms: int) -> str:
 
 
 def advance_counters(tx: Transaction, order: OrderState) -> None:
-    """Advance the counters past the numbers used in an order that this node sold."""
+    """Advance the order and invoice number counters past the numbers used in one of this member's sales."""
     used = {
         ORDER_SERIES: [order.number],
         INVOICE_SERIES: [invoice.number for invoice in (*order.invoices, *order.credit_notes)],

@@ -265,7 +265,10 @@ def send_order_event(
 
 
 def _validate_event(order: OrderState, side: OrderSide, kind: OrderEventKind, fields: Mapping[str, Any]) -> None:
-    """Raise InvalidInputError for a disallowed event, or an unknown field (which the protocol allows)."""
+    """Raise InvalidInputError if an order event is not allowed now or has an unknown field.
+
+    The protocol itself tolerates unknown fields.
+    """
     try:
         transitions.get_next_status(side, kind, order.status)
     except ProtocolError as error:
@@ -277,7 +280,7 @@ def _validate_event(order: OrderState, side: OrderSide, kind: OrderEventKind, fi
 
 
 def _validate_fields(fields: Mapping[str, Any], shapes: Mapping[str, validation.FieldValidator]) -> None:
-    """Raise InvalidInputError for an unknown or malformed field."""
+    """Raise InvalidInputError if a user-supplied field has no validator in *shapes* or fails it."""
     for name, value in fields.items():
         if name not in shapes:
             raise InvalidInputError(
@@ -292,7 +295,7 @@ def _validate_fields(fields: Mapping[str, Any], shapes: Mapping[str, validation.
 def _get_default_fields(
     mailbox: MessageBox, order: OrderState, kind: OrderEventKind, fields: Mapping[str, Any]
 ) -> dict[str, Any]:
-    """Return the event fields that the user does not have to enter."""
+    """Return the fields of an order event that are filled in automatically, such as the order number."""
     now_ms = mailbox.context.env.now_ms()
     match kind:
         case OrderEventKind.ACCEPT:

@@ -24,7 +24,7 @@ from coopnode.storage import Transaction
 
 
 def export_order_record(tx: Transaction, membership: CoopMembership, thread_id: bytes) -> bytes:
-    """Return an order with its proofs, without the buyer's name and address."""
+    """Export an order's signed messages as a verifiable file, without the buyer's name and address."""
     messages = [messages_module.decode_direct_message(data) for data in tx.messages.list_thread(thread_id)]
     members = sorted({get_party_member_id(party) for message in messages for party in message.parties})
     receipts = [
@@ -38,7 +38,7 @@ def export_order_record(tx: Transaction, membership: CoopMembership, thread_id: 
 
 
 def verify_order_record(membership: CoopMembership, catalog: CatalogReader, data: bytes) -> Json:
-    """Verify an order record and return its contents for the verification page. Raises InvalidInputError."""
+    """Verify an exported order file and return its contents for display. Raises InvalidInputError."""
     try:
         proof = order_proof.verify_order_proof(data, membership.coop_id)
     except ProtocolError as error:

@@ -40,7 +40,7 @@ UNKNOWN_SKU, NO_PRICE, SOLD_OUT, LIMITED_STOCK, MINIMUM_QUANTITY, OTHER_CURRENCY
 
 @dataclass(frozen=True, slots=True)
 class QuoteDraft:
-    """The part of a request that can be supplied. Without lines there is nothing to quote."""
+    """A quote before it is sent: the requested items that can be supplied, and the shipping options."""
 
     currency: str
     lines: tuple[QuoteFields, ...]
@@ -52,7 +52,7 @@ class QuoteDraft:
     """UNCL 5305 category if the buyer pays no tax; otherwise ""."""
 
     def to_body(self, until_ms: int, reserved_until_ms: int | None) -> QuoteFields:
-        """Return the body of the QUOTE event."""
+        """Return the quote as the body of the order event that is sent to the buyer."""
         body: QuoteFields = {
             "event": "quote",
             "currency": self.currency,
@@ -79,7 +79,7 @@ def compute_quote(
     get_available: AvailabilityLookup,
     buyer: DiscountBuyer | None = None,
 ) -> QuoteDraft:
-    """Price the body of a REQUEST_QUOTE event. *buyer* is None for a guest."""
+    """Compute a quote from the body of a buyer's quote request. *buyer* is None for a guest."""
     rules = [] if buyer is None else terms.list_discounts()
     referral = _get_referral(request, buyer)
     lines: list[QuoteFields] = []
@@ -122,7 +122,7 @@ def compute_quote(
 
 
 def _get_referral(request: Mapping[str, Any], buyer: DiscountBuyer | None) -> QuoteFields | None:
-    """Return the referring storefront. A member earns no commission on its own purchases."""
+    """Return the storefront that referred the buyer, or None if there is none or it is the buyer's own."""
     referral = request.get("referrer")
     if referral is None or (buyer is not None and buyer.member_id == referral["member"]):
         return None
@@ -150,7 +150,7 @@ def _build_line(sku: str, listing: Mapping[str, Any], quantity: int) -> QuoteFie
 
 
 def _apply_discount(line: QuoteFields, price: discounts.DiscountedPrice, listing: Mapping[str, Any]) -> QuoteFields:
-    """Return the line with a member discount, if any, which replaces its price tier."""
+    """Return the quote line with the buyer's member discount, if any, applied instead of its price tier."""
     if not price.rule_name:
         return line
     return {name: value for name, value in line.items() if name != "tier_quantity"} | {
@@ -199,7 +199,7 @@ def _build_shipping_method(shipping_terms: ShippingTerms, goods_minor: int, line
 
 
 def _get_main_tax_rate(lines: list[QuoteFields]) -> int | None:
-    """Return the rate with the largest subtotal. Shipping is taxed at the same rate as the goods."""
+    """Return the tax rate with the largest subtotal in a quote, which also applies to shipping."""
     by_rate: defaultdict[int, int] = defaultdict(int)
     for line in lines:
         if "tax_bp" in line:

@@ -34,7 +34,7 @@ DEFAULT_LOCATION = ""
 def get_available_quantity(
     tx: Transaction, context: NodeContext, terms: SellerTerms, sku: str, thread_id: bytes
 ) -> int | None:
-    """Return the quantity available to an order, or None if stock is not tracked."""
+    """Return the stock of a SKU that is available to an order, or None if its stock is not tracked."""
     stock = terms.get_stock(sku)
     if "quantity_milli" not in stock:
         return None if stock.get("available", True) else 0
@@ -49,7 +49,7 @@ def get_available_quantity(
 def reserve_for_quote(
     mailbox: MessageBox, thread_id: bytes, order: OrderState, lines: Iterable[EventBody]
 ) -> int | None:
-    """Record a quote's reservation and return its expiry time, or None if nothing is reserved.
+    """Reserve stock for a quote and return when the reservation expires, or None if nothing is reserved.
 
     To prevent hoarding, all quotes together can reserve at most half of a SKU's stock (or one unit), and a requester
     who does not order can reserve a SKU only once per RESERVATION_COOLDOWN_MS.
@@ -102,13 +102,13 @@ def has_quote_reservations(mailbox: MessageBox, skus: Iterable[str]) -> bool:
 
 
 def clear_cooldown(mailbox: MessageBox, order: OrderState) -> None:
-    """Let a buyer who has placed an order reserve its SKUs again."""
+    """Lift the anti-hoarding cooldown once a buyer orders, so that they can reserve the same SKUs again."""
     for sku in _get_quoted_quantities(order):
         mailbox.tx.orders.set_quote_reservation_expiry(_get_requester(order), sku, None)
 
 
 def purge_cooldowns(mailbox: MessageBox) -> None:
-    """Delete expired reservation cooldowns."""
+    """Delete expired cooldowns, which stop a buyer from repeatedly reserving a SKU without ordering."""
     mailbox.tx.orders.prune_quote_reservations(mailbox.context.env.now_ms() - RESERVATION_COOLDOWN_MS)
 
 
@@ -121,8 +121,8 @@ def reconcile_after_restore(
 ) -> None:
     """Update the stock deductions recorded for an order whose messages were recovered after a backup restore.
 
-    *before* and *after* are the order as of the restore, without and with those messages. The stock itself was
-    recovered from peers and already reflects them.
+    *before* is the order's state without the recovered messages, and *after* its state with them. Stock levels are not
+    changed: they were recovered from peers and already reflect those messages.
     """
     sold_before, sold_after = ({} if state is None else _get_sold_quantities(state) for state in (before, after))
     deducted = {
@@ -203,7 +203,7 @@ def _get_sold_quantities(order: OrderState) -> Mapping[str, int]:
 
 
 def _get_reservation_expiry(order: OrderState) -> int:
-    """Return when the reservation expires; 0 if there is none or the goods are sold."""
+    """Return when an order's stock reservation expires; 0 if there is none or the goods are sold."""
     if order.status is OrderStatus.ORDERED:
         return MAX_TIME_MS  # until the seller responds
     if order.status is not OrderStatus.QUOTED or order.quote is None:

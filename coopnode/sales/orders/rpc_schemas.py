@@ -101,7 +101,7 @@ class TaxRateTotal(Struct):
 
 
 class RoutePickup(Struct):
-    """An order that the seller of a pickup route collects from another member."""
+    """An order with another member whose goods the operator of a pickup route collects."""
 
     member: str
     member_name: str
@@ -152,7 +152,7 @@ class DocumentRef(Struct):
 
 
 class OrderEventView(OrderEventSchema, frozen=True, kw_only=True):
-    """An entry in the order history, with localized descriptions."""
+    """An event in an order's history, with localized descriptions."""
 
     message_id: str
     description: str
@@ -249,7 +249,7 @@ class GetOrder(RpcRequest[OrderView], tag="order.show"):
 
 
 class OrderPriceLimit(Struct):
-    """The terms that a buyer accepts before there is a quote."""
+    """The maximum total and shipping method that a buyer accepts in advance, so that ordering is automatic."""
 
     max_total_minor: int
     currency: str
@@ -297,7 +297,7 @@ class EraseCustomerData(RpcRequest[CustomerErasure], tag="order.erase"):
 
 
 class MarkedRead(Struct):
-    """The number of notifications that were unread."""
+    """The result of marking an order's notifications as read: how many were unread."""
 
     count: int
 
@@ -335,11 +335,11 @@ class PickList(Struct):
 
 
 class GetPickList(RpcRequest[PickList], tag="order.pick_list"):
-    """Return the pick list."""
+    """Return the pick list: the products still to be shipped for all accepted orders."""
 
 
 class OrderCsvBatch(Struct):
-    """One batch of an order export. The first has the header."""
+    """One batch of a CSV export of orders. Only the first batch has the header row."""
 
     order_count: int
     csv: str
@@ -369,18 +369,18 @@ class SavedReplyList(Struct):
 
 
 class ListSavedReplies(RpcRequest[SavedReplyList], tag="saved_reply.list"):
-    """List the saved replies."""
+    """List the seller's saved replies, which are templates for messages to customers."""
 
 
 class SetSavedReply(RpcRequest[SavedReplyList], tag="saved_reply.set"):
-    """Add or replace a saved reply."""
+    """Add or replace a saved reply, a template for messages to customers."""
 
     name: str
     text: str
 
 
 class RemoveSavedReply(RpcRequest[SavedReplyList], tag="saved_reply.remove"):
-    """Delete a saved reply."""
+    """Delete a saved reply, a template for messages to customers."""
 
     name: str
 
@@ -393,7 +393,7 @@ class OutboxRelay(Struct):
 
 
 class OutboxView(Struct):
-    """Undelivered direct messages, and this member's relays."""
+    """Undelivered direct messages, and the members (relays) that hold messages for this node while it is offline."""
 
     total: int
     messages: list[PendingMessageView]

@@ -105,7 +105,10 @@ def _send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> Non
 
 
 def check_can_accept(mailbox: MessageBox, thread_id: bytes, order: OrderState, quantities: Mapping[int, int]) -> None:
-    """Raise InvalidInputError if accepting would exceed stock. *quantities* is by line; {} means all."""
+    """Raise InvalidInputError if accepting the order would exceed the stock.
+
+    *quantities* gives the quantity to accept for each order line; {} accepts everything.
+    """
     require_synced(mailbox.context)
     requested = quantities or {number: line.ordered for number, line in enumerate(order.lines)}
     terms = SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id)
@@ -123,7 +126,7 @@ def check_can_accept(mailbox: MessageBox, thread_id: bytes, order: OrderState, q
 
 
 def require_synced(context: NodeContext) -> None:
-    """Raise NodeError if this node's data may be out of date, so it could oversell or reuse order numbers."""
+    """Raise NodeError if this node's data may be out of date, which could cause overselling or reused order numbers."""
     if not context.publisher.is_up_to_date:
         raise NodeError(
             "This node must sync with other members first, to avoid selling the same stock twice. If it is "
@@ -132,7 +135,7 @@ def require_synced(context: NodeContext) -> None:
 
 
 def _can_honor_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
-    """Return whether the goods are in stock and the quote is either unexpired or unchanged."""
+    """Return whether the goods are in stock, and the quote has not expired or its terms still apply."""
     tx, context = mailbox.tx, mailbox.context
     assert order.quote is not None, "an order can be placed only after a quote"
     terms = SellerTerms(tx, context, context.member_id)
@@ -160,7 +163,7 @@ def _price_order(
 
 
 def _get_discount_buyer(terms: SellerTerms, order: OrderState) -> DiscountBuyer | None:
-    """Return the buyer for discount rules, or None for a guest."""
+    """Return the buyer data that member discount rules are matched against, or None for a guest."""
     return None if order.buyer[-1] else terms.get_discount_buyer(get_party_member_id(order.buyer))
 
 

@@ -63,7 +63,7 @@ def apply_tax_exemption(
 
 
 def _apply_domestic_reverse_charge(terms: SellerTerms, quote: QuoteDraft, tag: str) -> QuoteDraft:
-    """Remove the tax from listings with *tag*, for which a domestic business buyer owes it."""
+    """Remove the tax from quote lines whose listing has *tag*, because a domestic business buyer owes that tax."""
     skus = {line["sku"] for line in quote.lines if tag in (terms.get_listing(line["sku"]) or {}).get("tags", ())}
     other_lines = [line for line in quote.lines if line["sku"] not in skus]
     if not skus or not all(
@@ -74,7 +74,7 @@ def _apply_domestic_reverse_charge(terms: SellerTerms, quote: QuoteDraft, tag: s
 
 
 def _remove_tax(quote: QuoteDraft, category: str, skus: Collection[str] | None = None) -> QuoteDraft:
-    """Remove the tax from all lines, or from *skus*. Shipping is untaxed only if every line is."""
+    """Remove the tax from all lines of a quote, or only from *skus*. Shipping is untaxed only if every line is."""
     lines = tuple(_remove_line_tax(line) if skus is None or line["sku"] in skus else line for line in quote.lines)
     if any(line.get("tax_bp") for line in lines):
         return replace(quote, lines=lines, exemption_category=category)

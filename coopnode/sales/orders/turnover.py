@@ -68,7 +68,7 @@ def publish_accounts(mailbox: MessageBox) -> None:
 
 
 def _to_sale_row(sale: RecognizedSale, thread_id: bytes, own_member_id: bytes) -> TreasurySaleRow:
-    """Convert a sale to a row. A guest sale on this node has this member as its counterparty."""
+    """Convert a sale to a database row. For a sale to this node's own guest, the counterparty is this member."""
     is_sold = sale.seller == own_member_id
     return TreasurySaleRow(
         sale.sale_id,

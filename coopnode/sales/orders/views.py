@@ -51,7 +51,7 @@ from coopnode.storage.tables.orders import OrderRow
 
 
 def build_order_summary(row: OrderRow, catalog: CatalogReader, unread_events: Sequence[str]) -> OrderSummary:
-    """Return an order for a list."""
+    """Return the summary of an order that is shown in order lists."""
     return OrderSummary(
         id=row.thread_id.hex(),
         side=row.side,
@@ -131,12 +131,12 @@ def build_order_view(
 
 
 def get_order_version(order: OrderState) -> int:
-    """Return the number of state-changing events, for optimistic concurrency checks."""
+    """Return how many events have changed the order's state, for optimistic concurrency checks."""
     return sum(event.reason is None and event.kind is not OrderEventKind.COMMENT for event in order.history)
 
 
 def build_pending_message(delivery: OutboxEntry, catalog: CatalogReader) -> PendingMessageView:
-    """Return an unacknowledged message with its delivery status."""
+    """Return the view of a direct message that its recipient has not acknowledged, with its delivery status."""
     name = catalog.get_member_name(delivery.member_id)
     return PendingMessageView(
         message_id=delivery.message_id.hex(),
@@ -152,7 +152,7 @@ def build_pending_message(delivery: OutboxEntry, catalog: CatalogReader) -> Pend
 
 
 def build_optional_price(amount_minor: int, currency: str) -> PriceSchema | None:
-    """Return an amount, or None if there is no currency yet."""
+    """Return an amount as a price for display, or None if the order has no currency yet."""
     return PriceSchema.from_minor(amount_minor, currency) if currency else None
 
 
@@ -170,7 +170,7 @@ def build_shipping_option(method: EventBody, total_minor: int, currency: str) ->
 
 
 def build_event_view(event: OrderEvent, order: OrderState) -> OrderEventView:
-    """Return an entry of the order history, described in the current locale."""
+    """Return the view of one event in an order's history, described in the current locale."""
     return OrderEventView(
         message_id=event.message.message_id.hex(),
         side="seller" if event.side is OrderSide.SELLER else "buyer",

@@ -88,7 +88,7 @@ def find_best_consolidation(
 def apply_consolidation(
     estimates: Sequence[SellerEstimate], consolidation: ConsolidatedDelivery
 ) -> tuple[SellerEstimate, ...]:
-    """Return the estimates with the route's sellers switched to pickup."""
+    """Return the cart's per-seller estimates, with the sellers on the pickup route switched from shipping to pickup."""
     sellers = {member_id for member_id, _ in consolidation.stops}
     return tuple(
         replace(estimate, method_index=_find_pickup_method(estimate), collector_id=consolidation.route.terms.member_id)
@@ -131,7 +131,7 @@ def _get_route_terms(tx: Transaction, context: NodeContext, member_id: bytes) ->
 def _iter_stops(
     tx: Transaction, context: NodeContext, estimates: Sequence[SellerEstimate]
 ) -> Iterator[pickup_routes.PickupStop]:
-    """Yield a stop, with location and weight, for each estimate that would be shipped."""
+    """Yield a pickup route stop for each seller in the cart who has a location and would otherwise ship."""
     for estimate in estimates:
         location = SellerTerms(tx, context, estimate.seller).get_profile().get("place")
         if location is not None and _is_shipped(estimate):

@@ -19,7 +19,7 @@ None means that they are unavailable and the count is trusted as signed by the t
 
 
 def no_ballots(count: dict[str, Any]) -> None:
-    """Return no ballots, so that every count is trusted as signed."""
+    """Look up no ballots, so that the tellers' signed counts are trusted instead of being recounted."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,7 +44,7 @@ class BlockContext:
         return identities
 
     def with_block_identities(self, state: CoopState) -> BlockContext:
-        """Return a context that also knows the keys introduced by the latest blocks, so no other source is needed."""
+        """Return a copy of this context that also knows the member keys that the latest blocks introduced."""
         updated = self.get_updated_identities(state)
         return (
             replace(self, get_identity=lambda member_id: updated.get(member_id) or self.get_identity(member_id))
@@ -53,9 +53,10 @@ class BlockContext:
         )
 
     def for_finalized_blocks(self) -> BlockContext:
-        """Return a context that accepts keys from any fork of a member's key log, for blocks that are already final.
+        """Return a copy of this context for validating blocks that are already final.
 
-        The tellers who signed those blocks may have known a shorter or different log.
+        If a member has published conflicting key changes, the copy accepts the keys from all of them, because the
+        tellers who signed the blocks may have known different ones.
         """
 
         def get_identity(member_id: bytes) -> MemberIdentity | None:

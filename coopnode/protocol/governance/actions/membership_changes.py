@@ -110,7 +110,10 @@ def apply_reactivate(action: Action, state: CoopState, block_context: BlockConte
 
 
 def apply_teller_return(action: Action, state: CoopState, block_context: BlockContext) -> CoopState:
-    """Record that a teller is back after a restore from backup. Its nonce proves that this block is newer than that."""
+    """Record that a teller has returned after a restore from backup.
+
+    The teller's signed statement contains a nonce, which shows the teller that this block was made after the restore.
+    """
     statement = _verify_self_statement(action, RETURN, state, block_context)
     return state.with_member(replace(state.members[statement.member_id], since_slot=state.slot))
 

@@ -97,11 +97,11 @@ def count_required_seconds(proposal: SignedStatement, state: CoopState) -> int:
 
 
 def create_poll(proposal: SignedStatement, state: CoopState) -> PollState:
-    """Return the poll that a block with the time of `state` would open for the proposal.
+    """Return the poll that would be opened for a proposal at the time of `state`.
 
-    Appeals are exempt from the voting-right check and the poll limits, because the appellant has no other recourse.
-    Raises ProtocolError (too_large; not_entitled; bad_action if already opened or over the limits), or if the effect or
-    method is invalid.
+    Appeals against expulsion need no voting right and ignore the poll limits, because the appellant has no other
+    recourse. Raises ProtocolError (too_large; not_entitled; bad_action if already opened or over the limits), or if the
+    effect or method is invalid.
     """
     if len(proposal.signed.body) > MAX_PROPOSAL_BYTES:
         raise ProtocolError(RejectionReason.TOO_LARGE, f"the proposal exceeds {MAX_PROPOSAL_BYTES} bytes")
@@ -195,13 +195,13 @@ def build_count_action(
 
 
 def encode_count_result(result: CountResult) -> list[Any]:
-    """Return a count result in its block representation."""
+    """Encode the result of a ballot count for inclusion in a block."""
     rounds = [[kind, *map(list, lists)] for kind, *lists in result.rounds]
     return [result.voters, result.abstain, result.passed, list(result.chosen), rounds]
 
 
 def decode_count_result(row: list[Any]) -> CountResult:
-    """Return the count result from its block representation. The shape must be validated first."""
+    """Decode the result of a ballot count from a block. Its shape must be validated first."""
     voters, abstain, passed, chosen, rounds = row
     return CountResult(
         voters, abstain, passed, tuple(chosen), tuple((kind, *map(tuple, lists)) for kind, *lists in rounds)
@@ -245,7 +245,7 @@ def tally_provisional(poll: PollState, ballots: Iterable[SignedStatement], state
 
 
 def is_countable(ballot: SignedStatement, poll: PollState, state: CoopState) -> bool:
-    """Return whether the ballot can be included in a count."""
+    """Return whether a ballot is valid for the poll and signed with a key that has not been replaced."""
     try:
         check_countable(ballot, poll, state)
     except ProtocolError:

@@ -27,7 +27,7 @@ MethodResult = tuple[bool, tuple[int, ...], tuple[CountRound, ...]]
 
 @dataclass(frozen=True, slots=True)
 class PollQuestion:
-    """Parameters of a count. Each method uses only the fields it needs."""
+    """The parameters for counting a poll's ballots. Each voting method uses only the fields that it needs."""
 
     method: str
     option_count: int
@@ -64,7 +64,7 @@ def invalid_choice_error(detail: str) -> ProtocolError:
 
 
 def parse_choice_list(choice: BallotChoice) -> tuple[int, ...]:
-    """Return the choice as a tuple. Raises ProtocolError (wrong_choice) unless it is a list of integers."""
+    """Return a ballot's choice as a tuple. Raises ProtocolError (wrong_choice) unless it is a list of integers."""
     if not isinstance(choice, list | tuple) or any(type(element) is not int for element in choice):
         raise invalid_choice_error("a ballot on this question must be a list of whole numbers, or abstain")
     return tuple(choice)

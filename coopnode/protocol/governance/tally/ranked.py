@@ -47,7 +47,7 @@ def count_stv(question: PollQuestion, ballots: Mapping[tuple[int, ...], int]) ->
 
 
 class _StvCount:
-    """State of an STV count in progress."""
+    """State of a single transferable vote (STV) count in progress."""
 
     def __init__(self, question: PollQuestion, ballots: Mapping[tuple[int, ...], int]) -> None:
         self.seats = question.seats
@@ -95,7 +95,10 @@ class _StvCount:
                 return
 
     def _end_stage(self, kind: str, transferred: tuple[int, ...]) -> None:
-        """Elect options that have the quota, or all remaining ones if they fill the seats, and record the round."""
+        """End a stage of the count: elect the options that reach the quota and record the vote totals.
+
+        If exactly as many options remain as there are open seats, all of them are elected.
+        """
         order = sorted(self.continuing, key=self._rank_key, reverse=True)
         elected = [option for option in order if self.votes[option] >= self.quota]
         if len(order) == self.seats - len(self.elected):
