@@ -31,7 +31,7 @@ def _build_worker_preset() -> CharterPreset:
 
 
 def _build_retail_preset() -> CharterPreset:
-    """Build the preset for many members with low turnout: lower quorums, more seconders, shorter inactivity limit."""
+    """Build the charter for many members with low turnout: lower quorums, more seconders, earlier dormancy."""
     quorums = {
         charter.ORDINARY: 1_000,
         charter.NUMBER: 1_500,
@@ -49,7 +49,7 @@ def _build_retail_preset() -> CharterPreset:
 
 
 def _build_food_preset() -> CharterPreset:
-    """Build the preset in which members attest how and where each other's food is produced."""
+    """Build the charter for a food co-op, whose members attest how and where each other's food is produced."""
     policy: dict[str, PolicyValue] = {
         "fee_bp": 200,
         "seconders": 2,
@@ -61,7 +61,7 @@ def _build_food_preset() -> CharterPreset:
 
 
 def _build_distributors_preset() -> CharterPreset:
-    """Build the preset for a few large members: admission by vote and higher thresholds for spending."""
+    """Build the charter for a few large members: admission by vote and higher thresholds for spending."""
     rules = {
         **DEFAULT_RULES,
         charter.SPENDING: VotingRule(7 * DAY_MS, 7 * DAY_MS, 5_000, 6_667, 7 * DAY_MS),
@@ -75,7 +75,7 @@ def _build_distributors_preset() -> CharterPreset:
 
 
 def _build_fast_preset() -> CharterPreset:
-    """Build the preset without notice or waiting periods."""
+    """Build the charter for demos and tests, which has no notice or waiting periods."""
     rules = {name: VotingRule(0, 1_000, 0, rule.threshold_bp, 0) for name, rule in DEFAULT_RULES.items()}
     policy: dict[str, PolicyValue] = {
         "fee_bp": 0,

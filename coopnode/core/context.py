@@ -223,7 +223,8 @@ class NodeContext:
     def _import_certificate(self, tx: Transaction, certificate: bytes, post_commit: PostCommit) -> bool:
         """Import one batch of finalized blocks; return whether it was new.
 
-        A member's later keys are deferred until a block admits the member, so deferred gossip is retried on failure.
+        On failure, retries deferred gossip and then the import: a signer's key change may have been waiting for the
+        block that admitted them.
         """
         try:
             return self.consensus.import_certificate(tx, certificate)
@@ -294,7 +295,7 @@ class NodeContext:
     # Publishing
 
     def publish(self, tx: Transaction) -> PostCommit:
-        """Publish pending edits if it is safe to sign now."""
+        """Publish pending catalog edits, if it is safe to sign a new catalog version now."""
         post_commit = PostCommit()
         self.publish_due_ms = None
         if self.publisher.phase is not PublisherPhase.READY or self.membership is None:
@@ -322,7 +323,10 @@ class NodeContext:
         return self._account
 
     def _is_over_quota(self, tx: Transaction) -> bool:
-        """Return whether pending catalog edits must wait for the publishing quota. Peers would delay them anyway."""
+        """Return whether pending catalog edits must wait because they exceed this member's publishing rate limit.
+
+        Peers enforce the same limit, so publishing sooner would not help.
+        """
         count = tx.pending_edits.count()
         if not count:
             return False
@@ -336,7 +340,7 @@ class NodeContext:
         return wait_ms > 0
 
     def mark_announced(self, post_commit: PostCommit) -> None:
-        """Record our new catalog versions in the high-water mark file. They must not be sent before this."""
+        """Record our new catalog versions outside the database, to detect a restore. Call before sending them."""
         for published in post_commit.published:
             self.database.read(self.publisher.mark_announced, published.head)
 
@@ -399,7 +403,7 @@ class NodeContext:
     def create_application(
         self, tx: Transaction, parsed_invitation: InvitationCode, *, associate: bool = False
     ) -> bytes:
-        """Sign a membership application and store the invitation until we are admitted."""
+        """Sign a membership application, and keep the invitation until we are admitted."""
         statement = statements.sign_statement(
             statements.APPLICATION,
             member_id=self.member_id,

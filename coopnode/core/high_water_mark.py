@@ -16,7 +16,7 @@ from coopnode.protocol.catalog.head import StreamVersion
 
 @dataclass(frozen=True, slots=True)
 class HighWaterMark:
-    """The contents of the high-water mark file."""
+    """The latest catalog version that this node announced, kept in a file to detect a database restore."""
 
     store_nonce: bytes
     instance: bytes
@@ -24,7 +24,7 @@ class HighWaterMark:
 
 
 def load_mark(path: Path) -> HighWaterMark | None:
-    """Read the mark; return None if the file is missing or corrupt."""
+    """Read the high-water mark (the latest announced catalog version), or None if missing or corrupt."""
     try:
         content = json.loads(path.read_bytes())
         return HighWaterMark(
@@ -37,7 +37,7 @@ def load_mark(path: Path) -> HighWaterMark | None:
 
 
 def save_mark(path: Path, mark: HighWaterMark) -> None:
-    """Write the mark durably."""
+    """Write the high-water mark (the latest announced catalog version) to its file and sync it to disk."""
     content = {
         "store_nonce": mark.store_nonce.hex(),
         "instance": mark.instance.hex(),
@@ -48,5 +48,5 @@ def save_mark(path: Path, mark: HighWaterMark) -> None:
 
 
 def invalidate_mark(path: Path) -> None:
-    """Write a mark that matches no database, so that the next start treats the database as restored."""
+    """Write a high-water mark file that matches no database, so that the next start assumes a restore."""
     save_mark(path, HighWaterMark(bytes(8), bytes(8), StreamVersion(0, 0)))

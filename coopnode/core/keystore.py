@@ -53,7 +53,7 @@ class MemberKeys:
 
     @property
     def identity(self) -> MemberIdentity:
-        """The member's public keys according to our own key history, assuming that any pending vote approves them."""
+        """The member's public keys according to the local key file, even if a vote has yet to approve them."""
         return _reduce_identity(self.identity_log, self.claim_id)
 
 
@@ -93,7 +93,7 @@ def rotate_keys(
     recovery_seed: bytes | None = None,
     next_seed: bytes | None = None,
 ) -> MemberKeys:
-    """Return keys with a new signing key, valid for versions from *epoch* (the major version number) onward.
+    """Return the member's keys with a new signing key, valid from *epoch* (the major version number) onward.
 
     The change is signed with the rotation key, or with *recovery_seed* if given. In that case the rotation key is
     replaced too, because it may be compromised. A recovery key works once; *next_seed* is its successor.

@@ -43,7 +43,7 @@ class CoopMembership:
         return self.identities.get(member_id)
 
     def build_block_context(self, get_ballots: BallotLookup = no_ballots) -> BlockContext:
-        """Return the lookups needed to validate blocks."""
+        """Return the lookups of member keys and ballots that are needed to validate blocks."""
         return BlockContext(self.get_identity, get_ballots)
 
     def apply_certificate(
@@ -61,19 +61,19 @@ class CoopMembership:
         )
 
     def with_identities(self, new_identities: Mapping[bytes, MemberIdentity]) -> CoopMembership:
-        """Return a copy with the given identities."""
+        """Return a copy of this view of the co-op with the members' keys replaced by *new_identities*."""
         return replace(self, identities=new_identities)
 
 
 def membership_from_genesis(genesis: CoopGenesis) -> CoopMembership:
-    """Return the initial membership of a co-op."""
+    """Return the view of a co-op at its founding: its genesis, initial state and founders' keys."""
     return CoopMembership(
         genesis, state.create_genesis_state(genesis), {founder.member_id: founder for founder in genesis.founders}
     )
 
 
 def load_membership(tx: Transaction) -> CoopMembership | None:
-    """Load the membership from the database; return None if the node has no co-op.
+    """Load the co-op's state and members' keys from the database; return None if the node has no co-op.
 
     The latest snapshot is verified against the block that commits to it, and later blocks are replayed.
     """
@@ -91,7 +91,7 @@ def load_membership(tx: Transaction) -> CoopMembership | None:
 
 
 def save_snapshot_if_due(tx: Transaction, membership: CoopMembership) -> None:
-    """Snapshot the state periodically; replaying years of blocks would make startup take minutes."""
+    """Save a periodic snapshot of the co-op state, so that startup need not replay years of blocks."""
     state = membership.roster
     if state.slot >= tx.blocks.get_state_slot() + SNAPSHOT_INTERVAL_SLOTS:
         tx.blocks.save_state(state.slot, encode([list(row) for row in state.rows()]))
@@ -115,7 +115,10 @@ def _load_snapshot(tx: Transaction, initial: CoopMembership) -> CoopMembership:
 def load_identities(
     tx: Transaction, membership: CoopMembership, member_id: bytes | None = None
 ) -> dict[bytes, MemberIdentity]:
-    """Compute the current keys of one or all members from stored key changes, even if not yet on the roster."""
+    """Compute the current keys of one or all members from their stored key changes.
+
+    Includes members that are not on the roster yet.
+    """
     return _reduce_identity_logs(_load_identity_logs(tx, member_id), membership)
 
 

@@ -19,7 +19,7 @@ from coopnode.storage import Transaction
 def publish_records(
     tx: Transaction, context: NodeContext, rows: Iterable[tuple[str, bytes, Json | None]]
 ) -> PostCommit:
-    """Publish records; a value of None deletes the record. Raises InvalidInputError."""
+    """Publish records in this member's catalog; a value of None deletes one. Raises InvalidInputError."""
     try:
         encoded = [
             (collection, key, None if value is None else records.encode_record(collection, key, value))
@@ -33,7 +33,7 @@ def publish_records(
 
 
 def omit_empty(fields: Mapping[str, object]) -> Json:
-    """Return a record without the fields that are None, False or empty, which records leave out. Zero is kept."""
+    """Return a catalog record without the fields that are None, False or empty. Zero is kept."""
     return {
         name: list(value) if isinstance(value, tuple) else value
         for name, value in fields.items()
@@ -42,7 +42,7 @@ def omit_empty(fields: Mapping[str, object]) -> Json:
 
 
 def check_listing_quota(tx: Transaction, context: NodeContext) -> None:
-    """Raise InvalidInputError if pending changes add listings beyond the quota. Reductions always pass."""
+    """Raise InvalidInputError if pending edits raise the number of listings above this member's quota."""
     if not context.config.max_listings:
         return
     stream = StreamId(context.member_id, STREAM_PUBLIC)
@@ -67,7 +67,7 @@ def check_listing_quota(tx: Transaction, context: NodeContext) -> None:
 
 
 def check_disk_quota(context: NodeContext) -> None:
-    """Raise NodeError if the node exceeds the disk quota set by its host."""
+    """Raise NodeError if this shop uses more disk space than the member who hosts it allows."""
     max_mb = context.config.max_disk_mb
     if max_mb and context.data_dir.get_used_bytes() > max_mb * 1_000_000:
         raise NodeError(
@@ -78,7 +78,7 @@ def check_disk_quota(context: NodeContext) -> None:
 
 
 def get_own_record(tx: Transaction, context: NodeContext, collection: str, key: bytes) -> bytes | None:
-    """Return a record, or None if it does not exist."""
+    """Return a record from this member's own catalog, or None if it does not exist."""
     is_pending, value = tx.pending_edits.get(collection, key)
     return value if is_pending else tx.catalogs.get(_own_stream(context, collection), collection, key)
 

@@ -138,7 +138,7 @@ class CatalogPublisher:
     # Startup and rollback detection
 
     def start(self, tx: Transaction) -> None:
-        """Detect a restore from backup by comparing the database with the high-water mark file."""
+        """At startup, detect a restore from backup by comparing the database with the last announced version."""
         run_history.record_id(tx.meta, run_history.RUN_IDS_KEY, self.instance)
         nonce = tx.meta.get("store_nonce")
         if nonce is None:
@@ -203,7 +203,7 @@ class CatalogPublisher:
         return [head for head in candidates if head is not None]
 
     def record_peer_synced(self, tx: Transaction, member_id: bytes, membership: CoopMembership | None) -> None:
-        """Record that a peer has reported the latest version of our catalog, which may allow publishing."""
+        """Record that a peer has told us the newest version of our catalog that it knows. This may allow publishing."""
         self._synced_peers.add(member_id)
         self.update_phase(tx, membership)
 
@@ -215,7 +215,7 @@ class CatalogPublisher:
         self.update_phase(tx, membership)
 
     def count_required_peers(self, tx: Transaction, membership: CoopMembership | None) -> int:
-        """Return how many voting members must have synced since startup."""
+        """Return how many voting members must sync with this node after startup before it may publish."""
         return (
             0
             if membership is None
@@ -229,22 +229,26 @@ class CatalogPublisher:
 
     @property
     def is_up_to_date(self) -> bool:
-        """Whether no synced peer has newer data of this member, so that its stock can be sold.
+        """Whether this node may sell its stock: it has no sign that peers hold newer data of this member.
 
-        This needs fewer peers than publishing, so that a shop can keep selling while most members are offline.
+        One synced peer is enough, unlike for publishing, so that a shop can keep selling while most members are
+        offline.
         """
         if self.phase is PublisherPhase.WAITING:
             return bool(self._synced_peers) and not (self._restored or self._rollback_reporters)
         return self.phase is PublisherPhase.READY
 
     def has_synced_with_tellers(self, tx: Transaction, tellers: Collection[bytes]) -> bool:
-        """Return False if the operator forced publishing and some reachable teller has not synced yet."""
+        """Return whether every reachable teller has synced with this node since startup.
+
+        Only checked if the operator forced publishing; otherwise always true.
+        """
         return not self._overridden or self._get_reachable_members(tx, tellers) <= self._synced_peers
 
     def _get_reachable_members(self, tx: Transaction, members: Collection[bytes]) -> set[bytes]:
-        """Return the other *members* that this node can connect with.
+        """Return those of *members* that this node can connect with, excluding itself.
 
-        Two nodes that both lack a public address never connect, so they do not wait for each other.
+        Two nodes that both lack a public address cannot connect.
         """
         own_id = self.stream.member_id
         others = {member_id for member_id in members if member_id != own_id}
@@ -258,14 +262,14 @@ class CatalogPublisher:
         return others
 
     def is_awaiting_key_vote(self, membership: CoopMembership) -> bool:
-        """Return whether this node's key still needs a vote; until then, peers reject its signatures."""
+        """Return whether members have yet to approve this node's new key; until then, peers reject its signatures."""
         claim_id, identity = self.keys.claim_id, membership.get_identity(self.stream.member_id)
         return claim_id is not None and (
             identity is None or all(statement.statement_id != claim_id for statement in identity.log)
         )
 
     def can_sign(self, tx: Transaction, membership: CoopMembership) -> bool:
-        """Return whether peers accept this node's signatures. Halts if the co-op records another key."""
+        """Return whether peers accept this node's signatures. Halts publishing if the co-op records another key."""
         identity = membership.get_identity(self.stream.member_id)
         if identity is None or self.is_awaiting_key_vote(membership):
             return False
@@ -278,7 +282,7 @@ class CatalogPublisher:
         return self._key_match_cache[1]
 
     def update_phase(self, tx: Transaction, membership: CoopMembership | None) -> None:
-        """Move from WAITING to READY once all conditions are met."""
+        """Allow publishing (phase WAITING to READY) once this member is admitted and enough peers have synced."""
         if self.phase is not PublisherPhase.WAITING or membership is None:
             return
         if not membership.roster.is_member(self.stream.member_id) or self.is_awaiting_key_vote(membership):
@@ -294,10 +298,10 @@ class CatalogPublisher:
         self.phase, self.halt_reason = PublisherPhase.READY, None
 
     def report_data_loss(self, tx: Transaction, reporter_id: bytes, store_generation: bytes = b"") -> None:
-        """Handle a report that this database has lost data.
+        """Handle a peer's report that this database has lost data, starting recovery if it is credible.
 
-        *reporter_id* is our own ID if our signature proves the loss. *store_generation* is the nonce that the peer
-        knows.
+        *reporter_id* is our own ID if our signature proves the loss. *store_generation* is the random ID by which the
+        peer knows this database.
         """
         now_ms = self._env.now_ms()
         if reporter_id == self.stream.member_id:
@@ -312,7 +316,10 @@ class CatalogPublisher:
                 self._start_recovery(tx)
 
     def _should_trust_reports(self, tx: Transaction) -> bool:
-        """Return whether a trusted report is pending, or more than a third of the peers report a loss."""
+        """Return whether to believe peers' reports that our database was rolled back.
+
+        True if one report is trusted, or if more than a third of the peers report it.
+        """
         return bool(rollback_reports.get_reporters(tx.meta)) or 3 * len(self._rollback_reporters) > len(
             self._rollback_reporters | self._synced_peers
         )
@@ -332,14 +339,20 @@ class CatalogPublisher:
             self.phase = PublisherPhase.BEHIND
 
     def halt(self, tx: Transaction, reason: HaltReason, duplicate_instance: bytes | None = None) -> None:
-        """Stop publishing until the operator intervenes, and record the duplicate. Edits stay queued."""
+        """Stop publishing until the operator intervenes; edits stay queued.
+
+        *duplicate_instance* identifies another node that runs with the same key, if that is the cause.
+        """
         if duplicate_instance is not None:
             run_history.record_id(tx.meta, run_history.DUPLICATE_RUN_IDS_KEY, duplicate_instance)
         self.phase, self.halt_reason = PublisherPhase.HALTED, reason
         tx.meta.set("halted", reason.value.encode())
 
     def take_over(self, tx: Transaction, membership: CoopMembership | None) -> None:
-        """Make this the member's only node: recover any newer catalog versions, then resume above them."""
+        """Resume publishing as the member's only node, for example after a duplicate node caused a halt.
+
+        Any newer catalog versions are first recovered from peers.
+        """
         tx.meta.set("halted", None)
         # Use a new instance ID, to distinguish this node from a duplicate that shared the old one.
         self.instance = self._env.random_bytes(8)
@@ -351,7 +364,7 @@ class CatalogPublisher:
         self.update_phase(tx, membership)
 
     def on_own_stream_synced(self, tx: Transaction, membership: CoopMembership | None) -> None:
-        """Finish recovery if our whole catalog has been fetched back from peers, so that publishing can resume."""
+        """After a restore, allow publishing again once our whole catalog has been fetched back from peers."""
         if self.phase is not PublisherPhase.BEHIND or not self.recovery_targets:
             return
         for target in self.recovery_targets.values():
@@ -408,7 +421,7 @@ class CatalogPublisher:
         return published
 
     def mark_announced(self, tx: Transaction, head: SignedHead) -> None:
-        """Record a catalog version in the high-water mark file if needed. It must not be sent before this."""
+        """Record a catalog version outside the database, to detect a restore. Call before sending it to peers."""
         number = head.stream.number
         if self._marked_versions.get(number) == head.version:
             return

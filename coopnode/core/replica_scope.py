@@ -15,7 +15,7 @@ from coopnode.storage import Transaction
 
 
 class ReplicaScopeResolver:
-    """Turns a node's replica settings into its scope: which catalogs it replicates."""
+    """Works out from a node's settings which members' catalogs it replicates."""
 
     def __init__(self, member_id: bytes, config: NodeConfig) -> None:
         self._config = config
@@ -26,7 +26,7 @@ class ReplicaScopeResolver:
         self._resolved_version = (-1, -1)
 
     def resolve(self, tx: Transaction, membership: CoopMembership | None) -> bool:
-        """Recompute the scope; return whether it changed."""
+        """Recompute which catalogs this node replicates; return whether that changed."""
         config, previous = self._config, self.scope
         members: frozenset[bytes] | None = None
         if config.replica_members:

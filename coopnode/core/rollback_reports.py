@@ -1,8 +1,8 @@
-"""Peer reports that this database was rolled back, and how far they are trusted.
+"""Peers' reports that this database was rolled back, and when to trust them.
 
 A restored database cannot detect the rollback, but its peers can. Because a false report causes work, each member's
 unproven report is trusted once per interval, and again after a loss is confirmed. Evidence with our own signature is
-always trusted. The publisher performs the recovery.
+always trusted. `CatalogPublisher` performs the recovery.
 """
 
 from __future__ import annotations
@@ -21,13 +21,16 @@ _ROW_BYTES = MEMBER_ID_BYTES + run_history.ID_BYTES
 
 
 def is_report_trusted(meta: MetaTable, member_id: bytes, now_ms: int) -> bool:
-    """Return whether an unproven report from this member is enough to start recovery."""
+    """Return whether to believe a member's unproven report that our database was rolled back."""
     accepted_ms = meta.get_int(_get_accepted_key(member_id))
     return accepted_ms <= meta.get_int(LOSS_CONFIRMED_KEY) or not 0 <= now_ms - accepted_ms < REPORT_INTERVAL_MS
 
 
 def record_report(meta: MetaTable, member_id: bytes, store_generation: bytes) -> None:
-    """Store a peer's report until it is acted on. *store_generation* is the ID it knows our database by, or empty."""
+    """Store a peer's report that our database was rolled back, until it is acted on.
+
+    *store_generation* is the random ID by which the peer knows our database, or empty.
+    """
     if member_id not in get_reporters(meta):
         meta.set(
             PENDING_REPORTS_KEY,
@@ -36,12 +39,15 @@ def record_report(meta: MetaTable, member_id: bytes, store_generation: bytes) ->
 
 
 def get_reporters(meta: MetaTable) -> set[bytes]:
-    """Return the members with a pending report."""
+    """Return the members whose reports that our database was rolled back have not been acted on yet."""
     return {row[:MEMBER_ID_BYTES] for row in _load_rows(meta)}
 
 
 def accept_reports(meta: MetaTable, now_ms: int) -> None:
-    """Mark the pending reports as acted on, and record the database IDs in them as former IDs of ours."""
+    """Mark peers' pending reports of a database rollback as acted on.
+
+    The database IDs that they cite are remembered as former IDs of this node's database.
+    """
     for row in _load_rows(meta):
         if any(row[MEMBER_ID_BYTES:]):
             run_history.record_id(meta, run_history.STORE_NONCES_KEY, row[MEMBER_ID_BYTES:])
@@ -50,7 +56,7 @@ def accept_reports(meta: MetaTable, now_ms: int) -> None:
 
 
 def confirm_loss(meta: MetaTable, now_ms: int) -> None:
-    """Record that data was really lost, which makes earlier reporters trusted again."""
+    """Record that our database really lost data, so that peers who reported a loss are trusted again."""
     meta.set_int(LOSS_CONFIRMED_KEY, now_ms)
 
 

@@ -22,7 +22,10 @@ _ROW_BYTES = 2 * _NUMBER_BYTES
 
 
 def add_sequence_gap(tx: Transaction, instance: bytes) -> None:
-    """Skip a range of sequence numbers at startup. The random *instance* ID determines its size."""
+    """Skip a random range of gossip sequence numbers at startup, so that a later restore can be detected.
+
+    The random *instance* ID determines the size of the range.
+    """
     last, rows = get_latest_cursor(tx), _load_gap_rows(tx)
     if not last:
         return  # no peer can have a cursor yet
@@ -34,16 +37,16 @@ def add_sequence_gap(tx: Transaction, instance: bytes) -> None:
 
 
 def get_latest_cursor(tx: Transaction) -> int:
-    """Return the sequence number of the newest stored gossip, or 0: the cursor of a fully synced peer.
+    """Return the cursor of a fully synced peer: the sequence number of the newest stored gossip, or 0.
 
-    Numbers skipped since then are excluded, since a backup taken before the skip has lost nothing.
+    Numbers skipped at later startups do not count, because skipping them stored nothing that a restore could lose.
     """
     numbers, last = _load_gap_bounds(tx), tx.gossip_items.get_last_seq()
     return numbers[-2] if numbers and numbers[-1] == last else last
 
 
 def is_valid_cursor(tx: Transaction, cursor: int) -> bool:
-    """Return whether a peer's sync *cursor* can come from this database, rather than from a lost later copy."""
+    """Return whether a peer's sync *cursor* fits this database. If not, we were restored from a backup."""
     numbers = _load_gap_bounds(tx)
     in_gap = any(last < cursor <= until for last, until in zip(numbers[::2], numbers[1::2], strict=True))
     return cursor <= tx.gossip_items.get_last_seq() and not in_gap
@@ -57,7 +60,10 @@ def _load_gap_bounds(tx: Transaction) -> list[int]:
 
 
 def _load_gap_rows(tx: Transaction) -> bytes:
-    """Return the skipped number ranges recorded under the database's current ID; a new ID starts with none."""
+    """Return the ranges of gossip sequence numbers that this database has skipped, as packed bytes.
+
+    Ranges that were recorded under an earlier database ID are ignored.
+    """
     stored, nonce = tx.meta.get(GAPS_KEY) or b"", _get_store_nonce(tx)
     return stored[len(nonce) :] if stored.startswith(nonce) else b""
 

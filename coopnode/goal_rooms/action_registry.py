@@ -12,7 +12,7 @@ from coopnode.goal_rooms.parsing import ActionInput
 
 
 class RoomAction(NamedTuple):
-    """An action's handler and the input fields that it accepts."""
+    """A goal room action's handler and the input fields that it accepts."""
 
     handler: Callable[[RoomActor, ActionInput], list[ChangeDict]]
     fields: tuple[str, ...]

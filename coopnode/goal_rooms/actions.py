@@ -138,7 +138,7 @@ def decline_proposal(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
 
 
 def _resolve_proposal(actor: RoomActor, form: ActionInput) -> GoalProposal:
-    """Return the named proposal, or else the latest one this participant has not answered."""
+    """Return the proposed goal named in the form, or else the latest one this participant has not answered."""
     id_prefix, pending = get_text(form, "proposal").lower(), get_pending_proposals(actor.room)
     if id_prefix:
         pending = [proposal for proposal in pending if proposal.proposal_id.hex().startswith(id_prefix)]
@@ -240,7 +240,10 @@ def save_commitment(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
 
 
 def answer_commitment(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
-    """Accept the commitment `key`, or decline it with `response` = "declined" and a `reason`."""
+    """Accept the commitment (promised deliverable) `key`, or decline it if `response` is "declined".
+
+    Declining requires a `reason`.
+    """
     item = resolve_item(actor.room, require_text(form, "key", Message("Choose a commitment.")), COMMITMENT)
     response = get_text(form, "response").lower() or "accepted"
     if response not in ("accepted", "declined"):
@@ -352,7 +355,7 @@ def close_goal(_: RoomActor, form: ActionInput) -> list[ChangeDict]:
 
 
 def start_next_goal(_: RoomActor, form: ActionInput) -> list[ChangeDict]:
-    """Start the next goal, `title`, with the same participants."""
+    """Start a new goal named `title` in the same room, with the same participants."""
     return [
         {
             "type": ChangeKind.NEXT_GOAL,
@@ -449,7 +452,10 @@ def _get_edited_item(actor: RoomActor, form: ActionInput, kind: str) -> RoomItem
 
 
 def _get_required_field(form: ActionInput, name: str, existing: RoomItem | None, error_message: Message) -> str:
-    """Return a required field's input, or else its existing value. Titles and names become one line."""
+    """Return a required form field, or the edited item's current value if the field is empty.
+
+    Every field except `text` is collapsed to one line.
+    """
     value = get_text(form, name) if name == "text" else get_line(form, name)
     return value if value else require_text({} if existing is None else {name: existing.get(name)}, name, error_message)
 

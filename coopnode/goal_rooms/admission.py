@@ -1,9 +1,10 @@
 """Admission control and quotas for the goal room log entries that other nodes send.
 
-Runs before a message is accepted and does not write to the database. Missing ancestors of stored entries are accepted
-from anyone, or the room could not progress. All other entries must come from current participants; invitations and
-removals count at once, even while their ancestors are missing. An entry that branches off old history is cheap to write
-but forces a rebuild of the room's state, so each member has an hourly work budget. See protocol/spec/goal-rooms.md.
+Runs before a message is accepted and does not write to the database. Earlier entries that stored ones depend on are
+accepted from anyone, or the room could not progress. All other entries must come from current participants; invitations
+and removals count at once, even while earlier entries are missing. An entry that branches off old history is cheap to
+write but forces a rebuild of the room's state, so each member has an hourly work budget. See
+protocol/spec/goal-rooms.md.
 """
 
 from __future__ import annotations
@@ -43,7 +44,7 @@ _pending_changes: WeakKeyDictionary[MessageBox, Counter[tuple[bytes, bytes]]] = 
 
 
 class RoomMembership(IntEnum):
-    """A member's status in a room. If its node hosts several participants, the lowest value applies."""
+    """A member's status in a goal room. If the member and its guests differ, the lowest value applies."""
 
     ACTIVE = 0
     REMOVED = 1
@@ -54,10 +55,10 @@ class RoomMembership(IntEnum):
 def get_room_membership(
     loaded: LoadedRoom, member_id: bytes, offered: Iterable[DecodedRoomEntry] = ()
 ) -> RoomMembership:
-    """Return a member's status in a room, counting invitations and removals that are not applied yet.
+    """Return a member's status in a goal room, counting invitations and removals that are not applied yet.
 
-    These are the buyer's entries that lack ancestors or are in *offered* (received but not stored). They matter because
-    a removed member receives only the removal, without its ancestors.
+    These come from the buyer's log entries that still lack earlier entries, or that are in *offered* (received but not
+    stored). They matter because a removed member receives the removal without the entries before it.
     """
     room, statuses = loaded.room, dict[bytes, RoomMembership]()
     for participant in room.participants.values():
@@ -84,7 +85,7 @@ def get_room_membership(
 
 
 def _decode_changes(decoded: DecodedRoomEntry) -> Sequence[Mapping[str, Any]]:
-    """Return an entry's changes, or none if its payload is invalid."""
+    """Return the changes in a goal room log entry, or none if its payload is invalid."""
     try:
         return entry.decode_payload(decoded.entry, decoded.payload or b"")
     except ProtocolError:
@@ -108,7 +109,7 @@ def _get_work_used(mailbox: MessageBox, member_id: bytes) -> int:
 
 
 def admit_message(mailbox: MessageBox, message: DirectMessage) -> None:
-    """Reject a message that exceeds a quota. The sender keeps it and retries."""
+    """Reject a direct message about a goal room if it exceeds a quota. The sender retries later."""
     with charge_work_to(mailbox, message.member_id):
         _check_admission(mailbox, message)
 
@@ -164,7 +165,7 @@ def _check_admission(mailbox: MessageBox, message: DirectMessage) -> None:
 
 
 def _count_changes_by_member(entries: Iterable[DecodedRoomEntry]) -> Counter[bytes]:
-    """Count the changes in entries by signing member."""
+    """Count the changes in goal room log entries, grouped by the member who signed them."""
     counts = Counter[bytes]()
     for decoded in entries:
         counts[get_party_member_id(decoded.entry.author)] += entry.count_changes(decoded.payload or b"")
@@ -172,7 +173,7 @@ def _count_changes_by_member(entries: Iterable[DecodedRoomEntry]) -> Counter[byt
 
 
 def _decode_entries(message: DirectMessage) -> list[DecodedRoomEntry]:
-    """Return the room entries in a message, skipping malformed ones. Those are reported when the message is stored."""
+    """Return the goal room log entries in a message. Malformed ones are skipped here and reported later."""
     entries = []
     for data, payload in message.body["entries"]:
         try:
@@ -183,7 +184,7 @@ def _decode_entries(message: DirectMessage) -> list[DecodedRoomEntry]:
 
 
 def _is_authentic(mailbox: MessageBox, decoded: DecodedRoomEntry) -> bool:
-    """Return whether the author signed the entry and its payload."""
+    """Return whether a goal room log entry and its payload are validly signed by their author."""
     membership = mailbox.context.require_membership()
     identity = membership.get_identity(get_party_member_id(decoded.entry.author))
     try:

@@ -56,7 +56,7 @@ class RoomDueDate:
 
 
 def render_room_calendar(tx: Transaction, context: NodeContext, room: str, seat: int = MEMBER_SEAT) -> str:
-    """Return a room's due dates as iCalendar text, with alarms for the participant's own."""
+    """Return a goal room's due dates as iCalendar text, with alarms for those assigned to the participant."""
     loaded = service.resolve_room(tx, context, room, seat)
     events = _iter_events(loaded.room, messages.make_party_id(context.member_id, seat), context.env.now_ms())
     return render_calendar("room", events, loaded.room.title)
@@ -100,7 +100,7 @@ def render_member_calendar(tx: Transaction, context: NodeContext, token: str) ->
 
 
 def iter_due_dates(room: GoalRoom, party: bytes) -> Iterator[RoomDueDate]:
-    """Yield a participant's upcoming dates in a room. A closed room has only contract renewals."""
+    """Yield a participant's upcoming due dates in a goal room. A closed room has only contract renewals."""
     if room.get_active_participant(party) is None:
         return
     for renewal in room.iter_items(RENEWAL):

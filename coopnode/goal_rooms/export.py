@@ -61,7 +61,7 @@ def export_room(tx: Transaction, context: NodeContext, request: ExportRoom) -> R
 
 
 def serialize_history(room: GoalRoom) -> Iterator[RoomHistoryEntry]:
-    """Yield the history records in order. `old_values` holds the overwritten values."""
+    """Yield a goal room's changes in order. In each, `old_values` holds the overwritten values."""
     current_values: dict[tuple[bytes, str], Any] = {}
     for record in room.history:
         change = record.change or {}
@@ -193,7 +193,7 @@ def render_markdown(view: RoomResponse, history: Sequence[RoomHistoryEntry]) -> 
 
 
 class _MarkdownWriter:
-    """Markdown builder that escapes the values of facts, items, quotes and tables."""
+    """Markdown builder that escapes untrusted text in name-value lines, list items, quotes and tables."""
 
     def __init__(self) -> None:
         self._lines: list[str] = []
@@ -362,7 +362,7 @@ def _write_plan(writer: _MarkdownWriter, view: RoomResponse) -> None:
 
 
 def _write_follow_up(writer: _MarkdownWriter, view: RoomResponse) -> None:
-    """Write issues, renewals and hours of help."""
+    """Write the export's sections on reported issues, contract renewals and logged hours of help."""
     if view.issues:
         writer.add_heading(2, _("Issues"))
     for issue in view.issues:
@@ -429,7 +429,10 @@ def _format_value(value: object) -> object:
 
 
 def _describe_history_record(record: RoomHistoryEntry) -> Iterator[tuple[str, object]]:
-    """Yield the labeled parts of a history record. A rejected change may have any shape."""
+    """Yield (label, value) pairs that describe one change in a goal room's history.
+
+    A rejected change may be malformed, so no shape is assumed.
+    """
     change = record.change
     if record.is_withheld:
         yield "", _("messages from before you joined")

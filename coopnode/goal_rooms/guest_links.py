@@ -24,7 +24,10 @@ MAX_SEAT = 255
 
 
 def find_free_seat(context: NodeContext, room: GoalRoom | None) -> int:
-    """Return a guest number (seat) that this node has never used in the room. Raises InvalidInputError if all are."""
+    """Return a guest number (seat) that this node has never used in the goal room.
+
+    Raises InvalidInputError if none is left.
+    """
     taken = {
         party[-1]
         for party in (() if room is None else room.participants)
@@ -65,7 +68,10 @@ def decrypt_guest_token(context: NodeContext, guest: RoomGuestRow) -> str:
 
 
 def get_shareable_token(tx: Transaction, context: NodeContext, room: GoalRoom, viewer: bytes, seat: int) -> str:
-    """Return a guest's token if the viewer is the operator or the inviting buyer, else ""."""
+    """Return the token of a guest's private link, or "" if *viewer* may not see it.
+
+    Only this node's member and the room's buyer may see it.
+    """
     party = messages.make_party_id(context.member_id, seat)
     if (
         room.get_active_participant(party) is None

@@ -27,7 +27,7 @@ MAX_LISTED_GUESTS = 200
 
 
 def list_guests(tx: Transaction, context: NodeContext, request: ListRoomGuests) -> HostedGuestList:
-    """Return the guests this node hosts, including in rooms that its member is not in."""
+    """Return the goal room guests that this node hosts, even in rooms that this member is not part of."""
     return HostedGuestList(_serialize_guests(tx, context, tx.goal_rooms.list_guest_summaries()[:MAX_LISTED_GUESTS]))
 
 

@@ -54,7 +54,7 @@ def derive_thread_id(room_id: bytes, sender: bytes, recipient: bytes, now_ms: in
 
 
 def handle_new_entries(mailbox: MessageBox, room_id: bytes, new: Sequence[bytes]) -> None:
-    """Update summaries, notify local participants and forward entries after new ones are stored."""
+    """React to new log entries in a goal room: update summaries, notify participants and forward the entries."""
     loaded, causal_order = service.load_room(mailbox.tx, room_id)
     if loaded is None:
         return
@@ -101,7 +101,10 @@ def handle_new_entries(mailbox: MessageBox, room_id: bytes, new: Sequence[bytes]
 
 
 def _get_recipients(loaded: LoadedRoom) -> frozenset[bytes]:
-    """Return the members who may receive a room's entries. A removal counts even while its ancestors are missing."""
+    """Return the members who may receive a goal room's log entries.
+
+    A removed member is excluded at once, even if the entries before the removal have not arrived.
+    """
     member_ids = visibility.get_active_members(loaded.room)
     return frozenset(
         member_id
@@ -111,7 +114,10 @@ def _get_recipients(loaded: LoadedRoom) -> frozenset[bytes]:
 
 
 def _get_newly_applied(causal_order: CausalOrder, new: Iterable[bytes]) -> frozenset[bytes]:
-    """Return the IDs of the *new* entries and their descendants, except those that still lack an ancestor."""
+    """Return the IDs of the goal room log entries that the arrival of *new* has made applicable.
+
+    These are the *new* entries and their descendants, except those that still lack an ancestor.
+    """
     applied = set(new)
     for room_entry in causal_order.order if applied else ():
         if not applied.isdisjoint(room_entry.parents):
@@ -120,7 +126,7 @@ def _get_newly_applied(causal_order: CausalOrder, new: Iterable[bytes]) -> froze
 
 
 def _send_entries(mailbox: MessageBox, loaded: LoadedRoom, member_id: bytes, owed: Sequence[RoomEntry]) -> None:
-    """Send a member the room entries it lacks, preceded by the entries that invited it and us."""
+    """Send a member the goal room log entries it lacks, starting with its invitation and our own."""
     rooms = mailbox.tx.goal_rooms
     invitations = [*_get_invitations(loaded, member_id), *_get_invitations(loaded, mailbox.context.member_id)]
     missing_ids = rooms.filter_undelivered(
@@ -181,7 +187,7 @@ def _send_message(mailbox: MessageBox, room_id: bytes, member_id: bytes, body: d
 
 
 def _validate_message(message: DirectMessage, _: DirectMessage | None) -> None:
-    """Reject a message that is malformed or not from one member's node to another's."""
+    """Reject a direct message about a goal room if it is malformed or not from one member's node to another's."""
     if len(message.recipients) != 1 or message.author[-1] or message.recipients[0][-1]:
         raise ProtocolError(RejectionReason.NOT_A_PARTY, "room entries must go from one member's node to another's")
     validation.check_fields(
@@ -192,7 +198,7 @@ def _validate_message(message: DirectMessage, _: DirectMessage | None) -> None:
 
 
 def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
-    """Process a thread's new messages."""
+    """Process new direct messages about goal rooms: store their log entries and answer requests for more."""
     rooms, new = mailbox.tx.goal_rooms, dict[tuple[bytes, bytes], list[bytes]]()
     for count, data in mailbox.tx.messages.list_after(thread_id, rooms.get_thread_cursor(thread_id)):
         message = messages.decode_direct_message(data)
@@ -210,7 +216,7 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
 
 
 def _ingest_entries(mailbox: MessageBox, room_id: bytes, message: DirectMessage) -> list[bytes]:
-    """Store a message's entries and return the IDs of the new ones."""
+    """Store the goal room log entries in a direct message and return the IDs of the new ones."""
     stored_ids, new_ids = [], []
     for data, payload in message.body.get("entries", ()):
         try:
@@ -259,7 +265,7 @@ def _request_missing_entries(mailbox: MessageBox, room_id: bytes, member_id: byt
 def _serve_entry_request(
     mailbox: MessageBox, room_id: bytes, member_id: bytes, requested_ids: Iterable[bytes], known_ids: Iterable[bytes]
 ) -> None:
-    """Send requested entries to a member who is in the room."""
+    """Send the requested goal room log entries to a member who is in the room."""
     loaded, causal_order = service.load_room(mailbox.tx, room_id)
     if loaded is None or member_id not in _get_recipients(loaded):
         return
@@ -276,7 +282,7 @@ def _serve_entry_request(
 
 
 def _run_maintenance(mailbox: MessageBox) -> None:
-    """Run periodic room tasks, send deferred entries and request missing ones from another peer."""
+    """Run periodic goal room tasks: post updates and reminders, send unsent log entries, request missing ones."""
     orders.post_order_updates(mailbox)
     reminders.send_due_reminders(mailbox)
     key_rotation.announce_key_rotation(mailbox)

@@ -1,8 +1,8 @@
 """Announcement of this member's new signing key in its goal rooms.
 
-The announcement invalidates all room entries signed with the old key that are not among its ancestors. It is therefore
-made once per room, and only when no entries are missing, so that our own lost entries can be recovered from peers
-first. See protocol/spec/goal-rooms.md.
+The announcement invalidates every room log entry signed with the old key that does not causally precede it. It is
+therefore made once per room, and only when no entries are missing, so that our own lost entries can be recovered from
+peers first. See protocol/spec/goal-rooms.md.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ _checked_rooms: dict[tuple[bytes, int], set[bytes]] = {}
 
 
 def get_key_start_epoch(identity: MemberIdentity) -> int:
-    """Return the epoch (key and restore counter) at which a member's current key began, or 0 for its first key."""
+    """Return the epoch (major version number) at which a member's current key began, or 0 for its first key."""
     return max(
         (current.epoch for previous, current in pairwise(identity.log) if current.key != previous.key), default=0
     )

@@ -60,17 +60,17 @@ class RoomNotificationKind(StrEnum):
 
 
 def get_notification_scope(seat: int) -> str:
-    """Return the scope under which notifications are stored for the member (seat 0) or one of its guests."""
+    """Return the key that separates a goal room guest's notifications from the member's (seat 0)."""
     return NOTIFICATION_SCOPE if seat == MEMBER_SEAT else f"{NOTIFICATION_SCOPE}{seat}"
 
 
 def update_summaries(
     mailbox: MessageBox, loaded: LoadedRoom, new: Collection[bytes], *, was_removed: bool = False
 ) -> None:
-    """Update the room summary of each local participant and queue notifications for *new* entries.
+    """Update each local participant's summary of a goal room, and notify them of the *new* log entries.
 
-    *was_removed* means all local participants were just removed, possibly by an entry whose ancestors they will not
-    receive.
+    *was_removed* means that all local participants were just removed. The room's state may not show that, because
+    removed members do not receive the entries that precede the removal.
     """
     room, context = loaded.room, mailbox.context
     changed_ms = min(
@@ -100,7 +100,7 @@ def update_summaries(
 
 
 def get_pending_actions(room: GoalRoom, participant: RoomParticipant, now_ms: int) -> list[PendingRoomAction]:
-    """Return the actions needed from an active participant. In a closed room, only contract renewals need any."""
+    """Return what a goal room is waiting for from a participant. In a closed room, only renewals can be pending."""
     pending = []
     if room.outcome is None:
         if participant.party in room.signers and any(
@@ -146,7 +146,7 @@ def get_pending_proposals(room: GoalRoom) -> list[GoalProposal]:
 
 
 def is_declined(room: GoalRoom, proposal: GoalProposal) -> bool:
-    """Return whether a required signer has declined a proposal. Others cannot block it."""
+    """Return whether a proposed goal was declined by a participant whose signature it needs."""
     return any(map(room.is_signer, proposal.declined))
 
 
@@ -171,7 +171,7 @@ def _notify_of_changes(
     *,
     was_removed: bool,
 ) -> None:
-    """Notify a participant of others' changes. An invitation suppresses all other notifications."""
+    """Notify a goal room participant of others' changes. A newly invited one is told only of the invitation."""
     if participant.leave_entry_id is not None:  # A former participant is notified only of their departure.
         records = [record for record in records if record.entry.entry_id == participant.leave_entry_id]
     kinds = dict.fromkeys(
@@ -187,7 +187,7 @@ def _notify_of_changes(
 
 
 def queue_notifications(mailbox: MessageBox, room_id: bytes, seat: int, kinds: Iterable[RoomNotificationKind]) -> None:
-    """Queue notifications, at most one of each kind until the participant views the room."""
+    """Queue notifications for a goal room participant, at most one of each kind until they view the room."""
     notices, scope = mailbox.tx.notifications, get_notification_scope(seat)
     email = next((guest.email for guest in mailbox.tx.goal_rooms.list_guests(room_id) if guest.seat == seat), "")
     channels = order_notifications.get_notification_channels(
@@ -203,7 +203,7 @@ def queue_notifications(mailbox: MessageBox, room_id: bytes, seat: int, kinds: I
 def _classify_change(
     room: GoalRoom, participant: RoomParticipant, record: RoomHistoryRecord
 ) -> RoomNotificationKind | None:
-    """Return the notification that another's change triggers for a participant, if any."""
+    """Return the notification, if any, that a participant gets for someone else's change to a goal room."""
     change = record.change or {}
     kind = change.get("type")
     if kind in (ChangeKind.INVITE, ChangeKind.REMOVE):

@@ -69,7 +69,7 @@ def mark_room_seen(tx: Transaction, context: NodeContext, request: MarkRoomSeen)
 
 
 def create_room(tx: Transaction, context: NodeContext, request: CreateRoom) -> tuple[RoomResponse, PostCommit]:
-    """Create a room as its buyer, invite the sellers and propose the goal."""
+    """Create a goal room with this member as its buyer, invite the sellers and propose the goal."""
     context.require_member()
     mailbox, title, seat = MessageBox(tx, context), " ".join(request.title.split()), request.seat
     if not title:
@@ -86,7 +86,7 @@ def create_room(tx: Transaction, context: NodeContext, request: CreateRoom) -> t
 def perform_room_action(
     tx: Transaction, context: NodeContext, request: PerformRoomAction
 ) -> tuple[RoomActionResponse, PostCommit]:
-    """Run a named action, and return the room with the key of the task or other item that it affected."""
+    """Run a named action in a goal room; return the room and the key of the affected item, such as a task."""
     mailbox, loaded = MessageBox(tx, context), service.resolve_room(tx, context, request.room, request.seat)
     loaded, changes = _apply_action(mailbox, loaded, request.action, request.data, request.seat)
     key = next((change["key"].hex() for change in reversed(changes) if "key" in change), None)
@@ -97,7 +97,7 @@ def perform_room_action(
 def invite_participant(
     tx: Transaction, context: NodeContext, request: InviteToRoom
 ) -> tuple[RoomInvitation, PostCommit]:
-    """Invite a member or a guest. For a guest, also return their access token and guest number (seat)."""
+    """Invite a member or guest to a goal room. For a guest, also return their token and guest number."""
     seat, guest_name = request.seat, " ".join(request.guest.split())
     mailbox, loaded = MessageBox(tx, context), service.resolve_room(tx, context, request.room, seat)
     if request.role not in (RoomRole.SELLER, RoomRole.EXPERT, RoomRole.PARTNER):

@@ -1,7 +1,7 @@
-"""Orders attached to a goal room's plan, and the shopping list of what the plan still needs.
+"""Orders attached to a goal room, and the shopping list of what the room's tasks still need.
 
-Only an order's title, number, total and status are shared. Only the participant who attached an order can see it, so
-their node posts its status changes.
+Only an order's title, number, total and status are shared. Other participants cannot read the order itself, so the node
+of the participant who attached it posts its status changes.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ VOID_STATUSES = frozenset({OrderStatus.REJECTED.value, OrderStatus.CANCELED.valu
 
 
 def link_orders(actor: RoomActor, form: ActionInput) -> list[dict[str, Any]]:
-    """Attach own orders to the plan, optionally for a `task`.
+    """Attach the acting participant's orders to the goal room, optionally to one `task`.
 
     `order` has one order number, ID or cart link per line. An order that is already attached moves to the given task.
     """
@@ -87,12 +87,12 @@ def get_room_shopping_list(tx: Transaction, context: NodeContext, request: GetRo
 
 
 def build_list_path(list_text: str) -> str:
-    """Return the path of the shopping list page for a list, or "" if it is empty."""
+    """Return the URL path that opens `list_text` on the shopping list page, or "" if the text is empty."""
     return f"/list#{shopping_models.encode_list_link(ShoppingList(list_text))}" if list_text else ""
 
 
 def iter_needed_lines(room: GoalRoom) -> Iterator[str]:
-    """Yield the shopping list lines of open tasks that have no order."""
+    """Yield the shopping list lines of a goal room's open tasks that have no order attached."""
     ordered = {item.get("task") for item in room.iter_items(ORDER) if item.get("status") not in VOID_STATUSES}
     for task in room.iter_items(TASK):
         if task.get("status", "open") not in notifications.FINISHED_STATES and task.key not in ordered:
@@ -100,7 +100,7 @@ def iter_needed_lines(room: GoalRoom) -> Iterator[str]:
 
 
 def list_attachable_orders(tx: Transaction, catalog: CatalogReader, room: GoalRoom, party: bytes) -> Sequence[Json]:
-    """Return the member's recent orders that can be attached. Guests use their order links instead."""
+    """Return the member's recent orders that can be attached to a goal room; none for a guest."""
     if party[-1] != MEMBER_SEAT:
         return []
     attached = {_get_value_by_author(item, "thread", party) for item in room.iter_items(ORDER)}
@@ -128,7 +128,7 @@ def list_attachable_orders(tx: Transaction, catalog: CatalogReader, room: GoalRo
 
 
 def track_attached_orders(mailbox: MessageBox, loaded: LoadedRoom) -> None:
-    """Record the orders that local participants have attached, with the status last posted."""
+    """Remember which orders this node's participants attached to a goal room, to post status changes later."""
     room, context = loaded.room, mailbox.context
     attachments = []
     for item in (
@@ -156,7 +156,7 @@ def track_attached_orders(mailbox: MessageBox, loaded: LoadedRoom) -> None:
 
 
 def post_order_updates(mailbox: MessageBox) -> None:
-    """Post each status change of an attached order to its room, once."""
+    """Post each status change of an order to the goal room that the order is attached to, once."""
     if not mailbox.can_auto_reply:  # After a restore, the updates may already have been posted.
         return
     for (room_id, seat), changed in groupby(
@@ -183,7 +183,10 @@ def post_order_updates(mailbox: MessageBox) -> None:
 
 
 def _resolve_orders(actor: RoomActor, query: str) -> Sequence[OrderRow]:
-    """Return the matching orders that the actor may share. Raises NotFoundError or InvalidInputError."""
+    """Return the orders matching a number, ID or cart link, if the participant may share them in the room.
+
+    Raises NotFoundError or InvalidInputError.
+    """
     tx, is_guest = actor.tx, actor.party[-1] != MEMBER_SEAT
     token = query.rstrip("/").rpartition("/")[2]  # Users paste the whole URL.
     order_rows = [

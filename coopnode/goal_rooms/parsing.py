@@ -79,7 +79,7 @@ def normalize_input(action: str, names: Sequence[str], form: object) -> ActionIn
 
 
 def _normalize_metric(value: object) -> Any:
-    """Normalize a metric to a string or a mapping of strings."""
+    """Normalize the form input for one goal metric to a string or a mapping of strings."""
     if not isinstance(value, Mapping):
         return _normalize_scalar("metrics", value)
     if not value.keys() <= set(_METRIC_FIELDS):

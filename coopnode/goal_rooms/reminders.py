@@ -32,7 +32,7 @@ def iter_reminders(room: GoalRoom, party: bytes) -> Iterator[tuple[int, RoomNoti
 
 
 def schedule_reminders(mailbox: MessageBox, loaded: LoadedRoom) -> None:
-    """Schedule each local participant's next reminder, leaving overdue ones in place."""
+    """Schedule each local participant's next reminder in a goal room, unless an overdue one is still unsent."""
     rooms, now_ms, room_id = mailbox.tx.goal_rooms, mailbox.context.env.now_ms(), loaded.room_id
     for party in loaded.room.participants:
         if (

@@ -131,7 +131,7 @@ def _resolve_rfq(tx: Transaction, context: NodeContext, requester_id: bytes, tex
 
 
 def list_rfq_responses(tx: Transaction, context: NodeContext, request: ListRfqResponses) -> RfqResponseList:
-    """Return the responses that this member has received and sent, newest first."""
+    """Return the RFQ responses that this member has received and sent, newest first."""
     catalog, rows, own_id = CatalogReader(tx, context), tx.rfq_responses.list_all(), context.member_id
     return RfqResponseList(
         received=[_serialize_response(tx, context, catalog, row) for row in rows if row.requester == own_id],
@@ -165,9 +165,9 @@ def _serialize_response(
 def accept_rfq_responses(
     tx: Transaction, context: NodeContext, request: AcceptRfqResponses
 ) -> tuple[RoomResponse, PostCommit]:
-    """Continue in a goal room with the authors of the given responses to one RFQ, and return the room.
+    """Invite the authors of the chosen responses to an RFQ into its goal room, and return the room.
 
-    An RFQ has one open room, which later responders join. A new room proposes the RFQ's purpose as its goal.
+    An RFQ has one open room, which is created if necessary. A new room proposes the RFQ's purpose as its goal.
     """
     chosen = list(dict.fromkeys(_resolve_response(tx, context, text) for text in request.responses))
     if not chosen:
@@ -202,7 +202,7 @@ def accept_rfq_responses(
 
 
 def _resolve_response(tx: Transaction, context: NodeContext, text: str) -> RfqResponseRow:
-    """Return a received response by ID or author. Raises NotFoundError or InvalidInputError."""
+    """Return a received RFQ response by ID or author. Raises NotFoundError or InvalidInputError."""
     responses = [response for response in tx.rfq_responses.list_all() if response.requester == context.member_id]
     query = text.strip().casefold()
     matches = [
@@ -242,7 +242,7 @@ def _build_initial_goal(rfq: PublishedRfq) -> ActionInput | None:
 
 
 def send_private_rfq(tx: Transaction, context: NodeContext, request: SendPrivateRfq) -> tuple[CreatedRooms, PostCommit]:
-    """Send a private request by creating one goal room with the chosen members, or one room for each."""
+    """Send a request for quotation to chosen members only, in one shared goal room or in one room each."""
     chosen = list(dict.fromkeys(resolve_member(tx, context, member).hex() for member in request.members))
     if not chosen:
         raise InvalidInputError("Choose at least one member.")
@@ -258,7 +258,7 @@ def send_private_rfq(tx: Transaction, context: NodeContext, request: SendPrivate
 
 
 def _validate_message(message: DirectMessage, _: DirectMessage | None) -> None:
-    """Reject a message that is not a response from one member to another."""
+    """Reject a direct message unless it is a valid RFQ response from one member to another."""
     if len(message.recipients) != 1 or message.author[-1] or message.recipients[0][-1]:
         raise ProtocolError(RejectionReason.NOT_A_PARTY, "an RFQ response must go from one member to another")
     rfq_response.validate_response(
@@ -270,7 +270,7 @@ def _validate_message(message: DirectMessage, _: DirectMessage | None) -> None:
 
 
 def _admit_message(mailbox: MessageBox, message: DirectMessage) -> None:
-    """Reject responses to RFQs that are not open, and enforce rate limits."""
+    """Reject a response to an RFQ if the RFQ is closed or the sender exceeds a rate limit."""
     context, tx, author = mailbox.context, mailbox.tx, message.member_id
     if author == context.member_id:
         return  # Our own message, returned after data loss.
@@ -316,12 +316,12 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
 
 
 def _has_open_room(tx: Transaction, response: RfqResponseRow) -> bool:
-    """Return whether a response has led to a room that is still open."""
+    """Return whether a response to an RFQ has led to a goal room that is still open."""
     return any(room.room_id == response.room_id and room.status == "open" for room in tx.goal_rooms.list_summaries())
 
 
 def _run_maintenance(mailbox: MessageBox) -> None:
-    """Delete old responses and stop delivering those whose RFQ has closed."""
+    """Delete old RFQ responses, and stop trying to deliver responses to RFQs that have closed."""
     context, tx = mailbox.context, mailbox.tx
     now_ms, catalog = context.env.now_ms(), CatalogReader(tx, context)
     tx.rfq_responses.delete_before(now_ms - RESPONSE_RETENTION_MS)
@@ -336,7 +336,7 @@ def _run_maintenance(mailbox: MessageBox) -> None:
 
 
 def repost_response(mailbox: MessageBox, room_id: bytes, _: Sequence[bytes]) -> None:
-    """Repost this member's RFQ response in the RFQ's room once the member is invited."""
+    """Copy this member's response to an RFQ into the RFQ's goal room, once the member is invited to it."""
     own_id, tx = mailbox.context.member_id, mailbox.tx
     responses = [
         response

@@ -70,7 +70,7 @@ class MarkRoomSeen(RpcRequest[RoomReference], tag="room.mark_seen"):
 
 
 class CreateRoom(RpcRequest[RoomResponse], tag="room.create"):
-    """Create a room as its buyer."""
+    """Create a goal room with this member as its buyer."""
 
     title: str
     invite: Sequence[str] = ()
@@ -120,7 +120,7 @@ class RemoveRoom(RpcRequest[RoomReference], tag="room.remove"):
 
 
 class RoomShoppingList(Struct, kw_only=True):
-    """The supplies that open tasks need and that no one has ordered."""
+    """The supplies that a goal room's open tasks need and that no one has ordered."""
 
     room: str
     title: str
@@ -131,7 +131,7 @@ class RoomShoppingList(Struct, kw_only=True):
 
 
 class GetRoomShoppingList(RpcRequest[RoomShoppingList], tag="room.shopping_list"):
-    """Get the shopping list of a room's plan."""
+    """Get the shopping list of supplies that a goal room's tasks still need."""
 
     room: str
     seat: int = 0
@@ -201,13 +201,13 @@ class HostedGuest(Struct, kw_only=True):
 
 
 class HostedGuestList(Struct):
-    """The guests of the most recently changed rooms."""
+    """The guests that this node hosts in its most recently changed goal rooms."""
 
     guests: list[HostedGuest]
 
 
 class ListRoomGuests(RpcRequest[HostedGuestList], tag="room.guest.list"):
-    """List the guests that this node hosts, including in rooms that its member is not in."""
+    """List the goal room guests that this node hosts, even in rooms that this member is not part of."""
 
 
 class GuestLink(Struct, kw_only=True):
@@ -251,7 +251,7 @@ class RespondToRfq(RpcRequest[SentRfqResponse], tag="rfq.respond"):
 
 
 class RfqResponseView(Struct, kw_only=True):
-    """A sent or received response to an RFQ."""
+    """A sent or received response to a request for quotation (RFQ)."""
 
     id: str
     member: str
@@ -278,7 +278,7 @@ class RfqResponseList(Struct):
 
 
 class ListRfqResponses(RpcRequest[RfqResponseList], tag="rfq.responses"):
-    """List the responses that the member has received and sent."""
+    """List the RFQ responses that this member has received and sent."""
 
 
 class AcceptRfqResponses(RpcRequest[RoomResponse], tag="rfq.accept"):
@@ -290,13 +290,13 @@ class AcceptRfqResponses(RpcRequest[RoomResponse], tag="rfq.accept"):
 
 
 class CreatedRooms(Struct):
-    """The rooms created for a request."""
+    """The goal rooms created for a private request for quotation."""
 
     rooms: list[RoomResponse]
 
 
 class SendPrivateRfq(RpcRequest[CreatedRooms], tag="rfq.send"):
-    """Send a request to selected members by creating a goal room with them."""
+    """Send a request for quotation to selected members only, by creating a goal room with them."""
 
     members: Sequence[str]
     title: str
@@ -359,7 +359,7 @@ class PublishedTestimonial(PublishResult):
 
 
 class PublishTestimonial(RpcRequest[PublishedTestimonial], tag="testimonial.publish"):
-    """Publish a testimonial by `key` prefix, or the latest one received in `room`."""
+    """Publish a testimonial, chosen by a prefix of its `key` or as the latest one received in `room`."""
 
     key: str = ""
     room: str = ""

@@ -45,7 +45,7 @@ class _FormulaError(Exception):
 
 
 def evaluate_table(rows: Mapping[str, str], *, is_over_limit: bool = False) -> list[ScenarioRowSchema]:
-    """Return each row with its three values as strings, or with None values and an error message.
+    """Evaluate a what-if table; return each row's low, likely and high value, or an error message.
 
     With *is_over_limit*, formulas report an error instead of being evaluated.
     """
@@ -77,7 +77,7 @@ def format_number(value: float) -> str:
 
 
 class _TableEvaluator:
-    """Evaluates the rows of one table, memoized per column."""
+    """Evaluates the formulas of one what-if table, caching each cell's value."""
 
     def __init__(self, rows: Mapping[str, str], *, is_over_limit: bool) -> None:
         self._is_over_limit = is_over_limit

@@ -1,6 +1,6 @@
 """Schemas of a goal room, shared by the guest API, the RPC operations and the web pages.
 
-Action fields are strings, as in the HTML forms. The node parses dates, numbers and names the same way for both.
+The input fields of actions are strings, so that the node parses API requests and HTML forms in the same way.
 """
 
 from __future__ import annotations
@@ -142,7 +142,7 @@ class ScenarioRowSchema(ApiResponse, frozen=True, kw_only=True):
 
 
 class RoomScenarioSchema(RoomItemView, frozen=True, kw_only=True):
-    """A possible course of action."""
+    """A what-if scenario in a goal room: a possible course of action with its estimates."""
 
     name: str
     text: str | None
@@ -175,7 +175,7 @@ class RoomTaskSchema(RoomItemView, frozen=True, kw_only=True):
 
 
 class RoomCommitmentSchema(RoomItemView, frozen=True, kw_only=True):
-    """A pre-sale commitment and who is responsible for it."""
+    """A deliverable promised in a goal room, and who is responsible for it."""
 
     text: str
     due_ms: TimestampMs | None
@@ -193,7 +193,7 @@ class MetricReadingSchema(RoomItemView, frozen=True, kw_only=True):
 
 
 class TrackedMetricSchema(GoalMetricSchema, frozen=True, kw_only=True):
-    """An agreed metric with all its measurements."""
+    """A metric of a goal room's agreed goal, with all its measurements."""
 
     readings: tuple[MetricReadingSchema, ...]
     current: DecimalText | None
@@ -209,7 +209,7 @@ class RoomIssueSchema(RoomItemView, frozen=True, kw_only=True):
 
 
 class RoomOrderSchema(RoomItemView, frozen=True, kw_only=True):
-    """An order linked to the plan, as reported by the participant who placed it."""
+    """An order attached to a goal room, as reported by the participant who attached it."""
 
     title: str
     number: str | None
@@ -227,7 +227,7 @@ class RoomListingRefSchema(ApiResponse, frozen=True, kw_only=True):
 
 
 class RoomOfferSchema(RoomItemView, frozen=True, kw_only=True):
-    """A participant's offer."""
+    """An offer that a participant made in a goal room."""
 
     text: str
     price: Annotated[str | None, describe_field("Free text.")]
@@ -278,7 +278,7 @@ class GoalOutcomeSchema(ApiResponse, frozen=True, kw_only=True):
 
 
 class RejectedRoomActionSchema(ApiResponse, frozen=True, kw_only=True):
-    """An action that broke the rules and had no effect."""
+    """An action in a goal room that broke the room's rules and had no effect."""
 
     author: str
     at_ms: TimestampMs
@@ -326,7 +326,7 @@ class RoomResponse(ApiResponse, frozen=True, kw_only=True):
 
 
 class RoomActionResponse(RoomResponse, frozen=True, kw_only=True):
-    """A room after an action."""
+    """A goal room's state after an action was performed in it."""
 
     key: Annotated[RoomItemKey | None, describe_field("The item that was added or changed.")]
 

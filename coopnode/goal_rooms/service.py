@@ -50,7 +50,7 @@ class DecodedRoomEntry(NamedTuple):
 
 @dataclass(frozen=True, slots=True, eq=False)
 class LoadedRoom:
-    """A room's state, causal order and entries. Shared between threads; do not mutate."""
+    """A goal room's state and its log entries in causal order. Shared between threads; do not mutate."""
 
     room: GoalRoom
     causal_order: CausalOrder
@@ -69,11 +69,11 @@ class LoadedRoom:
 
     @property
     def orphans(self) -> list[DecodedRoomEntry]:
-        """Entries with missing ancestors, which are not applied yet."""
+        """The room's log entries that cannot be applied yet, because earlier entries are missing."""
         return [decoded for entry_id, decoded in self.entries.items() if entry_id not in self.causal_order]
 
     def is_over_quota(self, member_id: bytes) -> bool:
-        """Return whether a member has used up its quota in this room."""
+        """Return whether a member has reached its limit of log entries, changes or bytes in this goal room."""
         own = [decoded for decoded in self.entries.values() if get_party_member_id(decoded.entry.author) == member_id]
         size = sum(len(decoded.entry.signed.body) + len(decoded.payload or b"") for decoded in own)
         change_count = sum(entry.count_changes(decoded.payload or b"") for decoded in own)
@@ -82,7 +82,7 @@ class LoadedRoom:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class _CachedRoom:
-    """A cached room. `ids` maps each source entry to whether its payload was present."""
+    """A cached goal room. `ids` maps the ID of each log entry used to whether its payload was present."""
 
     ids: Mapping[bytes, bool]
     entries: Mapping[bytes, DecodedRoomEntry]
@@ -91,7 +91,7 @@ class _CachedRoom:
 
 
 class _WorkCounter(local):
-    """Per-thread count of the changes applied while building room states, for rate limiting."""
+    """Per-thread count of the changes applied while rebuilding goal rooms, used to rate-limit senders."""
 
     changes = 0
 
@@ -103,7 +103,7 @@ _lock = Lock()
 
 
 def load_room(tx: Transaction, room_id: bytes) -> tuple[LoadedRoom | None, CausalOrder]:
-    """Return a room (None while its first entry is missing) and the causal order of its entries."""
+    """Return a goal room and the causal order of its log entries. The room is None until its first entry arrives."""
     ids = tx.goal_rooms.get_entry_ids(room_id)
     with _lock:
         cached = _room_cache.get(room_id)
@@ -122,7 +122,7 @@ def _cache_room(room_id: bytes, cached: _CachedRoom) -> None:
 
 
 def _build_room(tx: Transaction, room_id: bytes, ids: Mapping[bytes, bool], cached: _CachedRoom | None) -> _CachedRoom:
-    """Build a room from its entries, reusing cached decodings and, where possible, cached state."""
+    """Build a goal room's state from its log entries, reusing cached results where possible."""
     cached_entries = {} if cached is None else cached.entries
     entries = {
         entry_id: decoded
@@ -152,7 +152,7 @@ def _build_room(tx: Transaction, room_id: bytes, ids: Mapping[bytes, bool], cach
 def _extend_room(
     cached: _CachedRoom, new_entries: Mapping[bytes, DecodedRoomEntry]
 ) -> tuple[CausalOrder | None, GoalRoom | None]:
-    """Apply new entries incrementally, or return (None, None) if a full rebuild is needed."""
+    """Apply new log entries to a cached goal room, or return (None, None) if it needs a full rebuild."""
     causal_order = (
         None
         if cached.loaded is None
@@ -191,7 +191,7 @@ def require_room(tx: Transaction, context: NodeContext, room_id: bytes, seat: in
 
 
 def _restrict_to_participant(loaded: LoadedRoom, participant: RoomParticipant) -> LoadedRoom:
-    """Return a room limited to what one participant may read. Others on this node may see more."""
+    """Return a goal room with only the content that one participant may read."""
     causal_order = loaded.causal_order
     if participant.leave_entry_id is not None:
         visible_ids = causal_order.get_causal_past([participant.leave_entry_id])
@@ -245,7 +245,7 @@ NEW_ENTRIES_HOOKS: list[NewEntriesHook] = []
 
 
 def run_new_entries_hooks(mailbox: MessageBox, room_id: bytes, new: Sequence[bytes]) -> None:
-    """Run the hooks for *new* entries, whether local or received."""
+    """Run the registered hooks for a goal room's *new* log entries, whether written here or received."""
     for hook in NEW_ENTRIES_HOOKS:
         hook(mailbox, room_id, new)
 
@@ -325,7 +325,7 @@ def _unwrap_enum(value: Any) -> Any:
 def ingest_entry(
     mailbox: MessageBox, room_id: bytes, data: bytes, payload: bytes | None
 ) -> tuple[RoomEntry, bool] | None:
-    """Store a received entry, and return it with whether it or its payload is new.
+    """Store a received goal room log entry. Return (entry, whether the entry or its payload is new).
 
     Return None if the author is not known yet. Raises ProtocolError if the entry is invalid.
     """

@@ -154,7 +154,10 @@ def list_testimonial_candidates(
 
 
 def _resolve_subject(loaded: LoadedRoom, text: str) -> RoomParticipant:
-    """Return the matching current or former participant. Raises NotFoundError or InvalidInputError."""
+    """Return the participant that a testimonial is about, by name or ID.
+
+    Raises NotFoundError or InvalidInputError.
+    """
     query = " ".join(text.split()).casefold()
     others = [
         participant for participant in loaded.room.participants.values() if participant.party != loaded.room.buyer
@@ -193,7 +196,7 @@ class _ClosedGoal:
 
     @property
     def summary(self) -> str:
-        """The goal on one line, truncated to the size limit."""
+        """The goal's text on one line, truncated to fit in a testimonial."""
         terms = self.outcome.terms
         line = " ".join((self.outcome.title if terms is None else terms["goal"]).split())
         data = line.encode()

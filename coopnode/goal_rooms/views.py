@@ -207,7 +207,7 @@ class _RoomSerializer:
         )
 
     def serialize_proposal(self, proposal: GoalProposal) -> RoomTermsSchema:
-        """Serialize a proposal with its signatures."""
+        """Serialize a proposed goal with the participants who signed it."""
         terms = proposal.terms
         pending_signers = [party for party in self._room.signers if is_unanswered_by(proposal, party)]
         return RoomTermsSchema(
@@ -272,7 +272,7 @@ class _RoomSerializer:
         )
 
     def serialize_commitment(self, item: RoomItem) -> RoomCommitmentSchema:
-        """Serialize a commitment with the assignee's response."""
+        """Serialize a commitment (a promised deliverable) with the assignee's response."""
         return RoomCommitmentSchema(
             **self._get_common_fields(item),
             text=item.get("text"),
@@ -301,7 +301,7 @@ class _RoomSerializer:
         )
 
     def serialize_scenarios(self) -> Iterator[RoomScenarioSchema]:
-        """Yield the scenarios with their tables evaluated, within the room's evaluation budget."""
+        """Yield the room's what-if scenarios with their formulas evaluated, up to a size limit per room."""
         total_chars = 0
         for item in self._room.iter_items(SCENARIO):
             total_chars += sum(map(len, item.rows.values()))
@@ -370,7 +370,7 @@ class _RoomSerializer:
             )
 
     def serialize_past_readings(self) -> Iterator[MetricReadingSchema]:
-        """Yield the readings of metrics that the current goal does not have."""
+        """Yield the measurements of metrics that are not part of the room's current goal."""
         current_names = {metric.name for metric in self._get_adopted_metrics()}
         for item in self._room.iter_items(READING):
             if item.get("metric") not in current_names:

@@ -86,7 +86,7 @@ def _is_teller_election(poll: PollState) -> bool:
 
 
 def _iter_rekey_proposals(tx: Transaction, context: NodeContext) -> Iterator[SignedStatement]:
-    """Yield still-valid proposals that would assign this member a key that this node does not hold."""
+    """Yield still-valid proposals that would replace this member's key with one that this node does not hold."""
     state, own_key_log = context.require_membership().roster, set(context.keys.identity_log)
     items = tx.gossip_items.list_by_topic(statements.PROPOSAL.encode())
     pending = (

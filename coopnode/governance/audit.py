@@ -99,7 +99,10 @@ def audit_chain(tx: Transaction, context: NodeContext) -> AuditReport:
 def _verify_certificate(
     tx: Transaction, membership: CoopMembership, before: CoopMembership, data: bytes, report: AuditReport
 ) -> CoopMembership | None:
-    """Verify a batch of finalized blocks and its signatures. Return None if the audit cannot continue past it."""
+    """Verify a batch of finalized blocks and return the resulting view of the co-op.
+
+    Faults are added to `report`. Returns None if the audit cannot continue.
+    """
     try:
         certificate = blocks.decode_certificate(data)
     except ProtocolError as error:
@@ -148,7 +151,7 @@ class _BallotSource:
         """(poll ID, count index) of tallies whose ballots were found."""
 
     def get_ballots(self, action: dict[str, Any]) -> Sequence[statements.SignedStatement] | None:
-        """Return the ballots of a `count` action sorted by voter, or None if unavailable.
+        """Return the ballots behind a tally in a block, sorted by voter, or None if they are unavailable.
 
         Raises ProtocolError if a ballot is not signed by its voter.
         """

@@ -54,7 +54,7 @@ def _describe_status(state: str, slot: int | None, *, has_voted: bool) -> str:
 
 
 def _get_latest_ballot(tx: Transaction, member_id: bytes, poll_id: bytes) -> SignedStatement | None:
-    """Return this member's latest locally stored ballot."""
+    """Return a member's latest locally stored ballot in a poll, or None."""
     stored = [
         *tx.poll_archive.list_statements(poll_id, statements.BALLOT),
         *(item.data for item in tx.gossip_items.list_by_topic(poll_id)),

@@ -32,7 +32,7 @@ from coopnode.protocol.governance.tally import CountResult
 
 @dataclass(frozen=True, slots=True)
 class BlockChange:
-    """One change made by a block."""
+    """One change that a block made to the co-op's state, as shown in the minutes."""
 
     kind: str
     """One of founded, opened, counted, enacted, ended, policy, rule, joined, member, fault, returned, office,
@@ -131,7 +131,7 @@ def _describe_poll_result(result: PollResult) -> Phrase:
 
 
 def _iter_ended_polls(before: CoopState, after: CoopState) -> Iterator[BlockChange]:
-    """Yield decisions that took effect or became void. Rejections are reported with their tally."""
+    """Yield the passed decisions that took effect or became void in a block. Rejected ones are left out."""
     for poll_id, outcome in after.outcomes.items():
         if poll_id in before.outcomes or outcome.result in (PollResult.REJECTED, PollResult.NO_QUORUM):
             continue

@@ -58,7 +58,10 @@ class OfficeRecords:
         self._lists: dict[bytes, WitnessLists] = {}
 
     def get_valid_records(self, author: bytes) -> dict[bytes, RawRecord]:
-        """Return an officeholder's records by hash. Once countersigned, only the confirmed ones are valid."""
+        """Return an officeholder's valid records by hash. After their term, only countersigned ones count.
+
+        Until enough witnesses have countersigned, all of the records count.
+        """
         published, is_member = self._get_author_records(author), self._roster.is_member(author)
         if offices.is_office_holder(self._terms, author, self._now_ms) and is_member:
             return published
@@ -73,7 +76,10 @@ class OfficeRecords:
         )
 
     def build_countersignatures(self, author: bytes) -> Iterator[RecordChange]:
-        """Yield the records that this node must publish as a former officeholder's witness: hashes and copies."""
+        """Yield the catalog records with which this node freezes what a former officeholder published.
+
+        They are a list of the hashes of the officeholder's records and, on some nodes, copies of those records.
+        """
         own_id, lists = self._context.member_id, self._get_witness_lists(author)
         overdue_ms = self._now_ms - max(last_ms for _, last_ms in self._terms[author]) - GRACE_MS
         if overdue_ms < 0 and self._roster.is_member(author):
@@ -101,7 +107,7 @@ class OfficeRecords:
                     yield RECORD_COPIES, key, countersignatures.make_record_copy(rows_by_key[key])
 
     def _get_author_records(self, author: bytes) -> dict[bytes, RawRecord]:
-        """Return the records in the author's catalog, including pending ones if we are the author."""
+        """Return an officeholder's records for this office by hash, including unpublished ones if they are ours."""
         by_digest: dict[bytes, RawRecord] = {}
         for collection in COLLECTIONS[self._office]:
             if author == self._context.member_id:
@@ -121,7 +127,10 @@ class OfficeRecords:
     def _iter_archived_records(
         self, author: bytes, missing: Iterable[bytes] | None = None
     ) -> Iterator[tuple[bytes, RawRecord]]:
-        """Yield (digest, record) for archived copies of an author's records: the `missing` ones, or all."""
+        """Yield (hash, record) for the copies that witnesses archived of a former officeholder's records.
+
+        With `missing`, yield only the records with those hashes.
+        """
         prefix, wanted_keys = (
             f"{author.hex()}/".encode(),
             {countersignatures.make_copy_key(author, digest) for digest in missing or ()},
@@ -147,7 +156,10 @@ class OfficeRecords:
                 yield countersignatures.compute_record_digest(*row), row
 
     def _get_witness_lists(self, author: bytes) -> WitnessLists:
-        """Return the record hashes that each of an author's top-ranked witnesses countersigned."""
+        """Return, by witness, the hashes of a former officeholder's records that the witness countersigned.
+
+        Only the `MAX_WITNESSES` highest-ranked witnesses are included.
+        """
         if author not in self._lists:
             lists: dict[bytes, frozenset[bytes]] = {}
             for witness in countersignatures.order_witnesses(author, self._witnesses):
@@ -165,7 +177,10 @@ class OfficeRecords:
         return countersignatures.merge_witness_lists(parts, self._office, author, term_start_ms).get(member_id)
 
     def _iter_list_parts(self, member_id: bytes, author: bytes) -> Iterator[WitnessList]:
-        """Yield the parts of a witness's hash list by key; a scan could hit any number of other lists."""
+        """Yield the parts of the list of record hashes that a witness countersigned for a former officeholder.
+
+        Parts are looked up by key, because a scan could run through any number of other lists.
+        """
         for number in range(countersignatures.MAX_LIST_PARTS):
             key = countersignatures.make_witness_list_key(self._office, author, number)
             value = self._get_record(member_id, COUNTERSIGNED, key)
@@ -189,7 +204,8 @@ class OfficeRecords:
     def _is_on_duty(self, author: bytes, list_count: int) -> bool:
         """Return whether it is this node's turn to countersign a former officeholder's records.
 
-        The top-ranked group of members always does; other groups take turns while too few have signed.
+        Members are ranked randomly and split into groups. The first group always signs; the others take turns while
+        there are too few signatures.
         """
         ranking = countersignatures.order_witnesses(author, self._roster.current)
         group, groups = (
@@ -201,9 +217,10 @@ class OfficeRecords:
         )
 
     def _has_complete_catalog(self, author: bytes, overdue_ms: int) -> bool:
-        """Return whether the author's latest catalog is fully replicated. Unlisted records would be lost.
+        """Return whether this node has a former officeholder's latest catalog in full, as needed to countersign.
 
-        After `CATALOG_WAIT_MS` an older version is accepted, because the author may be withholding the latest.
+        Records left out of the countersignature would be lost. After `CATALOG_WAIT_MS` an older version is accepted,
+        because the author may be withholding the latest.
         """
         for item in self._tx.gossip_items.list_by_kind(ItemKind.HEAD, author):
             head = catalog_head.decode_head(item.data)
@@ -222,7 +239,10 @@ class OfficeRecords:
 
 
 def countersign_ended_terms(tx: Transaction, context: NodeContext) -> PostCommit:
-    """Countersign and archive the records of each former officeholder for whom this member is a witness."""
+    """Countersign the records (guides, brands, ...) of officeholders whose term ended, to freeze them.
+
+    Acts only where this member is one of the randomly chosen witnesses. Some witnesses also archive copies.
+    """
     post_commit, now_ms = PostCommit(), context.env.now_ms()
     if context.membership is None or not context.is_member:
         return post_commit

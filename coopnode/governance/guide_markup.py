@@ -51,7 +51,7 @@ class MarkupBlock:
 
 
 def parse_markup(text: str) -> list[MarkupBlock]:
-    """Parse text into blocks."""
+    """Parse a guide's markup into headings, lists, images and paragraphs."""
     blocks = []
     for kind, lines in groupby(map(_parse_line, text.splitlines()), key=lambda line: line[0]):
         rows = tuple(spans for _, spans in lines)
@@ -63,7 +63,7 @@ def parse_markup(text: str) -> list[MarkupBlock]:
 
 
 def extract_images(text: str) -> dict[str, str]:
-    """Return the source URLs of a text's images, keyed by their local names."""
+    """Return the source URLs of a guide's images, keyed by the names under which this node serves them."""
     return {
         get_image_name(block.rows[0][0].url): block.rows[0][0].url
         for block in parse_markup(text)

@@ -87,7 +87,7 @@ _CACHES: WeakKeyDictionary[NodeContext, dict[str, MinutesCache]] = WeakKeyDictio
 
 
 def get_minutes_cache(context: NodeContext) -> MinutesCache:
-    """Return the node's shared cache for the current locale."""
+    """Return the node's shared cache of the minutes for the current locale."""
     return _CACHES.setdefault(context, {}).setdefault(i18n.get_locale(), MinutesCache())
 
 
@@ -130,7 +130,7 @@ def replay_certificate(
 
 
 def serialize_block(summary: BlockSummary, renderer: PhraseRenderer, *, all_voters: bool = True) -> MinutesBlockSchema:
-    """Render a block. Long voter lists are omitted unless `all_voters` is set."""
+    """Render a block as minutes. Long voter lists are omitted unless `all_voters` is set."""
     return MinutesBlockSchema(
         block=summary.slot,
         id=summary.block_id.hex(),

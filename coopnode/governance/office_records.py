@@ -35,9 +35,10 @@ def load_office_records(
 def publish_office_records(
     tx: Transaction, context: NodeContext, rows: Iterable[tuple[str, str, dict[str, Any]]], after_ms: int
 ) -> PostCommit:
-    """Publish (collection, subject, value) rows as an officeholder, timestamped later than `after_ms`.
+    """Publish records, such as guides or brands, as an elected officeholder.
 
-    The caller checks authorization. Raises InvalidInputError for an invalid value.
+    Each row is (collection, subject, value) and is timestamped later than `after_ms`. The caller checks authorization.
+    Raises InvalidInputError for an invalid value.
     """
     at_ms = max(context.env.now_ms(), after_ms + 1)  # the previous author's clock may be ahead of ours
     entries = list(rows)

@@ -172,7 +172,7 @@ def get_policy_parameter(tx: Transaction, context: NodeContext, request: GetPoli
 
 
 def get_minutes(tx: Transaction, context: NodeContext, request: GetMinutes) -> MinutesView:
-    """Return the latest matching blocks, or a single block."""
+    """Return the co-op's minutes for the latest blocks that match the request, or for a single block."""
     cache, catalog = minutes.get_minutes_cache(context), CatalogReader(tx, context)
     blocks = cache.get_blocks(tx, context)
     renderer = labels.PhraseRenderer(lambda member_id: cache.get_member_name(catalog, member_id))

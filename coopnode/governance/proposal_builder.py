@@ -160,7 +160,7 @@ def _resolve_key_claim(context: NodeContext, text: str) -> tuple[bytes, bytes]:
 
 
 def list_own_expulsions(context: NodeContext) -> list[bytes]:
-    """Return the IDs of the passed polls to expel this member that are not yet in effect, and so can be appealed."""
+    """Return the IDs of the polls that decided to expel this member and can still be appealed."""
     return [
         poll.poll_id
         for poll in context.require_membership().roster.polls.values()
@@ -241,5 +241,5 @@ def _resolve_candidate(tx: Transaction, context: NodeContext, text: str) -> byte
 
 
 def _truncate_option(name: str) -> str:
-    """Truncate a name to the option size limit at a character boundary."""
+    """Truncate a name to the size limit of a ballot option, at a character boundary."""
     return name.encode()[:MAX_OPTION_BYTES].decode(errors="ignore")

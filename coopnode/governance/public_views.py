@@ -75,7 +75,7 @@ class PublicGovernanceView:
         )
 
     def list_minutes(self, limit: int, offset: int) -> MinutesResponse:
-        """Return a page of the minutes, newest block first."""
+        """Return one page of the minutes (the co-op's record of decisions), newest block first."""
         summaries = self._get_blocks()
         selected = summaries[::-1][offset : offset + limit]
         blocks = tuple(minutes.serialize_block(block, self._renderer, all_voters=False) for block in selected)
@@ -113,7 +113,7 @@ class PublicGovernanceView:
         return replace(proposal, tally=minutes.serialize_recorded_tally(change, self.governance.get_member_name))
 
     def _get_final_counts(self) -> dict[str, BlockChange]:
-        """Return the latest finalized count of each poll."""
+        """Return the latest finalized tally of each poll, by hex poll ID."""
         changes = (change for block in self._get_blocks() for change in block.changes)
         return {
             change.poll.poll_id.hex(): change

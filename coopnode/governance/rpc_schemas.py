@@ -189,7 +189,7 @@ class CreateProposal(RpcRequest[ProposalView], tag="vote.propose"):
 
 
 class GetProposal(RpcRequest[ProposalView], tag="vote.show"):
-    """Return a proposal. Here and below, `proposal` is a prefix of its ID."""
+    """Return a proposal. `proposal` is a prefix of its ID."""
 
     proposal: str
 
@@ -223,7 +223,7 @@ class CommentOnProposal(RpcRequest[ProposalView], tag="vote.comment"):
 
 
 class ConcludeProposal(RpcRequest[ProposalView], tag="vote.conclude"):
-    """Publish the proposer's summary of the outcome."""
+    """Publish the proposer's summary of the outcome of a vote."""
 
     proposal: str
     text: str
@@ -262,7 +262,7 @@ class OperatorAlert(Struct):
 
 
 class PolicyList(Struct):
-    """The policy parameters and the voting rule for each type of decision."""
+    """The co-op's policy parameters and the voting rule for each type of decision."""
 
     policy: tuple[PolicyParameterSchema, ...]
     charter: tuple[CharterRuleSchema, ...]
@@ -288,7 +288,7 @@ class GetPolicyParameter(RpcRequest[PolicyParameterView], tag="policy.show"):
 
 
 class MinutesView(Struct):
-    """Blocks of the minutes, oldest first."""
+    """The co-op's minutes (its record of decisions), block by block, oldest first."""
 
     coop: str
     total: int
@@ -297,7 +297,10 @@ class MinutesView(Struct):
 
 
 class GetMinutes(RpcRequest[MinutesView], tag="minutes.show"):
-    """Return the latest `limit` blocks since a block and time, or a single `block` with all its voters."""
+    """Return the latest `limit` blocks of the co-op's minutes, starting from `since_block` and `since_ms`.
+
+    With `block`, return only that block, including the full list of voters.
+    """
 
     is_long_running = True
 

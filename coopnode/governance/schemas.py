@@ -135,7 +135,7 @@ class ProposalCommentSchema(ApiResponse, frozen=True, kw_only=True):
 
 
 class MinutesEntrySchema(ApiResponse, frozen=True, kw_only=True, omit_defaults=True):
-    """One entry in the minutes."""
+    """One entry in the co-op's minutes, such as a decision or an admission."""
 
     kind: Annotated[str, describe_field("Machine-readable kind: opened, counted, enacted, policy, joined and so on.")]
     text: str
@@ -147,7 +147,7 @@ class MinutesEntrySchema(ApiResponse, frozen=True, kw_only=True, omit_defaults=T
 
 
 class DatedMinutesEntrySchema(MinutesEntrySchema, frozen=True, kw_only=True):
-    """A minutes entry with its block number and time."""
+    """An entry in the co-op's minutes, with the number and time of the block that records it."""
 
     block: int
     time_ms: TimestampMs
@@ -175,7 +175,7 @@ class ProposalDetailResponse(ProposalDetailSchema, frozen=True, kw_only=True):
 
 
 class MinutesBlockSchema(ApiResponse, frozen=True, kw_only=True):
-    """One block, rendered as minutes."""
+    """One block of the co-op's chain, rendered as readable minutes."""
 
     block: int
     id: HexHash

@@ -172,7 +172,7 @@ class GovernanceView:
         return [self.serialize_summary(poll.proposal) for poll in sorted(awaiting, key=lambda poll: poll.closes_at_ms)]
 
     def count_elapsed_deadlines(self) -> int:
-        """Count the poll opening and closing times that have passed; a new count means that cached views are stale."""
+        """Count the poll opening and closing times that have passed. Cached views are stale when the number changes."""
         moments = [ms for poll in self._state.polls.values() for ms in (poll.opens_at_ms, poll.closes_at_ms)]
         return sum(ms <= self._now_ms for ms in moments)
 
@@ -291,7 +291,10 @@ class GovernanceView:
         return TallySchema(eligible=outcome.eligible_count, voters=outcome.voters, chosen=chosen)
 
     def _serialize_provisional_tally(self, poll: PollState) -> TallySchema:
-        """Return the local tally. For a passed poll, return the final one, in full if its ballots are stored."""
+        """Return this node's own tally of a poll, or only the turnout while the result is hidden.
+
+        A passed poll also shows only its final turnout if the stored ballots do not match the final count.
+        """
         is_hidden = poll.proposal.fields["hidden"] and poll.due_ms is not None and self._now_ms < poll.closes_at_ms
         voted = len(self._get_voters(poll) & poll.electorate)
         if poll.due_ms is None and poll.last_count is not None and poll.last_count.voters != voted:
@@ -303,11 +306,11 @@ class GovernanceView:
         return labels.serialize_tally(tally, self.get_fields(poll.proposal))
 
     def _get_voters(self, poll: PollState) -> frozenset[bytes]:
-        """Return the members whose ballots are stored locally."""
+        """Return the members whose ballots in a poll are stored locally."""
         return frozenset(ballot.member_id for ballot in self._load_ballots(poll))
 
     def _load_ballots(self, poll: PollState) -> list[SignedStatement]:
-        """Return the locally stored ballots. Late ballots were already rejected on arrival."""
+        """Return a poll's locally stored ballots. Late ballots were already rejected on arrival."""
         if poll.due_ms is None:  # passed: the counted ballots are archived
             return [
                 statements.decode_statement(data)

@@ -37,7 +37,7 @@ class ImageGcHost(Protocol):
 
     @property
     def context(self) -> NodeContext:
-        """The node's context."""
+        """The running node's `NodeContext`: its database, keys and co-op state."""
 
     async def read(self, function: Callable[[Transaction], int]) -> int:
         """Run `function` in a read-only database transaction."""

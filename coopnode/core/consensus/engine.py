@@ -142,7 +142,7 @@ class ConsensusEngine:
         return result.item
 
     def suspend_voting(self, tx: Transaction) -> None:
-        """Stop voting because the database may lack votes signed with this node's key."""
+        """Stop voting on blocks, because a restored database may lack votes that this teller already sent."""
         if tx.meta.get(RECOVERY_NONCE_KEY) is None:
             tx.meta.set(RECOVERY_NONCE_KEY, self._env.random_bytes(16))
             tx.meta.set_int(RECOVERY_REVISION_KEY, self._next_revision(tx))
@@ -198,7 +198,10 @@ class ConsensusEngine:
     def _get_recovery_rounds(
         self, ctx: ValidationContext, rounds: ConsensusRounds, calls: ReconveneQuorum
     ) -> ConsensusRounds | None:
-        """Return the replacement tellers' consensus state, rebuilt if its parent block or its supporters changed."""
+        """Return the consensus state of the tellers who replace unresponsive ones, or None if they cannot start.
+
+        It is rebuilt when the parent block or the set of members calling for the replacement changes.
+        """
         if self._recovery_rounds is None or (
             self._recovery_rounds.base_state.block_id,
             self._recovery_rounds.callers,
@@ -276,7 +279,7 @@ class ConsensusEngine:
         return self._rounds
 
     def _make_block_context(self, ctx: ValidationContext) -> BlockContext:
-        """Return the validation context for proposals. Identities are resolved lazily because keys can change."""
+        """Return the key and ballot lookups for validating block proposals. Keys can change, so none are cached."""
         return BlockContext(
             lambda member_id: self._get_membership().get_identity(member_id),
             self.ballot_counter.make_ballot_lookup(ctx),
@@ -307,7 +310,7 @@ class ConsensusEngine:
         )
 
     def _get_deadlines_ms(self, state: CoopState) -> tuple[int, int]:
-        """Return when the next scheduled change and the next ballot count are due. Cached, as it is called often."""
+        """Return when the next scheduled change to the co-op state and the next ballot count are due (cached)."""
         if self._deadline_cache[0] is not state:
             self._deadline_cache = (
                 state,
@@ -316,7 +319,7 @@ class ConsensusEngine:
         return self._deadline_cache[1]
 
     def _can_accept(self, ctx: ValidationContext, rounds: ConsensusRounds, block_id: bytes) -> bool:
-        """Return whether a valid proposal also passes the checks that depend on this node's local state."""
+        """Return whether a valid block proposal also agrees with this node's clock, ballots and known keys."""
         block = rounds.get_block(block_id)
         try:
             block_validation.check_block_time(block, ctx.now_ms)
@@ -330,7 +333,7 @@ class ConsensusEngine:
         return not block.actions or len(rounds.get_unfinalized_blocks(block.parent)) < MAX_UNFINALIZED_BLOCKS
 
     def _is_key_change_contested(self, ctx: ValidationContext, action: Action) -> bool:
-        """Return whether a key change of equal priority conflicts with `action`, so that a vote must decide."""
+        """Return whether the key change in `action` conflicts with another one, so that a vote must decide."""
         identity = ctx.membership.get_identity(action["member"])
         last_id = get_object_id(action["log"][-1])
         return (
@@ -340,7 +343,7 @@ class ConsensusEngine:
         )
 
     def _must_abstain(self, tx: Transaction, rounds: ConsensusRounds) -> bool:
-        """Return whether this teller may have signed votes that are missing locally."""
+        """Return whether this teller must not vote, because a restore may have lost votes that it already sent."""
         if len(rounds.base_state.tellers) <= MAX_UNANIMOUS_TELLERS:
             if not self._publisher.has_synced_with_tellers(tx, rounds.base_state.tellers):
                 return True
@@ -348,12 +351,16 @@ class ConsensusEngine:
         return tx.meta.get(RECOVERY_NONCE_KEY) is not None and not self._has_called_since_restore(tx, rounds.calls)
 
     def _has_called_since_restore(self, tx: Transaction, calls: Iterable[SignedStatement]) -> bool:
-        """Return whether this node signed one of the `calls` to replace the tellers after its restore from backup."""
+        """Return whether this node, since its restore from backup, signed one of the `calls` to replace the tellers."""
         restore_revision = tx.meta.get_int(RECOVERY_REVISION_KEY)
         return any(call.member_id == self._member_id and call.revision > restore_revision for call in calls)
 
     def _announce_return(self, ctx: ValidationContext, rounds: ConsensusRounds, output: ConsensusOutput) -> bool:
-        """Announce once that this teller was restored from backup. Not needed if tellers must vote unanimously."""
+        """Announce once that this teller was restored from backup, so that it can resume voting on blocks.
+
+        Skipped if there are so few tellers that every block needs all of them; it then gets its votes back from the
+        others.
+        """
         if len(rounds.base_state.tellers) > MAX_UNANIMOUS_TELLERS:
             nonce = ctx.tx.meta.get(RECOVERY_NONCE_KEY)
             announcements = ctx.iter_statements(statements.RETURN.encode(), statements.RETURN)

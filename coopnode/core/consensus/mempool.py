@@ -71,7 +71,10 @@ def iter_candidate_actions(
 
 
 def _iter_key_actions(ctx: ValidationContext) -> Iterator[Action]:
-    """Yield the key changes that no block records yet, up to the first conflict that needs a vote."""
+    """Yield block actions for the members' key changes that no block records yet.
+
+    A member's changes stop at the first conflict between two of them, which needs a vote.
+    """
     for entry in ctx.roster.members.values():
         identity = ctx.membership.get_identity(entry.member_id)
         if identity is None or identity.current.statement_id == entry.identity_id:
@@ -83,7 +86,10 @@ def _iter_key_actions(ctx: ValidationContext) -> Iterator[Action]:
 
 
 def _get_valid_seconds(proposal: SignedStatement, ctx: ValidationContext) -> list[bytes]:
-    """Return the valid endorsements (seconds) of a proposal; one invalid one would keep its poll from opening."""
+    """Return the endorsements (seconds) of a proposal that come from other active members.
+
+    The rest are dropped, because a single invalid endorsement would keep the poll from opening.
+    """
     seconds = ctx.iter_statements(proposal.statement_id, statements.SECOND)
     valid_seconds = [
         second

@@ -94,7 +94,7 @@ def prune_statements(
 
 
 def _prune_invalid(items: Iterable[StoredItem], ctx: ValidationContext) -> None:
-    """Delete the statements that would be rejected permanently if they arrived now."""
+    """Delete the stored signed statements (such as ballots) that the current co-op state makes invalid for good."""
     for item in items:
         statement = statements.decode_statement(item.data)
         if _is_obsolete(statement, ctx):
@@ -108,7 +108,10 @@ def _prune_invalid(items: Iterable[StoredItem], ctx: ValidationContext) -> None:
 
 
 def _iter_included_statements(action: dict[str, object]) -> Iterator[bytes]:
-    """Yield the signed statements embedded in a block's action, except key changes and reusable invitations."""
+    """Yield the signed statements, such as proposals, embedded in a block's action.
+
+    Key changes and reusable invitations are left out.
+    """
     for name, value in action.items():
         if name in ("log", "invitation"):
             continue

@@ -28,15 +28,15 @@ class ReconveneQuorum:
 
     @property
     def callers(self) -> frozenset[bytes]:
-        """IDs of the members who signed the calls."""
+        """IDs of the members who signed a call to replace the tellers."""
         return frozenset(call.member_id for call in self.calls)
 
     def must_old_tellers_stop(self, now_ms: int) -> bool:
-        """Return whether the old tellers must stop signing."""
+        """Return whether the tellers being replaced must stop signing: half of the waiting period has passed."""
         return now_ms >= self.reached_at_ms + self.wait_ms // 2
 
     def can_new_tellers_start(self, now_ms: int) -> bool:
-        """Return whether the replacement tellers may start."""
+        """Return whether the replacement tellers may start signing: the whole waiting period has passed."""
         return now_ms >= self.reached_at_ms + self.wait_ms
 
 

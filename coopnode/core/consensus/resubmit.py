@@ -32,7 +32,10 @@ def track_statement(tx: Transaction, statement: SignedStatement) -> None:
 
 
 def queue_voided_statements(tx: Transaction, epoch: int) -> None:
-    """Queue our statements signed with the old key before they are pruned. The new key starts at `epoch`."""
+    """After a key change, queue our pending statements (such as ballots) to be signed again.
+
+    `epoch` is the first major version number of the new key.
+    """
     voided = [statement.signed.to_bytes() for statement in _load_own_statements(tx) if statement.epoch < epoch]
     tx.meta.set(RESUBMIT_QUEUE_KEY, encode(voided) if voided else None)
 
@@ -40,7 +43,7 @@ def queue_voided_statements(tx: Transaction, epoch: int) -> None:
 def resubmit_statements(
     tx: Transaction, publish: Callable[[Transaction, str, dict[str, Any]], GossipItem]
 ) -> Iterator[GossipItem]:
-    """Sign each queued statement again, once, skipping those that are no longer valid."""
+    """Sign again the statements (such as ballots) that a key change voided, skipping any no longer valid."""
     queued = tx.meta.get(RESUBMIT_QUEUE_KEY)
     if queued is None:
         return

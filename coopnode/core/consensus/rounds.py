@@ -59,7 +59,7 @@ class ConsensusRounds:
         return self._states[self.simplex.get_parent_id()]
 
     def get_unfinalized_blocks(self, block_id: bytes | None = None) -> tuple[Block, ...]:
-        """Return the blocks after the latest finalized one, up to `block_id` or by default to `parent`."""
+        """Return the chain of blocks after the latest finalized one, up to `block_id` or the current tip."""
         chain: list[Block] = []
         block_id = block_id or self.simplex.get_parent_id()
         while block_id != self.base_state.block_id:

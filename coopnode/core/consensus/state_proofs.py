@@ -61,7 +61,7 @@ def build_state_proof(tx: Transaction, membership: CoopMembership, keys: Sequenc
 
 
 def update_epoch_path(tx: Transaction, before: CoopState, membership: CoopMembership) -> None:
-    """Store the proof of who the current tellers are, if it is the first or a shorter one.
+    """Store the proof of who the current tellers are, if none is stored yet or this one is shorter.
 
     Call after appending the latest block. `before` is the co-op state that preceded it.
     """
@@ -109,7 +109,7 @@ def update_epoch_path(tx: Transaction, before: CoopState, membership: CoopMember
 def _store_if_shorter(
     tx: Transaction, membership: CoopMembership, state: CoopState, certificate: FinalityCertificate
 ) -> None:
-    """Store a proof of who the tellers in `state` are, based on `certificate`, unless a shorter one exists."""
+    """Store a proof of who the tellers in `state` are, unless the stored proof is already as short."""
     paths = _load_epoch_paths(tx, membership)
     stored = paths.get(state.teller_epoch)
     min_size = len(_encode_steps([StateProofStep(certificate)]))
@@ -129,7 +129,7 @@ def _find_shortest_path(
     certificate: FinalityCertificate,
     keys: Iterable[bytes],
 ) -> tuple[TellerTermRow, list[StateProofStep]]:
-    """Return the proven teller set with the shortest usable proof, and the step from it to `keys` in `state`."""
+    """Find the shortest proof of `keys` in `state`; return the teller set it starts from and its last step."""
     for anchor in _find_anchors(paths, certificate, state):
         verifier = _replay_path(membership, paths, anchor)
         step = _build_step(certificate, state, verifier, keys)
@@ -142,7 +142,10 @@ def _find_shortest_path(
 
 
 def _find_anchors(paths: EpochPaths, certificate: FinalityCertificate, state: CoopState) -> list[TellerTermRow]:
-    """Return the already proven teller sets of which a quorum signed `certificate`, shortest proof first."""
+    """Return the teller sets from which a proof of `certificate` can start, shortest proof first.
+
+    Such a set is already proven, and a quorum of it signed the certificate.
+    """
     signing_epoch, signers = certificate.blocks[-1].teller_epoch, {final.member_id for final in certificate.finals}
     anchors = []
     for path in paths.values():
@@ -156,7 +159,7 @@ def _find_anchors(paths: EpochPaths, certificate: FinalityCertificate, state: Co
 def _build_step(
     certificate: FinalityCertificate, state: CoopState, verifier: StateProofVerifier, keys: Iterable[bytes]
 ) -> StateProofStep:
-    """Return the proof step for the block of `state`, including any teller data that the verifier lacks."""
+    """Return the step of a state proof that proves `keys` in `state`, plus teller data the verifier lacks."""
     proof_keys = [*keys]
     if verifier.teller_epoch != state.teller_epoch:
         proof_keys.append(TELLERS_KEY)
@@ -167,7 +170,7 @@ def _build_step(
 
 
 def _step_reaches(step: StateProofStep, state: CoopState) -> bool:
-    """Return whether a proof step ends at the block that produced `state`."""
+    """Return whether a step of a state proof ends at the block that produced `state`."""
     blocks = step.certificate.blocks[:1] if step.parent_state is None else step.certificate.blocks
     return any(block.block_id == state.block_id for block in blocks)
 
@@ -182,7 +185,7 @@ def _load_certificate(tx: Transaction, state: CoopState) -> FinalityCertificate:
 
 
 def _has_key_replaced_by_vote(before: CoopState, membership: CoopMembership) -> bool:
-    """Return whether the latest block gave a teller a key that their previous keys did not authorize."""
+    """Return whether the latest block replaced a teller's key by vote rather than by a signed key rotation."""
     for member_id in membership.roster.tellers:
         identity_id = membership.roster.members[member_id].identity_id
         if member_id not in before.members or before.members[member_id].identity_id == identity_id:
@@ -202,7 +205,7 @@ def _is_authorized_successor(later: IdentityStatement, earlier: IdentityStatemen
 
 
 def _load_epoch_paths(tx: Transaction, membership: CoopMembership) -> dict[int, TellerTermRow]:
-    """Return the stored proof of each set of tellers, by its number (epoch). Set 0 is the founding one."""
+    """Return the stored proofs of who the tellers were, by epoch (0 for the founding tellers)."""
     tellers = state.create_genesis_state(membership.genesis).tellers
     return {0: TellerTermRow(0, 0, 0, b"".join(tellers), _encode_steps([]))} | tx.blocks.get_terms()
 
@@ -228,7 +231,7 @@ def _replay_path(membership: CoopMembership, paths: EpochPaths, anchor: TellerTe
 
 
 def _get_identity_statements(membership: CoopMembership, member_id: bytes) -> list[IdentityStatement]:
-    """Return a member's signed key changes, including overruled ones whose keys may have signed blocks."""
+    """Return a member's signed key changes, even overruled ones, since those keys may have signed blocks."""
     return [*membership.identities[member_id].log, *membership.identities[member_id].branches]
 
 

@@ -68,17 +68,20 @@ class BallotCounter:
         self._ballot_boxes.clear()
 
     def prune_finished_counts(self, state: CoopState) -> None:
-        """Drop cached state of counts that are already in the chain."""
+        """Drop the cached ballots of vote counts that a finalized block already records."""
         due = {(poll.poll_id, poll.count_index) for poll in state.polls.values() if poll.due_ms is not None}
         self._ballot_boxes = {key: ballot_box for key, ballot_box in self._ballot_boxes.items() if key in due}
 
     def next_count_ms(self, state: CoopState) -> int:
-        """Return the wall-clock time at which the next count begins."""
+        """Return the wall-clock time at which the tellers next start counting a poll's ballots."""
         due = (get_ballot_list_time_ms(poll, state) for poll in state.polls.values() if poll.due_ms is not None)
         return min(due, default=NEVER_MS)
 
     def publish_ballot_lists(self, ctx: ValidationContext, own_id: bytes) -> list[GossipItem]:
-        """Publish which ballots this teller received in time, and republish those that other tellers lack."""
+        """Publish the list of ballots that this teller received before each poll closed.
+
+        Also republishes the ballots that are missing from other tellers' lists.
+        """
         items: list[GossipItem] = []
         for poll in self._get_due_polls(ctx):
             ballot_box = self._load_ballot_box(ctx, poll)
@@ -106,10 +109,11 @@ class BallotCounter:
         return items
 
     def iter_count_actions(self, ctx: ValidationContext) -> Iterator[Action]:
-        """Yield the result to put in a block for each due poll that has a quorum of usable ballot lists.
+        """Yield the result to put in a block for each poll that is due to be counted.
 
-        A teller's list is usable if all its ballots are available. Tellers that changed their list are left out if a
-        quorum remains; otherwise they could keep changing it and prevent agreement.
+        Needs usable ballot lists from a quorum of tellers; a list is usable if all its ballots are available. Tellers
+        that changed their list are left out if a quorum remains; otherwise they could keep changing it and prevent
+        agreement.
         """
         needed = quorum_size(len(ctx.roster.tellers))
         for poll in self._get_due_polls(ctx):
@@ -130,7 +134,7 @@ class BallotCounter:
                 yield self._build_count_action(ctx, poll, ballot_box, lists)
 
     def is_valid_count(self, ctx: ValidationContext, action: Action) -> bool:
-        """Return whether a block's poll result follows from a quorum of locally available ballot lists."""
+        """Return whether a block's poll result follows from the ballot lists of a quorum of tellers, as stored here."""
         poll = ctx.roster.polls.get(action["poll"])
         if poll is None or poll.count_index != action["count_index"]:
             return False
@@ -169,7 +173,7 @@ class BallotCounter:
         ]
 
     def _load_ballot_box(self, ctx: ValidationContext, poll: PollState) -> BallotBox:
-        """Return the ballot box for the poll's current count, updated with newly stored statements."""
+        """Return the cached ballots and tellers' ballot lists for a poll, updated with newly stored ones."""
         key = (poll.poll_id, poll.count_index)
         ballot_box = self._ballot_boxes.setdefault(key, BallotBox())
         if ballot_box.members is not ctx.roster.members:
@@ -216,7 +220,10 @@ class BallotCounter:
     def _publish_list(
         self, ctx: ValidationContext, poll: PollState, ballot_box: BallotBox, bases: Iterable[BallotList]
     ) -> Iterator[GossipItem]:
-        """Publish this teller's list of on-time ballots. Later ones are deferred with reason `count_in_progress`."""
+        """Publish the IDs of the ballots that this teller received in time for a poll.
+
+        Ballots that arrive afterward are deferred with the reason `count_in_progress`.
+        """
         ids = ballot_lists.select_latest_ballot_ids(
             filter(None, map(ballot_box.ballot_refs.get, sorted(ballot_box.timely_ids)))
         )
@@ -240,7 +247,7 @@ class BallotCounter:
             yield self._publish(ctx.tx, EXHIBIT, fields)
 
     def _get_named_lists(self, ballot_box: BallotBox, action: Action) -> dict[bytes, BallotList] | None:
-        """Return the ballot lists that a block's poll result cites, or None if a list or a ballot is missing."""
+        """Return the tellers' ballot lists that a poll result is based on, or None if any list or ballot is missing."""
         lists = {}
         for teller, list_hash in action["lists"]:
             ballot_list = ballot_box.lists.get(teller)
@@ -268,7 +275,7 @@ class BallotCounter:
 def _select_counted_ballots(
     ballot_box: BallotBox, lists: Iterable[BallotList], teller_count: int
 ) -> list[SignedStatement]:
-    """Return the ballots that count according to `lists`, ordered by voter."""
+    """Return the ballots that enough tellers listed as received in time, ordered by voter."""
     return [
         ballot_box.ballots[ballot.ballot_id]
         for ballot in ballot_lists.select_ballots(lists, ballot_box.ballot_refs, teller_count).counted

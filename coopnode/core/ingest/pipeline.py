@@ -124,7 +124,7 @@ class IngestPipeline:
         self.stats.record(kind, result.status.value, result.reason, new_head, self._now_ms())
 
     def ingest_uncounted(self, tx: Transaction, kind: ItemKind, data: bytes) -> IngestResult:
-        """Like `ingest`, but without updating the statistics, for items that were counted on arrival."""
+        """Validate and store a gossip item like `ingest`, but without counting it in the statistics."""
         try:
             return self._process_item(tx, kind, data)
         except ProtocolError as rejection:
@@ -142,9 +142,9 @@ class IngestPipeline:
             return IngestResult(IngestStatus.REJECTED, reason=rejection.reason, detail=rejection.detail)
 
     def retry_deferred(self, tx: Transaction) -> list[IngestResult]:
-        """Retry the deferred items if a dependency may have arrived or the retry interval has passed.
+        """Retry gossip that was waiting for missing data, if that may have arrived or the retry interval passed.
 
-        Retrying on every call would let an attacker who fills the queue slow down every other item.
+        Retrying on every call would let an attacker who fills the queue slow down all other gossip.
         """
         now_ms = self._now_ms()
         interval_elapsed = abs(now_ms - self._last_retry_ms) >= DEFERRED_RETRY_INTERVAL_MS
@@ -363,7 +363,7 @@ class IngestPipeline:
         member_id: bytes,
         topic: bytes | None = None,
     ) -> None:
-        """Store two conflicting items signed by one author: the lower ID is current, the other is evidence.
+        """Store two conflicting gossip items by one author: the one with the lower ID wins, the other is evidence.
 
         Of three or more, the two lowest IDs are kept, so that all nodes converge and relaying terminates.
         """
@@ -381,7 +381,10 @@ class IngestPipeline:
         )
 
     def _clear_equivocation(self, tx: Transaction, kind: ItemKind, slot: bytes) -> None:
-        """Remove a conflicting item once a newer one supersedes it. The evidence table keeps its copy."""
+        """Delete the second of two conflicting gossip items once a newer item supersedes both.
+
+        A copy remains in the evidence table.
+        """
         other = tx.gossip_items.get_by_slot(kind, get_evidence_slot(slot))
         if other is not None:
             tx.gossip_items.delete(get_object_id(other))
@@ -411,8 +414,8 @@ class IngestPipeline:
 def _can_exceed_identity_limit(recovery: IdentityStatement, stored: Sequence[StoredItem]) -> bool:
     """Return whether to accept a key change signed with the recovery key although the key history is full.
 
-    A thief may have filled it. To stay bounded, only the first change by this key is accepted, and it must follow an
-    entry within the limit.
+    A thief may have filled the history. To keep it bounded, only the first change by this key is accepted, and it must
+    follow a key change that is within the size limit.
     """
     if recovery.prev not in {item.item_id for item in stored[:MAX_IDENTITY_STATEMENTS]}:
         return False
@@ -428,7 +431,7 @@ def get_head_slot(head: SignedHead) -> bytes:
 
 
 def get_evidence_slot(slot: bytes) -> bytes:
-    """Return the storage key for the second of two conflicting gossip items."""
+    """Return the storage key for the second of two conflicting gossip items, which is kept as evidence."""
     return b"evidence/" + slot
 
 

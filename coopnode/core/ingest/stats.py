@@ -31,7 +31,7 @@ class IngestStats:
             self._lag.observe(max(0, now_ms - head.signed_at_ms) / 1000)
 
     def collect_metrics(self) -> list[MetricFamily]:
-        """Return the counters as metric series."""
+        """Return the counters of incoming gossip as metric series."""
         items = [
             ({"kind": kind.value, "status": status, "reason": reason.value if reason else ""}, count)
             for (kind, status, reason), count in self._items.copy().items()

@@ -66,8 +66,8 @@ class ValidationContext:
 def validate_statement(statement: SignedStatement, validation: ValidationContext) -> bytes:
     """Check a signed statement against the rules for its kind; return the topic (index key) to store it under.
 
-    Raises ProtocolError: superseded (a block has it or something newer), unknown_proposal (defer it), or a
-    kind-specific reason.
+    Raises ProtocolError: superseded if a block includes this statement or a newer one, unknown_proposal if it should be
+    retried later, or a reason specific to its kind.
     """
     if statement.kind not in OFF_CHAIN_KINDS:
         validation.roster.check_key_epoch(statement)
@@ -76,7 +76,7 @@ def validate_statement(statement: SignedStatement, validation: ValidationContext
 
 
 def check_author(statement: SignedStatement, state: CoopState) -> None:
-    """Raise ProtocolError (not_member) for a non-member, except for applications and ballots."""
+    """Raise ProtocolError (not_member) if a statement's author is no member. Applications and ballots are exempt."""
     if statement.kind not in (statements.APPLICATION, statements.BALLOT) and not state.is_member(statement.member_id):
         raise ProtocolError(
             RejectionReason.NOT_MEMBER, f"the author of the {statement.kind} is not a member of the co-op"
@@ -153,13 +153,13 @@ def _validate_ballot(ballot: SignedStatement, validation: ValidationContext) -> 
 
 
 def get_ballot_list_time_ms(poll: PollState, state: CoopState) -> int:
-    """Return when tellers publish their ballot lists: shortly after closing, to allow for ballots in transit."""
+    """Return when tellers publish the ballots they received: just after a poll closes, to allow for transit."""
     assert poll.due_ms is not None
     return poll.due_ms + parameters.get_int_parameter(state.policy, "ballot_grace_ms")
 
 
 def _validate_ballot_list(statement: SignedStatement, validation: ValidationContext) -> bytes:
-    """Validate a teller's list of on-time ballots, or ballots that it republishes from that list."""
+    """Validate a teller's list of the ballots it received in time, or its republished copies of them."""
     poll = validation.roster.require_open_poll(statement.fields["poll"])
     if statement.fields["count_index"] < poll.count_index:
         raise ProtocolError(RejectionReason.SUPERSEDED, "this tally is already in the chain")

@@ -22,7 +22,7 @@ CONSENSUS_TOPIC = b"consensus"
 
 
 class ConsensusVoteLimiter:
-    """Incrementally counts the consensus messages stored since *finalized_state*."""
+    """Counts each teller's block proposals and votes since the latest finalized block, to limit them."""
 
     def __init__(self, finalized_state: CoopState) -> None:
         self.finalized_state = finalized_state
@@ -35,7 +35,10 @@ class ConsensusVoteLimiter:
         """(teller set number, teller) -> highest consensus round seen from that teller."""
 
     def check(self, statement: SignedStatement, tx: Transaction, state: CoopState) -> None:
-        """Raise ProtocolError (quota) if a block proposal or vote exceeds the limits. *state* defines the tellers."""
+        """Raise ProtocolError (quota) if a teller has sent too many block proposals or votes.
+
+        *state* determines who the tellers are.
+        """
         self._update_counts(tx)
         epoch, slot, teller_count = state.teller_epoch, statement.fields["slot"], len(state.tellers)
         latest = sorted((self._latest_slots.get((epoch, teller), state.slot) for teller in state.tellers), reverse=True)

@@ -60,7 +60,10 @@ def create_invitation(
 
 
 async def join_coop(context: NodeContext, request: JoinCoop) -> JoinResult:
-    """Apply for membership. Interleaves writes with network requests, so it cannot run in one transaction."""
+    """Apply for membership in a co-op.
+
+    Cannot run in one transaction, because it alternates database writes with network requests.
+    """
     await join.join_coop(context, request.invitation, associate=request.associate)
     membership = context.require_membership()
     return JoinResult(

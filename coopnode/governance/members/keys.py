@@ -86,17 +86,19 @@ def get_recovery_sheet(tx: Transaction, context: NodeContext, request: GetRecove
 
 
 def _next_key_epoch(epoch: int) -> int:
-    """Return the epoch (the major part of signed version numbers) at which the next signing key starts.
+    """Return the first epoch (major version number) of the next signing key.
 
-    Skips all epochs reserved for the current key, which a lost node or an attacker may have used.
+    Each key owns a range of `EPOCHS_PER_KEY` epochs. The rest of the current range is skipped, because a lost node or
+    an attacker may have signed with those epochs.
     """
     return (epoch // EPOCHS_PER_KEY + 1) * EPOCHS_PER_KEY
 
 
 def _get_rotation_base(context: NodeContext, *, is_recovery: bool) -> keystore.MemberKeys:
-    """Return our keys with the key history that a rotation must extend, up to any conflicting rotations.
+    """Return our keys with the key history that the next key rotation must extend.
 
-    A key file restored from backup may lack later rotations. The recovery key overrides both sides of a conflict.
+    Uses the co-op's copy of the history if the key file is behind, as after a restore. If two rotations conflict, only
+    the recovery key can continue, from the point before the conflict.
     """
     identity = _get_replicated_identity(context)
     if context.membership is not None and context.publisher.is_awaiting_key_vote(context.membership):
@@ -147,7 +149,7 @@ def _get_replicated_identity(context: NodeContext) -> MemberIdentity | None:
 
 
 def _find_successor_statement(context: NodeContext) -> IdentityStatement | None:
-    """Return our first signed key change that the roster does not record yet, which a vote can approve."""
+    """Return our first key change that the co-op has not recorded yet, so that a vote can approve it."""
     recorded = context.require_membership().roster.members[context.member_id].identity_id
     statements = (identity.decode_identity_statement(encoded) for encoded in context.keys.identity_log)
     return next((statement for statement in statements if statement.prev == recorded), None)

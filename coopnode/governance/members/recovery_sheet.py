@@ -56,7 +56,7 @@ This revokes the copied keys.</p>
 
 
 def render_recovery_sheet(sheet: RecoverySheet, date: str) -> str:
-    """Render the sheet as HTML. Without a co-op, it has a blank line to fill in by hand."""
+    """Render the printable recovery key sheet as HTML. Before joining a co-op, its name is left blank."""
     code = segno.make_qr(sheet.recovery_key, error="q").svg_inline(scale=4, border=4, omitsize=True, light="#fff")
     coop_html = f"{escape(sheet.coop)}<br><code>{escape(sheet.coop_id)}</code>" if sheet.coop else "_" * 40
     return _TEMPLATE.format(

@@ -234,7 +234,7 @@ class SetKeyPassphrase(RpcRequest[KeyEncryption], tag="key.protect"):
 
 
 class RecoverySheet(Struct):
-    """The contents of the printable recovery key sheet. The co-op is empty until the member has joined one."""
+    """The contents of the printable recovery key sheet. Its co-op fields are empty before joining one."""
 
     name: str
     member: str

@@ -58,7 +58,7 @@ def _quote_cell(cell: str) -> str:
 
 
 def _iter_items(products: Iterable[ImportedListing], seller: ExportSeller) -> Iterator[dict[str, tuple[str, ...]]]:
-    """Yield field name -> values for each listing that has a price."""
+    """Yield the Google Merchant attributes (name -> values) of each listing that has a price."""
     for product in products:
         if "price_minor" in product.listing:
             item = _build_item(product, seller)

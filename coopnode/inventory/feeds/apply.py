@@ -107,7 +107,7 @@ def plan_feed_run(
 def apply_feed_plan(
     tx: Transaction, context: NodeContext, feed: FeedConfig, source: FetchResult, removed: RemovedKeys
 ) -> PostCommit:
-    """Publish a feed's staged records. The `removed` ones are deleted or marked sold out, as the feed is configured."""
+    """Publish the records that a feed imported. The `removed` ones are deleted or marked sold out, as configured."""
     if tx.feeds.get(feed.name) is None:
         raise NotFoundError("The feed was removed during the run. Nothing was changed.")
     tx.feeds.release_records(feed.name, removed)
@@ -141,7 +141,7 @@ def _find_removed(tx: Transaction, feed: FeedConfig, source: FetchResult) -> Rem
 
 
 def _has_reassigned_skus(tx: Transaction, feed: FeedConfig, source: FetchResult) -> bool:
-    """Return whether an incremental sync saw a product take the SKU of one that it did not fetch.
+    """Return whether a product took over the SKU of another product that this incremental sync did not fetch.
 
     A full sync is then needed.
     """
@@ -161,7 +161,7 @@ def _sku_from_key(key: bytes) -> bytes:
 
 
 def _check_bad_rows(report: ImportReport) -> Message | None:
-    """Return a reason if most rows are invalid, which suggests that the format has changed."""
+    """Return a reason to block a sync if most rows are invalid, which suggests that the format has changed."""
     rows = report.imported + report.invalid
     if report.invalid * 2 <= rows:
         return None
@@ -171,9 +171,10 @@ def _check_bad_rows(report: ImportReport) -> Message | None:
 def _compare_draft(
     tx: Transaction, context: NodeContext, removed: list[bytes], removed_locations: list[bytes]
 ) -> tuple[import_operations.ImportDiff, FeedImpact]:
-    """Compare the staged records with the catalog; return the differences and the counts for the safety checks.
+    """Compare a feed's imported, unpublished records with the catalog; return the differences and totals.
 
-    `removed_locations` are removed stock keys of listings that still exist.
+    The totals are for the safety checks. `removed_locations` has the keys of removed stock records whose listings still
+    exist.
     """
     stream = StreamId(context.member_id, STREAM_PUBLIC)
     diff, priced, price_drops, price_rises = import_operations.ImportDiff(MAX_LOGGED_DETAILS), 0, 0, 0
@@ -218,7 +219,7 @@ def _decode_price(key: bytes, value: bytes | None) -> tuple[int, str] | None:
 def _removal_records(
     context: NodeContext, feed: FeedConfig, removed: RemovedKeys
 ) -> Iterator[tuple[str, bytes, bytes | None]]:
-    """Yield the record changes for listings and locations that are no longer in the source."""
+    """Yield the catalog changes for listings and stock locations that have left the feed's source."""
     if feed.missing_policy is MissingProductPolicy.REMOVE:
         yield from ((collection, key, None) for collection, key in removed)
         return

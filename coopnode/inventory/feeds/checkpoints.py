@@ -19,7 +19,7 @@ OVERLAP_S = 10 * 60
 
 @dataclass(frozen=True, slots=True)
 class SyncCursor:
-    """A shop's state at the last sync. Field names are persisted as JSON keys."""
+    """An external shop's state at the last sync. Field names are persisted as JSON keys."""
 
     newest_s: int
     """The time of the latest change, by the shop's clock."""
@@ -53,7 +53,7 @@ def parse_cursor(text: str) -> SyncCursor | None:
 
 
 def build_cursor(newest_s: int, count: int, response: FeedResponse) -> SyncCursor:
-    """Build a sync cursor. If `newest_s` is later than the response's Date header, that date is used instead."""
+    """Build a cursor for a shop's latest change time, `newest_s`, capped at the response's Date header."""
     read_s = _response_time_s(response)
     cursor = SyncCursor(newest_s, count, read_s)
     return replace(cursor, newest_s=min(newest_s, read_s)) if read_s else cursor

@@ -89,7 +89,7 @@ async def fetch_source(
     now_ms: int,
     currency: str,
 ) -> FetchResult | None:
-    """Fetch the source, downloading into `directory` if needed. Return None if it is unchanged.
+    """Fetch a feed's source, downloading into `directory` if needed. Return None if it is unchanged.
 
     `currency` is the default for shops that report none. Raises NodeError.
     """

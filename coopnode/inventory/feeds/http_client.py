@@ -128,7 +128,7 @@ class FeedHttpClient:
         _check_size(path.stat().st_size, self._max_file_bytes or MAX_FILE_BYTES)
 
     def _get_session(self, kinds: frozenset[AddressKind]) -> aiohttp.ClientSession:
-        """Return the HTTP session that connects only to these kinds of IP address, such as public or private."""
+        """Return an HTTP session that connects only to the given kinds of IP address, such as public or private."""
         if kinds not in self._sessions:
             self._sessions[kinds] = (
                 aiohttp.ClientSession(cookie_jar=aiohttp.DummyCookieJar())

@@ -37,7 +37,7 @@ MAX_FEEDS = 50
 
 
 def add_feed(tx: Transaction, context: NodeContext, request: AddFeed) -> tuple[FeedView, PostCommit]:
-    """Add a feed, or update an existing one."""
+    """Add an inventory feed, or update an existing one."""
     name, source, url_query = request.name, request.source, ""
     if source.startswith(("http://", "https://")):
         source, _, url_query = source.partition("?")

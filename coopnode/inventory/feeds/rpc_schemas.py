@@ -46,14 +46,14 @@ class FeedSaleView(Struct):
 
 
 class FeedLog(FeedView, frozen=True, kw_only=True):
-    """A feed with its recent runs and sales, newest first."""
+    """An inventory feed with its recent syncs and the sales reported back to its source, newest first."""
 
     runs: list[FeedRunResult]
     sales: list[FeedSaleView]
 
 
 class FeedWebhook(Struct):
-    """The URL that triggers a feed's run, and the secret to enter in the shop if it needs one."""
+    """The URL that triggers a sync of a feed, and the secret to enter in the external shop if it needs one."""
 
     name: str
     url: str
@@ -82,7 +82,7 @@ class ListFeeds(RpcRequest[FeedList], tag="feed.list"):
 
 
 class GetFeedLog(RpcRequest[FeedLog], tag="feed.log"):
-    """Get a feed with its recent runs and sales."""
+    """Get an inventory feed with its recent syncs and the sales reported back to its source."""
 
     name: str
     limit: int = 20
@@ -108,7 +108,7 @@ class RemoveFeed(RpcRequest[FeedView], tag="feed.remove"):
 
 
 class RunFeed(RpcRequest[FeedRunResult], tag="feed.run"):
-    """Run a feed now. Needs a running node."""
+    """Sync an inventory feed now. Needs a running node."""
 
     is_long_running = True
     name: str
@@ -116,7 +116,7 @@ class RunFeed(RpcRequest[FeedRunResult], tag="feed.run"):
 
 
 class AcceptFeedChanges(RpcRequest[FeedRunResult], tag="feed.accept"):
-    """Run a feed and approve the changes that the safety checks blocked in its last run. Needs a running node."""
+    """Sync a feed and approve the changes that the safety checks blocked last time. Needs a running node."""
 
     is_long_running = True
     name: str

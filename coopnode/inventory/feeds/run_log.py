@@ -1,4 +1,4 @@
-"""The log entry for a feed run."""
+"""The log entry that records the result of one sync of an inventory feed."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ MAX_LOGGED_DETAILS = 20
 
 
 class FeedRunStatus(StrEnum):
-    """How a run ended."""
+    """How a sync of a feed ended."""
 
     PUBLISHED = "published"
     UNCHANGED = "unchanged"
@@ -27,7 +27,7 @@ class FeedRunStatus(StrEnum):
 
 
 class FeedTrigger(StrEnum):
-    """What started a run."""
+    """What started a sync of a feed."""
 
     SCHEDULE = "schedule"
     FILE_CHANGE = "file_change"
@@ -36,7 +36,7 @@ class FeedTrigger(StrEnum):
 
 
 class FeedRunResult(msgspec.Struct, frozen=True):
-    """The result of a run. `invalid` and `skipped` count source rows; the other counts are listings.
+    """The result of one sync of a feed. `invalid` and `skipped` count source rows; other counts are listings.
 
     Field names are persisted as JSON keys.
     """
@@ -60,7 +60,7 @@ class FeedRunResult(msgspec.Struct, frozen=True):
     differences: list[ListingChange] = []
 
     def to_log_entry(self) -> str:
-        """Serialize the result for the log, with truncated details."""
+        """Serialize the result for the feed's log, truncating long details."""
         bad_rows, differences = self.bad_rows[:MAX_LOGGED_DETAILS], self.differences[:MAX_LOGGED_DETAILS]
         return msgspec.json.encode(replace(self, bad_rows=bad_rows, differences=differences)).decode()
 

@@ -46,7 +46,7 @@ class SalesWriteback:
         self._updated = asyncio.Condition()
 
     async def poll(self) -> float | None:
-        """Start sending the sales that are due. Return the seconds until the next poll, or None if none are queued."""
+        """Start sending due sales to their feeds' sources. Return seconds until the next poll, or None if idle."""
         now_ms = self._host.context.env.now_ms()
         waits_s = []
         for name, next_ms in (await self._host.read(lambda tx: tx.feed_sales.get_next_attempts())).items():
@@ -61,17 +61,17 @@ class SalesWriteback:
         return min(waits_s, default=None)
 
     async def wait_idle(self) -> None:
-        """Wait until no sale is being sent."""
+        """Wait until no sale is being sent to a feed's source system."""
         while self._tasks:
             await asyncio.gather(*self._tasks.values(), return_exceptions=True)
 
     def stop(self) -> None:
-        """Stop sending. Queued sales are resumed at the next start."""
+        """Stop sending sales to the feeds' source systems. Queued sales are resumed at the next start."""
         for task in self._tasks.values():
             task.cancel()
 
     async def wait_for_attempt(self, reference: str, timeout_s: float) -> FeedSaleRow | None:
-        """Wait for the first attempt to send a sale, or for the timeout, and return the sale's state."""
+        """Wait for the first attempt to send a sale to a feed's source, or a timeout; return the sale's state."""
         sale = await self._host.read(lambda tx: tx.feed_sales.get(reference))
         try:
             async with asyncio.timeout(timeout_s), self._updated:
@@ -142,7 +142,10 @@ class SalesWriteback:
         )
 
     async def _save_result(self, sale: FeedSaleRow, *, postpone_others: bool = False) -> None:
-        """Save a sale's state and publish the remaining stock. Optionally postpone the feed's other sales."""
+        """Save the result of sending a sale to a feed's source, and publish the stock that the source reported.
+
+        With `postpone_others`, the feed's other sales wait until this one's next attempt.
+        """
         context = self._host.context
 
         def write(tx: Transaction) -> tuple[None, PostCommit]:
@@ -163,10 +166,10 @@ def get_idempotency_key(reference: str) -> str:
 
 
 def deduct_pending_sales(tx: Transaction, name: str, since_ms: int) -> None:
-    """Reduce a feed's staged stock quantities by the sales that its source may not have known of at `since_ms`.
+    """Subtract recent local sales from the stock that a feed has just imported, before it is published.
 
-    This prevents overselling until a sale reaches the source. If the source did know, stock is understated until the
-    next run.
+    Covers the sales that the source may not have known of at `since_ms`, which prevents overselling. If the source did
+    know, stock is understated until the next sync.
     """
     sold: defaultdict[bytes, int] = defaultdict(int)
     for sale in tx.feed_sales.list_unreported(name, since_ms):
@@ -183,7 +186,7 @@ def deduct_pending_sales(tx: Transaction, name: str, since_ms: int) -> None:
 
 
 def publish_remaining_stock(tx: Transaction, context: NodeContext, sale: FeedSaleRow) -> PostCommit:
-    """Publish the quantity that the source system reported after a sale."""
+    """Publish the stock quantity that a feed's source system reported after deducting a sale."""
     key = records.make_stock_key(sale.sku, sale.location)
     milli = min(max(0, int(Decimal(sale.remaining_stock).scaleb(3))), MAX_QUANTITY_MILLI)
     # Other sales may still be queued.
@@ -199,7 +202,7 @@ def _find_pending_sales(tx: Transaction, sale: FeedSaleRow) -> list[FeedSaleRow]
 
 
 def _schedule_retry(sale: FeedSaleRow, now_ms: int, message: Message) -> FeedSaleRow:
-    """Schedule the next attempt with exponential backoff, or give up if the sale is too old."""
+    """Schedule another attempt to send a sale, with exponential backoff, or give up if the sale is too old."""
     if now_ms - sale.sold_at_ms > GIVE_UP_AFTER_MS:
         return replace(
             sale, attempts=sale.attempts + 1, status=FeedSaleStatus.ABANDONED, settled_ms=now_ms, last_error=message

@@ -307,7 +307,7 @@ class FeedScheduler:
 
 
 def _record_run(tx: Transaction, row: FeedRow, run: FeedRunResult) -> None:
-    """Log a run and schedule the next one."""
+    """Log a feed's sync and schedule the next one."""
     current = tx.feeds.get(row.name)
     if current is None:
         return  # removed during the run

@@ -18,7 +18,7 @@ class ShopProductValidator:
     """Validates the products fetched in one sync of a web shop."""
 
     def __init__(self, report: ImportReport, previous_errors: Mapping[str, Message]) -> None:
-        """Carry over `previous_errors`, which still apply to products that an incremental sync does not return."""
+        """`previous_errors` has the last sync's errors; they still apply to products that are not fetched again."""
         self._report = report
         self._product_by_sku: dict[str, int] = {}
         self._previous_errors = previous_errors
@@ -32,7 +32,7 @@ class ShopProductValidator:
         self._seen: set[str] = set()
 
     def validate_batch(self, batch: ProductBatch) -> Iterator[ImportedListing]:
-        """Yield the valid listings and count the others."""
+        """Yield the valid listings from a batch of a shop's products, and count the invalid and skipped ones."""
         self.is_complete = self.is_complete and batch.is_complete
         for remote_id, result in batch.results.items():
             self.product_ids.add(get_product_id(remote_id))
@@ -48,7 +48,7 @@ class ShopProductValidator:
                 yield result
 
     def finish(self) -> None:
-        """Add the previous sync's errors to the report for products that this sync did not fetch again."""
+        """Report the previous sync's errors again for the products that this sync did not fetch."""
         for remote_id, cause in self._previous_errors.items():
             if get_product_id(remote_id) not in self.product_ids:
                 self._add_error(remote_id, cause)

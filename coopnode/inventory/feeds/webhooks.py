@@ -34,7 +34,7 @@ def get_webhook_secret(keys: MemberKeys, feed: FeedConfig, credentials: str) -> 
 
 
 def verify_webhook(feed: FeedConfig, secret: str, headers: Mapping[str, str], body: bytes) -> bool:
-    """Return whether the signature is valid. Always true for feed kinds without signatures."""
+    """Return whether a webhook's signature is valid. Always true for sources that do not sign webhooks."""
     header_name = SIGNATURE_HEADERS.get(feed.kind)
     if header_name is None:
         return True

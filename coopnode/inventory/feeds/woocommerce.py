@@ -251,7 +251,7 @@ class WooCommerceConnector:
         return response
 
     def _fetch_setting(self, path: str, name: str) -> Generator[ConnectorStep, FeedResponse | None, str]:
-        """Return a shop setting, or "" if the key may not read it."""
+        """Return a shop setting, or "" if the API key may not read it."""
         response = yield from self._request(path, may_fail=True)
         if response.status != HTTPStatus.OK:
             return ""

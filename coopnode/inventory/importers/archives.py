@@ -132,7 +132,7 @@ def _may_be_table(member: zipfile.ZipInfo) -> bool:
 
 
 def _copy_limited(stream: IO[bytes] | gzip.GzipFile, target: Path, max_bytes: int) -> int:
-    """Copy a stream to `target` and return its size. The size declared by the archive is not trusted."""
+    """Copy an archived file to `target` and return its actual size; the declared size is not trusted."""
     size = 0
     with target.open("wb") as file:
         while block := stream.read(_BLOCK_BYTES):

@@ -90,7 +90,7 @@ _MAX_EXAMPLES = 3
 
 
 class MappingReason(StrEnum):
-    """The reason for a suggested mapping."""
+    """Why a listing field was suggested for a column of an imported table."""
 
     USER_CHOICE = "selected by you"
     NAME = "the column name matches"
@@ -176,7 +176,7 @@ def apply_mapping(table: TableSource, mapping: ColumnMapping) -> TableSource:
 
 
 def _assign_fields(table: TableSource, cells: Sequence[Sequence[str]]) -> dict[int, tuple[str, MappingReason]]:
-    """Greedily assign each field to its highest-scoring column."""
+    """Greedily assign each listing field to the table column that scores highest for it."""
     scores = [
         (score, -index, field, reason)
         for index, column in enumerate(table.columns)
@@ -194,7 +194,7 @@ def _assign_fields(table: TableSource, cells: Sequence[Sequence[str]]) -> dict[i
 
 
 def _score_column(column: str, cells: list[str], row_count: int) -> dict[str, tuple[int, MappingReason]]:
-    """Score the candidate fields of a column by its name and its values."""
+    """Score how well each listing field fits a table column, by the column's name and values."""
     scores = _score_values(cells, row_count)
     exact = native_csv.field_for_column(column)
     if column.startswith(native_csv.ATTRIBUTE_PREFIX):

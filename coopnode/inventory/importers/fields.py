@@ -129,7 +129,7 @@ def parse_unit_code(text: str) -> str:
 
 
 def format_unit_code(code: str) -> str:
-    """Format a code so that `parse_unit_code` returns it; a bare "ST" would be read as German "Stück"."""
+    """Format a unit code so that `parse_unit_code` reads it back; a bare "ST" would mean German "Stück"."""
     return code if parse_unit_code(code) == code else code + _UNIT_CODE_SUFFIX
 
 
