@@ -47,7 +47,7 @@ def describe_reasons(product: MatchedProduct) -> list[str]:
 
 
 def describe_drawbacks(product: MatchedProduct) -> list[str]:
-    """Return the sentences of `describe_reasons` that speak against a product."""
+    """Return the sentences that explain why a product does not fully fit a shopping list line."""
     positive = (MatchReason.CHOSEN, MatchReason.CODE, MatchReason.GOOD_MATCH)
     return describe_reasons(
         replace(product, reasons=tuple(reason for reason in product.reasons if reason not in positive))
@@ -90,7 +90,7 @@ def format_item_quantity(item: TripItem) -> str:
 
 
 def describe_unfulfilled(item: UnfulfilledItem) -> str:
-    """Explain why a plan does not cover an item."""
+    """Explain why a shopping plan does not buy an item in full."""
     if item.is_partial:
         return _("Only part of this item is available on this trip.")
     labels = {

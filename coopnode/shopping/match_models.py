@@ -15,7 +15,7 @@ from coopnode.shopping.parser.models import ShoppingListLine
 
 @dataclass(frozen=True, slots=True)
 class LinePreference:
-    """The products that the buyer wants or excludes for a list line, by product number (the same on every node)."""
+    """The products that the buyer wants or excludes for a shopping list line, by co-op-wide product number."""
 
     only: frozenset[int] = frozenset()
     """The products to choose from. Empty means any that match."""
@@ -23,7 +23,7 @@ class LinePreference:
 
 
 class MatchReason(StrEnum):
-    """Why a product is ranked as it is. `labels` has the display text."""
+    """Why a product does or does not fit a shopping list line. The `labels` module has the display text."""
 
     CHOSEN = "chosen"
     CODE = "code"
@@ -87,7 +87,7 @@ class MatchedProduct:
 
     @property
     def best_offer(self) -> SellerOffer:
-        """The first of `offers`, which is shown for the product as a whole."""
+        """The offer that is displayed for the product: the first of `offers`."""
         return self.offers[0]
 
 
@@ -104,12 +104,12 @@ class LineMatch:
 
     @property
     def acceptable_products(self) -> tuple[MatchedProduct, ...]:
-        """The products that the planner may buy. Empty if there are none."""
+        """The matching products that the planner may buy for this shopping list line."""
         return tuple(product for product in self.products if product.is_acceptable)
 
     @property
     def cheapest_product(self) -> MatchedProduct | None:
-        """The cheapest acceptable product, preferring those with a price."""
+        """The cheapest matching product that the planner may buy, preferring those with a price."""
 
         def cost(product: MatchedProduct) -> tuple[bool, int]:
             return product.best_offer.cost_minor is None, product.best_offer.cost_minor or 0

@@ -48,7 +48,10 @@ class LineConcepts:
         return not concepts.head.isdisjoint(load_thesaurus().get_narrower_concepts(self.concept_ids))
 
     def is_other_concept(self, concepts: ListingConcepts) -> bool:
-        """Return whether a listing is known to be another kind of product. False if the line has unknown words."""
+        """Return whether a listing is known to be a different kind of product than the shopping list line asks for.
+
+        Always False if the line has words that are not in the thesaurus.
+        """
         if not (concepts.head and all(part.names for part in self.parts)) or self.is_same_concept(concepts):
             return False
         return self.concept_ids.isdisjoint(load_thesaurus().get_narrower_concepts(concepts.head))
@@ -69,9 +72,9 @@ def extract_listing_concepts(listing: Mapping[str, Any]) -> ListingConcepts:
 
 
 def find_synonym(part: ConceptPhrase, concepts: ListingConcepts) -> tuple[Sequence[str], str] | None:
-    """Find a synonym of the phrase *part* in a listing; return (the listing's words, display name), or None.
+    """Find a synonym of the phrase *part* in a listing. Return (words in the listing, synonym to display), or None.
 
-    The name is empty if only a category or tag matches, not the title.
+    The synonym to display is empty if only a category or tag matches, not the title.
     """
     concept_ids = load_thesaurus().get_narrower_concepts(part.concepts)
     for title_part, name in _iter_names(concepts.title):

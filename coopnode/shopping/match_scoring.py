@@ -54,7 +54,7 @@ class MatchCandidate:
 
 @dataclass(frozen=True, slots=True)
 class MatchScore:
-    """How well a search hit matches a line."""
+    """How well a search hit matches a shopping list line."""
 
     hit_index: int
     """Index into the input hits."""
@@ -77,12 +77,12 @@ class MatchScore:
 
     @property
     def is_confident(self) -> bool:
-        """Whether it can be treated as the intended product rather than a substitute."""
+        """Whether the search hit can be treated as the intended product rather than a substitute."""
         return self.by_code or not (self.missing_words or self.is_other_concept or self.confidence < MIN_CONFIDENCE)
 
 
 def score_hits(text: str, hits: Sequence[MatchCandidate]) -> list[MatchScore]:
-    """Score and sort the hits for a line's words, best first."""
+    """Score the search hits for a shopping list line, and sort them best first."""
     query, sizes = LineConcepts.from_text(text), _extract_dimensions(text)
     if not any(map(str.isdigit, text)):
         # A coffee machine with the SKU "coffee" should not count as a code match.
@@ -146,7 +146,7 @@ def _sort_key(score: MatchScore) -> tuple[bool, int, bool, bool, float, int]:
 
 @dataclass(frozen=True, slots=True)
 class _PartMatch:
-    """How a listing matches one phrase of a line."""
+    """How well a listing matches one phrase of a shopping list line."""
 
     similarities: Mapping[str, float]
     """The best similarity for each word of the phrase."""
@@ -185,7 +185,7 @@ def _match_word_by_synonym(word: str, concepts: ListingConcepts) -> float:
 
 
 def _get_uncontradicted_attributes(parts: Sequence[ConceptPhrase], concepts: ListingConcepts) -> set[str]:
-    """Return the line's attribute words, such as "red", for which the listing states no conflicting value."""
+    """Return the attribute words of a shopping list line, such as "red", that the listing does not contradict."""
     return {
         word
         for part in parts
@@ -218,7 +218,7 @@ def _estimate_confidence(
 def _compute_category_shares(
     categories: Sequence[tuple[str, ...]], hits: Sequence[MatchCandidate]
 ) -> dict[tuple[str, ...], float]:
-    """Return each category's share of the top hits' search scores."""
+    """Return, for each product category, its fraction of the summed search scores of the top hits."""
     totals: dict[tuple[str, ...], float] = defaultdict(float)
     for category, hit in zip(categories[:CATEGORY_SAMPLE_SIZE], hits, strict=False):
         totals[category] += hit.search_score

@@ -51,7 +51,7 @@ class _ScoredProduct:
 
 
 class ShoppingListMatcher:
-    """Matches lines against one catalog. Thread-safe; each caller passes its own transaction."""
+    """Matches shopping list lines against the catalog. Thread-safe; each caller passes its own transaction."""
 
     def __init__(self, search_service: SearchService) -> None:
         self._search_service = search_service
@@ -64,7 +64,7 @@ class ShoppingListMatcher:
         preference: LinePreference | None = None,
         filters: SearchQuery | None = None,
     ) -> LineMatch:
-        """Return the products that match a line. *filters* may restrict location and seller criteria."""
+        """Return the products that match a shopping list line. *filters* may restrict the location and sellers."""
         preference, filters = preference or LinePreference(), filters or SearchQuery()
         product_line = portions.to_product_line(line)
         required = packs.get_required_amount(product_line)
@@ -144,7 +144,7 @@ class ShoppingListMatcher:
 
 
 def retrieve_candidates(find: Callable[[SearchQuery], SearchResults], query: SearchQuery) -> list[ProductHit]:
-    """Return the products matching the query's words, followed by those matching synonyms."""
+    """Return the products matching a shopping list line's words, followed by those matching synonyms."""
     result = find(replace(query, limit=MAX_CANDIDATES))
     if result.is_partial_match:
         return list(result.products)  # The relaxed search already tried synonyms.
@@ -154,7 +154,7 @@ def retrieve_candidates(find: Callable[[SearchQuery], SearchResults], query: Sea
 
 
 def _build_product(catalog: CatalogReader, required: RequiredAmount, scored: _ScoredProduct) -> MatchedProduct | None:
-    """Build a `MatchedProduct` from a search hit, using only the one offer that was scored."""
+    """Build a `MatchedProduct` from a search hit, with only the hit's own offer rather than all sellers' offers."""
     search_offers, reasons = (scored.product.offer,), _get_reasons(scored.match_score)
     offers = _build_offers(catalog, required, search_offers)
     if not offers:
@@ -184,7 +184,7 @@ def _is_substitute(product: MatchedProduct) -> bool:
 def _build_offers(
     catalog: CatalogReader, required: RequiredAmount, search_offers: Iterable[OfferHit]
 ) -> tuple[SellerOffer, ...]:
-    """Return each seller's offer, available ones first and then by cost."""
+    """Return each seller's offer for a product, available ones first and then by cost."""
     offers = []
     for search_offer in search_offers:
         listing = catalog.get_listing(search_offer.member_id, search_offer.sku)
@@ -280,7 +280,7 @@ def _is_qualified(product: MatchedProduct, disqualifiers: frozenset[MatchReason]
 
 
 def _is_equivalent(candidate: _ScoredProduct, best: _ScoredProduct) -> bool:
-    """Return whether a product matches about as well as the best: same category and similar score."""
+    """Return whether a product fits about as well as the best match: same category and similar score."""
     if best.match_score.by_code:
         return candidate.match_score.by_code
     if (
@@ -294,14 +294,17 @@ def _is_equivalent(candidate: _ScoredProduct, best: _ScoredProduct) -> bool:
 
 
 def _get_surplus_ratio(required: RequiredAmount, product: MatchedProduct) -> float:
-    """Return the smallest purchase as a multiple of the requested amount."""
+    """Return how many times the required amount the buyer would get from the product's best-fitting offer."""
     return min(offer.quantity * offer.pack.size / required.amount for offer in product.offers)
 
 
 def _apply_preference(
     products: Sequence[MatchedProduct], preference: LinePreference
 ) -> tuple[list[MatchedProduct], bool]:
-    """Apply the buyer's preference, and also return whether the chosen products are unavailable."""
+    """Mark the products that the buyer chose or excluded for a shopping list line.
+
+    Return the updated products, and whether all of the chosen ones are unavailable.
+    """
     updated = [
         replace(product, is_acceptable=False, reasons=(*product.reasons, MatchReason.EXCLUDED))
         if product.number in preference.exclude

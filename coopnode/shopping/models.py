@@ -43,11 +43,11 @@ class ShoppingList:
         return parsed_lines
 
     def get_preference(self, line: ShoppingListLine) -> LinePreference:
-        """Return the buyer's preference for a line."""
+        """Return the products that the buyer wants or excludes for a line of the shopping list."""
         return self.preferences.get(get_line_key(line), LinePreference())
 
     def with_preference(self, line: ShoppingListLine, preference: LinePreference) -> ShoppingList:
-        """Return a copy with a different preference for a line."""
+        """Return a copy of the shopping list with a different product preference for one line."""
         others = {key: other for key, other in self.preferences.items() if key != get_line_key(line)}
         return replace(
             self, preferences=others if preference == LinePreference() else others | {get_line_key(line): preference}
@@ -72,14 +72,14 @@ def get_line_key(line: ShoppingListLine) -> str:
 
 
 def serialize_preferences(preferences: Mapping[str, LinePreference]) -> SerializedPreferences:
-    """Convert preferences to JSON values."""
+    """Convert a shopping list's product preferences to JSON values."""
     return {
         key: (sorted(preference.only), sorted(preference.exclude)) for key, preference in sorted(preferences.items())
     }
 
 
 def deserialize_preferences(value: object) -> dict[str, LinePreference]:
-    """Build preferences from JSON values. Raises ValueError or TypeError."""
+    """Build a shopping list's product preferences from JSON values. Raises ValueError or TypeError."""
     if not isinstance(value, dict):
         raise TypeError("preferences must be an object")
     return {
@@ -96,7 +96,7 @@ def _parse_product_numbers(values: Iterable[object]) -> frozenset[int]:
 
 
 def encode_list_link(shopping_list: ShoppingList) -> str:
-    """Encode a list as URL-safe text."""
+    """Encode a shopping list as URL-safe text."""
     payload = json.dumps(
         [shopping_list.text, serialize_preferences(shopping_list.preferences)],
         ensure_ascii=False,
@@ -106,7 +106,7 @@ def encode_list_link(shopping_list: ShoppingList) -> str:
 
 
 def decode_list_link(text: str) -> ShoppingList:
-    """Decode a list from a link. Raises InvalidInputError if it is corrupt."""
+    """Decode a shopping list from a link. Raises InvalidInputError if it is corrupt."""
     try:
         data = urlsafe_b64decode(text.encode("ascii") + b"=" * (-len(text) % 4))
         decompressor = zlib.decompressobj()

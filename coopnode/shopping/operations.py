@@ -33,7 +33,7 @@ MAX_LISTS, MAX_NAME_CHARS = 200, 100
 def save_shopping_list(
     tx: Transaction, context: NodeContext, request: SaveShoppingList
 ) -> tuple[SavedListView, PostCommit]:
-    """Save a list, replacing any with the same name."""
+    """Save a shopping list, replacing any with the same name."""
     name = " ".join(request.name.split())
     if not 1 <= len(name) <= MAX_NAME_CHARS:
         raise InvalidInputError("The list name must have 1 to {limit} characters.", limit=MAX_NAME_CHARS)
@@ -50,21 +50,21 @@ def save_shopping_list(
 def remove_shopping_list(
     tx: Transaction, context: NodeContext, request: RemoveShoppingList
 ) -> tuple[RemovedShoppingList, PostCommit]:
-    """Delete a list."""
+    """Delete a saved shopping list."""
     if not tx.shopping.delete_list(request.name):
         raise _list_not_found(request.name)
     return RemovedShoppingList(request.name), PostCommit()
 
 
 def list_shopping_lists(tx: Transaction, context: NodeContext, request: ListShoppingLists) -> SavedListCollection:
-    """Return all saved lists."""
+    """Return all saved shopping lists."""
     return SavedListCollection(
         [SavedListSummary(row.name, row.encoded, row.updated_at_ms) for row in tx.shopping.list_all()]
     )
 
 
 def get_shopping_list(tx: Transaction, context: NodeContext, request: GetShoppingList) -> SavedListView:
-    """Return a list with its lines."""
+    """Return a saved shopping list with its lines."""
     row = tx.shopping.get_list(request.name)
     if row is None:
         raise _list_not_found(request.name)
@@ -84,14 +84,17 @@ def set_product_preference(
 
 
 def load_preferences(tx: Transaction) -> dict[str, LinePreference]:
-    """Return the saved product preferences, keyed by `models.get_line_key`."""
+    """Return the saved product preferences, keyed by shopping list line (see `models.get_line_key`)."""
     return models.deserialize_preferences(
         {key: json.loads(preference) for key, preference in tx.shopping.get_preferences().items()}
     )
 
 
 def save_preferences(tx: Transaction, shopping_list: ShoppingList, keys: list[str]) -> None:
-    """Save the list's product preferences for the lines in *keys*; clear the saved one where the list has none."""
+    """Remember a shopping list's product preferences for the lines in *keys*, for use in later lists.
+
+    If such a line has no preference, the one saved earlier is deleted.
+    """
     packed = models.serialize_preferences(shopping_list.preferences)
     for key in keys:
         tx.shopping.save_preference(key, json.dumps(packed[key]) if key in packed else "")

@@ -1,7 +1,6 @@
-"""Optimality status and gap of a plan from the exact solver.
+"""Reports whether the exact solver proved a shopping plan optimal, and otherwise how far off it may be.
 
-The lower bound applies to the mode's whole objective, so the gap is a possible saving only in modes whose objective is
-monetary.
+The gap refers to the whole cost function, so it is an amount of money only in planning modes that minimize money.
 """
 
 from __future__ import annotations
@@ -31,7 +30,7 @@ class OptimalityStatus(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class OptimalityReport:
-    """How close to optimal a plan is."""
+    """How close to optimal a shopping plan is."""
 
     mode: PlanningMode
     status: OptimalityStatus

@@ -53,7 +53,7 @@ class PackSizeSource(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class RequiredAmount:
-    """The amount that a line asks for."""
+    """The amount that a shopping list line asks for."""
 
     amount: int
     """In thousandths of the measure, in pieces, or in packs if there is no measure. At least 1."""
@@ -91,7 +91,7 @@ class PackOption:
     """
 
     def get_quantity_needed(self, required: RequiredAmount) -> int:
-        """Return the number of packs that covers the amount, at least the minimum order quantity."""
+        """Return the number of packs that covers the required amount, but at least the minimum order quantity."""
         return max(-(-required.amount // self.size), self.min_quantity)
 
     def get_cost_minor(self, quantity: int) -> int | None:
@@ -107,7 +107,7 @@ class PackOption:
 
 
 def get_required_amount(line: ShoppingListLine) -> RequiredAmount:
-    """Return the unit and amount that a line asks for."""
+    """Return the unit and amount that a shopping list line asks for."""
     if line.quantity is None:
         return RequiredAmount(1)
     parsed = _to_amount(line.quantity)
@@ -120,7 +120,10 @@ def get_required_amount(line: ShoppingListLine) -> RequiredAmount:
 
 
 def build_pack_option(listing: Mapping[str, Any], required: RequiredAmount) -> PackOption | None:
-    """Return a listing's pack in the required unit, or None if it is sold by another measure."""
+    """Return a listing's pack size and prices in the unit that a shopping list line asks for.
+
+    Return None if the units are incompatible, such as volume and weight.
+    """
     min_quantity, tiers = listing.get("min_quantity", 1), _get_price_tiers(listing)
     if required.measure is None:
         return _build_counted_pack(listing, required, tiers, min_quantity)
@@ -178,7 +181,7 @@ def _build_bulk_pack(
 def _build_counted_pack(
     listing: Mapping[str, Any], required: RequiredAmount, tiers: tuple[PackPriceTier, ...], min_quantity: int
 ) -> PackOption:
-    """Return a pack of rolls, sheets, bottles or pairs. Without a stated count, it holds one."""
+    """Return a listing's pack size for goods counted in rolls, sheets, bottles or pairs. The default size is one."""
     if not required.unit:
         return PackOption(1, PackSizeSource.STATED, tiers, min_quantity)
     if listing.get("unit") == required.unit and listing.get("pack_milli", 0) >= 1_000:

@@ -32,7 +32,10 @@ _JUICE_OR_ZEST = re.compile(
 
 
 def to_product_line(line: ShoppingListLine) -> ShoppingListLine:
-    """Return *line* rewritten to name the product as it is sold, or unchanged."""
+    """Rewrite a recipe line to name the product as sold, such as garlic for "3 cloves garlic".
+
+    Other lines are returned unchanged.
+    """
     if line.code or line.pack_size is not None or (line.quantity is not None and line.quantity.unit != _PIECES):
         return line
     folded = normalize_word(line.words).replace("’", "'")

@@ -90,7 +90,7 @@ class TripSeller:
 
 @dataclass(frozen=True, slots=True)
 class TripProblem:
-    """A planning problem with the objects that its indexes refer to."""
+    """The planner's input, together with the shops, offers and list lines that its integer indexes stand for."""
 
     problem: PurchaserProblem
     options: TripOptions
@@ -112,7 +112,7 @@ class TripProblem:
     """Whether shops were pruned to limit the problem size."""
 
     def with_road_distances(self, matrix: TravelMatrix) -> TripProblem:
-        """Return a copy that uses the road distances in *matrix*."""
+        """Return a copy of the planning problem that uses the road distances in *matrix*."""
         travel = replace(self.problem.travel, distances_m=matrix.distances_m, durations_s=matrix.durations_s)
         return replace(self, problem=replace(self.problem, travel=travel), is_by_road=True)
 
@@ -183,7 +183,7 @@ def build_trip_problem(
 
 
 def find_departure_time(sellers_by_demand: Sequence[Sequence[TripSeller]], now: datetime) -> datetime:
-    """Return the earliest time from *now* on at which the most items can be picked up.
+    """Return the earliest departure time, from *now* on, at which open shops cover the most shopping list items.
 
     *sellers_by_demand* lists the sellers of each item.
     """
@@ -214,7 +214,7 @@ def find_departure_time(sellers_by_demand: Sequence[Sequence[TripSeller]], now: 
 
 
 def _choose_currency(matches: Iterable[LineMatch]) -> str:
-    """Return the currency in which most lines can be bought, since a plan uses only one.
+    """Return the currency in which most shopping list lines can be bought, since a plan uses only one.
 
     Each seller counts once per line, so that one large catalog cannot exclude all other sellers.
     """
@@ -274,7 +274,10 @@ def _build_offer(demand: int, shop: int, seller_offer: SellerOffer, rank: int) -
 
 
 def _build_demand(match: LineMatch, candidates: Sequence[tuple[MatchedProduct, SellerOffer]]) -> ItemDemand:
-    """Build the planner's input for one line. The penalty for not buying it is based on the sellers' median price."""
+    """Build the planner's input for one shopping list line.
+
+    The penalty for not buying the item is based on the sellers' median price.
+    """
     costs: dict[str, int] = {}
     for _, offer in candidates:
         member, cost = offer.listing["member"], offer.cost_minor or 0

@@ -23,7 +23,7 @@ MAX_RFQ_DAYS = 366
 
 
 def add_rfq(tx: Transaction, context: NodeContext, request: AddRfq) -> tuple[PostedRfq, PostCommit]:
-    """Publish a request, replacing any with the same title."""
+    """Publish a request for quotation, replacing this member's earlier one with the same title."""
     line = parse.parse_line(request.item)
     if line is None or not (line.words or line.code):
         raise InvalidInputError("Enter what you are looking for, such as: 200 kg rye.")
@@ -48,7 +48,7 @@ def add_rfq(tx: Transaction, context: NodeContext, request: AddRfq) -> tuple[Pos
 
 
 def remove_rfq(tx: Transaction, context: NodeContext, request: RemoveRfq) -> tuple[PublishResult, PostCommit]:
-    """Withdraw a request by its key or title."""
+    """Withdraw a request for quotation by its key or title."""
     for key in (request.rfq.encode(), shopping_rfqs.derive_rfq_key(request.rfq)):
         if own_records.get_own_record(tx, context, RFQ, key):
             post_commit = own_records.publish_records(tx, context, [(RFQ, key, None)])
@@ -57,7 +57,7 @@ def remove_rfq(tx: Transaction, context: NodeContext, request: RemoveRfq) -> tup
 
 
 def list_rfqs(tx: Transaction, context: NodeContext, request: ListRfqs) -> OpenRfqList:
-    """Return all members' requests, newest first."""
+    """Return all members' requests for quotation, newest first."""
     rfqs = shopping_rfqs.list_rfqs(tx, context, CatalogReader(tx, context))
     return OpenRfqList([views.serialize_rfq(rfq, context.env.now_ms()) for rfq in rfqs])
 

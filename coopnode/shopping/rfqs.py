@@ -49,17 +49,17 @@ class PublishedRfq:
     """(minor units, currency)."""
 
     def is_expired(self, now_ms: int) -> bool:
-        """Return whether the request has expired."""
+        """Return whether the request for quotation has expired."""
         return self.expires_at_ms is not None and self.expires_at_ms <= now_ms
 
 
 def derive_rfq_key(title: str) -> bytes:
-    """Derive a record key from a title, so that equal titles are the same request."""
+    """Derive the record key of a request for quotation from its title, so that reusing a title replaces it."""
     return hashlib.sha256(" ".join(title.casefold().split()).encode("utf-8", "replace")).hexdigest()[:16].encode()
 
 
 def list_rfqs(tx: Transaction, context: NodeContext, catalog: CatalogReader) -> list[PublishedRfq]:
-    """Return the open requests of all members, newest first."""
+    """Return all members' open requests for quotation, newest first."""
     membership = context.membership
     ids = () if membership is None else sorted(membership.roster.current)
     rfqs = [rfq for member_id in ids for rfq in iter_member_rfqs(tx, catalog, member_id, context.env.now_ms())]
@@ -67,7 +67,7 @@ def list_rfqs(tx: Transaction, context: NodeContext, catalog: CatalogReader) -> 
 
 
 def iter_member_rfqs(tx: Transaction, catalog: CatalogReader, member_id: bytes, now_ms: int) -> Iterator[PublishedRfq]:
-    """Yield one member's open requests."""
+    """Yield one member's open requests for quotation."""
     rows = tx.catalogs.iter_records(StreamId(member_id, STREAM_PUBLIC), RFQ)
     for (key, value), _ in zip(rows, range(_MAX_RFQS_PER_MEMBER), strict=False):
         rfq = _decode_rfq(catalog, member_id, key, value, now_ms)
@@ -76,7 +76,7 @@ def iter_member_rfqs(tx: Transaction, catalog: CatalogReader, member_id: bytes, 
 
 
 def find_rfq(tx: Transaction, catalog: CatalogReader, member_id: bytes, key: str, now_ms: int) -> PublishedRfq | None:
-    """Return a member's request by key, even if it has expired, or None if it was deleted."""
+    """Return a member's request for quotation by key, even if it has expired, or None if it was deleted."""
     value = tx.catalogs.get(StreamId(member_id, STREAM_PUBLIC), RFQ, key.encode())
     return None if value is None else _decode_rfq(catalog, member_id, key.encode(), value, now_ms)
 
@@ -90,7 +90,7 @@ def _decode_rfq(catalog: CatalogReader, member_id: bytes, key: bytes, value: byt
 
 
 def build_rfq(fields: Mapping[str, Any], member: str, name: str, key: str, now_ms: int) -> PublishedRfq:
-    """Build a request from record fields, clamping a future timestamp to *now_ms*."""
+    """Build a request for quotation from its catalog record's fields, capping a future timestamp at *now_ms*."""
     quantity = fields.get("quantity_milli")
     return PublishedRfq(
         member,

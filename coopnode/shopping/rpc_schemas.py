@@ -34,13 +34,13 @@ class SavedListSummary(Struct):
 
 
 class SavedListCollection(Struct):
-    """All saved lists, most recently updated first."""
+    """All saved shopping lists, most recently updated first."""
 
     lists: list[SavedListSummary]
 
 
 class SavedListView(SavedListSummary):
-    """A saved list with its contents."""
+    """A saved shopping list with its contents."""
 
     text: str
     lines: list[str]
@@ -53,7 +53,7 @@ class RemovedShoppingList(Struct):
 
 
 class ProductPreferenceView(Struct):
-    """The saved preference for an item, by product number."""
+    """The products to use or avoid for a shopping list item, by product number."""
 
     key: str
     """The item's GTIN or normalized words."""
@@ -69,13 +69,13 @@ class PostedRfq(PublishResult):
 
 
 class OpenRfqList(Struct):
-    """All members' open RFQs, newest first."""
+    """All members' open requests for quotation (RFQs), newest first."""
 
     rfqs: list[RfqSchema]
 
 
 class SaveShoppingList(RpcRequest[SavedListView], tag="shopping_list.add"):
-    """Save a named list from its text, or from its encoded form, which also carries product preferences."""
+    """Save a named shopping list, given as plain text or in the link encoding that includes product preferences."""
 
     name: str
     text: str = ""
@@ -83,23 +83,23 @@ class SaveShoppingList(RpcRequest[SavedListView], tag="shopping_list.add"):
 
 
 class RemoveShoppingList(RpcRequest[RemovedShoppingList], tag="shopping_list.remove"):
-    """Delete a saved list."""
+    """Delete a saved shopping list."""
 
     name: str
 
 
 class ListShoppingLists(RpcRequest[SavedListCollection], tag="shopping_list.list"):
-    """Return all saved lists."""
+    """Return all saved shopping lists."""
 
 
 class GetShoppingList(RpcRequest[SavedListView], tag="shopping_list.show"):
-    """Return one saved list."""
+    """Return one saved shopping list."""
 
     name: str
 
 
 class SetProductPreference(RpcRequest[ProductPreferenceView], tag="shopping_list.set_preference"):
-    """Save which products to use or avoid for an item on any list. With neither, clear the preference."""
+    """Save which products to use or avoid for an item on any shopping list. Giving none clears the preference."""
 
     line: str
     only: tuple[int, ...] = ()
@@ -107,7 +107,7 @@ class SetProductPreference(RpcRequest[ProductPreferenceView], tag="shopping_list
 
 
 class MatchShoppingList(RpcRequest[ListMatchResponse], tag="shopping_list.match"):
-    """Match a list against the other members' products. Needs a running node."""
+    """Match a shopping list against the other members' products. Needs a running node."""
 
     text: str
     near: str = ""
@@ -134,7 +134,7 @@ class PlanShoppingTrip(RpcRequest[TripPlanResponse], tag="shopping_list.plan"):
 
 
 class AddRfq(RpcRequest[PostedRfq], tag="rfq.add"):
-    """Publish an RFQ, or a request for or offer of help."""
+    """Publish a request for quotation (RFQ), or a request for or offer of help."""
 
     item: str
     """Written as a shopping list line, such as "200 kg rye"."""
@@ -149,11 +149,11 @@ class AddRfq(RpcRequest[PostedRfq], tag="rfq.add"):
 
 
 class RemoveRfq(RpcRequest[PublishResult], tag="rfq.remove"):
-    """Withdraw an RFQ."""
+    """Withdraw a request for quotation (RFQ)."""
 
     rfq: str
     """Its key or title."""
 
 
 class ListRfqs(RpcRequest[OpenRfqList], tag="rfq.list"):
-    """Return all members' open RFQs."""
+    """Return all members' open requests for quotation (RFQs)."""

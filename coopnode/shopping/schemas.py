@@ -27,7 +27,7 @@ ProductNumbers = Annotated[tuple[ProductId, ...], Meta(max_length=50)]
 
 
 class LinePreferenceInput(ApiRequest, frozen=True, kw_only=True):
-    """The buyer's product preferences for one line."""
+    """The products that the buyer wants or excludes for one shopping list line."""
 
     only: Annotated[
         ProductNumbers, describe_field("Restrict the line to any of these products. Empty: any match.")
@@ -101,7 +101,7 @@ class ListOfferSchema(ApiResponse, frozen=True, kw_only=True):
 
 
 class ListCandidateSchema(ApiResponse, frozen=True, kw_only=True):
-    """A candidate product for a line."""
+    """A product that may match a shopping list line."""
 
     number: ProductId
     is_acceptable: Annotated[
@@ -135,7 +135,7 @@ class ListMatchResponse(ApiResponse, frozen=True, kw_only=True):
 
 
 class TripPurchaseSchema(ApiResponse, frozen=True, kw_only=True):
-    """An item to buy."""
+    """A product to buy on a planned shopping trip."""
 
     line: Annotated[str, describe_field("The line as entered.")]
     sku: str
@@ -159,7 +159,7 @@ class TripStopSchema(ApiResponse, frozen=True, kw_only=True):
 
 
 class TripShipmentSchema(ApiResponse, frozen=True, kw_only=True):
-    """An order that a shop ships."""
+    """An order in a shopping plan that the shop ships to the buyer."""
 
     member: MemberId
     member_name: str
@@ -169,7 +169,7 @@ class TripShipmentSchema(ApiResponse, frozen=True, kw_only=True):
 
 
 class TripMissingItemSchema(ApiResponse, frozen=True, kw_only=True):
-    """An item that the plan does not cover."""
+    """A shopping list item that the trip plan does not buy."""
 
     line: str
     reason: Literal["no_offer", "sold_out", "out_of_reach", "too_expensive"]
@@ -178,7 +178,7 @@ class TripMissingItemSchema(ApiResponse, frozen=True, kw_only=True):
 
 
 class OptimalityGapSchema(ApiResponse, frozen=True, kw_only=True):
-    """How close a plan is to the optimum."""
+    """How close a shopping plan is to the best possible one."""
 
     status: Annotated[
         Literal["optimal", "bounded", "unknown", "no_solver"],
@@ -193,7 +193,7 @@ class OptimalityGapSchema(ApiResponse, frozen=True, kw_only=True):
 
 
 class TripPlanSchema(ApiResponse, frozen=True, kw_only=True):
-    """A trip plan."""
+    """A plan for buying a shopping list, with its pickup stops and deliveries."""
 
     mode: TripModeName
     subtotal: PriceSchema | None
@@ -209,7 +209,7 @@ class TripPlanSchema(ApiResponse, frozen=True, kw_only=True):
 
 
 class TripPlanResponse(ApiResponse, frozen=True, kw_only=True):
-    """One plan per mode, the requested mode first."""
+    """One shopping trip plan per planning mode (such as cheapest or shortest), the requested mode first."""
 
     plans: tuple[TripPlanSchema, ...]
     note: str

@@ -1,4 +1,4 @@
-"""A plan mapped back to shops and products, for display and export.
+"""The planner's result as a shopping trip with real shops and products, for display and export.
 
 Times are local to the starting point.
 """
@@ -20,7 +20,7 @@ from coopnode.shopping.problem_builder import TripProblem, TripSeller
 
 @dataclass(frozen=True, slots=True)
 class TripItem:
-    """An item to buy."""
+    """A product to buy on a shopping trip, with its quantity and price."""
 
     match: LineMatch
     offer: SellerOffer
@@ -54,7 +54,7 @@ class TripDelivery:
 
 @dataclass(frozen=True, slots=True)
 class UnfulfilledItem:
-    """An item that the plan does not cover fully."""
+    """A shopping list item that the plan does not buy in full."""
 
     match: LineMatch
     reason: ShortfallReason
@@ -92,7 +92,7 @@ class ShoppingTrip:
 def build_shopping_trip(
     trip_problem: TripProblem, plan: PurchasePlan, optimality: OptimalityReport | None = None
 ) -> ShoppingTrip:
-    """Map a plan's indexes back to shops and products."""
+    """Convert the planner's result, which uses integer indexes, to a trip with real shops and products."""
     pickups: dict[int, list[PlannedPurchase]] = defaultdict(list)
     shipped: dict[int, list[PlannedPurchase]] = defaultdict(list)
     for purchase in plan.purchases:
@@ -151,7 +151,7 @@ def build_shopping_trip(
 
 
 def _build_items(trip_problem: TripProblem, purchases: Sequence[PlannedPurchase]) -> tuple[TripItem, ...]:
-    """Return purchases in shopping list order."""
+    """Convert the planner's purchases to `TripItem` objects, sorted as on the shopping list."""
     rows = []
     for purchase in purchases:
         _, offer = trip_problem.offers[purchase.offer]

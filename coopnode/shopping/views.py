@@ -28,7 +28,7 @@ MAX_OFFERS = 5
 
 
 def serialize_line_match(match: LineMatch) -> ListLineSchema:
-    """Serialize a line with its matching products."""
+    """Serialize a shopping list line with its matching products."""
     return ListLineSchema(
         raw=match.line.raw,
         key=get_line_key(match.line),

@@ -21,7 +21,7 @@ Points = list[tuple[float, float]]
 
 
 def render_chart(result: dict[str, Any], cluster: SimulatedCluster) -> str:
-    """Return the SVG chart of a run."""
+    """Return an SVG chart of a simulation run's delivery latency and traffic."""
     title = f"{result['scenario']}: {result['nodes']:,} nodes, seed {result['seed']}"
     parts = [
         f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {HEIGHT}" role="img"'
@@ -41,7 +41,7 @@ def render_chart(result: dict[str, Any], cluster: SimulatedCluster) -> str:
 
 
 def get_coverage_series(cluster: SimulatedCluster) -> dict[str, Points]:
-    """Return the CDF of delivery latency for all broadcast messages together and for the slowest one."""
+    """Return two CDFs of delivery latency: over all broadcasts, and for the slowest broadcast alone."""
     traces = [trace for trace in cluster.recorder.traces.values() if trace.delays_ms]
     if not traces:
         return {}

@@ -24,7 +24,7 @@ NodeFactory = Callable[[SimulationEnvironment, SimulatedMember, MemoryTransactio
 
 
 class SimulatedCluster:
-    """All nodes of a run. *get_node_factory* selects the node class by number, for Byzantine nodes."""
+    """All nodes of a simulation run. *get_node_factory* picks each node's class, so that some can be Byzantine."""
 
     def __init__(
         self,
@@ -100,7 +100,7 @@ class SimulatedCluster:
         self.scheduler.run_until(self.scheduler.now_us + STARTUP_WINDOW_US + OVERLAY_SETTLE_US)
 
     def get_passive_env(self) -> SimulationEnvironment:
-        """Return a copy of the environment with automatic dialing and anti-entropy disabled."""
+        """Return a copy of the simulation environment with automatic dialing and anti-entropy disabled."""
         return replace(self.env, anti_entropy=False, auto_dial=False)
 
     # Publishing
@@ -132,7 +132,7 @@ class SimulatedCluster:
         return [node for node in self.nodes if node.is_up and node.is_honest]
 
     def is_missing(self, node: SimulatedNode, trace: BroadcastTrace) -> bool:
-        """Return whether a node has neither the traced catalog version nor a newer one of the same catalog."""
+        """Return whether a node has neither the given catalog update nor a newer version of that catalog."""
         if trace.hops[node.number] != NOT_DELIVERED:
             return False
         head = self.coop.cache.decode_head(trace.data)
@@ -140,12 +140,12 @@ class SimulatedCluster:
         return stored is None or self.coop.cache.decode_head(stored).version < head.version
 
     def count_missing(self, traces: Iterable[BroadcastTrace], nodes: Iterable[SimulatedNode] | None = None) -> int:
-        """Count the (traced catalog update, node) pairs where the node still lacks the update."""
+        """Count the outstanding deliveries of the tracked catalog updates: one per update and node that lacks it."""
         candidates = self.get_live_nodes() if nodes is None else list(nodes)
         return sum(self.is_missing(node, trace) for trace in traces for node in candidates)
 
     def is_fully_delivered(self, traces: Iterable[BroadcastTrace]) -> bool:
-        """Return whether every live honest node has all the traced catalog updates, or newer ones."""
+        """Return whether every running honest node has all the tracked catalog updates, or newer ones."""
         candidates = self.get_live_nodes()
         return not any(self.is_missing(node, trace) for trace in traces for node in candidates)
 

@@ -1,7 +1,7 @@
 """The per-connection state of a simulated node, including its catch-up exchanges, which fetch missed gossip.
 
-An exchange works as in the daemon: one request at a time, each response is committed before the next request, and the
-sync cursor advances only after that.
+As in a real node, an exchange has one request in flight at a time. Each response is committed before the sync cursor
+advances and the next request is sent.
 """
 
 from __future__ import annotations

@@ -58,11 +58,11 @@ class VerificationCache:
         """Number of Ed25519 verifications performed."""
 
     def get_session_functions(self) -> session.SessionBackend:
-        """Return the cached decode, sign and verify functions for sessions."""
+        """Return caching versions of the decode, sign and verify functions that peer connections use."""
         return session.SessionBackend(self.decode_message, self.decode_identity, self.sign, self.verify)
 
     def get_head_functions(self) -> ingest_pipeline.HeadFunctions:
-        """Return the cached functions that decode and verify signed catalog heads, for the ingest pipeline."""
+        """Return caching functions that decode and verify signed catalog versions (heads) received by gossip."""
         return ingest_pipeline.HeadFunctions(self.decode_head, self.verify_head)
 
     def decode_message(self, data: bytes) -> WireMessage:
@@ -94,7 +94,7 @@ class VerificationCache:
         return head
 
     def verify_head(self, head: SignedHead, coop_id: bytes, identity: MemberIdentity) -> None:
-        """Verify a catalog head's signature, caching the result by signature, body and the author's identity state."""
+        """Verify a signed catalog version (head), caching the result per signature, body and author's keys."""
         key = (head.signed.signature, head.signed.body, identity.current.statement_id, identity.is_frozen)
         if key not in self._head_results:
             if len(self._head_results) >= MAX_CACHE_ENTRIES:
@@ -110,7 +110,7 @@ class VerificationCache:
             raise ProtocolError(cached_error.reason, cached_error.detail)
 
     def sign(self, what: str, coop_id: bytes, body: bytes, seed: bytes) -> SignedObject:
-        """Sign, and remember the signature so that `verify` can skip the Ed25519 check once."""
+        """Sign data, and remember the signature so that the next `verify` of it can skip the Ed25519 check."""
         signed = signing.sign_object(what, coop_id, body, seed)
         public = self._public_keys.get(seed)
         if public is None:
@@ -119,14 +119,14 @@ class VerificationCache:
         return signed
 
     def verify(self, signed: SignedObject, what: str, coop_id: bytes, public_key: bytes) -> None:
-        """Verify a signature, skipping Ed25519 if `sign` produced it for the same key and bytes."""
+        """Verify a signature, skipping the Ed25519 check if this cache's `sign` made it for the same key and bytes."""
         if self._signed.pop(signed.signature, None) != (public_key, coop_id + what.encode(), signed.body):
             self.verified_count += 1
             signing.verify_object(signed, what, coop_id, public_key)
 
 
 class SimulatedCoop:
-    """The members, their shared membership, and helpers to sign as them."""
+    """The simulated co-op: its members, the member list that all nodes share, and helpers to sign as any member."""
 
     def __init__(self, size: int, seed: int) -> None:
         self.seed = seed
@@ -153,7 +153,10 @@ class SimulatedCoop:
     def sign_head(
         self, member: SimulatedMember, rev: int, content: bytes, *, seed: bytes | None = None, epoch: int = 1
     ) -> bytes:
-        """Return a signed head (version and root hash) of *member*'s public catalog. Another key's *seed* forges it."""
+        """Sign a version and root hash (a head) for *member*'s public catalog.
+
+        Pass another key's *seed* to produce a forgery.
+        """
         body = catalog_head.encode_head_body(
             stream=StreamId(member.member_id, 0),
             version=StreamVersion(epoch, rev),

@@ -29,7 +29,7 @@ SAMPLE_SIZE = 16
 
 
 class SimulatedDialer:
-    """The dialer of one node, recreated on each restart."""
+    """Opens one simulated node's outbound peer connections. Recreated on each restart."""
 
     def __init__(self, node: SimulatedNode) -> None:
         self._node = node
@@ -47,7 +47,7 @@ class SimulatedDialer:
             self.next_visit_us = self._draw_next_visit_us()
 
     def pause(self) -> None:
-        """Stop dialing until the connections change."""
+        """Stop dialing peers until one of this node's connections opens or closes."""
         self.next_dial_us = self.next_visit_us = NEVER_US
 
     def schedule_dial(self) -> None:
@@ -62,14 +62,14 @@ class SimulatedDialer:
         return self._dialing.pop(number, False)
 
     def on_closed(self, connection: SimulatedConnection) -> None:
-        """Handle a closed connection. A long-lived one resets the backoff."""
+        """Handle a closed peer connection. If it had stayed open for long, reset the reconnect backoff."""
         if connection.is_outbound and self._node.scheduler.now_us - connection.opened_us > MAX_BACKOFF_US:
             self._backoffs.pop(connection.peer_number, None)
         if not connection.is_visit:
             self.schedule_dial()
 
     def tick(self, now_us: int) -> None:
-        """Run the work that is due."""
+        """Start the connection attempts and anti-entropy rounds that are due."""
         if self.next_visit_us <= now_us:
             self.next_visit_us = self._draw_next_visit_us()
             self.run_anti_entropy()
@@ -80,7 +80,7 @@ class SimulatedDialer:
         return self._node.env.random.sample(members, min(len(members), SAMPLE_SIZE))
 
     def dial_missing_peers(self) -> None:
-        """Start the dial attempts that are due."""
+        """Start the outbound connection attempts that are due."""
         now_us = self._node.scheduler.now_us
         members = self._node.env.coop.membership.roster.active
         target_peers = select_peers_to_dial(

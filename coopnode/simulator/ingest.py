@@ -1,7 +1,7 @@
-"""How a simulated node accepts gossip items (signed catalog heads and statements): validate, commit, then relay.
+"""How a simulated node accepts gossip (signed catalog versions and statements): validate, commit, then relay.
 
-As in the daemon, all queued batches share one transaction. It commits after `commit_us`, and a crash before that loses
-it.
+As in a real node, all queued batches share one transaction. The commit takes `commit_us` of virtual time, and a crash
+before it completes loses the transaction.
 """
 
 from __future__ import annotations
@@ -91,7 +91,7 @@ class SimulatedWriter:
         self._node.wake(self._node.broadcast.on_duplicate(item_id, connection, self._node.monotonic_ms()))
 
     def enqueue(self, batch: IngestBatch) -> None:
-        """Queue a batch for the next transaction."""
+        """Queue a batch of gossip for the next storage transaction."""
         self._incoming.append(batch)
         if not self._committing:
             self._begin_commit()
@@ -102,7 +102,7 @@ class SimulatedWriter:
         self._node.scheduler.call_later(self._node.env.commit_us, self._commit, (self._node.incarnation, batches))
 
     def _commit(self, work: tuple[int, list[IngestBatch]]) -> None:
-        """Commit the transaction, then relay the accepted items."""
+        """Commit the queued gossip to storage, then relay the gossip that was accepted."""
         incarnation, batches = work
         if not self._node.is_up or incarnation != self._node.incarnation:
             return
@@ -170,7 +170,7 @@ class SimulatedWriter:
     def _record_result(
         self, item_id: bytes, data: bytes, result: IngestResult, connection: SimulatedConnection, *, pushed: bool
     ) -> None:
-        """Mark a valid gossip item as seen, and report it to the broadcast tree if it was a duplicate push."""
+        """Mark a valid gossip item as seen. If a peer pushed it redundantly, report that to the Plumtree broadcast."""
         if result.reason is None:
             self._mark_seen(item_id)
             if pushed and result.status is IngestStatus.KNOWN:
@@ -181,7 +181,8 @@ class SimulatedWriter:
     def _is_forged(self, kind: ItemKind, data: bytes, reason: RejectionReason) -> bool:
         """Return whether a rejected gossip item proves that its sender misbehaved.
 
-        Honest nodes never rotate keys in the simulator, so the author's key history is not fetched.
+        A real node would first fetch the author's key history. That is skipped here, because honest simulated nodes
+        never rotate keys.
         """
         if reason in misbehavior.ENCODING_FAULTS:
             return True

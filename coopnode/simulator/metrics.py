@@ -1,7 +1,7 @@
-"""Compute the metrics of a run from the recorded events.
+"""Compute the metrics of a simulation run from the recorded events.
 
-Byte counts are of encoded messages. Names containing `wire` add WebSocket, TCP and IP overhead, but not TLS or
-connection setup.
+Byte counts are of encoded messages. Metrics with `wire` in their name add WebSocket, TCP and IP overhead, but not TLS
+or connection setup.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ def collect_broadcast_metrics(cluster: SimulatedCluster, traces: Sequence[Broadc
 
 
 class TrafficMeter:
-    """Measures the traffic since its creation."""
+    """Measures the simulated network's traffic from the moment the meter is created."""
 
     def __init__(self, cluster: SimulatedCluster) -> None:
         self._cluster = cluster
@@ -66,7 +66,7 @@ class TrafficMeter:
 
     @staticmethod
     def difference(before: dict[int, int], after: dict[int, int]) -> dict[str, int]:
-        """Return the increase in bytes for each message kind."""
+        """Return the bytes sent per message kind between two readings of the traffic counters."""
         deltas = {KIND_NAMES[number]: size - before.get(number, 0) for number, size in sorted(after.items())}
         return {name: size for name, size in deltas.items() if size}
 
@@ -122,7 +122,7 @@ def collect_connection_metrics(cluster: SimulatedCluster) -> SimulationMetrics:
 
 
 def collect_health_metrics(cluster: SimulatedCluster) -> SimulationMetrics:
-    """Return the values that the invariants of every run are checked against."""
+    """Return the metrics that are checked after every simulation, such as convergence and accepted forgeries."""
     recorder = cluster.recorder
     live_nodes = cluster.get_live_nodes()
     return {

@@ -236,7 +236,7 @@ class SimulatedNetwork:
             self._transmit(endpoint, None, PACKET_OVERHEAD, 1)
 
     def is_full(self, endpoint: ConnectionEndpoint) -> bool:
-        """Return whether the sender must wait. If so, its host gets `on_writable` later."""
+        """Return whether a connection's send buffer is full. If so, the sending node gets `on_writable` later."""
         number = endpoint.host.number
         if endpoint.in_flight_bytes > SOCKET_BUFFER_BYTES:
             endpoint.wants_writable = True
@@ -321,7 +321,7 @@ class SimulatedNetwork:
         host.receive(remote, batch)
 
     def _deliver_duplicate(self, sent: tuple[ConnectionEndpoint, list[bytes]]) -> None:
-        """Deliver messages again if the connection is still open."""
+        """Deliver a duplicate copy of earlier messages if the connection is still open."""
         remote, duplicates = sent
         if not remote.closed and remote.host.is_up and remote.host.incarnation == remote.incarnation:
             self.duplicate_count += len(duplicates)
@@ -369,7 +369,7 @@ class SimulatedNetwork:
         self.cross_partition_bytes = 0
 
     def heal(self) -> None:
-        """End the partition. Held messages are retransmitted after a random backoff."""
+        """End the network partition. The messages that it blocked are retransmitted after a random backoff."""
         self.partition_sides = None
         blocked, self._blocked_endpoints = self._blocked_endpoints, []
         for endpoint in blocked:
@@ -389,7 +389,7 @@ class SimulatedNetwork:
         )
 
     def _is_partitioned(self, first: int, second: int) -> bool:
-        """Return whether two nodes cannot dial each other, which needs both directions."""
+        """Return whether a network partition blocks either direction between two nodes, so that they cannot connect."""
         return self.partition_sides is not None and self.partition_sides[first] != self.partition_sides[second]
 
     def _draw_latency_us(self, first: int, second: int) -> int:

@@ -57,7 +57,7 @@ ADMISSION_TIMEOUT_US = 60 * SECOND
 
 @dataclass(frozen=True, slots=True)
 class SimulationEnvironment:
-    """The objects and options shared by all nodes of a run."""
+    """The objects and options shared by all nodes of a simulation run."""
 
     scheduler: EventScheduler
     network: SimulatedNetwork
@@ -144,13 +144,13 @@ class SimulatedNode:
         self.flush()
 
     def crash(self, *, resets: bool) -> None:
-        """Crash the node. With *resets*, its machine stays up and resets all connections."""
+        """Crash the node. With *resets*, only the process dies, so peers see a TCP reset instead of silence."""
         self.is_up, self.refuses_connections = False, resets
         self.network.crash(self, resets=resets)
         self._reset_volatile_state()
 
     def lose_items(self, share: float) -> None:
-        """Simulate restoring an old backup: drop a *share* of the stored gossip and invalidate all sync cursors."""
+        """Simulate restoring an old backup: drop the fraction *share* of stored gossip and invalidate sync cursors."""
         for item_id in self.tx.gossip_items.list_unshared_ids():
             if self.env.random.random() < share:
                 self.tx.gossip_items.delete(item_id)
@@ -237,7 +237,7 @@ class SimulatedNode:
         }
 
     def process_inbox(self, connection: SimulatedConnection) -> None:
-        """Process a connection's buffered messages until it is blocked by a commit."""
+        """Process a connection's buffered messages, pausing when one has to wait for a storage commit."""
         while connection.inbox and not connection.blocked and connection.session.state is not SessionState.CLOSED:
             self.handle_events(connection, connection.session.receive(connection.inbox.popleft(), self.monotonic_ms()))
             self.dirty[connection] = None
@@ -251,12 +251,12 @@ class SimulatedNode:
             self.dirty[connection] = None
 
     def close(self, connection: SimulatedConnection, reason: RejectionReason | None = None, detail: str = "") -> None:
-        """Close a session from this side."""
+        """Close a peer connection from this node's side."""
         self.dirty[connection] = None
         self.handle_events(connection, connection.session.close(reason, detail))
 
     def handle_events(self, connection: SimulatedConnection, events: Sequence[SessionEvent]) -> None:
-        """Handle the events of a session."""
+        """Handle the events that a peer connection's protocol state machine has emitted."""
         for event in events:
             match event:
                 case MessageReceived():
@@ -327,7 +327,7 @@ class SimulatedNode:
             self.dirty[connection] = None
 
     def flush(self) -> None:
-        """Write all pending messages and set the timer."""
+        """Send all queued messages and set the node's timer to its next deadline."""
         if not self.is_up:
             return
         while self.dirty:

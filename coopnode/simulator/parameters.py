@@ -14,7 +14,7 @@ class InvalidSimulationError(ValueError):
 
 @dataclass(frozen=True, slots=True)
 class SimulationParameters:
-    """All inputs of a run. Equal parameters give an identical run."""
+    """All inputs of a simulation run. Equal parameters give an identical run."""
 
     scenario: str
     nodes: int = 100

@@ -57,7 +57,7 @@ class BroadcastTrace:
 
 
 class SimulationRecorder:
-    """Accumulates the measurements of one run."""
+    """Accumulates the measurements of one simulation run."""
 
     def __init__(self, nodes: int) -> None:
         self.nodes = nodes
@@ -151,7 +151,7 @@ class SimulationRecorder:
             self.repeated_pushes += trace.first_senders[receiver] == sender
 
     def get_bytes_by_group(self) -> dict[str, int]:
-        """Return the total bytes for each message group."""
+        """Return the total bytes sent for each group of message types."""
         bytes_by_kind = {KIND_NAMES.get(number, "unknown"): size for number, size in self.bytes_by_number.items()}
         bytes_by_group = {
             name: sum(bytes_by_kind.get(kind, 0) for kind in kinds) for name, kinds in MESSAGE_GROUPS.items()

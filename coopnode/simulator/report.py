@@ -1,4 +1,4 @@
-"""Format the results of a run as a table and a text summary."""
+"""Format the results of a simulation run as a table and a text summary."""
 
 from __future__ import annotations
 
@@ -67,7 +67,7 @@ def _format_value(value: Any) -> str:
 
 
 def build_summary(result: SimulationResult) -> list[str]:
-    """Return paragraphs on the bandwidth cost and on whether the invariants hold."""
+    """Return text that summarizes a simulation's bandwidth cost and whether its invariants held."""
     paragraphs = []
     cost = result.get("cost")
     if cost is not None:

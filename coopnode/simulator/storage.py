@@ -136,7 +136,7 @@ class MemoryItemTable:
         return [row[0] for row in self._by_id.values() if row[3] == topic and row[0].seq > after]
 
     def get_last_seq(self) -> int:
-        """Return the highest sequence number ever assigned, or 0."""
+        """Return the highest sequence number ever assigned to a gossip item, or 0."""
         return self._seq
 
     def count(self) -> int:
@@ -158,7 +158,7 @@ class MemoryItemTable:
         return sorted(self._shared.sorted_ids + self._sorted_ids) if self._sorted_ids else list(self._shared.sorted_ids)
 
     def list_unshared_ids(self) -> list[bytes]:
-        """Return the sorted IDs of the gossip items other than the `SharedItems` that every node starts with."""
+        """Return the sorted IDs of stored gossip, except the identity statements that all nodes start with."""
         return list(self._sorted_ids)
 
     def add_evidence(self, slot: bytes, pair: Iterable[bytes], received_ms: int) -> None:
@@ -204,20 +204,20 @@ class MemoryMetaTable:
         return int(self._values.get(name, b"0"))
 
     def set_int(self, name: str, value: int) -> None:
-        """Store an integer."""
+        """Store an integer under the metadata key *name*."""
         self._values[name] = str(value).encode()
 
     def record_rejection(self, reason: str, detail: str, now_ms: int) -> None:
-        """Count one rejection of received data, by reason."""
+        """Count one rejection of data received from a peer, by reason."""
         self._rejections[reason] = self._rejections.get(reason, 0) + 1
 
     def get_rejection_counts(self) -> dict[str, int]:
-        """Return the number of rejections by reason."""
+        """Return how often data received from peers was rejected, per reason."""
         return dict(sorted(self._rejections.items()))
 
 
 class MemoryPeerTable:
-    """In-memory counterpart of `PeerTable`, for cursors only."""
+    """In-memory counterpart of `PeerTable` that stores only how far each peer's gossip has been fetched."""
 
     def __init__(self, initial_cursors: dict[bytes, tuple[bytes, int]], items: MemoryItemTable) -> None:
         self._initial_cursors = initial_cursors
@@ -231,7 +231,7 @@ class MemoryPeerTable:
         return self._cursors.get(member_id) or self._initial_cursors.get(member_id)
 
     def set_cursor(self, member_id: bytes, store_nonce: bytes, cursor: int) -> None:
-        """Save the catch-up cursor for a peer."""
+        """Record how far a peer's gossip has been fetched."""
         self._cursors[member_id] = (store_nonce, cursor)
         self._own_seqs[member_id] = self._items.get_last_seq()
 
@@ -267,7 +267,7 @@ class MemoryCatalogTable:
 
 @dataclass(frozen=True)
 class MemoryTransaction:
-    """The subset of `Transaction` that gossip needs."""
+    """In-memory stand-in for a database `Transaction`, with only the tables that gossip needs."""
 
     meta: MemoryMetaTable
     gossip_items: MemoryItemTable
@@ -283,7 +283,7 @@ class MemoryTransaction:
 def create_memory_storage(
     shared: SharedItems, store_nonce: bytes, initial_cursors: dict[bytes, tuple[bytes, int]]
 ) -> MemoryTransaction:
-    """Create the storage of a node that has only the shared items."""
+    """Create a simulated node's initial storage, which holds only the members' identity statements (public keys)."""
     items = MemoryItemTable(shared)
     peers = MemoryPeerTable(initial_cursors, items)
     return MemoryTransaction(MemoryMetaTable(store_nonce), items, peers, MemoryBlockTable(), MemoryCatalogTable())

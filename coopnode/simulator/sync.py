@@ -95,8 +95,8 @@ class SimulatedSync:
     def _probe(self, other: SimulatedConnection, connection: SimulatedConnection, status: StatusMessage) -> None:
         """Ping the existing connection when a second process connects as the same member.
 
-        A reply means that the node runs twice, and both are told. Otherwise it has restarted, and the old connection is
-        closed.
+        A reply means that two copies of the member's node are running, and both are notified. Otherwise the node has
+        restarted, and the old connection is closed.
         """
 
         def on_result(alive: bool) -> None:

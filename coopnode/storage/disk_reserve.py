@@ -1,7 +1,8 @@
 """Disk reserve that lets a node start on a full disk.
 
-SQLite needs to write even to read, and the node must write the file through which clients find it. A filler file holds
-this space and is shrunk each time the node starts on a full disk, so that the node can respond and alert its operator.
+Starting needs some free space: SQLite writes even when reading, and the node writes a file that tells local clients how
+to reach it. A filler file holds this space and is shrunk each time the node starts on a full disk, so that the node can
+respond and alert its operator.
 """
 
 from __future__ import annotations
@@ -20,12 +21,15 @@ CHECK_INTERVAL_S = 60.0
 
 
 def is_disk_full(data_dir: DataDirectory) -> bool:
-    """Return whether there is less free space than a start needs."""
+    """Return whether the disk has less free space than the node needs to start."""
     return data_dir.get_free_bytes() < STARTUP_BYTES
 
 
 def release_reserve(data_dir: DataDirectory) -> None:
-    """Release part of the reserve if the disk is full. The caller must hold the data directory lock."""
+    """If the disk is full, shrink the filler file that reserves space, so that the node can start.
+
+    The caller must hold the data directory lock.
+    """
     if not is_disk_full(data_dir):
         return
     with suppress(OSError):  # No reserve, or a read-only disk. Opening the node then reports the problem.
@@ -37,7 +41,7 @@ def release_reserve(data_dir: DataDirectory) -> None:
 
 
 def restore_reserve(data_dir: DataDirectory) -> None:
-    """Recreate the reserve if there is ample free space."""
+    """Recreate the filler file that reserves disk space, if there is ample free space."""
     size = STARTUP_BYTES * RESERVED_STARTS
     with suppress(OSError):  # The disk may fill up at any moment.
         if data_dir.get_free_bytes() > 4 * size and not (
@@ -49,7 +53,7 @@ def restore_reserve(data_dir: DataDirectory) -> None:
 
 
 async def maintain_reserve(data_dir: DataDirectory) -> None:
-    """Restore the reserve periodically. Never returns."""
+    """Periodically recreate the filler file that reserves disk space. Never returns."""
     while True:
         restore_reserve(data_dir)
         await asyncio.sleep(CHECK_INTERVAL_S)

@@ -101,7 +101,7 @@ class ImageStore:
         return _iter_files(self._cache_directory)
 
     def import_own_images(self, source: ImageStore) -> None:
-        """Add the own images of another store on the same disk, using hard links where possible."""
+        """Copy this member's images from another store on the same disk, using hard links where possible."""
         for file in source.iter_own_images():
             path = get_image_path(self._own_directory, file.path.name)
             if _NAME_PATTERN.fullmatch(path.name) and not path.exists():
@@ -163,7 +163,7 @@ class ImageStore:
                 self._eviction_lock.release()
 
     def _evict(self) -> None:
-        """Delete the least recently used images until the writes before the next pass will fit.
+        """Delete the least recently used cached images, leaving room for those added before the next eviction.
 
         Sizes are summed per hour of last use, so memory use does not grow with the number of images.
         """

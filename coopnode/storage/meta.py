@@ -29,11 +29,11 @@ class MetaTable:
         return 0 if value is None else int(value)
 
     def set_int(self, name: str, value: int) -> None:
-        """Store an integer."""
+        """Store an integer under the metadata key *name*."""
         self.set(name, str(value).encode())
 
     def record_rejection(self, reason: str, detail: str, now_ms: int) -> None:
-        """Count a rejection by reason. Only the latest detail text is kept."""
+        """Count one rejection of data received from a peer. Only the latest *detail* per reason is kept."""
         self._connection.execute(
             "INSERT INTO rejections VALUES (?, 1, ?, ?) ON CONFLICT (reason) DO UPDATE SET"
             " count = rejections.count + 1, last_ms = excluded.last_ms, last_detail = excluded.last_detail",
@@ -41,5 +41,5 @@ class MetaTable:
         )
 
     def get_rejection_counts(self) -> dict[str, int]:
-        """Return the number of rejections per reason."""
+        """Return how often data received from peers was rejected, per reason."""
         return dict(self._connection.execute("SELECT reason, count FROM rejections ORDER BY reason").fetchall())

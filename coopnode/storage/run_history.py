@@ -1,7 +1,7 @@
-"""History of the random IDs that this node has used for its database (nonces) and for each process start.
+"""History of the random IDs that this node has generated for its database and for each process start.
 
-An ID that is not recorded here belongs to another copy of this node, to a period that this database has lost, or to no
-node at all.
+If a peer reports an ID that is not recorded here, the ID comes from a second copy of this node, was lost when a backup
+was restored, or is made up.
 """
 
 from __future__ import annotations
@@ -18,11 +18,11 @@ MAX_HISTORY = 512
 
 
 def record_id(meta: MetaTable, key: str, identifier: bytes) -> None:
-    """Append an ID to the history under *key*."""
+    """Append a database ID or process ID of this node to the history under the metadata key *key*."""
     meta.set(key, ((meta.get(key) or b"") + identifier)[-MAX_HISTORY * ID_BYTES :])
 
 
 def get_recorded_ids(meta: MetaTable, key: str) -> set[bytes]:
-    """Return the IDs recorded under *key*."""
+    """Return the history of this node's database IDs or process IDs stored under the metadata key *key*."""
     packed = meta.get(key) or b""
     return {packed[offset : offset + ID_BYTES] for offset in range(0, len(packed), ID_BYTES)}

@@ -58,7 +58,7 @@ def salvage_database(source: Path, target: Path) -> Counter[str]:
 
 
 def delete_orphans(tx: Transaction) -> None:
-    """Delete catalog rows whose parent is missing, because the parent's ID will be reused."""
+    """Delete catalog rows whose parent row is missing, so that a new parent that reuses the ID cannot adopt them."""
     tx.connection.execute("PRAGMA defer_foreign_keys = ON")  # Until the orphans' own children are deleted too.
     for foreign_key, parent_table in PARENT_TABLES:
         table, column = foreign_key.split(".")

@@ -61,7 +61,7 @@ REQUESTED, REJECTED = "requested", "rejected"
 
 
 def grant_license(tx: Transaction, context: NodeContext, request: GrantLicense) -> tuple[GrantedLicense, PostCommit]:
-    """Publish a license, and mark the open requests of its licensees as granted."""
+    """Let members show this member's listings in their storefronts, and mark their open requests as granted."""
     member_ids = sorted({resolve_member(tx, context, member) for member in request.members})
     if context.member_id in member_ids:
         raise InvalidInputError("You do not need a license for your own products.")
@@ -85,7 +85,7 @@ def grant_license(tx: Transaction, context: NodeContext, request: GrantLicense) 
 
 
 def revoke_license(tx: Transaction, context: NodeContext, request: RevokeLicense) -> tuple[PublishResult, PostCommit]:
-    """Delete a license."""
+    """Revoke a license to show this member's listings in storefronts."""
     key = _make_key(request.name)
     if own_records.get_own_record(tx, context, POLICY, key) is None:
         raise NotFoundError("You have not granted a license with this name.")
@@ -94,7 +94,7 @@ def revoke_license(tx: Transaction, context: NodeContext, request: RevokeLicense
 
 
 def list_licenses(tx: Transaction, context: NodeContext, request: ListLicenses) -> LicenseList:
-    """Return granted licenses, incoming requests and outgoing requests."""
+    """Return the storefront licenses that this member has granted, and its incoming and outgoing requests."""
     catalog = CatalogReader(tx, context)
     policies = own_records.get_own_records(tx, context, POLICY)
     rules = (records.decode_record(POLICY, key, value) for key, value in policies.items())
@@ -113,7 +113,7 @@ def list_licenses(tx: Transaction, context: NodeContext, request: ListLicenses) 
 
 
 def request_license(tx: Transaction, context: NodeContext, request: RequestLicense) -> tuple[NamedMember, PostCommit]:
-    """Send a license request to a seller."""
+    """Ask a seller for permission to show their listings in a storefront."""
     seller = resolve_member(tx, context, request.member)
     if seller == context.member_id:
         raise InvalidInputError("You do not need a license for your own products.")
@@ -153,7 +153,7 @@ def reject_license_request(
 
 
 def _list_incoming_requests(tx: Transaction, context: NodeContext) -> list[LicenseRequestRow]:
-    """Return the requests that this member has not answered yet."""
+    """Return the storefront license requests that this member has received and not yet answered."""
     rows = tx.storefronts.list_license_requests()
     return [row for row in rows if row.seller == context.member_id and row.status is LicenseRequestStatus.OPEN]
 
@@ -163,7 +163,7 @@ def _list_outgoing_requests(tx: Transaction, context: NodeContext) -> list[Licen
 
 
 def _generate_name(tx: Transaction, context: NodeContext, catalog: CatalogReader, member_ids: list[bytes]) -> str:
-    """Name a license after its licensees, avoiding names in use for other licensees."""
+    """Name a storefront license after its licensees, adding a number if a license for others has that name."""
     names = (
         ", ".join(catalog.get_member_name(member_id) for member_id in member_ids[:_MAX_NAMED_MEMBERS]) or _DEFAULT_NAME
     )
@@ -256,7 +256,10 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
 
 
 def _notify(mailbox: MessageBox, request: LicenseRequestRow, at_ms: int) -> None:
-    """Notify the seller of a request, or the requester of a rejection. The admin page shows both anyway."""
+    """Notify a seller of a storefront license request, or the requester of its rejection.
+
+    No web notification is created, because the admin page already shows both.
+    """
     event = REQUESTED if request.status is LicenseRequestStatus.OPEN else REJECTED
     if mailbox.context.member_id == (request.seller if event == REQUESTED else request.curator):
         channels = order_notifications.get_notification_channels(

@@ -106,7 +106,7 @@ class RemoveStorefront(RpcRequest[PublishResult], tag="storefront.remove"):
 
 
 class SetSection(RpcRequest[SavedKey], tag="storefront.section.set"):
-    """Create or update a section. None leaves a field unchanged, and an empty value clears it."""
+    """Create or update a storefront section. None leaves a field unchanged, and an empty value clears it."""
 
     storefront: str
     name: str
@@ -123,14 +123,14 @@ class SetSection(RpcRequest[SavedKey], tag="storefront.section.set"):
 
 
 class RemoveSection(RpcRequest[PublishResult], tag="storefront.section.remove"):
-    """Remove a section."""
+    """Remove a section from a storefront."""
 
     storefront: str
     section: str
 
 
 class AddSectionItem(RpcRequest[SavedKey], tag="storefront.item.add"):
-    """Add a listing to a section, or update its quantity and note."""
+    """Add a listing to a storefront section, or update its quantity and note."""
 
     storefront: str
     section: str
@@ -141,7 +141,7 @@ class AddSectionItem(RpcRequest[SavedKey], tag="storefront.item.add"):
 
 
 class RemoveSectionItem(RpcRequest[SavedKey], tag="storefront.item.remove"):
-    """Remove a listing from a section."""
+    """Remove a listing from a storefront section."""
 
     storefront: str
     section: str
@@ -168,7 +168,7 @@ class LicenseView(Struct):
 
 
 class LicenseRequestView(NamedMember):
-    """A license request, with the member on the other side."""
+    """A storefront license request, with the member who sent or received it."""
 
     storefront: str
     text: str
@@ -181,7 +181,7 @@ class LicenseRequestView(NamedMember):
 
 
 class LicenseList(Struct):
-    """The licenses that this member has granted, and license requests."""
+    """The storefront licenses that this member has granted, and license requests."""
 
     licenses: list[LicenseView]
     incoming_requests: list[LicenseRequestView]
@@ -196,11 +196,11 @@ class GrantedLicense(PublishResult):
 
 
 class ListLicenses(RpcRequest[LicenseList], tag="storefront.license.list"):
-    """List granted licenses and license requests."""
+    """List the storefront licenses that this member has granted, and license requests."""
 
 
 class GrantLicense(RpcRequest[GrantedLicense], tag="storefront.license.grant"):
-    """Let other members show this member's listings. Empty filters match everything."""
+    """Let other members show this member's listings in their storefronts. Empty filters match all listings."""
 
     name: str = ""
     """Reusing a name replaces that license. Defaults to the names of `members`."""
@@ -215,13 +215,13 @@ class GrantLicense(RpcRequest[GrantedLicense], tag="storefront.license.grant"):
 
 
 class RevokeLicense(RpcRequest[PublishResult], tag="storefront.license.revoke"):
-    """Revoke a license. Commissions on existing quotes remain due."""
+    """Revoke a storefront license. Commissions on existing quotes remain due."""
 
     name: str
 
 
 class RequestLicense(RpcRequest[NamedMember], tag="storefront.license.request"):
-    """Ask a seller for a license."""
+    """Ask a seller for permission to show their listings in a storefront."""
 
     member: str
     storefront: str = ""
@@ -262,7 +262,7 @@ class CommissionList(Struct):
 
 
 class CommissionPayment(NamedMember):
-    """The member and number of orders whose commissions were marked as paid."""
+    """The result of marking commissions as paid: the other member and the number of orders affected."""
 
     order_count: int
 

@@ -42,7 +42,7 @@ _HASH_KEY_CHARS = 12
 
 
 def set_section(tx: Transaction, context: NodeContext, request: SetSection) -> tuple[SavedKey, PostCommit]:
-    """Create or update a section."""
+    """Create or update a storefront section."""
     operations.require_own_storefront(tx, context, request.storefront)
     related = request.related_listing
     if related and len(related) != 2:
@@ -79,7 +79,10 @@ def remove_section(tx: Transaction, context: NodeContext, request: RemoveSection
 
 
 def add_section_item(tx: Transaction, context: NodeContext, request: AddSectionItem) -> tuple[SavedKey, PostCommit]:
-    """Add a listing to a section, or update its entry. Raises InvalidInputError if it is unlicensed."""
+    """Add a listing to a storefront section, or update it there.
+
+    Raises InvalidInputError if its seller has not licensed it for this storefront.
+    """
     section = _require_section(tx, context, request.storefront, request.section)
     seller = resolve_member(tx, context, request.member)
     listing = _require_listing(tx, context, seller, request.sku)
@@ -102,7 +105,7 @@ def add_section_item(tx: Transaction, context: NodeContext, request: AddSectionI
 def remove_section_item(
     tx: Transaction, context: NodeContext, request: RemoveSectionItem
 ) -> tuple[SavedKey, PostCommit]:
-    """Remove a listing from a section."""
+    """Remove a listing from a storefront section."""
     section = _require_section(tx, context, request.storefront, request.section)
     # The seller may have left the co-op, in which case lookup by name fails.
     sellers = {item[0].hex(): item[0] for item in section.items if item[1] == request.sku}
@@ -122,7 +125,7 @@ def resolve_member(tx: Transaction, context: NodeContext, text: str) -> bytes:
 
 
 def _require_section(tx: Transaction, context: NodeContext, storefront_key: str, section: str) -> StorefrontSection:
-    """Return a section by name or key. Raises NotFoundError."""
+    """Return a storefront section by name or key. Raises NotFoundError."""
     operations.require_own_storefront(tx, context, storefront_key)
     existing = _find_section(tx, context, storefront_key, section)
     if existing is None:
@@ -158,7 +161,7 @@ def _save_section(
 
 
 def _make_key(storefront_key: str, name: str) -> str:
-    """Derive a section key from its name, using a short hash if the slug is too long."""
+    """Derive a storefront section's key from its name, using a short hash if the slug is too long."""
     slug = slugify(name)
     if len(f"{storefront_key}/{slug}".encode()) <= MAX_KEY_BYTES:
         return slug

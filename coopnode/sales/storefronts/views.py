@@ -38,7 +38,7 @@ DEFAULT_POSITION = 10**6 + 1
 
 @dataclass(frozen=True, slots=True)
 class StorefrontSection:
-    """A storefront section as published."""
+    """A titled group of listings in a storefront, as its owner published it."""
 
     key: str
     """Without the storefront prefix."""
@@ -134,7 +134,10 @@ def _to_schema(member_id: bytes, key: bytes, record: Mapping[str, Any]) -> Store
 def _load_records(
     tx: Transaction, context: NodeContext, member_id: bytes, collection: str
 ) -> list[tuple[bytes, dict[str, Any]]]:
-    """Return a member's records in a small collection, by key. Our own include unpublished ones."""
+    """Return all (key, fields) pairs of one small collection in a member's catalog, sorted by key.
+
+    For the local member, unpublished records are included.
+    """
     if member_id == context.member_id:
         rows = own_records.get_own_records(tx, context, collection)
     else:

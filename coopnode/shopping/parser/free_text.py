@@ -89,7 +89,7 @@ class _TextLine:
 
     @property
     def has_item_marker(self) -> bool:
-        """Whether it has a bullet or starts with a quantity."""
+        """Whether the line has a bullet or starts with a quantity."""
         return self.has_bullet or _AMOUNT.match(self.text) is not None
 
     @cached_property
@@ -99,7 +99,7 @@ class _TextLine:
 
     @cached_property
     def item_texts(self) -> list[str]:
-        """The segments that name items."""
+        """The text of each shopping list item on this line."""
         if len(self.segments) == 1:
             return [] if self.is_noise else [self.text]
         if len(self.segments) > MAX_LINES:
@@ -109,12 +109,12 @@ class _TextLine:
 
     @cached_property
     def is_noise(self) -> bool:
-        """Whether it names no item."""
+        """Whether the line names no item to buy, as with a heading or greeting."""
         return is_noise_line(self.text)
 
     @cached_property
     def is_sentence(self) -> bool:
-        """Whether it is prose rather than an item."""
+        """Whether the line is prose rather than a shopping list item."""
         words = [word.strip(",") for word in _strip_decoration(_BRACKETS.sub("", self.text)).split()]
         if len(words) < _MAX_SHORT_ITEM_WORDS:
             return False
@@ -153,7 +153,7 @@ class _TextLine:
 
 
 def extract_entries(text: str, max_items: int) -> list[ShoppingListEntry]:
-    """Return the items in *text* in order, stopping soon after *max_items*."""
+    """Return the shopping list items in *text* in order, stopping soon after *max_items*."""
     lines = text.splitlines()
     if table := table_rows.parse_table([line for line in lines if line.strip()]):
         return table
@@ -181,7 +181,7 @@ def extract_entries(text: str, max_items: int) -> list[ShoppingListEntry]:
 
 
 def _take_until_limit(max_items: int, lines: Iterator[_TextLine]) -> list[_TextLine]:
-    """Return lines until their item count exceeds the limit."""
+    """Take lines from *lines*, stopping once they hold more than *max_items* shopping list items."""
     taken, item_count = [], 0
     for candidate in lines:
         taken.append(candidate)
@@ -280,7 +280,7 @@ def _is_condition(part: str) -> bool:
 
 
 def _iter_requested_items(text: str) -> Iterator[str]:
-    """Yield the items requested within a sentence."""
+    """Yield the shopping list items that a prose sentence asks for."""
     for match in REQUEST_PATTERN.finditer(text):
         words = match[1].split()
         while words and words[-1] in REQUEST_ENDINGS:
@@ -295,7 +295,7 @@ def _iter_requested_items(text: str) -> Iterator[str]:
 
 
 def _find_title_and_closing(lines: Sequence[_TextLine]) -> set[int]:
-    """Return the one-line paragraphs before or after the list, in a text that contains prose."""
+    """Return the paragraph numbers of one-line titles and closings around a shopping list embedded in prose."""
     sizes = Counter(line.paragraph for line in lines)
     if len(sizes) == 1 or min(sizes.values(), default=0) > 1:
         return set()

@@ -73,18 +73,18 @@ class QuantityFactor:
 
     @property
     def is_package(self) -> bool:
-        """Whether it counts packages of any size."""
+        """Whether the number counts packages, such as boxes or cans, of any size."""
         return self.named_unit.unit.is_package
 
     @property
     def is_measured(self) -> bool:
-        """Whether it is a weight, volume, length or area."""
+        """Whether the quantity is a weight, volume, length or area."""
         return self.named_unit.unit.base_unit not in (None, BaseUnit.PIECE)
 
 
 @dataclass(slots=True)
 class LineScanner:
-    """Scanner state and grammar rules for one line."""
+    """Scanner state and grammar rules for parsing one shopping list line."""
 
     tokens: list[ListToken]
     keys: list[str]
@@ -281,7 +281,10 @@ class LineScanner:
         return self.parse_measure(inner, unit, QuantityFactor(number.value, is_multiplier=True))
 
     def parse_measure(self, number: ParsedNumber, unit: tuple[UnitAlias, int], *before: QuantityFactor) -> bool:
-        """Consume a number with its unit. If the line already has one, this is the pack size or part of the name."""
+        """Consume a number with its unit, such as "500 g".
+
+        If the line already has such an amount, the new one is read as the pack size or as part of the product name.
+        """
         named_unit, end = unit
         half = quantities.skip_and_a_half(self.keys, end)
         # Before a large unit, a lone separator is a decimal mark: "1,500 kg" is 1.5 kg.
@@ -312,7 +315,7 @@ class LineScanner:
         return self.consume_quantity(end, *before, factor)
 
     def apply_pack_size(self, pack: QuantityFactor) -> bool:
-        """Read "1 kg pasta, 500 g" as two packs, if *pack* divides the total exactly."""
+        """Read "1 kg pasta, 500 g" as two packs of 500 g. Return False unless *pack* divides the total exactly."""
         if len(self.factors) != 1 or self.factors[0].named_unit.unit.base_unit is not pack.named_unit.unit.base_unit:
             return False
         total = self.factors[0]
@@ -344,7 +347,10 @@ class LineScanner:
         return unit[1] if unit is not None and unit[0].unit.is_package else pos
 
     def _parse_addend(self, pos: int, base_unit: UnitAlias) -> tuple[Fraction | None, int]:
-        """Return the second amount in "1 cup plus 2 tbsp" or "2 lb 4 oz", in the first's unit, and its end."""
+        """Parse the second amount in "1 cup plus 2 tbsp" or "2 lb 4 oz".
+
+        Return its value in the unit of the first amount, and the token index after it.
+        """
         if pos >= len(self.keys):
             return None, pos
         has_plus = self.peek(pos) in PLUS
@@ -369,7 +375,7 @@ class LineScanner:
         return self.keys[pos] in MODEL_BRANDS and self.peek(pos + 1)[:1].isdigit()
 
     def _is_abbreviated_size(self, number: ParsedNumber) -> bool:
-        """Return whether "gr." or "kl." is a size, as in "2 gr. Zwiebeln". "200 gr." is a weight."""
+        """Return whether German "gr." or "kl." means large or small ("2 gr. Zwiebeln"), not grams ("200 gr.")."""
         if number.end + 1 >= len(self.tokens) or self.parse_unit(number.end + 1) is not None:
             return False
         abbreviation, noun = self.tokens[number.end].text, self.tokens[number.end + 1].text
@@ -403,7 +409,7 @@ class LineScanner:
         )
 
     def _find_dimensions_end(self, pos: int) -> int:
-        """Return the end of dimensions such as "2 m x 3 m" after the first side, or 0 if there are none."""
+        """Return the token index after dimensions such as "2 m x 3 m", or 0 if there are none. *pos* is at the "x"."""
         other = (
             quantities.parse_number_at(self.keys, pos + 1, allow_words=False) if self.peek(pos) in MULTIPLIERS else None
         )
@@ -411,7 +417,7 @@ class LineScanner:
         return other.end + 1 if other and side is not None and side.unit.base_unit is BaseUnit.METER else 0
 
     def _is_complete_size(self, number: ParsedNumber) -> bool:
-        """Return whether the words end in a complete size ("M10 x 60", "50 mm"), making *number* a count."""
+        """Return whether the words so far end in a full size ("M10 x 60", "50 mm"), so that *number* is a count."""
         if self.words[-1].key[0] == "m" and not FASTENERS_WITHOUT_LENGTH.isdisjoint(self.keys):
             return FASTENERS_WITH_LENGTH.isdisjoint(self.keys)  # "washers M8 x 100"
         if len(self.words) >= 3 and self.words[-2].key in MULTIPLIERS:
@@ -449,7 +455,7 @@ def _lookup_unit(words: str) -> tuple[UnitAlias | None, bool]:
 
 @lru_cache(maxsize=4_096)
 def _get_rules(key: str) -> tuple[Callable[[LineScanner], bool], ...]:
-    """Return the rules that can match at this token, in priority order."""
+    """Return the grammar rules that can match at the current token, in priority order."""
     is_number, is_unit = quantities.parse_numeral(key) is not None, _lookup_unit(key) != (None, False)
     candidates = (
         (LineScanner.match_remark, is_number or remarks.can_start_remark(key)),
@@ -464,7 +470,7 @@ def _get_rules(key: str) -> tuple[Callable[[LineScanner], bool], ...]:
 
 
 def scan_line(text: str) -> LineScanner:
-    """Scan *text* from left to right."""
+    """Split a shopping list line into quantities, remarks and product words, scanning from left to right."""
     line_tokens = tokenize(text)
     scanner = LineScanner(line_tokens, [token.key for token in line_tokens])
     scanner.skip_preamble()

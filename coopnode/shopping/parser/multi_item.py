@@ -110,6 +110,6 @@ def _is_fragment(item: str) -> bool:
 
 
 def _is_title_case(item: str) -> bool:
-    """Return whether a segment has several words, all capitalized, like part of a product title."""
+    """Return whether a comma-separated part of a line has several words, all capitalized, like a product title."""
     words = item.split()
     return len(words) > 1 and all(word[0].isupper() for word in words)

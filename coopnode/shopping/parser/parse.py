@@ -35,13 +35,13 @@ _COUNT = re.compile("[0-9]{1,3}")
 
 
 def parse_line(text: str) -> ShoppingListLine | None:
-    """Parse one line. Return None if it names no item, as with a blank line or heading."""
+    """Parse one shopping list line. Return None if it names no item, as with a blank line or heading."""
     line = free_text.strip_markers(text)
     return None if free_text.is_noise_line(line) else _parse_item(text, line)
 
 
 def _parse_item(text: str, line: str) -> ShoppingListLine:
-    """Parse *line*, which is *text* without its bullet."""
+    """Parse one shopping list item. *text* is the original line, and *line* is the same without its bullet."""
     if line[:1].isdigit():
         if (match := _CODE_AND_COUNT.fullmatch(line)) and is_valid_gtin(match[1]):
             return ShoppingListLine(

@@ -208,7 +208,7 @@ def _parse_number_word(word: str) -> int | None:
 
 
 def _extend_with_ones(words: Sequence[str], value: int, end: int) -> tuple[int, int]:
-    """Join "twenty five", "vingt et un" and "soixante quinze"."""
+    """Extend a parsed tens word with the following ones: "twenty five", "vingt et un", "soixante quinze"."""
     if not 20 <= value < 100 or value % 10:
         return value, end
     start = end + (end < len(words) and words[end] == "et")
@@ -251,7 +251,10 @@ def _extend_with_dozens(words: Sequence[str], number: ParsedNumber | None) -> Pa
 
 
 def _extend_with_thousands(words: Sequence[str], number: ParsedNumber) -> ParsedNumber:
-    """Join "1 000". Only zeros qualify, since "2 500 g" usually means two packs of 500 g."""
+    """Extend a parsed number with a thousands group, as in "1 000".
+
+    Only zeros qualify, since "2 500 g" usually means two packs of 500 g.
+    """
     value, end = number.value, number.end
     while end < len(words) and words[end] == "000" and value.denominator == 1 and 0 < value < MAX_QUANTITY // 1_000:
         value, end = value * 1_000, end + 1
@@ -259,7 +262,7 @@ def _extend_with_thousands(words: Sequence[str], number: ParsedNumber) -> Parsed
 
 
 def _extend_with_fraction(words: Sequence[str], number: ParsedNumber) -> ParsedNumber:
-    """Join "1 1/2", "1 ½" and "1 and 1/2"."""
+    """Extend a parsed whole number with a following fraction: "1 1/2", "1 ½", "1 and 1/2"."""
     pos = number.end + (number.end < len(words) and words[number.end] in _AND)
     if number.value.denominator != 1 or pos >= len(words):
         return number
@@ -271,7 +274,7 @@ def _extend_with_fraction(words: Sequence[str], number: ParsedNumber) -> ParsedN
 
 
 def _extend_with_half(words: Sequence[str], number: ParsedNumber) -> ParsedNumber:
-    """Join "1 and a half", and read "1 halbe" as a half."""
+    """Extend a parsed number with a following "half": "1 and a half" is 1.5, and German "1 halbe" is 0.5."""
     end = skip_and_a_half(words, number.end)
     if end > number.end:
         value = number.value + Fraction(1, 2)

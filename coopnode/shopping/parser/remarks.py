@@ -40,7 +40,7 @@ _BRACKETS = re.compile(r"(?<!\w)(?:\(([^()]*)\)|\[([^\[\]]*)\])")
 
 
 def find_remark_end(tokens: Sequence[ListToken], keys: Sequence[str], pos: int) -> int:
-    """Return the end of the remark starting at *pos*, or *pos* if there is none."""
+    """Return the token index after a remark (a price or preparation note) at *pos*, or *pos* if there is none."""
     end = _find_price_end(keys, pos)
     if end > pos or pos == 0:
         return end
@@ -59,7 +59,7 @@ def find_remark_end(tokens: Sequence[ListToken], keys: Sequence[str], pos: int) 
 
 
 def can_start_remark(key: str) -> bool:
-    """Return whether a non-numeric word can start a remark."""
+    """Return whether a non-numeric word can start a remark, such as a price limit or "finely chopped"."""
     return key in _REMARK_STARTS
 
 
@@ -83,7 +83,7 @@ def split_brackets(line: str) -> tuple[str, list[str]]:
 
 
 def _find_price_end(keys: Sequence[str], pos: int) -> int:
-    """Return the end of a price such as "max 3,50 € each"."""
+    """Return the token index after a price such as "max 3,50 € each", or *pos* if there is none."""
     start = pos
     while start < len(keys) and start < pos + 2 and keys[start] in PRICE_PREFIXES:
         start += 1
@@ -96,7 +96,7 @@ def _find_price_end(keys: Sequence[str], pos: int) -> int:
 
 
 def _find_comment_end(tokens: Sequence[ListToken], keys: Sequence[str], pos: int) -> int:
-    """Return the end of a comment after a comma or dash: "finely chopped", "if there is any"."""
+    """Return the token index after a comment that follows a comma or dash: "finely chopped", "if there is any"."""
     dash = keys[pos] in DASHES
     first = pos + dash
     if first >= len(keys) or not (dash or tokens[pos - 1].text.endswith(",")):

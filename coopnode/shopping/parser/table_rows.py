@@ -26,7 +26,7 @@ _PHRASE_COLUMNS = ("amount", "unit", "item", "code")
 
 @dataclass(frozen=True, slots=True)
 class ShoppingListEntry:
-    """The text of one item."""
+    """The text of one shopping list item, before it is parsed."""
 
     raw: str
     """The original text."""
@@ -37,9 +37,10 @@ class ShoppingListEntry:
 
 
 def parse_table(lines: Sequence[str]) -> list[ShoppingListEntry]:
-    """Parse rows delimited by tabs, semicolons, pipes or commas. Return [] if *lines* are not a table.
+    """Parse a shopping list pasted as a table. Return [] if *lines* are not a table.
 
-    Lines that each have an item and a count also form a table.
+    Cells are separated by tabs, semicolons, pipes or commas. Without separators, every line must consist of an item and
+    a count.
     """
     for delimiter in ("\t", ";", "|", ","):
         delimited = [line for line in lines if delimiter in line]

@@ -56,12 +56,12 @@ class ListToken:
 
     @property
     def is_size(self) -> bool:
-        """Whether a following times sign would form a size: "28 x 1.75", "M6 x 20"."""
+        """Whether an "x" after this token would continue a size, as in "28 x 1.75" or "M6 x 20"."""
         return _SIZE.fullmatch(self.key) is not None
 
     @property
     def has_length(self) -> bool:
-        """Whether it ends in a length unit, so that a bare number after "x" is a count: "20 mm x 3"."""
+        """Whether the token ends in a length unit, so that a bare number after "x" is a count: "20 mm x 3"."""
         return _LENGTH.search(self.key) is not None
 
 
@@ -107,7 +107,10 @@ def _make_token(text: str, *, is_attached: bool) -> ListToken:
 
 
 def _split_word(chunk: str, following: str = "") -> tuple[str, ...]:
-    """Split a word that contains a quantity, possibly with the following unit. Others stay whole."""
+    """Split a word that contains a quantity, such as "2x500g", into tokens. Other words stay whole.
+
+    *following* is the next word; if it is a unit, "2x10" is a quantity rather than a size.
+    """
     if chunk.isalpha() and not _FRACTION_PREFIX.match(chunk):
         return (chunk,)  # Fast path for most words.
     stem = chunk.rstrip(".,;:!?)")

@@ -73,7 +73,7 @@ class PurchaseAllocation:
         self.cost = cost
 
     def get_alternatives(self, seller: int) -> list[tuple[int, list[DemandSourcing]]]:
-        """For every list item that *seller* can supply, return (its index, ways to buy it that use *seller*)."""
+        """For each shopping list item that *seller* can supply, return (item index, ways to buy it using *seller*)."""
         top_ups = self._top_ups.get(seller)
         if top_ups is None:
             offers_by_demand = enumerate(self._objective.offers_by_demand)
@@ -99,6 +99,6 @@ class PurchaseAllocation:
         return AllocationSnapshot(self._bits[:], self.sourcings[:], self.savings[:], self.sales[:], self.cost)
 
     def restore(self, snapshot: AllocationSnapshot) -> None:
-        """Restore a snapshot, which remains reusable."""
+        """Reset the allocation to a state saved by `snapshot`. The same snapshot can be restored again."""
         self._bits, self.sourcings, self.cost = snapshot.bits[:], snapshot.sourcings[:], snapshot.cost
         self.savings, self.sales = snapshot.savings[:], snapshot.sales[:]

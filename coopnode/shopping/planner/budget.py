@@ -24,7 +24,7 @@ BISECTION_STEPS = 3
 
 
 class BudgetRelaxation:
-    """The purchase allocation with a *surcharge* added per minor unit spent, which steers it toward the budget."""
+    """An assignment of purchases to sellers with a *surcharge* on prices, to steer spending to the budget."""
 
     def __init__(self, objective: PlanningObjective, penalties: Sequence[int], surcharge: int = 0) -> None:
         relaxed = replace(objective, surcharge=surcharge) if surcharge else objective
@@ -42,9 +42,10 @@ class BudgetRelaxation:
 def find_budget_relaxations(
     objective: PlanningObjective, penalties: Sequence[int], estimate_spending: Callable[[BudgetRelaxation], int]
 ) -> list[BudgetRelaxation]:
-    """Find by bisection the price surcharge at which spending is close to the budget; return relaxations around it.
+    """Find by bisection the price surcharge that brings spending close to the budget.
 
-    *estimate_spending* returns the minor units that a greedy plan spends under a relaxation.
+    Return a `BudgetRelaxation` for each of several surcharges around that value. *estimate_spending* returns the minor
+    units that a greedy plan spends under one of them.
     """
     budget = objective.problem.limits.budget_minor
     assert budget is not None

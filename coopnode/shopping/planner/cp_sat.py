@@ -53,7 +53,7 @@ def solve_exactly(
     clock_ms: Callable[[], int] = int,
     seed: int = 1,
 ) -> PurchasePlan:
-    """Return *plan* or a better one, with a lower bound, within *seconds*.
+    """Run the CP-SAT solver for up to *seconds*. Return *plan* or a better one, with a lower bound on the cost.
 
     *plan* must belong to this problem and mode. It is returned without a bound if the solver finds nothing. Raises
     SolverUnavailableError.
@@ -131,7 +131,7 @@ class _SolutionHints:
 
 
 class _CpSatModel:
-    """The CP-SAT formulation of the local search's objective."""
+    """The shopping trip problem as a CP-SAT model, with the same cost function as the local search."""
 
     def __init__(self, objective: PlanningObjective, cp_model: Any, plan: PurchasePlan) -> None:
         self._objective, self._cp = objective, cp_model
@@ -209,7 +209,7 @@ class _CpSatModel:
                 self.model.add(supplied <= required - 1 + offer.pack_size * offer.min_quantity).only_enforce_if(literal)
 
     def _add_offer(self, seller: int, index: int, offer: SupplyOffer, required: int) -> Any:
-        """Add one offer and return the expression for the amount it supplies."""
+        """Add an offer's variables to the model, and return the expression for the amount that it supplies."""
         full = max(-(-required // offer.pack_size), offer.min_quantity)
         # Exceed the demand only where a price tier makes that cheaper.
         starts = [tier.min_quantity for tier in offer.price_tiers]
@@ -271,7 +271,7 @@ class _CpSatModel:
     # Routing
 
     def _add_circuit(self) -> None:
-        """Add a circuit through one depot node, with self-loops for unvisited sellers."""
+        """Add the route constraint: one circuit through the start, where a self-loop marks a seller as not visited."""
         objective, route = self._objective, self._route
         visitable = [seller_index for seller_index, seller in enumerate(objective.sellers) if seller.place is not None]
         at_home = self._new_bool("at_home", not self._hints.visit_start_s)
@@ -337,7 +337,7 @@ class _CpSatModel:
     # Solution
 
     def extract_plan(self, solver: Any) -> PurchasePlan:
-        """Build the plan from the solver's solution."""
+        """Build the shopping plan from the CP-SAT solver's solution."""
         lots = []
         for variables in self._offer_variables:
             if quantity := solver.value(variables.quantity):

@@ -40,7 +40,7 @@ PROMISING_RATIO = 1.01
 
 @dataclass(frozen=True, slots=True)
 class SearchSolution:
-    """A solution found by the local search."""
+    """A choice of sellers, route and purchases found by the local search."""
 
     cost: int
     """In objective units."""
@@ -169,12 +169,15 @@ class _LocalSearch:
         self._relaxation, self._allocation, self._evaluator = relaxation, relaxation.allocation, relaxation.evaluator
 
     def _switch_relaxation(self, turn: int) -> None:
-        """Switch to another budget surcharge, keeping the same sellers in the plan."""
+        """Switch to the next price surcharge used to meet the budget, keeping the same sellers in the plan."""
         self._use_relaxation(self._relaxations[turn % len(self._relaxations)])
         self._relaxation.set_open_sellers([seller for seller, is_open in enumerate(self._open) if is_open])
 
     def _estimate_spending(self, relaxation: BudgetRelaxation) -> int:
-        """Return the minor units that a greedy plan spends under a budget surcharge, without enforcing the budget."""
+        """Estimate how much a greedy plan spends, in minor units, when prices carry the surcharge of *relaxation*.
+
+        The budget itself is not enforced.
+        """
         while len(self._route.stops) > FIRST_SELLER_NODE:
             self._remove_stop(1)
         for seller in self._shippers:
@@ -191,7 +194,7 @@ class _LocalSearch:
         return goods + sum([fee[0] for fee in fees if fee])
 
     def _drop_idle_stops(self, evaluation: AllocationCost) -> bool:
-        """Remove stops that the budget left without purchases, and return whether there were any."""
+        """Remove stops where nothing is bought after cuts to meet the budget. Return whether there were any."""
         if self._objective.problem.limits.budget_minor is None:
             return False
         useful = {lot.seller + FIRST_SELLER_NODE for sourcing in evaluation.sourcings for lot in sourcing.lots}
@@ -277,7 +280,7 @@ class _LocalSearch:
         return True
 
     def _estimate_fee(self, seller: int) -> int:
-        """Estimate the delivery cost of *seller* in objective units."""
+        """Estimate the shipping fee of *seller*, in the units of the planner's cost function."""
         methods, goods = self._objective.sellers[seller].deliveries, self._allocation.sales[seller]
         shipping = find_cheapest_shipping(methods, goods)
         if shipping is None or (self._noise and self._rng.random() < OPTIMISTIC_FEE_RATE):

@@ -1,6 +1,6 @@
-"""Capped penalties for unmet demand, used to guide the local search.
+"""Capped penalties for leaving a shopping list item unbought, used to guide the local search.
 
-True penalties often dwarf prices and travel costs, so the search would see only how many demands a shop covers. Each
+True penalties often dwarf prices and travel costs, so the search would see only how many items a shop covers. Each
 penalty is therefore capped just above the cost of a dedicated trip for that item, which still makes buying it
 worthwhile.
 """
@@ -32,7 +32,7 @@ def compute_search_penalties(objective: PlanningObjective, route: PurchaserTour)
 
 
 def _get_standalone_cost(objective: PlanningObjective, route: PurchaserTour, seller: int) -> int:
-    """Return the cost of a trip to, or a minimum order from, *seller* alone, whichever is lower."""
+    """Return the lowest cost of using only *seller*: a trip there, or a minimum order with its shipping fee."""
     channel, node, leg_costs = objective.sellers[seller], seller + FIRST_SELLER_NODE, route.leg_costs
     costs = [objective.money_weight * (method.fee_minor + method.minimum_minor) for method in channel.deliveries]
     if channel.place is not None:

@@ -70,7 +70,7 @@ class DemandShortfall:
 
 @dataclass(frozen=True, slots=True)
 class PurchasePlan:
-    """A feasible plan, possibly with no stops or purchases."""
+    """A feasible shopping plan: what to buy where, and the route. It may have no stops or purchases."""
 
     mode: PlanningMode
     stops: tuple[PlannedStop, ...]

@@ -19,7 +19,7 @@ class InvalidProblemError(ValueError):
 
 
 class PlanningMode(StrEnum):
-    """The objective that a plan minimizes."""
+    """What a shopping plan minimizes, such as cost, distance or the number of stops."""
 
     BEST = "best"
     """Money, distance, time and stops together, priced by `TravelCosts`."""
@@ -35,7 +35,7 @@ class PlanningMode(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class ItemDemand:
-    """The demand for one item on the list."""
+    """The required amount of one shopping list item."""
 
     amount: int
     """In a unit shared by all its offers, such as grams or pieces. At least 1."""
@@ -124,7 +124,7 @@ class TravelCosts:
 
 @dataclass(frozen=True, slots=True)
 class PlanLimits:
-    """Constraints on a plan. None means no limit."""
+    """Constraints on a shopping plan, such as a budget. None means no limit."""
 
     max_stops: int | None = None
     max_distance_m: int | None = None

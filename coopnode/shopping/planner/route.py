@@ -158,7 +158,7 @@ class PurchaserTour:
         return TourSchedule(arrive_s[:-1], wait_s[:-1], elapsed_s, distance_m)
 
     def compute_cost(self, stops: Sequence[int]) -> int:
-        """Return the cost of *stops* in objective units, beyond going directly from start to end."""
+        """Return how much more visiting *stops* costs than going directly from the trip's start to its end."""
         legs = sum(self.leg_costs[a][b] for a, b in pairwise(stops)) - self.leg_costs[START][END]
         return legs + sum(self.stop_costs[node] for node in stops) + (self._compute_wait_cost(stops) or 0)
 
@@ -167,7 +167,7 @@ class PurchaserTour:
         return sum(self.distances_m[a][b] for a, b in pairwise(stops)) - self.distances_m[START][END]
 
     def _compute_wait_cost(self, stops: Sequence[int]) -> int | None:
-        """Return the cost of waiting on a tour, or None if it is infeasible."""
+        """Return the cost of waiting for shops to open along *stops*, or None if the tour is infeasible."""
         schedule = self.compute_schedule(stops)
         return None if schedule is None else sum(schedule.wait_s) * self._second_weight
 
@@ -209,7 +209,7 @@ class PurchaserTour:
         return None
 
     def _set_stops(self, stops: list[int]) -> None:
-        """Replace the stops, clearing the insertion cache if they differ."""
+        """Replace the tour's stops. If they changed, clear the cached cheapest insertion points."""
         if stops != self.stops:
             self._clear_insertion_cache()
         self.stops = stops
@@ -230,7 +230,7 @@ class PurchaserTour:
         self._update_wait_cost()
 
     def get_removal_saving(self, index: int) -> int:
-        """Return the saving from removing the stop at *index*, ignoring waiting."""
+        """Return the travel cost saved by removing the stop at *index*, ignoring waiting times."""
         before, node, after = self.stops[index - 1 : index + 2]
         return (
             self.leg_costs[before][node]
@@ -240,7 +240,7 @@ class PurchaserTour:
         )
 
     def remove(self, index: int) -> int:
-        """Remove the stop at *index* and return its node."""
+        """Remove the stop at *index* from the tour and return its node number."""
         self.cost -= self.get_removal_saving(index)
         node = self.stops.pop(index)
         if self._successors:
@@ -273,14 +273,14 @@ class PurchaserTour:
         return TourSnapshot(self.stops[:], self.cost, self._wait_cost, cache)
 
     def restore(self, snapshot: TourSnapshot) -> None:
-        """Restore a snapshot, which remains reusable."""
+        """Reset the tour to a state saved by `snapshot`. The same snapshot can be restored again."""
         self.stops, self.cost, self._wait_cost = snapshot.stops[:], snapshot.cost, snapshot.wait_cost
         insertions, legs, new = snapshot.insertion_cache
         self._insertions, self._successors, self._new_legs = dict(insertions), dict(legs), new[:]
         self._dirty.clear()
 
     def _accept_if_better(self, stops: list[int], gain: int) -> bool:
-        """Adopt *stops* if they are feasible and the travel *gain* exceeds any extra waiting."""
+        """Switch the tour to *stops* if that is feasible and the saved travel cost *gain* exceeds any added waiting."""
         if self.is_constrained:
             wait_cost = self._compute_wait_cost(stops)
             if wait_cost is None or gain <= wait_cost - self._wait_cost:
@@ -332,7 +332,7 @@ class PurchaserTour:
                     break
 
     def _get_reversal_costs(self, stops: list[int]) -> list[int]:
-        """Return prefix sums of the extra cost of traversing the legs backward."""
+        """Return prefix sums of how much more each leg of the tour costs when traveled in the opposite direction."""
         if not self._is_asymmetric:
             return [0] * len(stops)
         leg_costs, prefix_sums = self.leg_costs, [0]

@@ -26,10 +26,10 @@ def build_neighbor_lists(leg_costs: list[list[int]]) -> list[list[int]]:
 def improve_tour(
     tour: list[int], leg_costs: list[list[int]], nearest: list[list[int]], dirty: list[int], rng: Random, tries: int
 ) -> tuple[list[int], int]:
-    """Return an improved order of *tour* and the saving. The endpoints stay fixed.
+    """Return the stops of *tour* in a cheaper order, and the cost saved. The endpoints stay fixed.
 
-    *leg_costs* must be symmetric and *nearest* built from it. The tour is repaired around the *dirty* stops, then
-    perturbed *tries* times.
+    *leg_costs* must be symmetric, and *nearest* must hold the neighbor lists built from it. The tour is first optimized
+    around the recently changed stops in *dirty*, then randomly perturbed *tries* times.
     """
     if len(tour) < MIN_TOUR_LENGTH:
         return tour, 0
@@ -66,7 +66,7 @@ class _NeighborLists(dict[int, list[int]]):
 
 
 def _optimize_locally(tour: list[int], leg_costs: list[list[int]], neighbors: _NeighborLists, dirty: list[int]) -> int:
-    """Apply improving moves around the *dirty* stops, in place, and return the saving."""
+    """Improve a tour in place around the recently changed stops in *dirty*, and return the cost saved."""
     positions = {node: index for index, node in enumerate(tour)}
     last = len(tour) - 1
     saved = 0
@@ -129,7 +129,7 @@ def _find_two_opt_move(
 def _find_or_opt_move(
     tour: list[int], leg_costs: list[list[int]], neighbors: list[int], positions: dict[int, int], node: int, last: int
 ) -> _Move | None:
-    """Find a relocation of up to three stops ending at *node* to beside a near stop (Or-opt)."""
+    """Find an Or-opt move that relocates up to three consecutive stops, ending at *node*, next to a nearby stop."""
     index = positions[node]
     for length in (1, 2, 3):
         for low in {index, index - length + 1}:

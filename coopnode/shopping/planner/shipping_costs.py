@@ -47,7 +47,7 @@ def find_cheapest_shipping(methods: Sequence[DeliveryRate], goods_minor: int) ->
 
 
 def estimate_best_fee(methods: Sequence[DeliveryRate], goods_minor: int) -> int:
-    """Estimate the lowest fee, including the cost of topping up the order to qualify for it.
+    """Estimate a seller's lowest shipping fee, counting the cost of enlarging the order to qualify for it.
 
     Moving purchases to a seller is assumed to cost a tenth of their price.
     """
@@ -72,9 +72,10 @@ class SourcingChange(NamedTuple):
 def select_cheapest_changes(
     changes: Iterable[SourcingChange], gap: int, cost_limit: int
 ) -> list[SourcingChange] | None:
-    """Return the cheapest changes that add at least *gap* to an order, or None if they cost *cost_limit* or more.
+    """Return the cheapest purchase changes that raise an order's value by at least *gap*.
 
-    This is a multiple-choice knapsack over at most `MAX_KNAPSACK_STATES` non-dominated states.
+    Return None if they cost *cost_limit* or more. Solves a multiple-choice knapsack problem over at most
+    `MAX_KNAPSACK_STATES` non-dominated states.
     """
     states: list[tuple[int, int, tuple[SourcingChange, ...]]] = [(0, 0, ())]
     by_demand: dict[int, list[SourcingChange]] = {}
@@ -113,7 +114,7 @@ class AllocationEvaluator:
         self._cache: dict[tuple[frozenset[int], frozenset[int]], AllocationCost | None] = {}
 
     def estimate_cost(self, allocation: PurchaseAllocation, shippers: Sequence[int]) -> int:
-        """Return a quick, optimistic estimate of the total cost in objective units."""
+        """Return a quick, optimistic estimate of the total cost, in the units of the planner's cost function."""
         fees = 0
         for seller in shippers:
             goods = allocation.sales[seller]
@@ -165,7 +166,7 @@ class AllocationEvaluator:
         )
 
     def _remove_surcharge(self, sourcing: DemandSourcing) -> DemandSourcing:
-        """Return an item's purchases at their true cost, without the surcharge that steers toward the budget."""
+        """Return an item's purchases at their true cost, without the artificial surcharge used to meet the budget."""
         surcharge = self._objective.surcharge * sum([lot.price_minor for lot in sourcing.lots])
         return DemandSourcing(sourcing.cost - surcharge, sourcing.lots, [], []) if surcharge else sourcing
 
@@ -258,7 +259,7 @@ class _OrderBalancer:
         return self._revert_needless_changes(best, best_cost)
 
     def _revert_needless_changes(self, sourcings: list[DemandSourcing], best_cost: int) -> list[DemandSourcing]:
-        """Undo each change that no longer pays off."""
+        """Restore the original purchases for each shopping list item where that lowers the total cost."""
         for demand, original in enumerate(self._allocation.sourcings):
             current = sourcings[demand]
             if current is original:
@@ -286,7 +287,7 @@ class _OrderBalancer:
         return total
 
     def _reach_threshold(self, seller: int) -> bool:
-        """Buy more from *seller* if that reaches its minimum order or saves more in fees than it costs."""
+        """Move purchases to *seller* to reach its minimum order, or a shipping discount worth the extra cost."""
         methods, goods = self._methods[seller], self._sold[seller]
         current_fee = find_cheapest_shipping(methods, goods)
         best: tuple[int, int, list[SourcingChange]] | None = None
@@ -338,7 +339,7 @@ class _OrderBalancer:
         self._sourcings[demand] = sourcing
 
     def _iter_moves(self, seller: int) -> Iterable[SourcingChange]:
-        """Yield ways to buy more from *seller*, costed with the effect on the sellers that lose sales."""
+        """Yield ways to move purchases to *seller*, each costed with the risk to other sellers' shipping rates."""
         sold, targets, shadow_prices = self._sold, self._targets, self._shadow_prices
         for demand, alternatives in self._allocation.get_alternatives(seller):
             current = self._sourcings[demand]
@@ -366,7 +367,7 @@ class _OrderBalancer:
 
 
 def _sum_sales(sourcings: Iterable[DemandSourcing]) -> dict[int, int]:
-    """Return each seller's sales in minor units."""
+    """Return the value of the planned purchases from each seller, in minor units."""
     sold: dict[int, int] = {}
     for sourcing in sourcings:
         for lot in sourcing.lots:

@@ -1,7 +1,7 @@
-"""Entry point of the built-in heuristic solver, and plan construction for all engines.
+"""Entry point of the built-in heuristic solver, and construction of the final plan for every solver.
 
-The heuristic is always available but proves nothing; `cp_sat` can continue from its plan. An engine only chooses
-sellers and purchases. Costs, times and shortfall reasons are computed here.
+The heuristic is always available but cannot prove optimality; `cp_sat` can continue from its plan. A solver only
+chooses sellers and purchases. Costs, times and the reasons for unbought items are computed here.
 """
 
 from __future__ import annotations
@@ -62,9 +62,9 @@ def build_plan(
     lots: list[PurchaseLot],
     engine: str,
 ) -> PurchasePlan:
-    """Build the plan that visits *stops* in order and has *shippers* deliver.
+    """Build the shopping plan that visits *stops* in order and has *shippers* deliver.
 
-    The stops must be feasible. The plan has no bound yet.
+    The route through *stops* must be feasible. The plan's lower bound (`bound_minor`) is left unset.
     """
     problem, sellers = objective.problem, objective.sellers
     route = PurchaserTour(objective)

@@ -33,7 +33,7 @@ class PurchaseLot(NamedTuple):
 
 @dataclass(frozen=True, slots=True, eq=False)
 class DemandSourcing:
-    """The purchases that cover one shopping list item. Costs are in objective units (see `weights`)."""
+    """The purchases that cover one shopping list item. Costs are in the units of the planner's cost function."""
 
     cost: int
     """Cost of the lots plus the penalty for unmet demand."""
@@ -110,9 +110,9 @@ def build_sourcing_solvers(objective: PlanningObjective, penalties: Sequence[int
 def _enumerate_options(
     objective: PlanningObjective, seller: int, offer_index: int, offer: SupplyOffer, required: int
 ) -> list[PurchaseOption]:
-    """Return the useful quantities of an offer in ascending order.
+    """Return the numbers of packs worth considering for an offer, with their costs, in ascending order.
 
-    They exceed the demand only where a price tier makes more packs cheaper than fewer.
+    They exceed the required amount only where a price tier makes more packs cheaper than fewer.
     """
     full = max(-(-required // offer.pack_size), offer.min_quantity)
     last = full if offer.stock_quantity is None else min(full, offer.stock_quantity)
@@ -151,7 +151,7 @@ def _enumerate_options(
 def _get_unit_option(
     objective: PlanningObjective, seller: int, offer_index: int, offer: SupplyOffer
 ) -> tuple[PurchaseOption, int]:
-    """Return the option for one pack of an offer, and the stock."""
+    """Return the `PurchaseOption` for a single pack of an offer, and how many packs are available."""
     unit_price = offer.price_tiers[0].price_minor
     cost = objective.money_weight * (unit_price + offer.substitution_cost_minor) + objective.surcharge * unit_price
     option = PurchaseOption(offer.pack_size, cost, PurchaseLot(seller, offer_index, 1, unit_price))
@@ -178,7 +178,7 @@ class SingleSourceSolver:
         self._cache: dict[int, DemandSourcing] = {}
 
     def solve(self, open_bits: int) -> DemandSourcing:
-        """Return the cheapest purchase, which depends only on the two cheapest sellers in *open_bits*."""
+        """Return the cheapest way to buy the item from one of the sellers in the bitmask *open_bits*."""
         first = open_bits & -open_bits
         rest = open_bits ^ first
         key = first | (rest & -rest)
@@ -201,7 +201,7 @@ class SingleSourceSolver:
         return DemandSourcing(cost, lots, savings, sales, 1 << second if second >= 0 else ALL_SELLERS_BIT)
 
     def get_alternatives(self, open_bits: int, index: int) -> list[DemandSourcing]:
-        """Return the only alternative: buying everything from this seller."""
+        """Return the only way to buy the item that uses the seller at *index*: buying all of it there."""
         option = self._options[index]
         return [DemandSourcing(option.cost, (option.lot,), [], [])]
 
@@ -222,7 +222,10 @@ class GreedySourcingSolver:
         self._cache_by_prefix: dict[int, DemandSourcing] = {}
 
     def solve(self, open_bits: int) -> DemandSourcing:
-        """Return the cheapest purchases. Sellers too expensive to matter are masked out of the cache key."""
+        """Return the cheapest purchases of the item from the sellers in the bitmask *open_bits*.
+
+        Sellers too expensive to affect the result are left out of the cache key.
+        """
         sourcing = self._cache.get(open_bits)
         if sourcing is None:
             remaining, rest = self._required + self._max_stock, open_bits
@@ -240,7 +243,7 @@ class GreedySourcingSolver:
         return sourcing
 
     def _fill_greedily(self, open_bits: int) -> tuple[list[tuple[int, int, int]], int]:
-        """Return (unit cost, quantity, index) for each purchase, and the number of unmet packs."""
+        """Buy the cheapest packs first. Return [(unit cost, quantity, seller index)] and the shortfall in packs."""
         taken, remaining = [], self._required
         while open_bits and remaining:
             bit = open_bits & -open_bits
@@ -271,7 +274,10 @@ class GreedySourcingSolver:
         return alternatives
 
     def _get_spare_supply(self, open_bits: int, taken: list[tuple[int, int, int]]) -> list[tuple[int, int, int]]:
-        """Return (unit cost, quantity, index) of the next cheapest supply, enough to replace any seller."""
+        """Return the cheapest stock not yet in *taken*, as (unit cost, quantity, seller index) tuples.
+
+        The list holds enough to replace the purchases from any one seller.
+        """
         if not taken:
             return []
         _, quantity, last = taken[-1]
@@ -287,7 +293,7 @@ class GreedySourcingSolver:
         return spare
 
     def _get_replacement_cost(self, cost: int, quantity: int, index: int, spare: list[tuple[int, int, int]]) -> int:
-        """Return the extra cost of buying these packs elsewhere or leaving them unmet."""
+        """Return the extra cost of losing one seller's packs, which are bought from *spare* stock or not at all."""
         extra_cost = -cost * quantity
         for unit_cost, available, other in spare:
             if other != index:
@@ -331,7 +337,7 @@ class GreedySourcingSolver:
 
 
 class _PartialSourcing(NamedTuple):
-    """Purchases that cover part of a demand."""
+    """Purchases that cover part of the required amount of a shopping list item."""
 
     remaining: int
     """The amount still unmet."""
@@ -340,7 +346,7 @@ class _PartialSourcing(NamedTuple):
 
 
 class _ParetoFront:
-    """The Pareto-optimal ways to buy part of an item from a set of sellers, trading unmet amount against cost."""
+    """The Pareto-optimal ways to buy a shopping list item from a set of sellers, trading shortfall against cost."""
 
     __slots__ = ("bits", "gains", "parts", "sales")
 
@@ -380,14 +386,17 @@ class KnapsackSourcingSolver:
         self._cache: dict[int, DemandSourcing] = {}
 
     def solve(self, open_bits: int) -> DemandSourcing:
-        """Return the cheapest combination."""
+        """Return the cheapest combination of packs from the sellers in the bitmask *open_bits*."""
         sourcing = self._cache.get(open_bits)
         if sourcing is None:
             sourcing = self._cache[open_bits] = self._compute(open_bits)
         return sourcing
 
     def get_alternatives(self, open_bits: int, index: int) -> list[DemandSourcing]:
-        """Return each of the seller's pack combinations with the best completion from the others."""
+        """Return one way to buy the item for each pack combination of the seller at *index*.
+
+        The rest of the required amount is bought as cheaply as possible from the other sellers in *open_bits*.
+        """
         # Skip parts that already cover the demand, so that nothing is bought twice.
         others = [part for part in self._get_front(open_bits & ~(1 << index)).parts if part.remaining]
         alternatives = []
@@ -402,9 +411,9 @@ class KnapsackSourcingSolver:
         return alternatives
 
     def _extend_front(self, parts: list[_PartialSourcing], supplies: list[_PartialSourcing]) -> list[_PartialSourcing]:
-        """Return the Pareto front of *parts* combined with at most one of *supplies*.
+        """Extend each partial purchase in *parts* by at most one of *supplies*, and return the Pareto-optimal results.
 
-        In *supplies*, the first field is the amount supplied rather than the amount unmet.
+        The first field of a part is the amount still missing; that of a supply is the amount it provides.
         """
         candidates = parts + [
             _PartialSourcing(remaining - amount if remaining > amount else 0, cost + extra_cost, lots + lot)

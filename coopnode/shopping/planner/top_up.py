@@ -61,7 +61,7 @@ def enumerate_top_ups(objective: PlanningObjective, demand: int, seller: int, pe
 
 
 def _sample_quantities(offer: SupplyOffer, required: int) -> list[int]:
-    """Return the quantities to try: zero, and samples from the minimum to what covers the demand."""
+    """Return the numbers of packs to try: zero, and samples from the minimum order up to the required amount."""
     full = max(-(-required // offer.pack_size), offer.min_quantity)
     last = full if offer.stock_quantity is None else min(full, offer.stock_quantity)
     span = last - offer.min_quantity
@@ -71,5 +71,8 @@ def _sample_quantities(offer: SupplyOffer, required: int) -> list[int]:
 
 
 def _is_needed(offer: SupplyOffer, supplied: int, required: int) -> bool:
-    """Return whether an offer's last packs are needed to reach *required*, or may unlock a cheaper price tier."""
+    """Return whether a purchase from an offer is worth considering although it may exceed *required*.
+
+    It is if buying less would fall short, or if the offer has price tiers that can make more packs cheaper.
+    """
     return len(offer.price_tiers) > 1 or supplied - offer.pack_size * offer.min_quantity < required

@@ -1,7 +1,7 @@
-"""Objective weights and eligible sellers for a planning mode.
+"""The planner's cost function and eligible sellers for each planning mode, such as cheapest or shortest.
 
-A mode is only a set of weights; the engines minimize one weighted sum. It is measured in integer objective units, fine
-enough for exact weights per meter and second.
+A mode is only a set of weights; every solver minimizes the weighted sum of money, distance and time. The sum is
+measured in integer *objective units*, fine enough for exact weights per meter and second.
 """
 
 from __future__ import annotations
@@ -55,11 +55,11 @@ class PlanningObjective:
     """Extra weight per minor unit spent. Used only by the local search under a tight budget."""
 
     def to_minor(self, units: int) -> int:
-        """Convert objective units to minor units, rounded to nearest."""
+        """Convert a value of the planner's cost function to minor currency units, rounded to nearest."""
         return (2 * units * self.divisor + UNITS_PER_MINOR) // (2 * UNITS_PER_MINOR)
 
     def to_minor_floor(self, units: int) -> int:
-        """Convert objective units to minor units, rounded down."""
+        """Convert a value of the planner's cost function to minor currency units, rounded down."""
         return units * self.divisor // UNITS_PER_MINOR
 
 
@@ -74,7 +74,7 @@ def compute_price_minor(offer: SupplyOffer, quantity: int) -> int:
 
 
 def build_objective(problem: PurchaserProblem, mode: PlanningMode) -> PlanningObjective:
-    """Return the objective for *problem* in *mode*."""
+    """Return the cost function that the planner minimizes for *problem* in the given planning *mode*."""
     costs = problem.costs
     meter_weight, second_weight, stop_weight = (
         costs.per_km_minor * 1800,
@@ -122,9 +122,10 @@ def build_objective(problem: PurchaserProblem, mode: PlanningMode) -> PlanningOb
 
 
 def compute_max_unit_cost_minor(offer: SupplyOffer, required: int) -> int:
-    """Return the highest possible cost per useful unit under an offer, rounded up.
+    """Return the most that one needed unit of an item can cost under an offer, rounded up.
 
-    Surplus is paid for too, so the maximum occurs at the minimum quantity or in the last, partly used pack.
+    The unused part of a pack is paid for too, so the maximum occurs at the minimum order quantity or in the last,
+    partly used pack.
     """
     quantity, pack_cost = offer.min_quantity, offer.price_tiers[0].price_minor + offer.substitution_cost_minor
     return max(
@@ -146,10 +147,10 @@ def _compute_max_trip_cost(problem: PurchaserProblem, meter_weight: int, second_
 def _build_sellers(
     problem: PurchaserProblem, mode: PlanningMode
 ) -> tuple[tuple[PlannerSeller, ...], tuple[tuple[tuple[int, int], ...], ...]]:
-    """Return the eligible sellers and the offers for each demand.
+    """Return the sellers that the planning mode may use, and the usable offers for each shopping list item.
 
-    When distance or stops have priority, a shop's pickup and delivery are separate sellers, and delivery covers only
-    what no shop offers for pickup.
+    In the modes that minimize distance or stops, a shop's pickup and delivery count as two sellers, and delivery is
+    used only for items that no shop offers for pickup.
     """
     limits = problem.limits
     allows_pickup = limits.allows_pickup and limits.max_stops != 0 and mode is not PlanningMode.DELIVERED

@@ -38,7 +38,7 @@ _LENGTH_PREFIX_BYTES = 8
 
 @dataclass(frozen=True, slots=True)
 class PlanRequest:
-    """The mode and time budget for one plan."""
+    """The planning mode (such as cheapest or shortest) and the time budget for one shopping plan."""
 
     mode: PlanningMode
     time_limit_ms: int = 300
@@ -73,13 +73,13 @@ class PlannerClient:
             self._queued -= 1
 
     async def warm_up(self) -> None:
-        """Start the process ahead of an expected request."""
+        """Start the planner subprocess ahead of an expected request."""
         async with self._lock:
             await self._ensure_process()
             self._schedule_idle_stop()
 
     async def close(self) -> None:
-        """Stop the process."""
+        """Stop the planner subprocess."""
         if self._idle_timer:
             self._idle_timer.cancel()
         if self._process is not None:
@@ -125,7 +125,7 @@ class PlannerClient:
         return self._process
 
     def _schedule_idle_stop(self) -> None:
-        """Stop the process after the idle timeout."""
+        """Schedule the planner subprocess to stop after the idle timeout."""
         process = self._process
         assert process is not None
 

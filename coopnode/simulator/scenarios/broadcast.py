@@ -21,7 +21,7 @@ MetricBounds = dict[str, float]
 def finish_run(
     cluster: SimulatedCluster, traces: list[BroadcastTrace], meter: TrafficMeter, bounds: MetricBounds
 ) -> SimulationMetrics:
-    """Wait for convergence and return the metrics."""
+    """Run the simulation until all nodes have converged, and return the metrics."""
     traffic_at_delivery: SimulationMetrics | None = None
     if cluster.run_until(lambda: cluster.is_fully_delivered(traces), CONVERGENCE_TIMEOUT_S):
         traffic_at_delivery = meter.read()
@@ -61,7 +61,7 @@ def _run_broadcast(
 
 
 def get_fault_free_bounds(cluster: SimulatedCluster) -> MetricBounds:
-    """Return the metric bounds for a run without faults."""
+    """Return the limits that the broadcast metrics must meet in a simulation without faults."""
     node_count = len(cluster.nodes)
     mean_connections = metrics.collect_connection_metrics(cluster)["mean"]
     return {
@@ -78,7 +78,7 @@ def get_fault_free_bounds(cluster: SimulatedCluster) -> MetricBounds:
 
 
 def run_single_publisher(params: SimulationParameters) -> tuple[SimulatedCluster, SimulationMetrics]:
-    """Let one member publish repeatedly."""
+    """Run the broadcast scenario in which one member publishes catalog updates repeatedly."""
     return _run_broadcast(params, lambda cluster, count: [cluster.authors[0]] * count, params.interval_ms)
 
 

@@ -1,4 +1,4 @@
-"""Byzantine node behaviors, and the scenario in which a share of the nodes shows them.
+"""Byzantine node behaviors, and the scenario in which a fraction of the nodes shows them.
 
 Each Byzantine node is a member with a valid key. Apart from its attack it behaves like an honest node. The attacks
 target gossip items, mainly catalog heads (a catalog's signed version and root hash).
@@ -192,7 +192,10 @@ class EquivocatingNode(ByzantineNode):
     """Signs two different catalog states with the same version and sends each to half of its peers."""
 
     def attack(self) -> None:
-        """Publish two conflicting catalog heads with one version. Only once, since a later one ends the conflict."""
+        """Sign two different catalog states with the same version number, and send each to half of the peers.
+
+        Attacks only once, because a newer version would resolve the conflict.
+        """
         if self.member.member_id in self.recorder.equivocations:
             return
         coop, random = self.env.coop, self.env.random
@@ -264,7 +267,7 @@ INDEPENDENT_KINDS = tuple(name for name in BYZANTINE_KINDS if name != "collude")
 
 
 def run_byzantine(params: SimulationParameters) -> tuple[SimulatedCluster, SimulationMetrics]:
-    """Let honest members publish while a share of the nodes runs the chosen attacks."""
+    """Let honest members publish while a fraction of the nodes runs the chosen attacks."""
     names = [name.strip() for name in params.kinds.split(",") if name.strip()] or list(INDEPENDENT_KINDS)
     for name in names:
         if name not in BYZANTINE_KINDS:

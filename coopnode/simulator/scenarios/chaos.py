@@ -33,7 +33,7 @@ NORMAL_SKEW_MS = 1_000
 
 @dataclass(frozen=True, slots=True)
 class FaultProfile:
-    """The fault rates of one run."""
+    """The rates at which faults are injected in one run of the chaos scenario."""
 
     loss: float
     """Share of packets that are lost and retransmitted."""
@@ -52,7 +52,7 @@ class FaultProfile:
 
 
 def draw_fault_profile(params: SimulationParameters) -> FaultProfile:
-    """Draw the fault rates from the seed, using the parameters as upper bounds."""
+    """Draw random fault rates from the seed, using the simulation parameters as upper bounds."""
     # Changing this label changes every run, including the seeds that regression tests rely on.
     rng = Random(f"storm {params.seed}")  # noqa: S311 - (seeded simulation, not for cryptography)
     return FaultProfile(
@@ -221,7 +221,10 @@ def count_distinct_views(cluster: SimulatedCluster) -> int:
 
 
 def count_lost_heads(cluster: SimulatedCluster, nodes_with_data_loss: set[int]) -> int:
-    """Count honest members whose latest catalog version some node lacks, ignoring members that lost data."""
+    """Count the honest members whose latest catalog version is missing on some node.
+
+    Members whose own node lost data are ignored.
+    """
     decode_head = cluster.coop.cache.decode_head
     last: dict[int, StreamVersion] = {}
     for trace in cluster.recorder.traces.values():

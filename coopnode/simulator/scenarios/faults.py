@@ -32,7 +32,7 @@ def start_warm_cluster(params: SimulationParameters) -> SimulatedCluster:
 
 
 def run_crash(params: SimulationParameters) -> tuple[SimulatedCluster, SimulationMetrics]:
-    """Crash a share of the nodes at once, half by kill and half by power loss, while the rest publish."""
+    """Crash a fraction of the nodes at once, half by kill and half by power loss, while the rest publish."""
     cluster = start_warm_cluster(params)
     victims = cluster.random.sample(cluster.nodes, int(params.nodes * params.share))
     crashed = {node.number for node in victims}
@@ -158,7 +158,7 @@ def run_churn(params: SimulationParameters) -> tuple[SimulatedCluster, Simulatio
 
 
 def run_nat(params: SimulationParameters) -> tuple[SimulatedCluster, SimulationMetrics]:
-    """Make a share of the nodes outbound-only, as behind NAT; their updates must still propagate."""
+    """Make a fraction of the nodes outbound-only, as behind NAT; their updates must still propagate."""
     cluster = SimulatedCluster(params)
     unreachable = set(cluster.random.sample(range(params.nodes), int(params.nodes * params.share)))
     for number in unreachable:

@@ -171,7 +171,7 @@ class SoakWorkload:
 
 
 def run_soak(params: SimulationParameters) -> tuple[SimulatedCluster, SimulationMetrics]:
-    """Simulate `minutes` of activity, including a poll, in each of `weeks`."""
+    """Run the soak scenario: for each of `weeks` weeks, simulate `minutes` minutes of activity and one poll."""
     cluster = SimulatedCluster(params)
     cluster.start()
     meter = TrafficMeter(cluster)

@@ -38,8 +38,8 @@ def run_anti_entropy(params: SimulationParameters) -> tuple[SimulatedCluster, Si
 def run_reconnect(params: SimulationParameters) -> tuple[SimulatedCluster, SimulationMetrics]:
     """Measure the traffic that two nodes need to resync after reconnecting.
 
-    The cases are: no changes, 100 changed catalogs (also with lost sync cursors), all changed, and 90% of one node's
-    data lost.
+    Cases: nothing changed; 100 catalogs changed, with and without sync cursors; all catalogs changed; and one node lost
+    90% of its data.
     """
     cluster = SimulatedCluster(params)
     first, second = cluster.nodes[0], cluster.nodes[1]

@@ -66,7 +66,7 @@ class PostgresConnection:
 
     @property
     def is_remote(self) -> bool:
-        """Whether prefetching is worthwhile and safe: reads are remote and repeatable until the transaction ends."""
+        """Whether to prefetch records. True for reader connections, which see a fixed snapshot per transaction."""
         return self._is_reader
 
     def query_batch(self, sql: str, rows: Iterable[Sequence[Any]]) -> list[Any]:
@@ -177,7 +177,7 @@ class PostgresConnection:
         self._commit_count = commit_count
 
     def _was_committed(self, transaction_id: str) -> bool:
-        """Reconnect and return whether a transaction was committed."""
+        """Reconnect and ask the server whether a transaction interrupted by a lost connection was committed."""
         for _ in range(MAX_STATUS_ATTEMPTS):
             self.close()
             with suppress(PostgresError):
@@ -198,7 +198,10 @@ class PostgresConnection:
                 self.close()  # Closing also rolls back.
 
     def _acquire_writer_lock(self, driver: PostgresDriver) -> None:
-        """Acquire the writer lock. In-memory state is valid only if no other writer has run in between."""
+        """Take the advisory lock that makes this the only writer, and check that no other process has written.
+
+        After a reconnect, writes by another process would have made this node's in-memory state stale.
+        """
         driver.execute_script(f"SET lock_timeout = '{LOCK_TIMEOUT}'")
         try:
             driver.execute_script(f"SELECT pg_advisory_lock({ADVISORY_LOCK_KEY}, hashtext(current_schema()))")
@@ -217,7 +220,10 @@ class PostgresConnection:
         self._has_lock = True
 
     def _check_counters(self, counts: dict[str, int]) -> None:
-        """Check that the database is as this process left it. A promoted standby may lack the latest commits."""
+        """Raise an error if the database's write counters differ from those that this process last saw.
+
+        That happens if another process has written, or after failover to a standby that lacks the latest commits.
+        """
         writer_count, commit_count = counts.get(WRITER_COUNTER, 0), counts.get(COMMIT_COUNTER, 0)
         if self._writer_number is not None:
             # A higher writer count may be our own, if the connection was lost before we received our number.

@@ -103,7 +103,7 @@ def open_reader_database(path: Path, url: str) -> ReadOnlyPostgresDatabase:
 
 
 def check_version(connection: sqlite3.Connection) -> None:
-    """Raise StorageError unless the schema matches this version exactly."""
+    """Raise StorageError unless the database schema is exactly the one that this version of coopnode expects."""
     applied = _get_applied_migrations(connection)
     if not applied:
         raise StorageError(

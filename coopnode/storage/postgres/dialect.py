@@ -75,7 +75,7 @@ def get_table_layouts(until: str | None = None) -> dict[str, TableLayout]:
 
 @cache
 def translate_sql(sql: str) -> str:
-    """Translate a statement to PostgreSQL, with $1, $2, ... as placeholders."""
+    """Translate a SQLite statement to PostgreSQL, with $1, $2, ... as placeholders."""
     sql = re.sub(r"--[^\n]*", "", sql).strip()
     if sql.startswith(("CREATE", "ALTER")):
         return _translate_ddl(sql)
@@ -153,7 +153,7 @@ def _translate_ddl(sql: str) -> str:
 
 
 def _has_implicit_rowid(sql: str) -> bool:
-    """Return whether a table is ordered by a rowid that no column aliases."""
+    """Return whether a table relies on SQLite's hidden rowid, having no INTEGER PRIMARY KEY column that aliases it."""
     return "WITHOUT ROWID" not in sql and "INTEGER PRIMARY KEY" not in sql
 
 

@@ -1,7 +1,8 @@
-"""Batched prefetching of records from PostgreSQL, where each single read costs a round trip.
+"""Batched prefetching of catalog records from PostgreSQL, where each single read costs a round trip.
 
-Prefetched records belong to one snapshot and are discarded with it. For an uncached chunk, the server returns only the
-approximate byte range that holds the record. If that misses, or on SQLite, the caller reads the record normally.
+Prefetched records are discarded when the read transaction ends. Records are stored in chunks; for an uncached chunk,
+the server returns only the byte range that probably holds the record. If it does not, or on SQLite, the caller reads
+the record normally.
 """
 
 from __future__ import annotations
@@ -51,7 +52,7 @@ FROM (
 
 
 class RecordPrefetcher:
-    """Records prefetched for one snapshot. Records that do not exist are stored as None."""
+    """Catalog records prefetched for one read transaction. Records that do not exist are stored as None."""
 
     def __init__(self, connection: sqlite3.Connection, chunk_cache: ChunkCache) -> None:
         self._db: Any = connection
@@ -59,7 +60,7 @@ class RecordPrefetcher:
         self.records: dict[RecordLocator, bytes | None] = {}
 
     def prefetch(self, requested: Iterable[RecordLocator]) -> None:
-        """Fetch records with two queries. Does nothing unless this is a PostgreSQL reader connection."""
+        """Prefetch catalog records in two queries. Does nothing unless this is a PostgreSQL reader connection."""
         if not getattr(self._db, "is_remote", False):
             return
         locators = [locator for locator in dict.fromkeys(requested) if locator not in self.records]
@@ -75,13 +76,13 @@ class RecordPrefetcher:
         self._extract_records(locators, hashes, chunk_locations)
 
     def clear(self) -> None:
-        """Discard the prefetched records at the end of the snapshot."""
+        """Discard the prefetched catalog records when the read transaction ends."""
         self.records.clear()
 
     def _extract_records(
         self, locators: Sequence[RecordLocator], hashes: Sequence[bytes], chunk_locations: Mapping[int, tuple[int, int]]
     ) -> None:
-        """Extract records from their chunks, whether cached or still in the database."""
+        """Read the wanted catalog records from their storage chunks, using the cache or the database."""
         cached = {chunk_id: self._chunk_cache.get(chunk_id) for chunk_id, _ in chunk_locations.values()}
         params, full_chunk_ids = [], set[int]()
         for index, (chunk_id, size) in chunk_locations.items():

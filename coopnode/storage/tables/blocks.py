@@ -12,7 +12,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class TellerTermRow:
-    """One set of tellers, numbered by `teller_epoch`, with a proof of it that starts from an earlier set."""
+    """One elected set of tellers, with a proof that it legitimately succeeds an earlier set."""
 
     teller_epoch: int
     base_epoch: int
@@ -65,7 +65,7 @@ class BlockTable:
         return None if row is None else bytes(row[0])
 
     def save_term(self, term: TellerTermRow) -> None:
-        """Insert or replace a set of tellers and its proof."""
+        """Insert or replace an elected set of tellers and the proof that it is legitimate."""
         row = (term.teller_epoch, term.base_epoch, term.proof_size, term.tellers, term.proof_steps)
         self._connection.execute("INSERT OR REPLACE INTO teller_terms VALUES (?, ?, ?, ?, ?)", row)
 

@@ -72,7 +72,7 @@ class StreamState:
 
     @property
     def remote_summaries(self) -> dict[str, SubtreeSummary]:
-        """Signed hash, count and size of each collection whose records are not stored locally."""
+        """Signed hash, record count and size of each collection (record type) that this node does not replicate."""
         return {name: collection.summary for name, collection in self.collections.items() if not collection.is_local}
 
     @property
@@ -120,7 +120,7 @@ class CatalogTable:
         ]
 
     def iter_stream_totals(self) -> Iterator[tuple[StreamId, bytes, int, int, str | None]]:
-        """Yield (ID, signed version, record count, bytes, reason from `set_desync`) for every synced catalog."""
+        """Yield (ID, signed version, record count, size in bytes, sync error or None) for every synced catalog."""
         rows = self._db.execute(
             "SELECT s.member_id, s.number, s.head, coalesce(sum(c.count), 0), coalesce(sum(c.size), 0), s.desync"
             " FROM streams s LEFT JOIN collections c ON c.stream_id = s.id WHERE s.head IS NOT NULL GROUP BY s.id"
@@ -136,28 +136,28 @@ class CatalogTable:
         return [(StreamId(member_id, number), changed_seq) for member_id, number, changed_seq in rows]
 
     def list_chunk_prefixes(self, stream: StreamId, collection: str) -> list[str]:
-        """Return the sorted key hash prefixes that identify a collection's chunks."""
+        """Return the sorted key hash prefixes of the chunks in which a catalog collection's records are stored."""
         state = self.get_stream(stream)
         if state is None or collection not in state.collections:
             return []
         return self._tries.list_chunk_prefixes(state.collections[collection].collection_id)
 
     def get_records_by_prefix(self, stream: StreamId, collection: str, prefix: str) -> list[tuple[bytes, bytes]]:
-        """Return the (key, value) pairs of the chunk at *prefix*, or an empty list if there is no such chunk."""
+        """Return the catalog records in the storage chunk for the key hash *prefix*, as (key, value) pairs, or []."""
         state = self.get_stream(stream)
         if state is None or collection not in state.collections:
             return []
         return self._tries.get_records_by_prefix(state.collections[collection].collection_id, prefix)
 
     def scan(self, stream: StreamId, collection: str, start: str, batch_size: int) -> ScanBatch:
-        """Return about *batch_size* records of a fully synced catalog, from position *start*. Start with ""."""
+        """Return about *batch_size* records of a fully synced catalog from the cursor *start*, which is "" at first."""
         state = self.get_stream(stream)
         if state is None or state.head is None or collection not in state.collections:
             return ScanBatch({}, None)
         return scan_collection(self._db, state.collections[collection].collection_id, start, batch_size)
 
     def get_chunk_outline(self, state: StreamState, collection: str) -> dict[str, tuple[int, int]]:
-        """Return {prefix: (chunk ID, number of changes not yet merged into it)} for a collection's chunks."""
+        """Return {key hash prefix: (chunk ID, unmerged change count)} for a catalog collection's storage chunks."""
         rows = self._db.execute(
             "SELECT prefix, chunks.id, recent FROM chunks JOIN collections ON collections.id = collection_id"
             " WHERE stream_id = ? AND name = ? AND staged = 0",
@@ -166,7 +166,10 @@ class CatalogTable:
         return {prefix: (chunk_id, overlay_count) for prefix, chunk_id, overlay_count in rows}
 
     def iter_overlay(self, state: StreamState, collection: str) -> Iterator[tuple[bytes, bytes | None]]:
-        """Yield (key, value) for a collection's changes that are not yet merged into chunks. None is a deletion."""
+        """Yield (key, value) for recent record changes not yet merged into a collection's storage chunks.
+
+        A value of None is a deletion.
+        """
         yield from self._db.execute(
             "SELECT key, value FROM recent_records JOIN collections ON id = collection_id WHERE stream_id = ? "
             "AND name = ?",
@@ -179,12 +182,12 @@ class CatalogTable:
         return int(row[0])
 
     def get_stream_change_seq(self, stream: StreamId) -> int:
-        """Return the sequence number of the latest change to one catalog."""
+        """Return the local sequence number of the latest change to one catalog."""
         row = self._db.execute("SELECT changed_seq FROM streams WHERE member_id = ? AND number = ?", stream).fetchone()
         return 0 if row is None else int(row[0])
 
     def count_records(self, collection: str) -> int:
-        """Return the number of locally stored records in all members' collections of this name."""
+        """Return how many records of one type (*collection*) are stored locally across all members' catalogs."""
         row = self._db.execute(
             "SELECT coalesce(sum(c.count), 0) FROM collections c JOIN streams s ON s.id = c.stream_id"
             " WHERE c.name = ? AND c.is_local = 1 AND s.head IS NOT NULL",
@@ -193,7 +196,7 @@ class CatalogTable:
         return int(row[0])
 
     def get_collection_roots(self, collection: str) -> dict[bytes, bytes]:
-        """Return the root hash of each member's locally stored collection of this name, by member ID."""
+        """Return the Merkle root hash of *collection* in each member's locally stored catalog, by member ID."""
         rows = self._db.execute(
             "SELECT s.member_id, c.root FROM collections c JOIN streams s ON s.id = c.stream_id"
             " WHERE c.name = ? AND c.is_local = 1 AND s.number = ?",
@@ -202,7 +205,7 @@ class CatalogTable:
         return {bytes(member_id): bytes(root) for member_id, root in rows}
 
     def prefetch_listings(self, listings: Iterable[tuple[bytes, str]]) -> None:
-        """Prefetch listings, given as (member ID, SKU), and their stock for this snapshot.
+        """Prefetch listings, given as (member ID, SKU), and their stock for the current read transaction.
 
         Saves PostgreSQL round trips.
         """
@@ -217,11 +220,11 @@ class CatalogTable:
         )
 
     def clear_prefetched(self) -> None:
-        """Discard prefetched records at the end of the snapshot."""
+        """Discard the prefetched catalog records when the read transaction ends."""
         self._prefetcher.clear()
 
     def get(self, stream: StreamId, collection: str, key: bytes) -> bytes | None:
-        """Return the value of a record, or None."""
+        """Return the encoded value of a catalog record, or None."""
         if (locator := (stream, collection, key)) in self._prefetcher.records:
             return self._prefetcher.records[locator]
         row = self._db.execute(
@@ -232,24 +235,27 @@ class CatalogTable:
         return None if row is None else self._tries.get(row[0], key)
 
     def get_from_state(self, state: StreamState, collection: str, key: bytes) -> bytes | None:
-        """Like `get`, but faster for many reads. *state* must come from the same snapshot."""
+        """Return a catalog record's value, or None. Faster than `get` because the catalog's *state* is already loaded.
+
+        *state* must have been read in the same database snapshot.
+        """
         if (locator := (state.stream, collection, key)) in self._prefetcher.records:
             return self._prefetcher.records[locator]
         stored = state.collections.get(collection)
         return None if stored is None else self._tries.get(stored.collection_id, key)
 
     def iter_records(self, stream: StreamId, collection: str) -> Iterator[tuple[bytes, bytes]]:
-        """Yield (key, value) for all records of a collection."""
+        """Yield (key, value) for all records in one collection (record type) of a catalog."""
         state = self.get_stream(stream)
         if state is not None and collection in state.collections:
             yield from self._tries.iter_records(state.collections[collection].collection_id)
 
     def get_chunk_records(self, chunk_id: int) -> dict[bytes, bytes] | None:
-        """Return the records of a chunk's body, or None if the chunk has been replaced."""
+        """Return the catalog records in a storage chunk, or None if the chunk has since been replaced."""
         return self._tries.get_chunk_records(chunk_id)
 
     def get_summary(self, state: StreamState, collection: str, prefix: str) -> SubtreeSummary:
-        """Return the hash, record count and size of the subtree at *prefix*."""
+        """Return the hash, record count and size of a catalog's Merkle subtree at *prefix*."""
         stored = state.collections.get(collection)
         return (
             EMPTY_SUMMARY
@@ -258,14 +264,17 @@ class CatalogTable:
         )
 
     def get_entries(self, state: StreamState, collection: str, prefix: str) -> bytes:
-        """Return the packed (key hash, value hash, size) entries of the records under *prefix*."""
+        """Return (key hash, value hash, size), packed as bytes, for each record in the Merkle subtree at *prefix*."""
         stored = state.collections.get(collection)
         return (
             b"" if stored is None else self._tries.get_entries(stored.collection_id, stored.local_summary.hash, prefix)
         )
 
     def get_trie_node(self, state: StreamState, collection: str, prefix: str) -> bytes | list[SubtreeSummary]:
-        """Return a subtree for a peer: an encoded chunk if it fits in one, otherwise its sixteen child summaries."""
+        """Return a catalog's Merkle subtree for a peer: its encoded records if they fit in one chunk.
+
+        For a larger subtree, return the hash, record count and size of each of its sixteen children.
+        """
         summary = self.get_summary(state, collection, prefix)
         stored = state.collections.get(collection)
         if stored is None or (summary.count <= CHUNK_ENTRIES and summary.size <= MAX_CHUNK_BYTES):
@@ -286,7 +295,10 @@ class CatalogTable:
     def apply_deltas(
         self, state: StreamState, deltas: CatalogDelta
     ) -> tuple[StreamState, dict[str, CollectionChanges]]:
-        """Write and delete records, and return the new state and the changes. The caller must verify the root."""
+        """Write and delete a catalog's records, and return its new state and the changes per collection.
+
+        The caller must check the new root hash against the signed one.
+        """
         changed: dict[str, CollectionChanges] = {}
         for name, changes in deltas.items():
             collection = self._get_or_create_collection(state, name)
@@ -297,7 +309,7 @@ class CatalogTable:
         return self._reload(state), changed
 
     def stage_subtree(self, state: StreamState, change: SubtreeReplacement) -> int:
-        """Store a verified subtree until the sync completes, and return its chunk ID."""
+        """Store a verified part of a catalog's Merkle trie until the sync completes, and return its chunk ID."""
         collection = self._get_or_create_collection(state, change.collection)
         entries = b"" if change.chunk is None else change.chunk.entries
         return self._tries.stage_subtree(
@@ -305,7 +317,7 @@ class CatalogTable:
         )
 
     def get_staged_summary(self, state: StreamState, collection: str, prefix: str) -> SubtreeSummary:
-        """Return the hash, count and size that a subtree will have once the running sync is committed."""
+        """Return the hash, record count and size that a catalog's Merkle subtree will have after the running sync."""
         stored = state.collections.get(collection)
         if stored is None:
             return EMPTY_SUMMARY
@@ -315,7 +327,7 @@ class CatalogTable:
     def commit_staged(
         self, state: StreamState, remote_summaries: Mapping[str, SubtreeSummary] | None = None
     ) -> tuple[StreamState, dict[str, CollectionChanges]]:
-        """Commit the subtrees that a sync has downloaded; return the new state and the changes per collection.
+        """Commit the catalog records that a sync has downloaded; return the new state and the changes per collection.
 
         For the collections in *remote_summaries*, only the signed hash, count and size are stored.
         """
@@ -332,7 +344,10 @@ class CatalogTable:
     def mark_remote(
         self, state: StreamState, remote_summaries: Mapping[str, SubtreeSummary]
     ) -> tuple[StreamState, dict[str, CollectionChanges]]:
-        """Delete the records of these collections but keep their signed hashes. Return the new state and changes."""
+        """Stop replicating some collections of a catalog: delete their records but keep their signed hashes.
+
+        Return the catalog's new state and the changes per collection.
+        """
         changed: dict[str, CollectionChanges] = {}
         for name, signed in remote_summaries.items():
             collection = self._get_or_create_collection(state, name)
@@ -343,7 +358,7 @@ class CatalogTable:
         return (self._reload(state) if remote_summaries else state), changed
 
     def delete_stream_data(self, state: StreamState) -> dict[str, CollectionChanges]:
-        """Delete a catalog's records, deltas and signed version, and return the changes."""
+        """Delete a catalog's records, change history and signed version, and return the changes per collection."""
         for collection in state.collections.values():
             self._delete_records(collection.collection_id)
         for table in ("deltas", "collections"):
@@ -352,16 +367,16 @@ class CatalogTable:
         return {name: CollectionChanges(is_reset=True) for name in state.collections}
 
     def delete_deltas(self, state: StreamState) -> None:
-        """Delete a catalog's retained deltas. A partial replica cannot serve delta sync."""
+        """Delete the stored changes between a catalog's versions, when they can no longer be served to peers."""
         self._db.execute("DELETE FROM deltas WHERE stream_id = ?", (state.stream_id,))
 
     def discard_staged(self, state: StreamState) -> None:
-        """Discard the subtrees that an unfinished sync has downloaded."""
+        """Discard the catalog records that an unfinished sync has downloaded."""
         for collection in state.collections.values():
             self._tries.discard_staged(collection.collection_id)
 
     def set_head(self, state: StreamState, head: bytes) -> int:
-        """Record that the stored records are the signed catalog version *head*; return the change's sequence number."""
+        """Save *head* as the signed version of a catalog's stored records; return the change's sequence number."""
         seq = self.get_last_change_seq() + 1
         self._db.execute(
             "UPDATE streams SET head = ?, changed_seq = ?, desync = NULL WHERE id = ?", (head, seq, state.stream_id)
@@ -376,13 +391,13 @@ class CatalogTable:
         )
 
     def set_desync(self, state: StreamState, reason: str | None) -> None:
-        """Record that the author's deltas do not produce the root it signed, or clear this with None."""
+        """Record that a catalog's published changes do not produce its signed root hash, or clear that with None."""
         self._db.execute("UPDATE streams SET desync = ? WHERE id = ?", (reason, state.stream_id))
 
     # Deltas
 
     def save_deltas(self, state: StreamState, epoch: int, since_rev: int, rev: int, bodies: bytes) -> None:
-        """Store the deltas from *since_rev* to *rev*, pruning the oldest ones beyond the limits."""
+        """Store a catalog's changes from revision *since_rev* to *rev*, pruning the oldest beyond the limits."""
         self._db.execute(
             "INSERT OR REPLACE INTO deltas VALUES (?, ?, ?, ?, ?)", (state.stream_id, epoch, since_rev, rev, bodies)
         )
@@ -401,7 +416,7 @@ class CatalogTable:
                 return
 
     def get_delta_chain(self, state: StreamState, epoch: int, from_rev: int) -> list[tuple[int, bytes]]:
-        """Return the contiguous chain of (rev, encoded deltas) that starts at *from_rev*, or an empty list."""
+        """Return a catalog's consecutive changes since *from_rev* as (revision, encoded changes), or []."""
         chain: list[tuple[int, bytes]] = []
         for since_rev, rev, bodies in self._db.execute(
             "SELECT since_rev, rev, bodies FROM deltas WHERE stream_id = ? AND epoch = ? AND rev > ? ORDER BY rev",

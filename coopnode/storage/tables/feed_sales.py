@@ -17,7 +17,7 @@ RETENTION_MS = 400 * 24 * 60 * 60 * 1_000
 
 
 class FeedSaleStatus(StrEnum):
-    """The reporting status of a sale."""
+    """Whether a sale has been reported to the external system that its listing was imported from."""
 
     PENDING = "pending"
     REPORTED = "reported"
@@ -27,7 +27,7 @@ class FeedSaleStatus(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class FeedSaleRow:
-    """A stock change of one listing. `quantity_change` is -2 for two units sold and 2 for two returned."""
+    """A sale or return to report to an external system. `quantity_change` is -2 for two sold, 2 for two returned."""
 
     reference: str
     feed: str
@@ -55,7 +55,10 @@ class FeedSaleTable:
         self._db = connection
 
     def add(self, reference: str, sku: str, location: str, quantity_change: int, now_ms: int) -> bool:
-        """Record a sale idempotently. Return False if the listing has no feed, so that there is nothing to report."""
+        """Queue a sale for reporting to the system that its listing was imported from. Idempotent.
+
+        Return False if the listing does not come from an import feed, in which case there is nothing to report.
+        """
         if self.get(reference) is not None:
             return True
         self._db.execute("DELETE FROM feed_sales WHERE settled_ms > 0 AND settled_ms < ?", (now_ms - RETENTION_MS,))
@@ -70,12 +73,12 @@ class FeedSaleTable:
         )
 
     def get(self, reference: str) -> FeedSaleRow | None:
-        """Return a sale by reference, or None."""
+        """Return the sale with this reference (idempotency key), or None."""
         row = self._db.execute("SELECT * FROM feed_sales WHERE reference = ?", (reference,)).fetchone()
         return None if row is None else _parse_row(row)
 
     def update(self, sale: FeedSaleRow) -> None:
-        """Update the reporting status of a sale."""
+        """Record the result of an attempt to report a sale to the external system."""
         self._db.execute(
             "UPDATE feed_sales SET next_attempt_ms = ?, attempts = ?, status = ?, settled_ms = ?, "
             "remaining_stock = ?, last_error = ?"
@@ -92,14 +95,15 @@ class FeedSaleTable:
         )
 
     def get_next_attempts(self) -> dict[str, int]:
-        """Return the time of the earliest next attempt for each feed with pending sales."""
+        """Return, for each import feed with unreported sales, when the next attempt to report one is due."""
         return dict(
             self._db.execute("SELECT feed, min(next_attempt_ms) FROM feed_sales WHERE status = 'pending' GROUP BY feed")
         )
 
     def list_failing_feeds(self, min_attempts: int) -> list[tuple[str, int, Message | None]]:
-        """Return (feed, pending sales, error) for the feeds on which a sale has failed at least
-        *min_attempts* times.
+        """Return (feed name, pending sales, error) for import feeds that repeatedly fail to report a sale.
+
+        A feed is included once one of its sales has failed at least *min_attempts* times.
         """
         rows = self._db.execute(
             "SELECT feed, count(*), max(last_error) FROM feed_sales WHERE status = 'pending'"
@@ -109,7 +113,7 @@ class FeedSaleTable:
         return [(feed_name, count, decode_error(error)) for feed_name, count, error in rows]
 
     def get_next_due(self, feed_name: str, now_ms: int) -> FeedSaleRow | None:
-        """Return a feed's oldest sale that is due to be reported, or None."""
+        """Return an import feed's oldest sale that is due to be reported to its external system, or None."""
         row = self._db.execute(
             "SELECT * FROM feed_sales WHERE status = 'pending' AND feed = ? AND next_attempt_ms <= ?"
             " ORDER BY sold_at_ms, rowid LIMIT 1",
@@ -118,14 +122,14 @@ class FeedSaleTable:
         return None if row is None else _parse_row(row)
 
     def postpone(self, feed_name: str, until_ms: int) -> None:
-        """Postpone all pending sales of a feed whose system is unreachable."""
+        """Postpone reporting all pending sales of an import feed, because its external system is unreachable."""
         self._db.execute(
             "UPDATE feed_sales SET next_attempt_ms = ? WHERE status = 'pending' AND feed = ? AND next_attempt_ms < ?",
             (until_ms, feed_name, until_ms),
         )
 
     def list_unreported(self, feed_name: str, since_ms: int) -> list[FeedSaleRow]:
-        """Return the sales that the external system may not have known about when its stock was read at *since_ms*."""
+        """Return the sales that an external system's stock figures, read at *since_ms*, may not include yet."""
         rows = self._db.execute(
             "SELECT * FROM feed_sales WHERE feed = ? AND (status = 'pending' OR (status = 'reported' AND "
             "settled_ms > ?))",
@@ -134,7 +138,7 @@ class FeedSaleTable:
         return [_parse_row(row) for row in rows]
 
     def list_recent(self, feed_name: str, limit: int) -> list[FeedSaleRow]:
-        """Return a feed's latest sales, newest first."""
+        """Return the latest sales of an import feed's listings, newest first."""
         rows = self._db.execute(
             "SELECT * FROM feed_sales WHERE feed = ? ORDER BY sold_at_ms DESC, rowid DESC LIMIT ?",
             (feed_name, limit),

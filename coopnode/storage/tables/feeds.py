@@ -20,7 +20,7 @@ MAX_RUNS_PER_FEED = 200
 
 @dataclass(frozen=True, slots=True)
 class FeedRow:
-    """The configuration and status of a feed."""
+    """The configuration and status of a feed, which imports listings from an external source."""
 
     name: str
     settings: str
@@ -47,7 +47,7 @@ class FeedTable:
     # Feeds
 
     def save(self, row: FeedRow) -> None:
-        """Insert or replace a feed."""
+        """Insert or replace an import feed's configuration and status."""
         values = (
             row.name,
             row.settings,
@@ -62,16 +62,16 @@ class FeedTable:
         self._db.execute("INSERT OR REPLACE INTO feeds VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)", values)
 
     def get(self, name: str) -> FeedRow | None:
-        """Return a feed by name, or None."""
+        """Return an import feed by name, or None."""
         row = self._db.execute("SELECT * FROM feeds WHERE name = ?", (name,)).fetchone()
         return None if row is None else _parse_row(row)
 
     def list_all(self) -> list[FeedRow]:
-        """Return all feeds, sorted by name."""
+        """Return all import feeds, sorted by name."""
         return [_parse_row(row) for row in self._db.execute("SELECT * FROM feeds ORDER BY name")]
 
     def delete(self, name: str) -> None:
-        """Delete a feed with its run log, record ownership and sale notifications."""
+        """Delete an import feed with its run log, its record ownership and its queue of sales to report."""
         for table, column in (
             ("feeds", "name"),
             ("feed_records", "feed"),
@@ -83,7 +83,7 @@ class FeedTable:
     # Record ownership
 
     def count_owned_records(self, name: str, collection: str) -> int:
-        """Return the number of records of *collection* that a feed owns."""
+        """Return how many catalog records in *collection* belong to the import feed *name*."""
         row = self._db.execute(
             "SELECT count(*) FROM feed_records WHERE feed = ? AND collection = ?", (name, collection)
         ).fetchone()
@@ -95,7 +95,7 @@ class FeedTable:
         return [row[0] for row in rows]
 
     def remove_foreign_from_draft(self, name: str) -> int:
-        """Remove records owned by other feeds from the running import's draft, and return how many were removed."""
+        """Drop the catalog records that other feeds own from the running import, and return how many were dropped."""
         if self._db.execute("SELECT 1 FROM feed_records WHERE feed <> ? LIMIT 1", (name,)).fetchone() is None:
             return 0  # Fast path for a single feed.
         return self._db.execute(
@@ -105,7 +105,7 @@ class FeedTable:
         ).rowcount
 
     def list_missing_from_draft(self, name: str) -> list[tuple[str, bytes]]:
-        """Return (collection, key) for the records that a feed owns but the running import lacks."""
+        """Return (collection, key) for the catalog records that a feed owns but its running import lacks."""
         missing: list[tuple[str, bytes]] = []
         for (collection,) in self._db.execute("SELECT DISTINCT collection FROM feed_records").fetchall():
             rows = self._db.execute(
@@ -117,9 +117,10 @@ class FeedTable:
         return missing
 
     def claim_draft(self, name: str, *, is_incremental: bool = False) -> None:
-        """Assign the running import's unowned records to this feed. Call `release_records` for missing ones first.
+        """Make a feed the owner of the catalog records in the running import that have no owner yet.
 
-        *is_incremental* means that the import contains only changed records.
+        First call `release_records` for the records that the import no longer contains. *is_incremental* means that the
+        import contains only changed records.
         """
         sql = "SELECT (SELECT count(*) FROM draft_edits), (SELECT count(*) FROM feed_records WHERE feed = ?)"
         drafted, owned = self._db.execute(sql, (name,)).fetchone()
@@ -132,16 +133,16 @@ class FeedTable:
         )
 
     def set_remote_ids(self, name: str, remote_ids: Mapping[str, str]) -> None:
-        """Store the source system's IDs of listings, given as {SKU: remote ID}."""
+        """Store the IDs that imported listings have in the external system, given as {SKU: external ID}."""
         rows = ((remote_id, sku.encode(), name) for sku, remote_id in remote_ids.items())
         self._db.executemany(
             "UPDATE feed_records SET remote_id = ? WHERE collection = 'listing' AND key = ? AND feed = ?", rows
         )
 
     def get_keys_for_products(self, name: str, product_ids: Container[str]) -> set[bytes]:
-        """Return the keys of the listings imported from the given remote products.
+        """Return the keys of the listings imported from the given products of an external shop system.
 
-        A variant's remote ID starts with its product's ID, as in "12/34".
+        A variant's external ID starts with its product's ID, as in "12/34".
         """
         rows = self._db.execute(
             "SELECT key, remote_id FROM feed_records WHERE feed = ? AND collection = 'listing'", (name,)
@@ -149,21 +150,21 @@ class FeedTable:
         return {key for key, remote_id in rows if remote_id.partition("/")[0] in product_ids}
 
     def get_origin(self, sku: str) -> tuple[str, str] | None:
-        """Return (feed name, remote ID) for a listing, or None if it was added manually."""
+        """Return (import feed name, ID in the external system) for a listing, or None if it was added manually."""
         row = self._db.execute(
             "SELECT feed, remote_id FROM feed_records WHERE collection = 'listing' AND key = ?", (sku.encode(),)
         ).fetchone()
         return None if row is None else (row[0], row[1])
 
     def release_records(self, name: str, records: Iterable[tuple[str, bytes]]) -> None:
-        """Remove this feed's ownership of the given (collection, key) pairs."""
+        """Remove an import feed's ownership of the catalog records given as (collection, key) pairs."""
         rows = ((collection, key, name) for collection, key in records)
         self._db.executemany("DELETE FROM feed_records WHERE collection = ? AND key = ? AND feed = ?", rows)
 
     # Run log
 
     def add_run(self, name: str, started_at_ms: int, report: str, *, replaces_last: bool = False) -> None:
-        """Append a JSON run report, pruning the oldest ones beyond the limit."""
+        """Append a JSON report to an import feed's run log, deleting the oldest reports beyond the limit."""
         if replaces_last:
             self._db.execute("DELETE FROM feed_runs WHERE id = (SELECT max(id) FROM feed_runs WHERE feed = ?)", (name,))
         self._db.execute(
@@ -176,18 +177,18 @@ class FeedTable:
         )
 
     def list_runs(self, name: str, limit: int) -> list[str]:
-        """Return a feed's latest run reports as JSON, newest first."""
+        """Return an import feed's latest run reports as JSON, newest first."""
         rows = self._db.execute("SELECT report FROM feed_runs WHERE feed = ? ORDER BY id DESC LIMIT ?", (name, limit))
         return [row[0] for row in rows]
 
 
 def encode_error(message: Message | None) -> str | None:
-    """Return the value of a `last_error` column."""
+    """Encode an error message as JSON for a `last_error` column. None stays None."""
     return None if message is None else msgspec.json.encode(message).decode()
 
 
 def decode_error(text: str | None) -> Message | None:
-    """Parse the value of a `last_error` column."""
+    """Decode the error message stored as JSON in a `last_error` column, or return None."""
     return None if text is None else msgspec.json.decode(text, type=Message)
 
 

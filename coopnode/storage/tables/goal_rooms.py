@@ -1,8 +1,8 @@
 """Goal room storage: entries, summaries, delivery tracking and guest links.
 
-Entries are a room's signed events; they are opaque here and are interpreted by the goal rooms package. A seat numbers a
-participant on this node: 0 is the member, and others are guests. The `room_seats` table can be rebuilt from the
-entries.
+Entries are a room's signed events; they are opaque here and are interpreted by the goal rooms package. A *seat* is the
+number of a participant on this node: 0 is the member, and higher numbers are guests. The `room_seats` table can be
+rebuilt from the entries.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 
 class StoredRoomEntry(NamedTuple):
-    """A stored goal room entry."""
+    """A signed event in a goal room's history, as stored on this node."""
 
     entry_id: bytes
     data: bytes
@@ -24,7 +24,7 @@ class StoredRoomEntry(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class RoomSummaryRow:
-    """The status of a room for one participant on this node."""
+    """The status of a goal room for one participant on this node."""
 
     room_id: bytes
     seat: int
@@ -43,7 +43,7 @@ class RoomSummaryRow:
 
 @dataclass(frozen=True, slots=True)
 class RoomGuestRow:
-    """A guest who takes part in a room through this node."""
+    """A guest (a buyer without an account) who takes part in a goal room through this node."""
 
     token_hash: bytes
     room_id: bytes
@@ -54,7 +54,7 @@ class RoomGuestRow:
 
 
 class RoomOrderRow(NamedTuple):
-    """An order that a participant on this node has linked to a room's plan."""
+    """An order that a participant on this node has linked to a goal room."""
 
     room_id: bytes
     key: bytes
@@ -84,7 +84,7 @@ class GoalRoomTable:
     # Entries
 
     def add_entry(self, room_id: bytes, entry: StoredRoomEntry, received_ms: int) -> bool:
-        """Store an entry, or add the content of one that lacked it. Return whether anything changed."""
+        """Store a goal room event, or add the content to one stored without it. Return whether anything changed."""
         return bool(
             self._db.execute(
                 "INSERT INTO room_entries VALUES (?, ?, ?, ?, ?) ON CONFLICT (entry_id) DO UPDATE"
@@ -94,12 +94,12 @@ class GoalRoomTable:
         )
 
     def list_entries(self, room_id: bytes) -> list[StoredRoomEntry]:
-        """Return all entries of a room in arbitrary order."""
+        """Return all stored events of a goal room in arbitrary order."""
         rows = self._db.execute("SELECT entry_id, data, payload FROM room_entries WHERE room = ?", (room_id,))
         return [StoredRoomEntry(*row) for row in rows]
 
     def get_entry_ids(self, room_id: bytes) -> dict[bytes, bool]:
-        """Return {entry ID: whether its content is stored} for a room."""
+        """Return {event ID: whether its content is stored} for the events of a goal room."""
         return {
             entry_id: bool(has_content)
             for entry_id, has_content in self._db.execute(
@@ -108,7 +108,7 @@ class GoalRoomTable:
         }
 
     def get_entry(self, entry_id: bytes) -> StoredRoomEntry:
-        """Return an entry, which must exist."""
+        """Return a stored goal room event, which must exist."""
         return StoredRoomEntry(
             *self._db.execute(
                 "SELECT entry_id, data, payload FROM room_entries WHERE entry_id = ?", (entry_id,)
@@ -116,14 +116,14 @@ class GoalRoomTable:
         )
 
     def has_entry_content(self, entry_id: bytes) -> bool:
-        """Return whether an entry is stored together with its content."""
+        """Return whether a goal room event is stored together with its content."""
         row = self._db.execute(
             "SELECT payload IS NOT NULL FROM room_entries WHERE entry_id = ?", (entry_id,)
         ).fetchone()
         return row is not None and bool(row[0])
 
     def get_size(self, room_id: bytes) -> tuple[int, int]:
-        """Return the number of entries in a room and their total size in bytes."""
+        """Return the number of events stored for a goal room and their total size in bytes."""
         row = self._db.execute(
             "SELECT count(*), coalesce(sum(length(data) + coalesce(length(payload), 0)), 0) FROM room_entries"
             " WHERE room = ?",
@@ -134,16 +134,16 @@ class GoalRoomTable:
     # Room status
 
     def save_summary(self, summary: RoomSummaryRow) -> None:
-        """Insert or replace a participant's room summary."""
+        """Insert or replace a goal room's status summary for one participant."""
         self._db.execute("INSERT OR REPLACE INTO room_seats VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)", astuple(summary))
 
     def list_summaries(self, seat: int = 0) -> list[RoomSummaryRow]:
-        """Return a participant's rooms, most recently changed first."""
+        """Return the summaries of a participant's goal rooms, most recently changed first."""
         rows = self._db.execute("SELECT * FROM room_seats WHERE seat = ? ORDER BY changed_ms DESC, room", (seat,))
         return [RoomSummaryRow(*row) for row in rows]
 
     def count_rooms_with_member(self, since_ms: int, member_id: bytes) -> int:
-        """Return the number of rooms received since *since_ms* for which a member's node holds entries."""
+        """Return how many goal rooms that this node learned of since *since_ms* are shared with a member's node."""
         row = self._db.execute(
             "SELECT count(*) FROM rooms WHERE received_ms >= ? AND EXISTS ("
             " SELECT 1 FROM room_deliveries WHERE room_deliveries.room = rooms.room AND member_id = ?)",
@@ -152,36 +152,39 @@ class GoalRoomTable:
         return int(row[0])
 
     def get_received_ms(self, room_id: bytes) -> int:
-        """Return when the first entry of a room was received."""
+        """Return when this node received the first event of a goal room."""
         return int(self._db.execute("SELECT received_ms FROM rooms WHERE room = ?", (room_id,)).fetchone()[0])
 
     def has_room(self, room_id: bytes) -> bool:
-        """Return whether this node knows the room."""
+        """Return whether this node knows the goal room."""
         return self._db.execute("SELECT 1 FROM rooms WHERE room = ?", (room_id,)).fetchone() is not None
 
     def add_room(self, room_id: bytes, received_ms: int) -> None:
-        """Register a room, unless it is already known."""
+        """Register a goal room, unless it is already known."""
         self._db.execute("INSERT OR IGNORE INTO rooms VALUES (?, ?, 0, 0, ?, 0)", (room_id, received_ms, b""))
 
     def is_removed(self, room_id: bytes) -> bool:
-        """Return whether the buyer is known to have removed all of this node's participants."""
+        """Return whether the buyer who owns a goal room is known to have removed all participants on this node."""
         row = self._db.execute("SELECT removed FROM rooms WHERE room = ?", (room_id,)).fetchone()
         return row is not None and bool(row[0])
 
     def set_removed(self, room_id: bytes, *, is_removed: bool) -> None:
-        """Record whether the buyer has removed all of this node's participants."""
+        """Record whether the buyer who owns a goal room has removed all participants on this node."""
         self._db.execute("UPDATE rooms SET removed = ? WHERE room = ?", (is_removed, room_id))
 
     def set_delivery_pending(self, room_id: bytes, *, is_pending: bool = True) -> None:
-        """Record whether a room has entries that still have to be delivered."""
+        """Record whether a goal room has events that still have to be sent to other nodes."""
         self._db.execute("UPDATE rooms SET delivery_pending = ? WHERE room = ?", (is_pending, room_id))
 
     def list_pending_deliveries(self) -> list[bytes]:
-        """Return the IDs of the rooms with undelivered entries."""
+        """Return the IDs of the goal rooms with events that still have to be sent to other nodes."""
         return [row[0] for row in self._db.execute("SELECT room FROM rooms WHERE delivery_pending = 1")]
 
     def record_entry_request(self, room_id: bytes, request_key: bytes, now_ms: int, since_ms: int) -> bool:
-        """Record a request for missing entries. Return False if the same request was already made since *since_ms*."""
+        """Record that missing goal room events were requested from peers.
+
+        Return False if the same request was already made since *since_ms*.
+        """
         return bool(
             self._db.execute(
                 "UPDATE rooms SET request_key = ?, requested_ms = ? WHERE room = ? AND (request_key <> ? OR "
@@ -193,19 +196,19 @@ class GoalRoomTable:
     # Delivery tracking
 
     def mark_delivered(self, room_id: bytes, member_id: bytes, entry_ids: Iterable[bytes]) -> None:
-        """Record that a member's node has these entries, or that they are queued for it."""
+        """Record that these goal room events have been delivered to, or queued for, a member's node."""
         rows = ((room_id, member_id, entry_id) for entry_id in entry_ids)
         self._db.executemany("INSERT OR IGNORE INTO room_deliveries VALUES (?, ?, ?)", rows)
 
     def mark_undelivered(self, room_id: bytes, member_id: bytes, entry_ids: Iterable[bytes]) -> None:
-        """Record that a member's node has lost these entries."""
+        """Record that a member's node has lost these goal room events, so that they are sent again."""
         self._db.executemany(
             "DELETE FROM room_deliveries WHERE room = ? AND member_id = ? AND entry_id = ?",
             ((room_id, member_id, entry_id) for entry_id in entry_ids),
         )
 
     def filter_undelivered(self, room_id: bytes, member_id: bytes, entry_ids: Iterable[bytes]) -> frozenset[bytes]:
-        """Return the entries that a member's node neither has nor is about to receive."""
+        """Return the IDs of the goal room events that have been neither delivered to nor queued for a member's node."""
         sql = "SELECT 1 FROM room_deliveries WHERE room = ? AND member_id = ? AND entry_id = ?"
         return frozenset(
             entry_id
@@ -214,43 +217,43 @@ class GoalRoomTable:
         )
 
     def list_holders(self, room_id: bytes) -> list[bytes]:
-        """Return the members whose nodes have entries of a room."""
+        """Return the members whose nodes store some of a goal room's events."""
         rows = self._db.execute("SELECT DISTINCT member_id FROM room_deliveries WHERE room = ? ORDER BY 1", (room_id,))
         return [row[0] for row in rows]
 
     def get_thread_cursor(self, thread_id: bytes) -> int:
-        """Return the sequence number of the last processed message of a thread, or 0."""
+        """Return the sequence number of the last direct message in a thread that was processed for goal rooms, or 0."""
         row = self._db.execute("SELECT last_seq FROM room_threads WHERE thread = ?", (thread_id,)).fetchone()
         return 0 if row is None else int(row[0])
 
     def set_thread_cursor(self, thread_id: bytes, seq: int) -> None:
-        """Record the sequence number of the last processed message of a thread."""
+        """Record the sequence number of the last direct message in a thread that was processed for goal rooms."""
         self._db.execute("INSERT OR REPLACE INTO room_threads VALUES (?, ?)", (thread_id, seq))
 
     # Guests
 
     def save_guest(self, guest: RoomGuestRow) -> None:
-        """Store a guest's access token, replacing an earlier one for the same participant."""
+        """Store a guest's access token for a goal room, replacing an earlier one for the same participant."""
         self._db.execute("DELETE FROM room_guests WHERE room = ? AND seat = ?", (guest.room_id, guest.seat))
         self._db.execute("INSERT INTO room_guests VALUES (?, ?, ?, ?, ?)", astuple(guest))
 
     def get_guest(self, token_hash: bytes) -> RoomGuestRow | None:
-        """Return the guest with this token hash, or None."""
+        """Return the goal room guest whose access token has this hash, or None."""
         row = self._db.execute("SELECT * FROM room_guests WHERE token_hash = ?", (token_hash,)).fetchone()
         return None if row is None else RoomGuestRow(*row)
 
     def list_guests(self, room_id: bytes) -> list[RoomGuestRow]:
-        """Return this node's guests in a room."""
+        """Return the guests who take part in a goal room through this node."""
         rows = self._db.execute("SELECT * FROM room_guests WHERE room = ? ORDER BY seat", (room_id,))
         return [RoomGuestRow(*row) for row in rows]
 
     def list_guest_summaries(self) -> list[RoomSummaryRow]:
-        """Return the room summaries of all guests of this node, most recently changed first."""
+        """Return the goal room summaries of all guests of this node, most recently changed first."""
         rows = self._db.execute("SELECT * FROM room_seats WHERE seat <> 0 ORDER BY changed_ms DESC, room, seat")
         return [RoomSummaryRow(*row) for row in rows]
 
     def count_guest_rooms(self, since_ms: int) -> int:
-        """Return the number of rooms that this node's guests have opened since *since_ms*."""
+        """Return the number of goal rooms that this node's guests have opened since *since_ms*."""
         row = self._db.execute(
             "SELECT count(*) FROM room_seats JOIN rooms USING (room)"
             " WHERE seat <> 0 AND role = 'buyer' AND received_ms >= ?",
@@ -261,12 +264,12 @@ class GoalRoomTable:
     # Linked orders
 
     def set_linked_orders(self, room_id: bytes, orders: Iterable[RoomOrderRow]) -> None:
-        """Replace the set of this node's orders that are linked to a room."""
+        """Replace the set of this node's orders that are linked to a goal room."""
         self._db.execute("DELETE FROM room_orders WHERE room = ?", (room_id,))
         self._db.executemany("INSERT INTO room_orders VALUES (?, ?, ?, ?, ?, ?)", orders)
 
     def list_changed_orders(self) -> list[RoomOrderRow]:
-        """Return the linked orders whose status differs from the one last reported to their room."""
+        """Return the orders linked to goal rooms whose status has changed since it was last reported to the room."""
         rows = self._db.execute(
             "SELECT room_orders.* FROM room_orders JOIN orders USING (thread, side)"
             " WHERE orders.status <> room_orders.status ORDER BY room, seat, key"
@@ -274,26 +277,26 @@ class GoalRoomTable:
         return [RoomOrderRow(*row) for row in rows]
 
     def unlink_orders(self, room_id: bytes, seat: int) -> None:
-        """Stop reporting a participant's orders to a room."""
+        """Unlink a participant's orders from a goal room, so that their status is no longer reported there."""
         self._db.execute("DELETE FROM room_orders WHERE room = ? AND seat = ?", (room_id, seat))
 
     # Reminders
 
     def set_reminder(self, room_id: bytes, seat: int, at_ms: int | None) -> None:
-        """Set a participant's next reminder time for a room, or clear it with None."""
+        """Set when a participant is next reminded about a goal room, or clear the reminder with None."""
         self._db.execute("DELETE FROM room_reminders WHERE room = ? AND seat = ?", (room_id, seat))
         if at_ms is not None:
             self._db.execute("INSERT INTO room_reminders VALUES (?, ?, ?)", (room_id, seat, at_ms))
 
     def get_reminder_ms(self, room_id: bytes, seat: int) -> int | None:
-        """Return a participant's next reminder time for a room, or None."""
+        """Return when a participant is next reminded about a goal room, or None."""
         row = self._db.execute(
             "SELECT at_ms FROM room_reminders WHERE room = ? AND seat = ?", (room_id, seat)
         ).fetchone()
         return None if row is None else int(row[0])
 
     def list_due_reminders(self, now_ms: int) -> list[tuple[bytes, int, int]]:
-        """Return (room ID, participant number, due time) for all due reminders."""
+        """Return (room ID, participant number, due time) for all goal room reminders that are due."""
         rows = self._db.execute(
             "SELECT room, seat, at_ms FROM room_reminders WHERE at_ms <= ? ORDER BY at_ms", (now_ms,)
         )
@@ -302,7 +305,7 @@ class GoalRoomTable:
     # Deletion
 
     def delete_room(self, room_id: bytes) -> None:
-        """Delete all data of a room. Its direct messages are deleted separately."""
+        """Delete all data of a goal room except its direct messages, which are deleted separately."""
         for table in (
             "room_entries",
             "room_seats",
@@ -315,11 +318,11 @@ class GoalRoomTable:
             self._db.execute(f"DELETE FROM {table} WHERE room = ?", (room_id,))
 
     def archive_testimonial(self, testimonial: ArchivedTestimonialRow) -> None:
-        """Retain a testimonial from a deleted room."""
+        """Keep a buyer's testimonial from a goal room that is being deleted."""
         self._db.execute("INSERT OR REPLACE INTO room_testimonials VALUES (?, ?, ?)", testimonial)
 
     def list_archived_testimonials(self) -> list[ArchivedTestimonialRow]:
-        """Return the testimonials retained from deleted rooms."""
+        """Return the buyers' testimonials that were kept from deleted goal rooms."""
         return [
             ArchivedTestimonialRow(*row) for row in self._db.execute("SELECT * FROM room_testimonials ORDER BY key")
         ]

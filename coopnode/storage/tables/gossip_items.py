@@ -50,7 +50,7 @@ class GossipItemTable:
         received_ms: int,
         topic: bytes | None = None,
     ) -> int:
-        """Store an item, replacing any with the same kind and key (*slot*), and return its sequence number.
+        """Store a gossip item, replacing any with the same kind and key (*slot*), and return its sequence number.
 
         *topic* groups related items, such as the ballots on one proposal.
         """
@@ -63,44 +63,44 @@ class GossipItemTable:
         return cursor.lastrowid or 0
 
     def delete(self, item_id: bytes) -> None:
-        """Delete an item that is no longer valid."""
+        """Delete a gossip item that is no longer valid."""
         self._connection.execute("DELETE FROM gossip_items WHERE item_id = ?", (item_id,))
         self._frontier = None
 
     def get_by_slot(self, kind: ItemKind, slot: bytes) -> bytes | None:
-        """Return the encoded item stored under the key *slot*, or None."""
+        """Return the encoded gossip item stored under the key *slot*, or None."""
         row = self._connection.execute(
             "SELECT data FROM gossip_items WHERE kind = ? AND slot = ?", (kind.value, slot)
         ).fetchone()
         return None if row is None else bytes(row[0])
 
     def get_by_id(self, item_id: bytes) -> StoredItem | None:
-        """Return the item with this ID, or None."""
+        """Return the gossip item with this ID, or None."""
         return next(self._select("WHERE item_id = ?", (item_id,)), None)
 
     def get_member_id(self, item_id: bytes) -> bytes | None:
-        """Return the member that an item belongs to, or None if the item is unknown."""
+        """Return the member that a gossip item belongs to, or None if it is not stored."""
         row = self._connection.execute("SELECT member_id FROM gossip_items WHERE item_id = ?", (item_id,)).fetchone()
         return None if row is None else bytes(row[0])
 
     def contains(self, item_id: bytes) -> bool:
-        """Return whether the item with this ID is stored."""
+        """Return whether the gossip item with this ID is stored."""
         return (
             self._connection.execute("SELECT 1 FROM gossip_items WHERE item_id = ?", (item_id,)).fetchone() is not None
         )
 
     def list_after(self, seq: int, limit: int) -> list[StoredItem]:
-        """Return up to *limit* items that arrived after *seq*, in order."""
+        """Return up to *limit* gossip items that arrived after sequence number *seq*, in order."""
         return list(self._select("WHERE seq > ? ORDER BY seq LIMIT ?", (seq, limit)))
 
     def list_by_kind(self, kind: ItemKind, member_id: bytes | None = None) -> list[StoredItem]:
-        """Return all items of a kind, optionally only those of one member."""
+        """Return all gossip items of a kind, optionally only those of one member."""
         if member_id is None:
             return list(self._select("WHERE kind = ? ORDER BY seq", (kind.value,)))
         return list(self._select("WHERE kind = ? AND member_id = ? ORDER BY seq", (kind.value, member_id)))
 
     def list_by_topic(self, topic: bytes, after: int = 0) -> list[StoredItem]:
-        """Return the signed statements under *topic* (a poll ID or a keyword) that arrived after number *after*."""
+        """Return the signed statements under *topic* (a poll ID or a keyword) with a sequence number above *after*."""
         where = "WHERE kind = ? AND topic = ? AND seq > ? ORDER BY seq"
         return list(self._select(where, (ItemKind.STATEMENT.value, topic, after)))
 
@@ -113,32 +113,39 @@ class GossipItemTable:
         return int(row[0])
 
     def get_last_seq(self) -> int:
-        """Return the highest sequence number ever assigned, or 0."""
+        """Return the highest sequence number ever assigned to a gossip item, or 0."""
         row = self._connection.execute("SELECT seq FROM sqlite_sequence WHERE name = 'gossip_items'").fetchone()
         return 0 if row is None else int(row[0])
 
     def advance_seq(self) -> None:
-        """Use up a sequence number for a change other than gossip, so that peers' cursors cover all stored data."""
+        """Increment the gossip sequence number without storing gossip.
+
+        Called after direct messages are stored. Peers remember this number, so they can reveal that a restored backup
+        lacks those messages.
+        """
         self._connection.execute("UPDATE sqlite_sequence SET seq = seq + 1 WHERE name = 'gossip_items'")
 
     def skip_seqs(self, count: int) -> None:
-        """Skip *count* sequence numbers without counting them as arrivals in `PeerTable.count_items_since_cursor`."""
+        """Leave a gap of *count* gossip sequence numbers, which later helps to detect a restore from backup.
+
+        The gap does not count as new gossip in `PeerTable.count_items_since_cursor`.
+        """
         self._connection.execute("UPDATE sqlite_sequence SET seq = seq + ? WHERE name = 'gossip_items'", (count,))
         self._connection.execute("UPDATE peer_cursors SET own_seq = own_seq + ?", (count,))
 
     def get_last_received_ms(self) -> int:
-        """Return the arrival time of the newest stored item, or 0."""
+        """Return the arrival time of the newest stored gossip item, or 0."""
         row = self._connection.execute("SELECT received_ms FROM gossip_items ORDER BY seq DESC LIMIT 1").fetchone()
         return 0 if row is None else int(row[0])
 
     def count(self) -> int:
-        """Return the number of stored items."""
+        """Return the number of stored gossip items."""
         return int(self._connection.execute("SELECT count(*) FROM gossip_items").fetchone()[0])
 
     def get_frontier(self) -> bytes:
-        """Return the hash of all sorted item IDs.
+        """Return a hash of the sorted IDs of all stored gossip items.
 
-        Two nodes have equal frontiers exactly if they hold the same items.
+        Two nodes get the same hash exactly if they hold the same items.
         """
         # Every insert raises the seq and every delete lowers the count, even when made by another connection.
         state = (self.get_last_seq(), self.count())
@@ -148,7 +155,7 @@ class GossipItemTable:
         return self._frontier[1]
 
     def list_ids(self) -> list[bytes]:
-        """Return the sorted IDs of all items, which `get_frontier` hashes."""
+        """Return the sorted IDs of all stored gossip items."""
         return [row[0] for row in self._connection.execute("SELECT item_id FROM gossip_items ORDER BY item_id")]
 
     def add_evidence(self, slot: bytes, pair: Iterable[bytes], received_ms: int) -> None:
@@ -159,7 +166,7 @@ class GossipItemTable:
         )
 
     def list_evidence(self) -> list[tuple[bytes, bytes]]:
-        """Return all pairs of conflicting objects."""
+        """Return all stored evidence of equivocation, as pairs of conflicting objects signed by one author."""
         return [
             (bytes(a), bytes(b)) for a, b in self._connection.execute("SELECT first, second FROM equivocation_evidence")
         ]

@@ -72,7 +72,7 @@ class MessageTable:
         private: bytes | None,
         at_ms: int,
     ) -> int:
-        """Insert a message at an unused (thread, author, number), and return its local sequence number."""
+        """Insert a direct message and return its local sequence number. Its (thread, author, number) must be unused."""
         cursor = self._db.execute(
             "INSERT INTO messages (thread, author, number, message_id, data, private, at_ms) VALUES (?, ?, ?, "
             "?, ?, ?, ?)",
@@ -81,7 +81,7 @@ class MessageTable:
         return cursor.lastrowid or 0
 
     def get_id_at(self, thread_id: bytes, author: bytes, number: int) -> bytes | None:
-        """Return the ID of an author's message with this number in a thread, or None."""
+        """Return the ID of an author's *number*-th direct message in a thread, or None."""
         row = self._db.execute(
             "SELECT message_id FROM messages WHERE thread = ? AND author = ? AND number = ?",
             (thread_id, author, number),
@@ -89,7 +89,7 @@ class MessageTable:
         return None if row is None else bytes(row[0])
 
     def get(self, message_id: bytes) -> StoredMessage | None:
-        """Return a message with its private part, or None."""
+        """Return a direct message together with its erasable personal data, or None."""
         row = self._db.execute(
             "SELECT data, private, at_ms FROM messages WHERE message_id = ?", (message_id,)
         ).fetchone()
@@ -98,10 +98,10 @@ class MessageTable:
     def list_thread(
         self, thread_id: bytes, stored_before_ms: int = MAX_INT64, before_seq: int = MAX_INT64
     ) -> list[bytes]:
-        """Return a thread's messages, ordered by author and number.
+        """Return the direct messages of a thread, ordered by author and message number.
 
-        Includes only messages stored before *stored_before_ms* and *before_seq*. The latter excludes old messages that
-        were lost and delivered again.
+        Only messages stored before *stored_before_ms* and with a local sequence number below *before_seq* are included.
+        Use *before_seq* to leave out old messages that this node lost and received again.
         """
         rows = self._db.execute(
             "SELECT data FROM messages WHERE thread = ? AND at_ms < ? AND id < ? ORDER BY author, number",
@@ -116,7 +116,7 @@ class MessageTable:
         )
 
     def get_last_seq(self) -> int:
-        """Return the sequence number of the latest message, or 0."""
+        """Return the local sequence number of the most recently stored direct message, or 0."""
         return int(self._db.execute("SELECT coalesce(max(id), 0) FROM messages").fetchone()[0])
 
     def get_last_activity_ms(self, thread_id: bytes) -> int:
@@ -127,7 +127,7 @@ class MessageTable:
     def list_ids_with_member(self, member_id: bytes, since_ms: int) -> list[bytes]:
         """Return the IDs of messages since *since_ms* in all threads that involve a member, grouped by thread.
 
-        Recipients are found through `receipt` and `outgoing`, and senders through the author column.
+        A member is involved if they wrote a message, or appear as a recipient in the `receipts` or `outbox` table.
         """
         rows = self._db.execute(
             "SELECT message_id FROM messages WHERE at_ms >= ? AND thread IN ("
@@ -140,7 +140,7 @@ class MessageTable:
         return [row[0] for row in rows]
 
     def delete(self, message_id: bytes) -> None:
-        """Delete a message that the recipient rejected because another one has its number in the thread."""
+        """Delete a sent message that was rejected because its number in the thread was already used."""
         for table in ("messages", "outbox"):
             self._db.execute(f"DELETE FROM {table} WHERE message_id = ?", (message_id,))
 
@@ -151,7 +151,7 @@ class MessageTable:
         ).rowcount
 
     def delete_thread(self, thread_id: bytes) -> None:
-        """Delete a thread's messages, outbox entries and receipts.
+        """Delete all direct messages of a conversation (thread), with their outbox entries and receipts.
 
         The opaque thread ID remains as a tombstone, so that late messages are discarded.
         """
@@ -164,21 +164,21 @@ class MessageTable:
         self._db.execute("INSERT OR IGNORE INTO deleted_threads VALUES (?)", (thread_id,))
 
     def is_thread_deleted(self, thread_id: bytes) -> bool:
-        """Return whether a thread has a tombstone."""
+        """Return whether a message thread has been deleted, leaving only its ID as a tombstone."""
         return self._db.execute("SELECT 1 FROM deleted_threads WHERE thread = ?", (thread_id,)).fetchone() is not None
 
     # Outbox
 
     def enqueue(self, message_id: bytes, member_id: bytes, now_ms: int, receipt: bytes | None = None) -> None:
-        """Add a message or receipt to the outbox, unless it is already queued."""
+        """Add a direct message or delivery receipt to the outbox, unless it is already queued."""
         self._db.execute(
             "INSERT OR IGNORE INTO outbox VALUES (?, ?, ?, ?, 0, 0, 0, '')", (message_id, member_id, receipt, now_ms)
         )
 
     def requeue(self, message_id: bytes, member_id: bytes, now_ms: int) -> None:
-        """Queue a message for a recipient that has lost it.
+        """Put a direct message back in the outbox for a recipient that has lost it.
 
-        Relay copies are disregarded, as the key may be gone too.
+        Copies held by relays no longer count, because the recipient may also have lost the key to decrypt them.
         """
         self._db.execute(
             "INSERT INTO outbox VALUES (?, ?, NULL, ?, 0, 0, 0, '') ON CONFLICT (message_id, member_id)"
@@ -187,9 +187,9 @@ class MessageTable:
         )
 
     def list_due_recipients(self, now_ms: int, latest_ms: int) -> list[bytes]:
-        """Return the recipients with due deliveries, longest waiting first.
+        """Return the members for whom outbox messages are due, longest waiting first.
 
-        An attempt scheduled after *latest_ms* means that the clock was set back, and counts as due.
+        An attempt scheduled after *latest_ms* also counts as due, because it shows that the clock was set back.
         """
         rows = self._db.execute(
             "SELECT member_id FROM outbox WHERE next_ms <= ? OR next_ms > ?"
@@ -199,7 +199,7 @@ class MessageTable:
         return [row[0] for row in rows]
 
     def list_due(self, member_id: bytes, now_ms: int, latest_ms: int, limit: int) -> list[OutboxEntry]:
-        """Return the due outbox entries for a member, oldest first."""
+        """Return the outbox entries that are due to be sent to a member, oldest first."""
         rows = self._db.execute(
             "SELECT * FROM outbox WHERE member_id = ? AND (next_ms <= ? OR next_ms > ?)"
             " ORDER BY since_ms, rowid LIMIT ?",
@@ -208,7 +208,7 @@ class MessageTable:
         return [OutboxEntry(*row) for row in rows]
 
     def get_next_due_ms(self) -> int | None:
-        """Return when the next attempt is due, or None if the outbox is empty."""
+        """Return when the next attempt to deliver a direct message is due, or None if the outbox is empty."""
         due_ms: int | None = self._db.execute("SELECT min(next_ms) FROM outbox").fetchone()[0]
         return due_ms
 
@@ -222,13 +222,13 @@ class MessageTable:
         return [OutboxEntry(*row) for row in rows]
 
     def get_backlog(self) -> tuple[int, int]:
-        """Return the number of unacknowledged messages and when the oldest was queued, or (0, 0)."""
+        """Return the number of unacknowledged direct messages and when the oldest was queued, or (0, 0)."""
         row = self._db.execute("SELECT count(*), coalesce(min(since_ms), 0) FROM outbox WHERE receipt IS NULL")
         count, since_ms = row.fetchone()
         return count, since_ms
 
     def reschedule(self, entries: Iterable[OutboxEntry]) -> None:
-        """Record failed attempts and the time of the next ones."""
+        """Record failed delivery attempts for outbox entries, and when to retry them."""
         self._db.executemany(
             "UPDATE outbox SET next_ms = ?, attempts = ?, relayed = ?, last_error = ?"
             " WHERE message_id = ? AND member_id = ?",
@@ -246,17 +246,17 @@ class MessageTable:
         )
 
     def retry_now(self, member_id: bytes) -> int:
-        """Make all entries for a member due immediately, and return their number."""
+        """Make all outbox entries for a member due immediately, and return how many there are."""
         return self._db.execute("UPDATE outbox SET next_ms = 0 WHERE member_id = ?", (member_id,)).rowcount
 
     def mark_delivered(self, message_id: bytes, member_id: bytes, receipt: bytes | None) -> None:
-        """Remove an entry from the outbox, and store the *receipt* if there is one."""
+        """Remove a delivered message from the outbox, and store the recipient's *receipt* if there is one."""
         self._db.execute("DELETE FROM outbox WHERE message_id = ? AND member_id = ?", (message_id, member_id))
         if receipt is not None:
             self._db.execute("INSERT OR IGNORE INTO receipts VALUES (?, ?, ?)", (message_id, member_id, receipt))
 
     def get_receipt(self, message_id: bytes, member_id: bytes) -> bytes | None:
-        """Return a member's receipt for a message, or None."""
+        """Return a member's delivery receipt for a direct message, or None."""
         row = self._db.execute(
             "SELECT data FROM receipts WHERE message_id = ? AND member_id = ?", (message_id, member_id)
         ).fetchone()

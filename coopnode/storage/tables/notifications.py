@@ -56,7 +56,7 @@ class NotificationTable:
     def add(
         self, thread_id: bytes, side: str, event_kind: str, at_ms: int, channels: frozenset[DeliveryChannel]
     ) -> None:
-        """Queue a notification for the given channels."""
+        """Queue a notification of an order event for delivery through the given channels."""
         if channels:
             delivered_flags = (channel not in channels for channel in DeliveryChannel)
             self._db.execute(
@@ -101,7 +101,7 @@ class NotificationTable:
         return unseen_count
 
     def get_unseen(self, side: str, thread_ids: Sequence[bytes]) -> dict[bytes, list[str]]:
-        """Return the unseen event kinds of the given orders, by thread ID."""
+        """Return the event kinds of the given orders' unseen notifications, keyed by order (thread) ID."""
         events: defaultdict[bytes, list[str]] = defaultdict(list)
         condition = f"thread IN ({', '.join('?' * len(thread_ids))}) AND side = ? AND seen = 0"
         for thread_id, event_kind in self._db.execute(
@@ -111,7 +111,7 @@ class NotificationTable:
         return dict(events)
 
     def withdraw(self, thread_id: bytes, side: str, event_kind: str) -> None:
-        """Delete the notifications of an event that has been responded to."""
+        """Delete the notifications of one kind of order event, for example because the recipient has responded."""
         self._db.execute(
             "DELETE FROM notifications WHERE thread = ? AND side = ? AND event_kind = ?", (thread_id, side, event_kind)
         )
@@ -145,7 +145,7 @@ class NotificationTable:
         )
 
     def get_guest_token(self, cart_id: bytes) -> bytes | None:
-        """Return a guest's encrypted access token, or None."""
+        """Return the encrypted access token for a guest's order link, or None."""
         row = self._db.execute("SELECT ciphertext FROM guest_links WHERE cart_id = ?", (cart_id,)).fetchone()
         return None if row is None else bytes(row[0])
 
@@ -158,7 +158,7 @@ class NotificationTable:
     # Rate limit for confirmation emails
 
     def count_confirmation_emails(self, address_key: str, since_ms: int) -> int:
-        """Return the number of confirmation emails sent since *since_ms* to the address identified by *address_key*."""
+        """Return how many address confirmation emails were sent since *since_ms* to the address with this key."""
         condition = "recipient = ? AND at_ms >= ?"
         return int(
             self._db.execute(
@@ -167,11 +167,11 @@ class NotificationTable:
         )
 
     def prune_confirmation_emails(self, before_ms: int) -> None:
-        """Delete the records of confirmation emails sent before *before_ms*."""
+        """Delete the log of address confirmation emails sent to guests before *before_ms*."""
         self._db.execute("DELETE FROM email_confirmation_requests WHERE at_ms < ?", (before_ms,))
 
     def record_confirmation_email(self, address_key: str, at_ms: int) -> None:
-        """Record that a confirmation email was sent."""
+        """Record that an email was sent asking a guest to confirm their address."""
         self._db.execute(
             "INSERT OR REPLACE INTO email_confirmation_requests (recipient, at_ms) VALUES (?, ?)", (address_key, at_ms)
         )
@@ -179,13 +179,13 @@ class NotificationTable:
     # Saved replies
 
     def get_replies(self) -> dict[str, str]:
-        """Return all saved replies by name."""
+        """Return the seller's saved replies (reusable messages to buyers), keyed by name."""
         return dict(self._db.execute("SELECT name, text FROM saved_replies ORDER BY name COLLATE NOCASE"))
 
     def save_reply(self, name: str, text: str) -> None:
-        """Insert or replace a saved reply."""
+        """Insert or replace a seller's saved reply (a reusable message to buyers)."""
         self._db.execute("INSERT OR REPLACE INTO saved_replies VALUES (?, ?)", (name, text))
 
     def delete_reply(self, name: str) -> bool:
-        """Delete a saved reply and return whether it existed."""
+        """Delete a seller's saved reply (a reusable message to buyers) and return whether it existed."""
         return self._db.execute("DELETE FROM saved_replies WHERE name = ?", (name,)).rowcount > 0

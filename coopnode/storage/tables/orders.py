@@ -172,7 +172,7 @@ class OrderTable:
         return [_parse_row(row) for row in rows]
 
     def count(self, order_filter: OrderFilter) -> int:
-        """Return the number of matching orders."""
+        """Return the number of orders that match a filter."""
         condition, values = _build_where(order_filter)
         return int(self._db.execute(f"SELECT count(*) FROM orders WHERE {condition}", values).fetchone()[0])
 
@@ -185,7 +185,7 @@ class OrderTable:
         self._db.execute("UPDATE orders SET customer = '' WHERE thread = ?", (thread_id,))
 
     def list_by_cart(self, cart_id: bytes) -> list[OrderRow]:
-        """Return the orders created from a cart, in the order they were placed."""
+        """Return the orders created from a cart, oldest first."""
         rows = self._db.execute(
             "SELECT * FROM orders WHERE cart_id = ? AND side <> 'seller' ORDER BY rowid", (cart_id,)
         )
@@ -197,7 +197,7 @@ class OrderTable:
         return [_parse_row(row) for row in rows]
 
     def defer(self, thread_id: bytes, now_ms: int, *, recovered_seq: int | None = None) -> None:
-        """Mark an order for later processing."""
+        """Mark an order's messages as not yet processable, so that they are retried later."""
         self._db.execute(
             "INSERT INTO deferred_orders VALUES (?, ?, ?) ON CONFLICT (thread) DO UPDATE SET"
             " recovered_seq = coalesce(deferred_orders.recovered_seq, excluded.recovered_seq)",
@@ -205,19 +205,22 @@ class OrderTable:
         )
 
     def list_deferred(self) -> list[DeferredOrder]:
-        """Return the deferred orders, oldest first."""
+        """Return the orders whose messages could not be processed yet, oldest first."""
         rows = self._db.execute("SELECT * FROM deferred_orders ORDER BY since_ms, thread")
         return [DeferredOrder(*row) for row in rows]
 
     def pop_deferred(self, thread_id: bytes) -> int | None:
-        """Remove an order from the deferred list and return its `recovered_seq`, if any."""
+        """Remove an order from the queue of orders whose messages await processing.
+
+        If lost messages were delivered again, return the sequence number of the first one; otherwise None.
+        """
         row = self._db.execute("SELECT recovered_seq FROM deferred_orders WHERE thread = ?", (thread_id,)).fetchone()
         if row is not None:
             self._db.execute("DELETE FROM deferred_orders WHERE thread = ?", (thread_id,))
         return None if row is None else row[0]
 
     def find_by_reference(self, text: str) -> list[OrderRow]:
-        """Return this member's orders that match an order number or a hex thread ID prefix."""
+        """Return this member's orders that match an order number or a hexadecimal prefix of the order's ID."""
         rows = self._db.execute(
             "SELECT * FROM orders WHERE side <> 'guest' AND (number = ? OR lower(hex(thread)) LIKE ? || '%')"
             " ORDER BY updated_at_ms DESC LIMIT 10",
@@ -248,9 +251,10 @@ class OrderTable:
     def get_reserved_milli(
         self, sku: str, location: str, now_ms: int, *, exclude_thread_id: bytes, before_ms: int = _FAR_FUTURE_MS
     ) -> int:
-        """Return the quantity currently reserved at a location for orders other than *exclude_thread_id*.
+        """Return how much of a SKU is currently reserved at a location, in thousandths.
 
-        Counts only reservations that expire before *before_ms*.
+        The order with the ID *exclude_thread_id* is left out. Set *before_ms* to count only reservations that expire
+        before then, which selects the temporary ones made for quotes.
         """
         row = self._db.execute(
             "SELECT coalesce(sum(quantity_milli), 0) FROM stock_reservations"
@@ -260,16 +264,14 @@ class OrderTable:
         return int(row[0])
 
     def get_quote_reservation_expiry_ms(self, requester: bytes, sku: str) -> int | None:
-        """Return when a requester's last quote reservation of a SKU expires or expired, or None if there is no recent
-        one.
-        """
+        """Return when the last reservation of a SKU for a buyer's quote expires, or None if none is recent."""
         row = self._db.execute(
             "SELECT expires_at_ms FROM quote_reservations WHERE requester = ? AND sku = ?", (requester, sku)
         ).fetchone()
         return None if row is None else int(row[0])
 
     def set_quote_reservation_expiry(self, requester: bytes, sku: str, expires_at_ms: int | None) -> None:
-        """Record when a requester's quote reservation expires. None clears it once the requester has ordered."""
+        """Record until when stock of a SKU is reserved for a buyer's quote. Pass None once the buyer has ordered."""
         if expires_at_ms is None:
             self._db.execute("DELETE FROM quote_reservations WHERE requester = ? AND sku = ?", (requester, sku))
         else:
@@ -278,7 +280,7 @@ class OrderTable:
             )
 
     def prune_quote_reservations(self, before_ms: int) -> None:
-        """Delete the records of quote reservations that expired before *before_ms*."""
+        """Delete the history of stock reservations for quotes that expired before *before_ms*."""
         self._db.execute("DELETE FROM quote_reservations WHERE expires_at_ms < ?", (before_ms,))
 
     # Price limits
@@ -297,12 +299,12 @@ class OrderTable:
         self._db.execute("INSERT OR REPLACE INTO price_limits VALUES (?, ?, ?, ?, ?, ?, ?)", values)
 
     def get_price_limit(self, thread_id: bytes) -> PriceLimitRow | None:
-        """Return the price limit of an order, or None."""
+        """Return the price limit that the buyer set for an order, or None."""
         row = self._db.execute("SELECT * FROM price_limits WHERE thread = ?", (thread_id,)).fetchone()
         return None if row is None else PriceLimitRow(*row)
 
     def delete_price_limit(self, thread_id: bytes) -> None:
-        """Delete a price limit, including its name and address."""
+        """Delete the price limit that a buyer set for an order, including the name and address stored with it."""
         self._db.execute("DELETE FROM price_limits WHERE thread = ?", (thread_id,))
 
     # Guests
@@ -315,14 +317,14 @@ class OrderTable:
         return int(row[0])
 
     def revoke_guest_access(self, thread_id: bytes) -> None:
-        """Detach a guest's order from its cart, so that no link leads to it."""
+        """Invalidate a guest's link to an order by detaching the order from the cart that the link points to."""
         self._db.execute("UPDATE orders SET cart_id = NULL WHERE thread = ? AND side = 'guest'", (thread_id,))
 
     def list_expired_guest_orders(self, ended_before_ms: int, inactive_before_ms: int) -> list[bytes]:
-        """Return the thread IDs of guest orders that can be deleted.
+        """Return the IDs of the guest orders that can be deleted.
 
-        An order qualifies if it has been inactive since *inactive_before_ms*. A closed order also qualifies if it is
-        unchanged since *ended_before_ms*, or if access was revoked and all its messages were delivered.
+        Any order qualifies if it has been inactive since *inactive_before_ms*. A closed order also qualifies if it is
+        unchanged since *ended_before_ms*, or if the guest's link was revoked and all its messages were delivered.
         """
         rows = self._db.execute(
             "SELECT thread FROM orders WHERE side = 'guest' AND (updated_at_ms < ?"
@@ -334,7 +336,7 @@ class OrderTable:
         return [row[0] for row in rows]
 
     def delete_guest_order(self, thread_id: bytes) -> None:
-        """Delete the row that represents a guest's view of an order; a seller's row is kept."""
+        """Delete the guest's copy of an order. If this node is also the seller, the seller's copy is kept."""
         self._db.execute("DELETE FROM orders WHERE thread = ? AND side = 'guest'", (thread_id,))
 
 
@@ -344,7 +346,7 @@ def _parse_row(row: Sequence[Any]) -> OrderRow:
 
 
 def _build_where(order_filter: OrderFilter) -> tuple[str, list[Any]]:
-    """Return the WHERE condition for a filter, and its parameters."""
+    """Return the SQL WHERE condition for an order filter, and its parameters."""
     conditions = ["side = ?"]
     values: list[Any] = [order_filter.side]
     if order_filter.needs_action:

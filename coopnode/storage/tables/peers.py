@@ -25,7 +25,7 @@ class PeerTable:
         self._connection = connection
 
     def add_address(self, url: str, member_id: bytes | None, source: str) -> None:
-        """Add an address hint. An existing row keeps its data and the more trusted source."""
+        """Add an unverified URL for a peer. A known URL keeps its history and the more trusted *source*."""
         self._connection.execute(
             "INSERT INTO peer_addresses (url, member_id, source) VALUES (?, ?, ?) ON CONFLICT (url) DO UPDATE SET"
             " member_id = coalesce(excluded.member_id, peer_addresses.member_id), source = CASE"
@@ -43,14 +43,14 @@ class PeerTable:
         )
 
     def list_addresses(self) -> list[PeerAddressRow]:
-        """Return all addresses, most recently seen first."""
+        """Return all known peer URLs, most recently seen first."""
         rows = self._connection.execute(
             "SELECT url, member_id, source, seen_ms FROM peer_addresses ORDER BY seen_ms DESC, url"
         )
         return [PeerAddressRow(*row) for row in rows]
 
     def list_member_addresses(self, member_id: bytes) -> list[PeerAddressRow]:
-        """Return a member's addresses, most recently seen first."""
+        """Return the known URLs of a member's node, most recently seen first."""
         rows = self._connection.execute(
             "SELECT url, member_id, source, seen_ms FROM peer_addresses WHERE member_id = ? ORDER BY seen_ms DESC, url",
             (member_id,),
@@ -65,7 +65,7 @@ class PeerTable:
         return None if row is None else (bytes(row[0]), int(row[1]))
 
     def set_cursor(self, member_id: bytes, store_nonce: bytes, cursor: int) -> None:
-        """Record how far we have caught up with a peer. Cursors beyond MAX_SEQ are clamped."""
+        """Record up to which sequence number a peer's gossip has been fetched, capped at `MAX_SEQ`."""
         self._connection.execute(
             "INSERT OR REPLACE INTO peer_cursors (member_id, store_nonce, cursor, own_seq) VALUES"
             " (?, ?, ?, coalesce((SELECT seq FROM sqlite_sequence WHERE name = 'gossip_items'), 0))",
@@ -73,7 +73,7 @@ class PeerTable:
         )
 
     def count_items_since_cursor(self, member_id: bytes) -> int:
-        """Return how many gossip items we have stored since saving our cursor for a peer, or 0 if there is none."""
+        """Return how many gossip items were stored since the last catch-up with a peer, or 0 if there was none."""
         row = self._connection.execute(
             "SELECT coalesce((SELECT seq FROM sqlite_sequence WHERE name = 'gossip_items'), 0) - own_seq FROM "
             "peer_cursors"

@@ -23,33 +23,36 @@ class PendingEditTable:
         self._db = connection
 
     def begin_draft(self) -> None:
-        """Start a new draft, discarding any left by an interrupted import."""
+        """Start collecting the catalog records of a new import, discarding any left by an interrupted one."""
         self._db.execute("DELETE FROM draft_edits")
 
     def add_to_draft(self, rows: Iterable[PendingEditRow]) -> None:
-        """Append rows to the draft."""
+        """Append catalog records to those collected by the running import."""
         self._db.executemany("INSERT INTO draft_edits VALUES (?, ?, ?, ?)", map(_add_key_hash, rows))
 
     def iter_draft(self, collection: str) -> Iterator[tuple[bytes, bytes, bytes | None]]:
-        """Yield (key hash, key, value) for the draft in hash order. Rows with the same key are in insertion order."""
+        """Yield (key hash, key, value) for the running import's records in *collection*, ordered by key hash.
+
+        Rows with the same key are in insertion order.
+        """
         yield from self._db.execute(
             "SELECT /* many */ key_hash, key, value FROM draft_edits WHERE collection = ? ORDER BY key_hash, rowid",
             (collection,),
         )
 
     def get_draft_values(self, collection: str, keys: Container[bytes]) -> dict[bytes, bytes]:
-        """Return the drafted values of *keys*."""
+        """Return the values that the running import has produced for the catalog records in *keys*."""
         rows = self._db.execute(
             "SELECT /* many */ key, value FROM draft_edits WHERE collection = ? ORDER BY rowid", (collection,)
         )
         return {key: value for key, value in rows if key in keys and value is not None}
 
     def has_draft(self, collection: str) -> bool:
-        """Return whether the draft contains records of *collection*."""
+        """Return whether the running import has produced any catalog records in *collection*."""
         return self._db.execute("SELECT 1 FROM draft_edits WHERE collection = ?", (collection,)).fetchone() is not None
 
     def commit_draft(self) -> int:
-        """Move the draft to the pending edits, and return the total number of pending edits."""
+        """Queue the records of a finished import for publication, and return the total number of pending edits."""
         # Inserting in primary key order appends instead of scattering, which is four times faster for a million rows.
         self._db.execute(
             "INSERT OR REPLACE INTO pending_edits"
@@ -59,32 +62,32 @@ class PendingEditTable:
         return self.count()
 
     def add(self, rows: Iterable[PendingEditRow]) -> None:
-        """Queue edits for publication, replacing earlier edits of the same keys."""
+        """Queue catalog edits for publication, replacing earlier edits of the same records."""
         self._db.executemany("INSERT OR REPLACE INTO pending_edits VALUES (?, ?, ?, ?)", map(_add_key_hash, rows))
 
     def add_hashed(self, rows: Iterable[tuple[str, bytes, bytes, bytes | None]]) -> None:
-        """Like `add`, for rows of the form (collection, key hash, key, value)."""
+        """Queue catalog edits for publication, given as (collection, key hash, key, value) rows."""
         self._db.executemany("INSERT OR REPLACE INTO pending_edits VALUES (?, ?, ?, ?)", rows)
 
     def count(self) -> int:
-        """Return the number of pending edits."""
+        """Return the number of catalog edits waiting to be published."""
         return int(self._db.execute("SELECT count(*) FROM pending_edits").fetchone()[0])
 
     def get(self, collection: str, key: bytes) -> tuple[bool, bytes | None]:
-        """Return (whether *key* has a pending edit, its value)."""
+        """Return (whether the catalog record *key* has an unpublished edit, the edited value)."""
         row = self._db.execute(
             "SELECT value FROM pending_edits WHERE collection = ? AND key_hash = ?", (collection, _hash_key(key))
         ).fetchone()
         return (False, None) if row is None else (True, row[0])
 
     def get_collection_edits(self, collection: str) -> dict[bytes, bytes | None]:
-        """Return all pending edits of a collection."""
+        """Return all unpublished edits to one collection (record type) of this member's catalog."""
         return dict(self._db.execute("SELECT key, value FROM pending_edits WHERE collection = ?", (collection,)))
 
     def iter_batches(self) -> Iterator[tuple[str, dict[bytes, bytes | None]]]:
-        """Yield (collection, changes) in key hash order, in batches of at most BATCH_ROWS.
+        """Yield the pending catalog edits as (collection, changes), by key hash, in batches of at most `BATCH_ROWS`.
 
-        Batches end at subtree boundaries, so each chunk is written once and memory use stays constant.
+        Batches end at Merkle subtree boundaries, so each storage chunk is written once and memory use stays constant.
         """
         for (collection,) in self._db.execute("SELECT DISTINCT collection FROM pending_edits ORDER BY 1").fetchall():
             after = b""
@@ -102,12 +105,12 @@ class PendingEditTable:
                 yield collection, {key: value for _, key, value in rows}
 
     def iter_all(self) -> Iterator[PendingEditRow]:
-        """Yield all pending edits and draft rows in arbitrary order."""
+        """Yield all unpublished catalog records (pending edits and a running import) in arbitrary order."""
         for table in ("pending_edits", "draft_edits"):
             yield from self._db.execute(f"SELECT /* many */ collection, key, value FROM {table}")
 
     def clear(self) -> None:
-        """Delete all pending edits after they have been published."""
+        """Delete all pending catalog edits after they have been published."""
         self._db.execute("DELETE FROM pending_edits")
 
 

@@ -37,14 +37,14 @@ class RelayTable:
         )
 
     def has_envelope(self, envelope_id: bytes) -> bool:
-        """Return whether this envelope is stored."""
+        """Return whether this encrypted message (envelope) is already held for relay."""
         return (
             self._db.execute("SELECT 1 FROM relayed_envelopes WHERE envelope_id = ?", (envelope_id,)).fetchone()
             is not None
         )
 
     def get_size_bytes(self, *, sender: bytes | None = None, member_id: bytes | None = None) -> int:
-        """Return the total size of the stored envelopes, optionally for one sender or one recipient."""
+        """Return the total size of the encrypted messages held for relay, optionally for one sender or recipient."""
         where, values = "1 = 1", []
         if sender is not None:
             where, values = "sender = ?", [sender]
@@ -56,7 +56,7 @@ class RelayTable:
         return int(row[0])
 
     def list_envelopes(self, member_id: bytes, limit: int) -> list[bytes]:
-        """Return the envelopes stored for a member, oldest first."""
+        """Return the encrypted messages held for an offline member, oldest first."""
         rows = self._db.execute(
             "SELECT data FROM relayed_envelopes WHERE member_id = ? ORDER BY received_ms, rowid LIMIT ?",
             (member_id, limit),
@@ -64,36 +64,36 @@ class RelayTable:
         return [row[0] for row in rows]
 
     def delete_envelopes(self, member_id: bytes, envelope_ids: Iterable[bytes]) -> None:
-        """Delete envelopes that a member has received."""
+        """Delete the encrypted messages held for a member once that member has received them."""
         self._db.executemany(
             "DELETE FROM relayed_envelopes WHERE member_id = ? AND envelope_id = ?",
             ((member_id, envelope_id) for envelope_id in envelope_ids),
         )
 
     def delete_before(self, received_before_ms: int) -> int:
-        """Delete expired envelopes and return their number."""
+        """Delete the expired messages held for relay, and return how many were deleted."""
         return self._db.execute("DELETE FROM relayed_envelopes WHERE received_ms < ?", (received_before_ms,)).rowcount
 
     # Own keys
 
     def add_key(self, key: MessagingKeyRow) -> None:
-        """Store a new messaging key."""
+        """Store a new key pair for encrypting direct messages to this member."""
         self._db.execute(
             "INSERT INTO messaging_keys VALUES (?, ?, ?, ?)", (key.key_id, key.public, key.secret, key.created_at_ms)
         )
 
     def list_keys(self) -> list[MessagingKeyRow]:
-        """Return this member's keys, newest first."""
+        """Return this member's message encryption keys, newest first."""
         return [
             MessagingKeyRow(*row)
             for row in self._db.execute("SELECT * FROM messaging_keys ORDER BY created_ms DESC, rowid DESC")
         ]
 
     def get_key(self, key_id: bytes) -> MessagingKeyRow | None:
-        """Return the key with this ID, or None."""
+        """Return this member's message encryption key with the given ID, or None."""
         row = self._db.execute("SELECT * FROM messaging_keys WHERE key_id = ?", (key_id,)).fetchone()
         return None if row is None else MessagingKeyRow(*row)
 
     def delete_key(self, key_id: bytes) -> None:
-        """Delete a key permanently. Envelopes encrypted to it can no longer be read."""
+        """Permanently delete a message encryption key. Messages encrypted to it can no longer be read."""
         self._db.execute("DELETE FROM messaging_keys WHERE key_id = ?", (key_id,))

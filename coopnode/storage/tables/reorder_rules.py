@@ -24,19 +24,19 @@ class ReorderRuleTable:
         self._connection = connection
 
     def save(self, rule: ReorderRuleRow) -> None:
-        """Insert or replace the rule for a SKU."""
+        """Insert or replace the reorder rule for a SKU."""
         row = (rule.sku, rule.reorder_point_milli, rule.line)
         self._connection.execute("INSERT OR REPLACE INTO reorder_rules VALUES (?, ?, ?)", row)
 
     def get(self, sku: str) -> ReorderRuleRow | None:
-        """Return the rule for a SKU, or None."""
+        """Return the reorder rule for a SKU, or None."""
         row = self._connection.execute("SELECT * FROM reorder_rules WHERE sku = ?", (sku,)).fetchone()
         return None if row is None else ReorderRuleRow(*row)
 
     def list_all(self) -> list[ReorderRuleRow]:
-        """Return all rules, sorted by SKU."""
+        """Return all reorder rules, sorted by SKU."""
         return [ReorderRuleRow(*row) for row in self._connection.execute("SELECT * FROM reorder_rules ORDER BY sku")]
 
     def delete(self, sku: str) -> bool:
-        """Delete a rule and return whether it existed."""
+        """Delete the reorder rule for a SKU and return whether it existed."""
         return self._connection.execute("DELETE FROM reorder_rules WHERE sku = ?", (sku,)).rowcount > 0

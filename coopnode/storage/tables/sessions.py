@@ -24,25 +24,25 @@ class SessionTable:
         self._connection = connection
 
     def add(self, session: SessionRow) -> None:
-        """Store a new session."""
+        """Store a new admin login session."""
         row = (session.token_hash, session.created_at_ms, session.last_seen_ms, session.device)
         self._connection.execute("INSERT INTO sessions VALUES (?, ?, ?, ?)", row)
 
     def get(self, token_hash: bytes) -> SessionRow | None:
-        """Return the session with this token hash, even if it has expired, or None."""
+        """Return the admin login session with this token hash, even if it has expired, or None."""
         row = self._connection.execute("SELECT * FROM sessions WHERE token_hash = ?", (token_hash,)).fetchone()
         return None if row is None else SessionRow(*row)
 
     def list_all(self) -> list[SessionRow]:
-        """Return all sessions, most recently used first."""
+        """Return all admin login sessions, most recently used first."""
         return [SessionRow(*row) for row in self._connection.execute("SELECT * FROM sessions ORDER BY seen_ms DESC")]
 
     def touch(self, token_hash: bytes, now_ms: int) -> None:
-        """Update the time at which a session was last used."""
+        """Update the time at which an admin login session was last used."""
         self._connection.execute("UPDATE sessions SET seen_ms = ? WHERE token_hash = ?", (now_ms, token_hash))
 
     def delete(self, token_hash: bytes) -> None:
-        """Delete a session."""
+        """Delete an admin login session."""
         self._connection.execute("DELETE FROM sessions WHERE token_hash = ?", (token_hash,))
 
     def delete_all(self) -> None:

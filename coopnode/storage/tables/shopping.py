@@ -23,24 +23,24 @@ class ShoppingTable:
         self._connection = connection
 
     def save_list(self, shopping_list: ShoppingListRow) -> None:
-        """Insert or replace a list by name."""
+        """Insert or replace a shopping list by name."""
         row = (shopping_list.name, shopping_list.encoded, shopping_list.updated_at_ms)
         self._connection.execute("INSERT OR REPLACE INTO shopping_lists VALUES (?, ?, ?)", row)
 
     def get_list(self, name: str) -> ShoppingListRow | None:
-        """Return a list by name, or None."""
+        """Return a saved shopping list by name, or None."""
         row = self._connection.execute("SELECT * FROM shopping_lists WHERE name = ?", (name,)).fetchone()
         return None if row is None else ShoppingListRow(*row)
 
     def list_all(self) -> list[ShoppingListRow]:
-        """Return all lists, most recently changed first."""
+        """Return all saved shopping lists, most recently changed first."""
         return [
             ShoppingListRow(*row)
             for row in self._connection.execute("SELECT * FROM shopping_lists ORDER BY updated_at_ms DESC")
         ]
 
     def delete_list(self, name: str) -> bool:
-        """Delete a list and return whether it existed."""
+        """Delete a saved shopping list and return whether it existed."""
         return self._connection.execute("DELETE FROM shopping_lists WHERE name = ?", (name,)).rowcount > 0
 
     def save_preference(self, key: str, preference: str) -> None:
@@ -50,5 +50,5 @@ class ShoppingTable:
             self._connection.execute("INSERT INTO shopping_preferences VALUES (?, ?)", (key, preference))
 
     def get_preferences(self) -> dict[str, str]:
-        """Return all saved preferences by line key."""
+        """Return the saved product preferences, keyed by the shopping list line that they apply to."""
         return dict(self._connection.execute("SELECT line_key, preference FROM shopping_preferences"))

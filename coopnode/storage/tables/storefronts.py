@@ -69,7 +69,7 @@ class StorefrontTable:
     # Commissions
 
     def save_commission(self, commission: CommissionRow) -> None:
-        """Insert or update a commission. The paid amount is preserved, as is the timestamp unless `is_due` changes."""
+        """Insert or update a commission. An update keeps the paid amount, and the timestamp unless `is_due` changes."""
         values = (
             *(
                 commission.seller,
@@ -98,7 +98,10 @@ class StorefrontTable:
         ]  # SQLite stores booleans as integers.
 
     def mark_commissions_paid(self, seller: bytes, curator: bytes, until_ms: int) -> int:
-        """Mark the directly settled commissions due before *until_ms* as paid, and return the number of orders."""
+        """Mark a seller's commissions due to a storefront owner before *until_ms* as paid; return the number of orders.
+
+        Commissions that are billed through the co-op's monthly statement are left unchanged.
+        """
         cursor = self._db.execute(
             "UPDATE commissions SET paid_minor = amount_minor"
             " WHERE seller = ? AND curator = ? AND is_due = 1 AND on_statement = 0 AND at_ms < ?"

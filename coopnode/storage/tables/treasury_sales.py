@@ -13,7 +13,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class TreasurySaleRow:
-    """One sale or purchase."""
+    """One sale or purchase by this member, to be included in its monthly report to the treasury."""
 
     sale_id: bytes
     thread_id: bytes
@@ -40,9 +40,9 @@ class TreasurySaleTable:
         self._db = connection
 
     def set_order_sales(self, thread_id: bytes, sales: Iterable[TreasurySaleRow]) -> None:
-        """Replace the sales of one order, keeping the existing rows of unchanged sale IDs.
+        """Replace the sales recorded for one order. Rows whose sale ID is unchanged are kept.
 
-        Group buy fees are not part of the sale ID and are updated in place.
+        Group buy fees do not affect the sale ID, so they are updated in the kept rows.
         """
         rows = {sale.sale_id: sale for sale in sales}
         stored_ids = {
@@ -78,14 +78,16 @@ class TreasurySaleTable:
         )
 
     def list_unpublished_accounts(self) -> list[tuple[int, str, bytes]]:
-        """Return (month, currency, counterparty) for the accounts with unpublished changes."""
+        """Return each (month, currency, counterparty) whose sales have changed since they were reported to the
+        treasury.
+        """
         return self._db.execute(
             "SELECT DISTINCT month, currency, counterparty FROM treasury_sales WHERE published = 0 ORDER BY month, "
             "currency, counterparty"
         ).fetchall()
 
     def list_by_account(self, month: int, currency: str, counterparty: bytes) -> list[TreasurySaleRow]:
-        """Return the sales and purchases for one month, currency and counterparty."""
+        """Return this member's sales to and purchases from one counterparty, in one month and currency."""
         rows = self._db.execute(
             "SELECT sale_id, thread, month, currency, counterparty, is_sold, net_minor, fee_minor, at_ms, "
             "statement_minor,"
@@ -96,7 +98,7 @@ class TreasurySaleTable:
         return [TreasurySaleRow(*row) for row in rows]
 
     def mark_published(self, month: int, currency: str, counterparty: bytes) -> None:
-        """Record that the published total for one month, currency and counterparty is up to date."""
+        """Mark the sales for one month, currency and counterparty as reported to the treasury."""
         self._db.execute(
             "UPDATE treasury_sales SET published = 1 WHERE month = ? AND currency = ? AND counterparty = ?",
             (month, currency, counterparty),

@@ -46,7 +46,7 @@ class TreasuryTotalsTable:
         return dict(self._db.execute("SELECT member_id, root FROM treasury_roots ORDER BY member_id"))
 
     def get_member_entries(self, member_id: bytes) -> dict[AccountKey, AccountEntry]:
-        """Return all monthly trade reports of one member."""
+        """Return all monthly sales and purchase totals that one member has reported to the treasury."""
         rows = self._db.execute(
             f"SELECT member_id, month, currency, counterparty, {_ENTRY_COLUMNS} FROM treasury_accounts WHERE "
             "member_id = ?"
@@ -56,7 +56,7 @@ class TreasuryTotalsTable:
         return {account_key: entry for _, account_key, entry in map(_parse_row, rows)}
 
     def get_entry(self, member_id: bytes, account_key: AccountKey) -> AccountEntry | None:
-        """Return one monthly trade report, or None."""
+        """Return a member's reported trade total for one month, currency and counterparty, or None."""
         row = self._db.execute(
             f"SELECT member_id, month, currency, counterparty, {_ENTRY_COLUMNS} FROM treasury_accounts"
             " WHERE member_id = ? AND month = ? AND currency = ? AND counterparty = ?",
@@ -65,7 +65,7 @@ class TreasuryTotalsTable:
         return None if row is None else _parse_row(row)[2]
 
     def list_entries(self, first_month: int, last_month: int) -> list[tuple[bytes, AccountKey, AccountEntry]]:
-        """Return all members' monthly trade reports for an inclusive range of months."""
+        """Return all members' monthly trade reports to the treasury for an inclusive range of months."""
         rows = self._db.execute(
             f"SELECT member_id, month, currency, counterparty, {_ENTRY_COLUMNS} FROM treasury_accounts WHERE month "
             "BETWEEN ? AND ?"
@@ -75,7 +75,7 @@ class TreasuryTotalsTable:
         return list(map(_parse_row, rows))
 
     def has_entries(self, member_id: bytes, month: int) -> bool:
-        """Return whether a member has reported anything for a month."""
+        """Return whether a member has reported any trades to the treasury for a month."""
         row = self._db.execute(
             "SELECT 1 FROM treasury_accounts WHERE month = ? AND member_id = ? LIMIT 1", (month, member_id)
         )
@@ -84,7 +84,10 @@ class TreasuryTotalsTable:
     def apply_changes(
         self, member_id: bytes, root: bytes | None, changes: Mapping[AccountKey, AccountEntry | None]
     ) -> None:
-        """Apply a member's changed records; None deletes a record. A *root* of None stops tracking the member."""
+        """Store changes to a member's monthly trade reports; a value of None deletes a report.
+
+        *root* is the Merkle root hash of the member's reports after the changes. None stops tracking the member.
+        """
         if root is None:
             self._db.execute("DELETE FROM treasury_roots WHERE member_id = ?", (member_id,))
         else:
@@ -109,7 +112,7 @@ class TreasuryTotalsTable:
     # Reconciled totals
 
     def add_totals(self, month: int, deltas: Mapping[tuple[bytes, str], MemberTotals]) -> None:
-        """Add to a month's totals. *deltas* is keyed by (member ID, currency)."""
+        """Add *deltas*, keyed by (member ID, currency), to the treasury's trade totals for a month."""
         assignments = ", ".join(f"{column} = treasury_totals.{column} + excluded.{column}" for column in _TOTAL_COLUMNS)
         self._db.executemany(
             "INSERT INTO treasury_totals VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"
@@ -118,7 +121,10 @@ class TreasuryTotalsTable:
         )
 
     def list_group_buy_totals(self, last_month: int, extra_members: Collection[bytes] = ()) -> list[GroupBuyTotalsRow]:
-        """Return the totals up to *last_month* of all members with group buy fees, and of *extra_members*."""
+        """Return the monthly treasury totals up to *last_month* for members that have group buy fees.
+
+        The totals of *extra_members* are included even if they have no such fees.
+        """
         group_buy_members = (
             "SELECT member_id FROM treasury_totals WHERE shares_fee_minor <> 0 OR group_buy_fee_minor <> 0"
         )
@@ -128,7 +134,7 @@ class TreasuryTotalsTable:
         )
 
     def list_totals(self, first_month: int, last_month: int) -> list[GroupBuyTotalsRow]:
-        """Return the totals per member, month and currency for an inclusive range of months."""
+        """Return the treasury's trade totals per member, month and currency for an inclusive range of months."""
         return self._select_totals("month BETWEEN ? AND ?", first_month, last_month)
 
     def _select_totals(self, condition: str, *values: int | bytes) -> list[GroupBuyTotalsRow]:
