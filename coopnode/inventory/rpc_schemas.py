@@ -130,7 +130,7 @@ class ListingChange(Struct, omit_defaults=True):
 
 
 class ImportPreview(Struct):
-    """Counts of listings by kind of change, with examples of each kind."""
+    """How many listings are new, changed, unchanged or missing in an import, with examples."""
 
     new: int
     changed: int
@@ -142,7 +142,7 @@ class ImportPreview(Struct):
 
 
 class ImportProgress(Struct):
-    """The number of records that one step of an import staged."""
+    """The number of catalog records that one request added to the import in progress."""
 
     records: int
 
@@ -168,7 +168,7 @@ class BeginImport(RpcRequest[ImportProgress], tag="import.begin"):
 
 
 class AddImportRows(RpcRequest[ImportProgress], tag="import.add_rows"):
-    """Validate records and add them to the staged import."""
+    """Validate catalog records and add them to the unpublished import in progress."""
 
     is_long_running = True
     rows: Sequence[tuple[str, bytes, bytes | None]]
@@ -176,7 +176,10 @@ class AddImportRows(RpcRequest[ImportProgress], tag="import.add_rows"):
 
 
 class KeepUneditedRecords(RpcRequest[ImportProgress], tag="import.keep_unedited"):
-    """Undo the staged import's changes to products that were exported in a lossy format and re-imported unedited."""
+    """Undo the pending import's changes to products that were exported and imported again without edits.
+
+    Otherwise these products would lose the fields that the export format omits.
+    """
 
     is_long_running = True
     format_name: str

@@ -32,7 +32,7 @@ from coopnode.storage import Transaction, snapshot
 
 
 def get_status(tx: Transaction, context: NodeContext, request: GetStatus) -> NodeStatus:
-    """Return the status that the database holds. A running node adds `runtime`."""
+    """Return the node's status as read from the database. The `runtime` field is filled in only by a running node."""
     membership = context.membership
     catalog = CatalogReader(tx, context)
     members = msgspec.convert(catalog.list_members(), list[MemberSchema])
@@ -85,7 +85,7 @@ def _list_membership_warnings(context: NodeContext) -> list[str]:
 
 
 def force_publish(tx: Transaction, context: NodeContext, request: ForcePublish) -> tuple[PublishResult, PostCommit]:
-    """Publish pending catalog changes without waiting for enough peers to confirm this node's latest version."""
+    """Publish pending catalog changes now, skipping the check with peers that our own catalog is not outdated."""
     context.publisher.force_ready(tx, context.require_membership())
     post_commit = context.process_pending(tx)
     return PublishResult(publication_status.get_publication_status(tx, context)), post_commit
@@ -111,7 +111,7 @@ def set_profile(tx: Transaction, context: NodeContext, request: SetProfile) -> t
 
 
 def snapshot_database(tx: Transaction, context: NodeContext, request: SnapshotDatabase) -> BackupSource:
-    """Write a snapshot for a backup. Its path is fixed, so that callers cannot overwrite other files."""
+    """Copy the database for a backup. The destination is fixed, so that RPC callers cannot overwrite other files."""
     snapshot.create_snapshot(tx, context.data_dir.database_copy)
     coop = "" if context.membership is None else context.membership.roster.name
     return BackupSource(context.config.name, context.member_id.hex(), coop)

@@ -58,7 +58,7 @@ class TransferReport(Struct):
 
 
 class StartSyncResult(Struct):
-    """How many peers a sync was started with."""
+    """The number of peers that an on-demand sync contacted, and the number of other members."""
 
     peers_contacted: int
     other_members: int
@@ -69,7 +69,7 @@ class StartSync(RpcRequest[StartSyncResult], tag="sync.start"):
 
 
 class SyncReport(Struct):
-    """Progress of the sync that was started last."""
+    """Progress of the most recently started on-demand sync with peers."""
 
     peers_contacted: int
     peers_synced: int
@@ -85,7 +85,7 @@ class SyncReport(Struct):
 
 
 class GetSyncReport(RpcRequest[SyncReport], tag="sync.show"):
-    """Return the progress of the sync that was started last."""
+    """Return the progress of the most recently started on-demand sync with peers."""
 
 
 # Peers
@@ -143,7 +143,7 @@ class PublishedVersion(Struct):
 
 
 class RuntimeStatus(Struct):
-    """The part of the status that only a running node has."""
+    """The status fields that are only available while the node is running."""
 
     url: str
     is_searchable: bool
@@ -195,7 +195,7 @@ class GetStatus(RpcRequest[NodeStatus], tag="status"):
 
 
 class ForcePublish(RpcRequest[PublishResult], tag="publish"):
-    """Publish pending catalog changes without waiting for enough peers to confirm this node's latest version."""
+    """Publish pending catalog changes now, skipping the check with peers that our own catalog is not outdated."""
 
 
 class TakeOverPublishing(RpcRequest[PublishResult], tag="takeover"):
@@ -227,7 +227,7 @@ class SetProfile(RpcRequest[PublishResult], tag="profile.set"):
 
 
 class LoginLink(Struct):
-    """A one-time admin login link, under the node's local URL and then its public one."""
+    """A one-time admin login link. `urls` holds it with the node's local address, then with its public one."""
 
     urls: list[str]
     expires_in_minutes: int
@@ -285,13 +285,13 @@ class RestartNode(RpcRequest[Acknowledgment], tag="restart"):
 
 
 class TenantInvitation(Struct):
-    """An invitation for a new tenant."""
+    """An invitation to the co-op for a seller who will be hosted on this machine."""
 
     invitation: str
 
 
 class InviteTenant(RpcRequest[TenantInvitation], tag="host.invite"):
-    """Create an invitation whose endpoints still work after the tenant moves elsewhere."""
+    """Create a co-op invitation for a seller to be hosted here. Its URLs keep working if the seller moves away."""
 
 
 class StartTenant(RpcRequest[Acknowledgment], tag="host.start"):

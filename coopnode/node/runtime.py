@@ -208,7 +208,7 @@ class NodeRuntime:
         )
 
     async def run_action(self, action: Callable[[Transaction], tuple[T, PostCommit]]) -> T:
-        """Run an action in a write transaction, then its post-commit work."""
+        """Run an action in a write transaction, then run its follow-up work, such as broadcasting and indexing."""
         result, post_commit = await self.write(action)
         await self.run_post_commit(post_commit, None)
         return result
@@ -226,7 +226,7 @@ class NodeRuntime:
     async def run_post_commit(
         self, post_commit: PostCommit, source: PeerConnection | None, *, pushed: bool = False
     ) -> None:
-        """Broadcast, sync and index after a committed transaction."""
+        """Run the follow-up work of a committed transaction: broadcast gossip, start syncs and update the index."""
         if post_commit.published:  # the high-water mark must be durable before any head is sent
             await self._run_on_writer(self.context.mark_announced, post_commit)
         if self.context.publish_due_ms is not None or self.context.consensus_due_ms is not None:
@@ -345,7 +345,7 @@ class NodeRuntime:
 
     @property
     def scope(self) -> ReplicaScope:
-        """Which of the other members' data this node replicates."""
+        """The setting that selects which of the other members' data this node replicates."""
         return self.context.scope
 
     def get_connections(self) -> dict[bytes, PeerConnection]:
@@ -355,9 +355,9 @@ class NodeRuntime:
     def rank_sync_peers(self, author: bytes, providers: list[PeerConnection]) -> list[PeerConnection]:
         """Return the peer connections in the order in which to request `author`'s catalog from them.
 
-        The author comes first in a small co-op. In a large one it comes last, to avoid a thundering herd, after
-        `providers` and the other peers in random order. Full replicas precede partial ones, peers that store no other
-        catalogs are asked only for their own, and unresponsive peers come last.
+        In a small co-op the author comes first. In a large one, `providers` come first, then the other peers in random
+        order, then the author, who would otherwise be overloaded. Full replicas precede partial ones, peers that store
+        no other catalogs are asked only for their own, and unresponsive peers come last.
         """
         connections = self.gossiper.get_connections()
         own = [connections[author]] if author in connections else []
@@ -381,7 +381,7 @@ class NodeRuntime:
         self.indexer.begin_preindexing(stream)
 
     async def stage_chunks(self, stream: StreamId, function: Callable[[Transaction], list[StagedListingChunk]]) -> None:
-        """Store verified chunks of a catalog download and index their listings early, in one writer thread call."""
+        """Store verified records of a catalog download and add its listings to the search index before it completes."""
 
         def stage_and_index() -> None:
             staged = self.context.database.write_unsynced(function)  # chunks lost in a power failure are fetched again
@@ -413,7 +413,7 @@ class NodeRuntime:
     # Internals
 
     async def _run_tick_loop(self) -> None:
-        """Periodically retry deferred catalog updates and record verified and rejected peer addresses."""
+        """Periodically retry postponed catalog updates, and save which peer addresses proved valid or invalid."""
         while True:
             self._tick_rescheduled.clear()
             try:
@@ -443,7 +443,7 @@ class NodeRuntime:
         return min([TICK_INTERVAL_S, *(max(0.01, (deadline_ms - now_ms) / 1000) for deadline_ms in due_ms)])
 
     async def _update_scope(self) -> None:
-        """Re-resolve `replica_members` after a member joins or is renamed, then sync or drop data."""
+        """Update which members' catalogs to replicate after one joins or is renamed, then sync or drop data."""
         if not self.context.config.replica_members:
             return
         if await self.write(self.context.resolve_scope):
@@ -452,7 +452,7 @@ class NodeRuntime:
                 self.sync_scheduler.schedule(head, None)
 
     async def _trim_replica(self) -> None:
-        """Drop out-of-scope data from the database and index, and reclaim the disk space."""
+        """Drop data that this node no longer replicates from the database and search index, and free the space."""
         dropped = await self.write(trim_replicas, self.context.scope)
         for change in dropped:
             self.indexer.submit_change(change.stream, change.changed, change.change_seq)

@@ -126,7 +126,7 @@ class ServiceDefinition:
 
 
 def _escape_specifiers(text: str) -> str:
-    """Escape `%` for a unit value that systemd does not split into words."""
+    """Escape `%` in a unit file value, where systemd would otherwise expand it as a specifier."""
     return text.replace("%", "%%")
 
 

@@ -73,7 +73,7 @@ def _get_rollback_hint(data_dir: DataDirectory) -> str:
 
 
 def _create_backup(data_dir: DataDirectory, url: str, member_id: bytes, env: Environment) -> tuple[Path | None, str]:
-    """Return (path, "") on success or (None, reason). Only the latest backup is kept."""
+    """Back up the node and delete older upgrade backups. Return (path, "") on success, or (None, reason)."""
     for path in data_dir.path.glob(f"{UPGRADE_BACKUP_PREFIX}*.part"):  # left by an interrupted upgrade
         path.unlink()
     old_backups = list_upgrade_backups(data_dir)

@@ -61,7 +61,7 @@ class AddressKind(StrEnum):
 
 
 class AddressSource(StrEnum):
-    """Who supplied an address."""
+    """Where a peer address came from, which determines how far it is trusted."""
 
     OPERATOR = "operator"
     MDNS = "zeroconf"
@@ -69,7 +69,7 @@ class AddressSource(StrEnum):
 
 
 def parse_address_source(label: str) -> AddressSource:
-    """Map a source label from the address table to its source. Unknown labels get the least trust."""
+    """Convert a stored label, such as "invitation", to an `AddressSource`. Unknown labels get the least trust."""
     return {"invitation": AddressSource.OPERATOR, "zeroconf": AddressSource.MDNS}.get(label, AddressSource.MEMBER)
 
 
@@ -165,7 +165,7 @@ _NUMERIC_LABEL = re.compile(r"[0-9]+|0[xX][0-9A-Fa-f]*", re.ASCII)
 
 
 def parse_strict_url(url: str) -> tuple[str, int]:
-    """Return the host and port of a URL in strict form. Raises AddressNotAllowedError."""
+    """Return the host and port of a URL of the form http(s)://host:port. Raises AddressNotAllowedError otherwise."""
     match = _STRICT_URL.fullmatch(url) if len(url) <= MAX_URL_LENGTH else None
     if match is None:
         raise AddressNotAllowedError("the URL must have the form http(s)://host:port")
@@ -187,7 +187,7 @@ def parse_ip(host: str) -> IpAddress | None:
 
 
 def classify_url(url: str) -> AddressKind:
-    """Classify the host of our own or an operator-supplied URL. Names other than localhost are public."""
+    """Classify the host of a trusted URL, such as loopback or private. Any DNS name except localhost is public."""
     try:
         host, _ = parse_strict_url(url)
     except AddressNotAllowedError:
@@ -229,7 +229,7 @@ class AddressPolicy:
 
 
 def get_address_policy(source: AddressSource, own_url: str, invitation_urls: Iterable[str] = ()) -> AddressPolicy:
-    """Return the policy for addresses from *source*. *own_url* is the URL that this node advertises."""
+    """Return which kinds of address may be dialed if they come from *source*. *own_url* is our advertised URL."""
     if source is AddressSource.OPERATOR:
         return AddressPolicy(frozenset(AddressKind), strict=False)
     own_kind = classify_url(own_url)
@@ -248,7 +248,10 @@ def get_address_policy(source: AddressSource, own_url: str, invitation_urls: Ite
 
 
 def filter_advertised_urls(urls: Iterable[str], invitation_urls: Iterable[str]) -> list[str]:
-    """Return the own URLs to advertise, omitting loopback ones if an invitation points to another host."""
+    """Return which of our URLs to advertise to peers.
+
+    Loopback URLs are omitted if our invitation came from another machine, whose node could not reach them.
+    """
     has_remote_peers = any(classify_url(url) is not AddressKind.LOOPBACK for url in invitation_urls)
     return [url for url in urls if not (has_remote_peers and classify_url(url) is AddressKind.LOOPBACK)]
 

@@ -37,12 +37,12 @@ class GossipBroadcaster:
         self._broadcast.add_connection(connection, connection.peer, self._env.monotonic_ms())
 
     def remove(self, connection: PeerConnection) -> None:
-        """Stop broadcasting to a connection."""
+        """Stop broadcasting gossip to a connection."""
         self._broadcast.remove_connection(connection, self._env.monotonic_ms())
         self._reschedule_timer()
 
     def mark_suspect(self, connection: PeerConnection) -> None:
-        """Stop waiting for announced gossip from a peer that has gone silent."""
+        """Mark a peer as unresponsive, so that we stop waiting for the gossip items that it announced."""
         self._broadcast.mark_suspect(connection, self._env.monotonic_ms())
         self._reschedule_timer()
 
@@ -51,7 +51,7 @@ class GossipBroadcaster:
         return connection in self._broadcast
 
     def get_queue_length(self, connection: PeerConnection) -> int:
-        """Return the number of items queued for *connection*."""
+        """Return the number of gossip items waiting to be sent on *connection*."""
         return self._broadcast.get_queue_length(connection)
 
     def get_stats(self, connection: PeerConnection) -> LinkStats | None:
@@ -69,7 +69,7 @@ class GossipBroadcaster:
     # Items
 
     def broadcast(self, post_commit: PostCommit, origin: PeerConnection | None, *, pushed: bool) -> None:
-        """Queue newly committed items for the connections that should receive them."""
+        """Queue newly stored gossip items for the peers that should receive them."""
         now_ms = self._env.monotonic_ms()
         for items, source in ((post_commit.items, origin), (post_commit.own_items, None)):
             for item in items:
@@ -78,7 +78,7 @@ class GossipBroadcaster:
         self._reschedule_timer()
 
     def has_seen(self, data: bytes, pushed_by: PeerConnection | None) -> bool:
-        """Return whether the item is in the seen cache. A repeated push is reported as a duplicate."""
+        """Return whether a gossip item was received before. If so, count it as a duplicate from *pushed_by*."""
         item_id = get_object_id(data)
         if item_id not in self._seen:
             return False
@@ -87,7 +87,7 @@ class GossipBroadcaster:
         return True
 
     def record_result(self, item_id: bytes, result: IngestResult, pushed_by: PeerConnection | None) -> None:
-        """Update the seen cache and the broadcast tree after a valid gossip item was processed."""
+        """Update the cache of seen IDs and the Plumtree broadcast tree after a valid gossip item was processed."""
         if result.reason is None:
             self.mark_seen(item_id)
             if pushed_by is not None and result.status is IngestStatus.KNOWN:
@@ -96,15 +96,15 @@ class GossipBroadcaster:
             self.skip_item(item_id)  # superseded by a newer item, so nobody needs to send it
 
     def record_duplicate(self, item_id: bytes, connection: PeerConnection) -> None:
-        """Record that a connection pushed an item we already had."""
+        """Record that a peer pushed a gossip item that we already had."""
         _wake_connections(self._broadcast.on_duplicate(item_id, connection, self._env.monotonic_ms()))
 
     def skip_item(self, item_id: bytes) -> None:
-        """Stop waiting for an item that has arrived but will not be relayed soon."""
+        """Mark a gossip item as received without relaying it, so that it is not requested from peers again."""
         self._broadcast.mark_seen(item_id)
 
     def mark_seen(self, item_id: bytes) -> None:
-        """Add an item to the seen cache, so that duplicates skip validation."""
+        """Remember a gossip item's ID, so that duplicates of it skip validation."""
         self._seen[item_id] = None
         if len(self._seen) > MAX_SEEN_ITEMS:
             self._seen.popitem(last=False)

@@ -127,7 +127,7 @@ class PeerConnection:
         return (self._env.monotonic_ms() - self.last_request_ms) / 1000
 
     def wake(self) -> None:
-        """Wake the writer, and the timer if the next deadline has moved earlier."""
+        """Wake the task that writes to the socket, and also the timer task if the next deadline has moved earlier."""
         self._wake.set()
         deadline_ms = self.session.next_deadline()
         if deadline_ms is not None and deadline_ms < self._deadline_ms:
@@ -282,7 +282,7 @@ class PeerConnection:
             self._drained.set()
 
     async def _wait_while_busy(self) -> None:
-        """Sleep through the peer's current busy period, ignoring later extensions."""
+        """Sleep until the retry time that the overloaded peer asked for, even if it asks for more time meanwhile."""
         wait_ms = self.busy_until_ms - self._env.monotonic_ms()
         if wait_ms > 0:
             await asyncio.sleep(min(wait_ms, MAX_RETRY_MS) / 1000)

@@ -245,7 +245,7 @@ class PeerDialer:
         return len(self._failures.get(address.member_id, ())) >= MAX_FAILURES
 
     def _prune_expired(self, addresses: Sequence[PeerAddressRow], now_ms: int) -> None:
-        """Drop expired entries, so that frequently changing addresses cannot exhaust memory."""
+        """Drop expired per-address dial state, so that frequently changing addresses cannot exhaust memory."""
         urls = {entry.url for entry in addresses}
         for url in [url for url, entry in self._backoffs.items() if url not in urls and entry.next_ms <= now_ms]:
             del self._backoffs[url]
@@ -259,7 +259,7 @@ class PeerDialer:
 
 
 def _get_claim(address: PeerAddressRow) -> tuple[AddressSource, bytes | None]:
-    """Return an address's source and the member it supposedly belongs to. One dial runs per such pair at a time."""
+    """Return who supplied an address and whose it is said to be. Only one dial runs at a time for each such pair."""
     return parse_address_source(address.source), address.member_id
 
 

@@ -36,18 +36,21 @@ class DuplicateNodeHost(Protocol):
         """Run *function* on a reader thread."""
 
     async def halt_publishing(self, reason: str, instance: bytes) -> None:
-        """Stop publishing because of the duplicate node *instance*."""
+        """Stop publishing because another running node, identified by *instance*, uses this member's keys."""
 
 
 class DuplicateNodeDetector:
-    """Keeps one connection per member and handles reports of our own duplicates."""
+    """Keeps one connection per member, and handles reports that another running node uses our keys."""
 
     def __init__(self, host: DuplicateNodeHost) -> None:
         self._host = host
         self._pongs: dict[int, asyncio.Event] = {}
 
     async def resolve_duplicates(self, connection: PeerConnection, others: Iterable[PeerConnection]) -> bool:
-        """Handle a second connection, a restart or a duplicate node; return whether *connection* stays open."""
+        """Handle other connections to the same member, and return whether *connection* stays open.
+
+        The cause may be a simultaneous dial, a restart of the peer, or two running nodes with the same keys.
+        """
         for other in others:
             if other is connection or other.peer != connection.peer or not other.is_open:
                 continue

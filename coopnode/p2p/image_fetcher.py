@@ -88,7 +88,7 @@ class ImageFetcher:
     async def _fetch_unless_failed(
         self, member_id: bytes, name: str, fetch: Callable[[], Awaitable[bytes | None]]
     ) -> bytes | None:
-        """Call *fetch* unless it failed recently for this image."""
+        """Download an image by calling *fetch*, unless downloading it failed recently."""
         now_ms = self._host.context.env.monotonic_ms()
         if now_ms - self._failed_ms.get((member_id, name), now_ms - FAILURE_TTL_MS) < FAILURE_TTL_MS:
             return None

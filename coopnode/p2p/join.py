@@ -55,9 +55,9 @@ class JoinHost(Protocol):
 
 
 async def join_coop(context: NodeContext, text: str, *, associate: bool = False) -> None:
-    """Fetch and verify the chain, then apply for membership, without voting rights if *associate*.
+    """Download and verify the co-op's governance blocks, then apply for membership (non-voting if *associate*).
 
-    Works without a running node; `poll_for_admission` then waits for the admitting block. Raises NodeError.
+    Works without a running node; `poll_for_admission` then waits for the block that admits us. Raises NodeError.
     """
     parsed_invitation = _parse_invitation(context, text)
     await _try_endpoints(
@@ -66,7 +66,7 @@ async def join_coop(context: NodeContext, text: str, *, associate: bool = False)
 
 
 async def fetch_chain(context: NodeContext, text: str) -> dict[bytes, str]:
-    """Use an invitation to fetch the co-op's blocks without applying; return the members' names.
+    """Download a co-op's governance blocks with an invitation, without asking to join. Return the members' names.
 
     The names are unverified; everything else is verified. Raises NodeError.
     """
@@ -79,9 +79,10 @@ async def fetch_chain(context: NodeContext, text: str) -> dict[bytes, str]:
 
 
 async def restore_chain(context: NodeContext, urls: Sequence[str]) -> bool:
-    """Refetch the co-op's lost blocks from any of *urls*; return whether the node has a co-op afterwards.
+    """Download the co-op's governance blocks again from any of *urls* after data loss.
 
-    A co-op is accepted only if this member has signed something for it.
+    Returns whether the node has a co-op afterwards. The URLs are untrusted, so a co-op is accepted only if our stored
+    co-op ID or one of our own stored signatures matches it.
     """
     async with aiohttp.ClientSession(timeout=TIMEOUT) as client:
         for url in urls:
@@ -173,7 +174,7 @@ def parse_member_names(body: bytes) -> dict[bytes, str]:
 
 
 def _save_invitation(tx: Transaction, parsed_invitation: InvitationCode) -> None:
-    """Store the invitation's endpoints as a source of blocks, with no pending application."""
+    """Save the invitation and its node URLs, and clear any pending membership application."""
     tx.meta.set("invitation", invitation.format_invitation(parsed_invitation).encode())
     tx.meta.set("application", None)
     for endpoint in parsed_invitation.endpoints:
@@ -226,9 +227,9 @@ async def fetch_blocks(
 
 
 async def poll_for_admission(host: JoinHost, client: aiohttp.ClientSession) -> None:
-    """While not a member, poll the inviting nodes for blocks and resubmit the application.
+    """Until this node is admitted, poll the inviting nodes for new blocks and resubmit its membership application.
 
-    A member waiting for a vote on a new key has no application and only fetches blocks. Never returns.
+    If it is instead waiting for the co-op to approve a replacement key, it only fetches blocks. Never returns.
     """
     context = host.context
     delay_s = INITIAL_POLL_INTERVAL_S

@@ -153,7 +153,7 @@ class PeerBanList:
             self._investigating.discard(connection)
 
     async def _fetch_identities(self, connection: PeerConnection) -> bool:
-        """Import the signed key changes that the peer knows; return whether the list was complete."""
+        """Fetch and import the signed key changes that a peer knows; return whether the list was complete."""
         slot = self._host.context.require_membership().roster.slot
         response = await connection.request(BlocksRequest(0, slot), BlocksResponse)
         await self._host.import_blocks(response.certificates, response.identities)

@@ -104,7 +104,7 @@ class VerifiedListing:
 
 @dataclass(frozen=True, slots=True)
 class ForwardedResult:
-    """The verified part of another node's response. *total* is unverified."""
+    """The verified listings from a query forwarded to another node. The match count, *total*, is unverified."""
 
     member_id: bytes
     total: int
@@ -121,7 +121,7 @@ class ForwardedResult:
 
 
 class UnusableResponseError(Exception):
-    """A node gave no usable response."""
+    """A node gave no usable response to a forwarded query."""
 
 
 ResponseVerifier = Callable[[Transaction, NodeContext, bytes, bytes], ForwardedResult]
@@ -152,7 +152,7 @@ class QueryForwarder:
         return await self._forward(path, member_id, partial(verify_listing_response, requested=(member_id, sku)))
 
     async def search_products(self, params: Mapping[str, str | int], limit: int) -> ForwardedResult | None:
-        """Search products on a node that stores all catalogs and return at most *limit* of their first offers."""
+        """Search products on a node that stores all catalogs. Return the first offer of at most *limit* products."""
         return await self._forward(
             f"{PRODUCTS_PATH}?{urlencode(params)}", None, partial(verify_search_response, limit=limit)
         )
@@ -163,7 +163,10 @@ class QueryForwarder:
         return await self._forward(path, None, partial(verify_search_response, limit=MAX_PROVED_ROWS))
 
     async def iter_fetchers(self) -> AsyncIterator[Callable[[str], Awaitable[bytes | None]]]:
-        """Yield a fetch function (path to bytes or None) for each of a few nodes that store all catalogs."""
+        """Yield one download function for each of a few nodes that store all catalogs.
+
+        Each function takes a URL path and returns the response body, or None on failure.
+        """
         targets, invitation_urls = await self._select_targets(None)
         for target in targets[:MAX_NODES_PER_QUERY]:
             yield partial(self._fetch_from_target, target, invitation_urls)
@@ -217,9 +220,10 @@ class QueryForwarder:
         return best
 
     async def _select_targets(self, author: bytes | None) -> tuple[list[ForwardingTarget], list[str]]:
-        """Return the nodes to query, best first, and the invitation URLs for the address policy.
+        """Return the nodes to forward a query to, best first, and the URLs from our invitation.
 
-        The author comes first, then connected full replicas, then the most recently seen ones.
+        The node of the catalog's *author* comes first, then connected nodes that store all catalogs, then the most
+        recently seen ones. The invitation URLs affect which addresses may be dialed.
         """
         context, connections = self._host.context, self._host.get_connections()
         addresses, replicas = await self._host.read(_load_addresses_and_replicas)
@@ -266,7 +270,7 @@ class QueryForwarder:
     async def _query_target(
         self, target: ForwardingTarget, path: str, verify: ResponseVerifier, invitation_urls: Sequence[str]
     ) -> ForwardedResult:
-        """Query one node. Raises UnusableResponseError."""
+        """Send a forwarded query to one node and return the verified result. Raises UnusableResponseError."""
         for address in target.addresses:
             try:
                 async with asyncio.timeout(REQUEST_TIMEOUT_S):
@@ -285,7 +289,7 @@ class QueryForwarder:
         raise UnusableResponseError("none of its addresses responded")
 
     async def _fetch(self, address: PeerAddressRow, path: str, invitation_urls: Sequence[str]) -> tuple[bytes, str]:
-        """Return the response body and the cursor from its next-page link."""
+        """Fetch a URL from another node. Return the response body and the pagination cursor for the next page."""
         policy = get_address_policy(parse_address_source(address.source), self._own_url, invitation_urls)
         policy.check_url(address.url)
         async with (
@@ -313,7 +317,7 @@ def _parse_next_cursor(response: aiohttp.ClientResponse) -> str:
 
 
 def _rank_result(result: ForwardedResult) -> tuple[int, int, int]:
-    """Sort by fewest invalid rows, then fewest stale rows, then most rows."""
+    """Return the sort key for a node's response: fewest invalid listings, then fewest outdated, then most listings."""
     return len(result.rejections), result.stale_count, -len(result.listings)
 
 
@@ -352,7 +356,10 @@ def verify_search_response(
 def verify_listing_response(
     tx: Transaction, context: NodeContext, responder_id: bytes, data: bytes, *, requested: tuple[bytes, str]
 ) -> ForwardedResult:
-    """Verify the response for one listing. Raises ProtocolError if unproved or for another record."""
+    """Verify another node's response to a query for one listing.
+
+    Raises ProtocolError if the Merkle proof fails or the response is about a different listing.
+    """
     member_id, sku = requested
     rows = {
         (row.head.stream.member_id, row.collection, row.key): row
@@ -374,7 +381,7 @@ class _RowVerifier:
         self._stale_by_head: dict[bytes, bool | ProtocolError] = {}
 
     def verify(self, sku: str, listing: ProvedRecord, stock: ProvedRecord) -> VerifiedListing:
-        """Verify a listing and its stock. Raises ProtocolError unless the author signed both."""
+        """Verify a forwarded listing and its stock level. Raises ProtocolError unless the seller signed both."""
         head = listing.head
         if head.head_id not in self._stale_by_head:
             try:
@@ -389,7 +396,10 @@ class _RowVerifier:
         return VerifiedListing(sku, listing, stock, staleness)
 
     def _is_stale(self, head: SignedHead) -> bool:
-        """Return whether a newer catalog version is known. Raises ProtocolError if this one is invalid or conflicts."""
+        """Return whether we know a newer version of a catalog than *head*.
+
+        Raises ProtocolError if *head* is invalid, or differs from the one that we hold under the same version number.
+        """
         membership = self._context.require_membership()
         identity = membership.get_identity(head.stream.member_id)
         if identity is None or not membership.roster.can_sell(head.stream.member_id):
@@ -408,7 +418,7 @@ class _RowVerifier:
 
 
 def _load_addresses_and_replicas(tx: Transaction) -> tuple[list[PeerAddressRow], dict[bytes, ReplicaMode]]:
-    """Return all peer addresses, and how much of the catalogs each member says that it replicates."""
+    """Return all peer addresses, and each member's advertised replica mode (how much catalog data it stores)."""
     contacts = (
         statements.decode_statement(item.data) for item in tx.gossip_items.list_by_topic(statements.CONTACT.encode())
     )
@@ -418,7 +428,7 @@ def _load_addresses_and_replicas(tx: Transaction) -> tuple[list[PeerAddressRow],
 
 
 def load_invitation_urls(tx: Transaction) -> list[str]:
-    """Return the operator-supplied URLs, which determine the address policy."""
+    """Return the peer URLs from the invitation. They affect whether loopback addresses may be dialed."""
     return _filter_invitation_urls(load_peer_addresses(tx))
 
 

@@ -67,7 +67,7 @@ class ThrottleHost(Protocol):
         """Broadcast gossip items and schedule a sync for new catalog versions."""
 
     def skip_item(self, item_id: bytes) -> None:
-        """Record that an item has arrived but will not be relayed soon."""
+        """Mark a gossip item as received without relaying it, so that it is not requested from peers again."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,7 +82,7 @@ class DelayedItem:
 
 @dataclass(frozen=True, slots=True)
 class ThrottleBacklog:
-    """One author's delayed items, for display. An empty author stands for all non-members."""
+    """How much of one author's gossip is held back by the quota, for display. An empty author means all non-members."""
 
     author: bytes
     kind: str
@@ -92,7 +92,7 @@ class ThrottleBacklog:
 
 @dataclass(slots=True)
 class AuthorThrottleState:
-    """Quota account and queues of one recently active author."""
+    """The quota usage and the held-back gossip of one recently active author."""
 
     account: AuthorRateLimiter
     last_used_ms: int
@@ -110,7 +110,7 @@ class AuthorThrottleState:
     """Validated statements that wait to be relayed, by storage key."""
 
     def get_next_release_ms(self, now_ms: int) -> int | None:
-        """Return when the next item can be released, or None."""
+        """Return when the next of the author's held-back gossip items may be released, or None."""
         due = [] if self.cooldown_until_ms is None else [self.cooldown_until_ms]
         if self.delayed_statements:
             first = next(iter(self.delayed_statements.values()))
@@ -118,13 +118,13 @@ class AuthorThrottleState:
         return min(due, default=None)
 
     def start_cooldown(self, now_ms: int, wait_ms: int) -> None:
-        """Start or restart the cooldown."""
+        """Start or restart the period during which an over-quota author's catalog updates are held back."""
         self.arrivals.clear()
         self.cooldown_started_ms, self.cooldown_until_ms = now_ms, now_ms + max(wait_ms, MIN_COOLDOWN_MS)
 
 
 class QuotaThrottle:
-    """Throttles the authors and connections of one node."""
+    """Rate-limits the gossip that this node processes, per authoring member and per peer connection."""
 
     def __init__(self, host: ThrottleHost) -> None:
         self._host = host
@@ -137,7 +137,10 @@ class QuotaThrottle:
     # Incoming items
 
     async def admit(self, connection: PeerConnection, received: ReceivedItems, *, pushed: bool) -> ReceivedItems:
-        """Rate-limit the connection and return the gossip to validate now. If *pushed*, applies `filter_heads`."""
+        """Rate-limit a connection and return which of its gossip items to validate now.
+
+        If the peer *pushed* them unrequested, outdated catalog versions are dropped and those over quota are queued.
+        """
         count = len(received.heads) + len(received.statements) + len(received.identities)
         await self.pace_connection(connection, count if pushed else count // REQUESTED_COST_DIVISOR)
         return replace(received, heads=self.filter_heads(connection, received.heads)) if pushed else received
@@ -145,7 +148,8 @@ class QuotaThrottle:
     async def pace_connection(self, connection: PeerConnection, items: int = 1) -> None:
         """Count *items* against a connection's rate limit and sleep if it is exceeded, which applies backpressure.
 
-        A peer is also slowed while its own statements are delayed: they supersede nothing and would pile up.
+        A peer is also slowed while its own signed statements, such as ballots, are over quota. Each of them must be
+        kept, so they would otherwise pile up.
         """
         now_ms = self._now_ms()
         bucket = self._connection_buckets.get(connection)
@@ -215,7 +219,7 @@ class QuotaThrottle:
         )
 
     def can_fetch(self, head: SignedHead) -> bool:
-        """Return whether this catalog version may be synced: within the size quota and not delayed."""
+        """Return whether a catalog version may be synced: it fits the size quota and is not being throttled."""
         author = head.stream.member_id
         if author == self._host.context.member_id:
             return True
@@ -231,7 +235,7 @@ class QuotaThrottle:
     # Delayed items
 
     async def run(self) -> None:
-        """Release delayed items as they become due. Never returns."""
+        """Release gossip items that were delayed by a quota as they become due. Never returns."""
         while True:
             now_ms = self._now_ms()
             for author, state in list(self._authors.items()):
@@ -248,7 +252,7 @@ class QuotaThrottle:
                 continue
 
     def get_backlog(self) -> list[ThrottleBacklog]:
-        """Return the authors with delayed items and their minimum wait."""
+        """Return, for each throttled author, how much gossip is held back and for how long at least."""
         now_ms = self._now_ms()
         backlog = []
         for author, state in self._authors.items():
@@ -333,7 +337,7 @@ class QuotaThrottle:
             del self._authors[author]
 
     async def _end_cooldown(self, state: AuthorThrottleState, now_ms: int) -> None:
-        """Release the author's newest catalog versions; restart the cooldown if they are still over quota."""
+        """Process an author's held-back catalog updates. Keep throttling if the author is still over quota."""
         queued, state.unvalidated_heads = state.unvalidated_heads, {}
         arrivals, elapsed_ms = max(state.arrivals.values(), default=0), now_ms - state.cooldown_started_ms
         skipped_heads = arrivals + len(state.delayed_heads) > 1
@@ -363,7 +367,7 @@ class QuotaThrottle:
             state.cooldown_until_ms = None
 
     async def _ingest_newest_head(self, heads_by_connection: dict[PeerConnection, SignedHead]) -> None:
-        """Store the newest valid catalog version, falling back to older ones so that a forgery blocks nothing."""
+        """Store the newest valid one of the held-back catalog versions, so that a forgery blocks nothing."""
         for connection, head in sorted(heads_by_connection.items(), key=lambda entry: entry[1].version, reverse=True):
             try:
                 [result] = await self._host.ingest_items(

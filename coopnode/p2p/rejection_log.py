@@ -18,7 +18,7 @@ RejectionEntry = tuple[RejectionReason, str, int]
 
 
 class RejectionLog:
-    """Batching writer of rejection counts. *write* runs a function in the writer's transaction."""
+    """Writes counts of rejected connections to the database in batches. *write* runs a write transaction."""
 
     def __init__(self, write: Callable[..., Awaitable[Any]]) -> None:
         self._write = write
@@ -26,7 +26,7 @@ class RejectionLog:
         self._is_writing = False
 
     async def record(self, reason: RejectionReason, detail: str, now_ms: int) -> None:
-        """Write a rejection, or queue it for the write in progress. Raises DiskError."""
+        """Count a rejected connection in the database, batching writes. Raises DiskError."""
         self._pending.append((reason, detail, now_ms))
         if self._is_writing:
             return

@@ -83,7 +83,7 @@ def _handle_since(tx: Transaction, request: ChangesRequest) -> ChangesResponse:
 
 
 def indicates_rollback(tx: Transaction, request: ChangesRequest) -> bool:
-    """Return whether a peer's sync cursor refers to data that we lack, which implies a restore from backup."""
+    """Return whether a peer has synced more from us than we now store, a sign that we restored a backup."""
     if request.store_nonce == tx.meta.get("store_nonce"):
         return not sequence_gaps.is_valid_cursor(tx, request.cursor)
     return request.store_nonce not in {
@@ -166,7 +166,7 @@ def _handle_get_blocks(tx: Transaction, request: BlocksRequest) -> BlocksRespons
 
 
 def build_status(tx: Transaction, context: NodeContext, peer: bytes) -> StatusMessage:
-    """Build the status message for *peer*."""
+    """Build the status message for *peer*: our latest governance block and the versions we have of its catalogs."""
     roster = context.require_membership().roster
     peer_heads = [item.data for item in tx.gossip_items.list_by_kind(ItemKind.HEAD, peer)]
     nonce = tx.meta.get("store_nonce") or bytes(8)

@@ -101,7 +101,10 @@ class PeerRequestLimiter(Generic[ReceiverT]):
             raise
 
     def _shed_load(self, connection: ReceiverT) -> None:
-        """Reject the newest request of the longest queue, or this request if its queue is about as long."""
+        """Make room in the full request queue by rejecting the newest request of the connection with the most waiting.
+
+        If *connection* has about as many waiting, its own new request is rejected instead with QueueFullError.
+        """
         longest = max(self._queues, key=lambda queued: len(self._queues[queued]), default=connection)
         if len(self._queues.get(longest, ())) <= len(self._queues.get(connection, ())) + 1:
             raise QueueFullError(self._compute_retry_ms(connection))
@@ -128,9 +131,10 @@ class PeerRequestLimiter(Generic[ReceiverT]):
                 del self._queues[connection]
 
     def _compute_retry_ms(self, connection: ReceiverT) -> int:
-        """Estimate a retry delay, counting previously rejected connections as if they were queued.
+        """Estimate how long a rejected peer should wait before retrying, from the length of the queue.
 
-        Each connection counts once, so that it cannot inflate the delay for others.
+        Peers that were already told to retry count as queued, each only once, so that none can inflate the delay for
+        others.
         """
         now_ms = self._env.monotonic_ms()
         self._retry_deadlines = {

@@ -107,10 +107,10 @@ class GossipHost(Protocol):
         """Run *function* in the writer's transaction."""
 
     async def record_peer_synced(self, member_id: bytes) -> None:
-        """Record that a peer has reported the latest version that it knows of our own catalog."""
+        """Record that a peer has told us which version of our own catalog it has."""
 
     async def halt_publishing(self, reason: str, instance: bytes | None) -> None:
-        """Stop publishing because a duplicate node was detected."""
+        """Stop publishing because another running node uses this member's keys."""
 
 
 class GossipService:
@@ -194,7 +194,7 @@ class GossipService:
         return connection.is_open
 
     async def broadcast_status(self) -> None:
-        """Send our status to all peers after a new block."""
+        """Tell all peers our latest governance block, after a new one was finalized."""
         for peer, connection in self.get_connections().items():
             if connection in self.broadcaster:
                 connection.send(await self._host.read(build_status, self._context, peer))
@@ -416,7 +416,7 @@ class GossipService:
     async def _ingest_received(
         self, connection: PeerConnection, received: ReceivedItems, *, pushed: bool = False
     ) -> None:
-        """Validate and store unseen gossip in dependency order: key changes, statements, catalog versions."""
+        """Validate and store new gossip in dependency order: key changes, other signed statements, catalog versions."""
         received = await self._host.throttle.admit(connection, received, pushed=pushed)
         incoming: list[IncomingItem] = []
         for kind, batch in (
@@ -441,7 +441,7 @@ class GossipService:
             self._spawn(self._try_fetch_blocks(connection), "blocks")
 
     def _send_newer_head(self, connection: PeerConnection, newer: bytes) -> None:
-        """Send an author the newer version that we have of their own catalog, so that a restored node can recover."""
+        """Send a peer our newer version of its own catalog, so that it can recover after restoring a backup."""
         if head.decode_head(newer).stream.member_id == connection.peer:
             connection.send(PushMessage([newer], [], []))
 
@@ -452,7 +452,7 @@ class GossipService:
             log.debug("Cannot fetch blocks from %r to resolve an unknown author: %s", connection, error)
 
     def _check_identity(self, peer_identity: MemberIdentity) -> None:
-        """Reject a peer that presents a superseded, possibly stolen, key."""
+        """Reject a peer that authenticates with a key that its member has replaced, since it may be stolen."""
         known_identity = self._context.require_membership().get_identity(peer_identity.member_id)
         if known_identity is None:
             return

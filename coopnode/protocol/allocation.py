@@ -51,7 +51,7 @@ def allocate_by_shapley(costs: Sequence[int]) -> list[int]:
 
 
 def _round_shares(numerators: Sequence[int], denominator: int) -> list[int]:
-    """Divide by *denominator*, rounding so that the sum is preserved. Ties favor the earlier share."""
+    """Divide each numerator by *denominator*, rounding by largest remainder to keep the sum. Ties go to the first."""
     total = sum(numerators) // denominator
     shares = [numerator // denominator for numerator in numerators]
     by_remainder = sorted(range(len(numerators)), key=lambda index: (-(numerators[index] % denominator), index))

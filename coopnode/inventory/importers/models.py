@@ -23,7 +23,7 @@ class ImportedStockLevel:
     available: bool | None = None
 
     def to_record_fields(self, updated_at_ms: int) -> dict[str, Any]:
-        """Return the fields of the stock record."""
+        """Return this stock level as the fields of a catalog record."""
         fields: dict[str, Any] = {"updated_at_ms": updated_at_ms}
         if self.quantity_milli is not None:
             fields["quantity_milli"] = self.quantity_milli

@@ -50,7 +50,7 @@ def begin_import(tx: Transaction, context: NodeContext, request: BeginImport) ->
 
 
 def add_import_rows(tx: Transaction, context: NodeContext, request: AddImportRows) -> tuple[ImportProgress, PostCommit]:
-    """Validate records and add them to the import."""
+    """Validate a batch of catalog records and add them to the unpublished import in progress."""
     for row, (collection, key, value) in enumerate(request.rows, 1):
         if value is not None:
             try:
@@ -85,7 +85,7 @@ def preview_import(tx: Transaction, context: NodeContext, request: PreviewImport
 
 
 def finish_import(tx: Transaction, context: NodeContext, request: FinishImport) -> tuple[ImportPublished, PostCommit]:
-    """Publish the import atomically."""
+    """Publish all records of the pending import to the member's catalog atomically."""
     stream = StreamId(context.member_id, STREAM_PUBLIC)
     unknown_skus = 0
     is_stock_only = not tx.pending_edits.has_draft(LISTING)
@@ -116,7 +116,7 @@ def finish_import(tx: Transaction, context: NodeContext, request: FinishImport) 
 
 
 class ImportDiff:
-    """Counts listings by kind of change and keeps the first examples of each kind in SKU order."""
+    """Counts an import's new, changed and missing listings, and keeps the first examples of each in SKU order."""
 
     def __init__(self, max_examples: int) -> None:
         self._max_examples = max_examples
@@ -166,7 +166,7 @@ class ImportDiff:
                 yield examples[sku]
 
     def to_preview(self) -> ImportPreview:
-        """Return the counts and examples."""
+        """Return the import preview: the counts and examples of changed listings."""
         return ImportPreview(
             new=len(self._new),
             changed=len(self._changed),
@@ -210,7 +210,10 @@ def _format_quantity(key: bytes, value: bytes | None) -> str | None:
 
 
 def _is_up_to_date(collection: str, pair: RecordDiff, now_ms: int) -> bool:
-    """Return whether an imported record needs no publishing: it is unchanged and, for stock, was published recently."""
+    """Return whether an imported record needs no publishing because it equals the published one.
+
+    An unchanged stock level is still republished once it is a day old, so that buyers see that it is current.
+    """
     if pair.published is None or pair.drafted is None or collection != STOCK:
         return pair.published == pair.drafted
     before, after = (

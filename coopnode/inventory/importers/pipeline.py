@@ -55,7 +55,7 @@ def read_records(
     on_row: Callable[[], None] = lambda: None,
     lookup_mapping: MappingLookup = lambda _: None,
 ) -> Iterator[EncodedRecord]:
-    """Stream the records of all valid rows, counting every row in `report`.
+    """Yield the catalog records for all valid rows of an inventory file, counting every row in `report`.
 
     `lookup_mapping` comes from `load_column_mappings`. Raises UnreadableFileError immediately, before iteration starts.
     """
@@ -84,7 +84,7 @@ def _iter_valid_records(
 
 
 def detect_lossy_format(file: Path, format_name: str = "auto", lookup_mapping: MappingLookup = lambda _: None) -> str:
-    """Return the file's format name if coopnode exports that format with loss of data, otherwise ""."""
+    """Return the name of the file's format if coopnode's own export to that format omits fields, otherwise ""."""
     from coopnode.inventory.importers.reader import detect_format_name
 
     with file.open("rb") as stream:
@@ -95,7 +95,7 @@ def detect_lossy_format(file: Path, format_name: str = "auto", lookup_mapping: M
 
 
 def batch_records(records: Iterable[EncodedRecord]) -> Iterator[list[EncodedRecord]]:
-    """Group records into batches limited by count and size."""
+    """Group imported catalog records into batches limited by count and size."""
     batch: list[EncodedRecord] = []
     size = 0
     for record in records:
@@ -126,9 +126,9 @@ def acquire_import_lock(data_dir: DataDirectory) -> DirectoryLock:
 
 
 def load_column_mappings(data_dir: DataDirectory, file: Path | None = None) -> MappingLookup:
-    """Return a function that finds a table's column mapping, first in a TOML file next to `file`, then in saved ones.
+    """Return a function that looks up which table column holds which listing field.
 
-    Raises InvalidInputError if that TOML file is invalid.
+    It tries a TOML file next to `file`, then the saved mappings. Raises InvalidInputError if the TOML file is invalid.
     """
     sidecar = {} if file is None else _read_sidecar(file.with_name(file.name + SIDECAR_SUFFIX))
     saved = {frozenset(saved_mapping): saved_mapping for saved_mapping in _read_saved_mappings(data_dir)}

@@ -28,7 +28,10 @@ EXPORT_FORMATS = {"google": ("google", "google-tsv"), "dfc": ("dfc",), "ubl": ("
 def keep_unedited_records(
     tx: Transaction, context: NodeContext, request: KeepUneditedRecords
 ) -> tuple[ImportProgress, PostCommit]:
-    """Undo an import's changes to products that the seller exported and re-imported unedited, so no fields are lost."""
+    """Undo an import's changes to products that the seller exported and imported again without editing them.
+
+    Otherwise these products would lose the fields that the export format omits.
+    """
     unchanged = find_unchanged_records(tx, context, request.format_name)
     keep_published_records(tx, context, unchanged)
     return ImportProgress(len(unchanged)), PostCommit()
@@ -53,7 +56,7 @@ def find_unchanged_records(tx: Transaction, context: NodeContext, format_name: s
 
 
 def keep_published_records(tx: Transaction, context: NodeContext, keys: list[tuple[str, bytes]]) -> None:
-    """Reset these records of the staged import to their current catalog values."""
+    """Undo the pending import's changes to the records with these `keys`, so they keep their current catalog values."""
     stream = StreamId(context.member_id, STREAM_PUBLIC)
     rows: list[tuple[str, bytes, bytes | None]] = []
     for collection, key in keys:
@@ -66,7 +69,7 @@ def keep_published_records(tx: Transaction, context: NodeContext, keys: list[tup
 def _round_trip(
     tx: Transaction, context: NodeContext, import_format: str, export_format: str
 ) -> Iterator[tuple[tuple[str, bytes], bytes]]:
-    """Yield ((collection, key), value) from exporting and re-importing the catalog."""
+    """Export the catalog, import the result again, and yield each record as ((collection, key), value)."""
     from coopnode.inventory.exporters.registry import FORMATS
     from coopnode.inventory.importers.reader import ImportedListing, read_listings
 
@@ -84,7 +87,7 @@ def _round_trip(
 
 
 def _without_timestamp(collection: str, key: bytes, value: bytes) -> bytes:
-    """Return a record with its stock timestamp set to zero."""
+    """Return a catalog record's value with its timestamp zeroed if it is a stock record, otherwise unchanged."""
     if collection != STOCK:
         return value
     return records.encode_record(STOCK, key, records.decode_record(STOCK, key, value) | {"updated_at_ms": 0})

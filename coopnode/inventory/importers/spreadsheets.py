@@ -93,7 +93,7 @@ def _raise_unreadable(path: Path, exit_code: int) -> NoReturn:
 
 
 def _extract_sheets(path: Path, directory: Path) -> int:
-    """Run the worker that writes the sheets to `directory` and return its exit code."""
+    """Run the subprocess that writes a workbook's sheets to `directory`, and return its exit code."""
     # Without -P, modules next to the script would shadow the standard library.
     command = [
         sys.executable,

@@ -231,7 +231,11 @@ def _describe_tables(table_names: Counter[str] | tuple[str, ...]) -> str:
 
 
 def _check_high_water_mark(data_dir: DataDirectory, tx: Transaction, keys: MemberKeys | None) -> Iterator[CheckResult]:
-    """Detect a restored database by comparing its latest catalog version with the one in the high-water mark file."""
+    """Detect a database restored from backup.
+
+    The high-water mark file holds the catalog version that this node published last. A restored database has an older
+    one.
+    """
     if keys is None:
         return
     try:

@@ -59,7 +59,7 @@ def check_images(
 
 
 def _image_hashes(collection: str, key: bytes, value: bytes) -> list[bytes]:
-    """Return the SHA-256 hashes of the images that a record references."""
+    """Return the SHA-256 hashes of the images that a listing or storefront record references."""
     if collection not in (LISTING, STOREFRONT):
         return []
     try:

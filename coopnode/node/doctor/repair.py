@@ -124,7 +124,7 @@ def _rebuild_database(data_dir: DataDirectory, own_id: bytes, env: Environment) 
 
 
 def _recover_chain(data_dir: DataDirectory, keys: MemberKeys, env: Environment) -> Iterator[str]:
-    """Fetch the governance chain from peers if too little of it remains to authenticate with them."""
+    """Fetch the governance blocks from peers if the salvaged ones no longer show that this node is a member."""
     context = NodeContext(data_dir, keys, config.load_config(data_dir.config), env, open_database(data_dir.database))
     try:
         if not context.is_member and not asyncio.run(

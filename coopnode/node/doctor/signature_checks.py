@@ -35,7 +35,7 @@ def iter_corrupt_rows(
 
 
 def _is_authentic(row: SignedRow, membership_state: CoopMembership | None) -> bool:
-    """Return whether the row is signed by one of its author's keys. Rows that cannot be checked pass."""
+    """Return whether a stored signed object has a valid signature by its author, or True if that cannot be checked."""
     try:
         if row.kind == ItemKind.IDENTITY.value:
             identity.decode_identity_statement(row.data)  # self-signed: parsing verifies it
@@ -79,7 +79,7 @@ def _is_signed_by_member(
 
 
 def verify_chain(tx: Transaction) -> tuple[CoopMembership | None, int | None]:
-    """Replay the governance chain. Return the membership after the last valid block, and that block's number.
+    """Verify the governance blocks. Return the membership state and the block number at the last valid block.
 
     The number is None if all blocks are valid, and -1 if the genesis block is unreadable.
     """

@@ -36,7 +36,7 @@ def format_code(code: bytes) -> str:
 
 
 def parse_code(text: str) -> bytes:
-    """Parse a code, ignoring case, spaces and hyphens. Raises InvalidInputError if it is mistyped."""
+    """Parse an archive's decryption code, ignoring case, spaces and hyphens. Raises InvalidInputError if mistyped."""
     try:
         data = base64.b32decode("".join(text.split()).replace("-", "").upper())
     except ValueError:
@@ -84,7 +84,7 @@ class ArchiveDecryptor:
         self._result = self._executor.submit(self._decrypt, writer, identity)
 
     def read(self, size: int) -> bytes:
-        """Return up to `size` bytes, or b"" at the end. `read(0)` only checks the code."""
+        """Return up to `size` decrypted bytes, or b"" at the end. `read(0)` only checks the decryption code."""
         if self._plaintext.peek(1):
             self._has_output = True
             return self._plaintext.read1(size)

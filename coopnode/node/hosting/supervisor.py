@@ -137,9 +137,9 @@ class TenantSupervisor:
             yield file
 
     def locate_tenant(self, name: str) -> tuple[HostedTenant, str]:
-        """Return a tenant and its local URL.
+        """Return a tenant (a hosted seller) and the local URL of its node.
 
-        Raises NotFoundError, or NodeError if it is not running (with the problem `opening` while it starts).
+        Raises NotFoundError, or NodeError if its node is not running or is still starting.
         """
         supervised = self._processes.get(name)
         if supervised is None:

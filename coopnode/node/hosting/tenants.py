@@ -27,7 +27,7 @@ _NAME = re.compile("[a-z0-9](?:[a-z0-9-]{0,38}[a-z0-9])?")
 
 
 class TenantStatus(StrEnum):
-    """Whether a tenant may run on this host."""
+    """Whether a tenant (a hosted seller) may run on this host."""
 
     ACTIVE = "active"
     STOPPED = "stopped"

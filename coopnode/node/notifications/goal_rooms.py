@@ -28,7 +28,10 @@ def is_room_or_rfq_notice(notice: NotificationRow) -> bool:
 def build_notification(
     tx: Transaction, context: NodeContext, notice: NotificationRow, url: str
 ) -> OutgoingNotification | None:
-    """Build a notification. Returns None if the guest has lost access or the room was deleted."""
+    """Build the notification for a goal room update or an RFQ response.
+
+    Returns None if the guest it is for has lost access, or the room was deleted.
+    """
     if notice.side == rfq_responses.NOTIFICATION_SCOPE:
         return _build_rfq_notification(tx, context, notice, url)
     membership, seat = (
@@ -91,7 +94,7 @@ def _build_rfq_notification(
 
 
 def describe_update(kind: str) -> str:
-    """Return a one-sentence summary of a room update."""
+    """Return a one-sentence summary of new activity in a goal room."""
     return {
         RoomNotificationKind.INVITED: _("You have been invited to a goal room."),
         RoomNotificationKind.REMOVED: _("You have been removed from a goal room."),

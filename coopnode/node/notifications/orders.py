@@ -32,7 +32,7 @@ MAX_NOTIFICATION_AGE_MS = 7 * DAY_MS
 def get_due_notifications(
     tx: Transaction, context: NodeContext, url: str, channel: DeliveryChannel
 ) -> list[OutgoingNotification]:
-    """Return the order, goal room and license notifications not yet sent on this channel."""
+    """Return the notifications about orders, goal rooms and storefront licenses not yet sent on this channel."""
     if context.membership is None:
         return []
     catalog = CatalogReader(tx, context)

@@ -51,7 +51,7 @@ class NotificationSource:
 def get_due_reminders(
     tx: Transaction, context: NodeContext, url: str, channel: DeliveryChannel = DeliveryChannel.WEBHOOK
 ) -> list[OutgoingNotification]:
-    """Return the unsent governance alerts and reminders for polls that the member has not voted in."""
+    """Return the unsent governance alerts, and the unsent reminders of polls that the member has not voted in."""
     membership = context.membership
     if membership is None:
         return []
@@ -110,14 +110,14 @@ def _build_alerts(tx: Transaction, context: NodeContext, url: str) -> Iterator[O
 def mark_reminder_sent(
     tx: Transaction, context: NodeContext, notification_id: str, channel: DeliveryChannel = DeliveryChannel.WEBHOOK
 ) -> None:
-    """Record that a reminder was sent, and drop the records of finished polls."""
+    """Record that a vote reminder or alert was sent, and forget those about finished polls."""
     state = context.require_membership().roster
     current = {sent_id for sent_id in _get_sent_ids(tx, channel) if _is_current(tx, state, sent_id)}
     tx.meta.set(SENT_META_KEYS[channel], " ".join(sorted(current | {notification_id})).encode())
 
 
 def _is_current(tx: Transaction, state: CoopState, notification_id: str) -> bool:
-    """Return whether the poll or alert that a reminder is about is still active or pending."""
+    """Return whether the poll or alert behind a reminder is still relevant."""
     subject, _dot, kind = notification_id.partition(".")
     if kind == "tellers":
         return subject == str(state.elected_until_ms)
@@ -164,7 +164,7 @@ def _is_cancelling() -> bool:
 async def _send_due(
     node: NodeRuntime, channel: NotificationChannel, source: NotificationSource, retries: dict[str, tuple[int, int]]
 ) -> None:
-    """Send due notifications. `retries` maps failed IDs to their next attempt time and backoff."""
+    """Send due notifications. `retries` maps the ID of each failed one to its next attempt time and backoff."""
     context = node.context
     with i18n.use_locale(context.config.language):
         notifications = await node.read(

@@ -64,7 +64,7 @@ def select_relays(tx: Transaction, context: NodeContext) -> list[bytes]:
 
 
 def _can_relay(tx: Transaction, context: NodeContext, member_id: bytes) -> bool:
-    """Return whether a member's node is publicly reachable and supports messaging."""
+    """Return whether a member's node can store messages for others: it is publicly reachable and supports messaging."""
     if member_id == context.member_id or not context.require_membership().roster.is_member(member_id):
         return False
     contact = get_contact(tx, member_id)

@@ -61,7 +61,7 @@ class DeliveryHost(Protocol):
         """Run *function* on a reader thread."""
 
     async def run_action(self, action: Callable[[Transaction], tuple[T, PostCommit]]) -> T:
-        """Run *action* in a write transaction, then its post-commit work."""
+        """Run *action* in a write transaction, then run its follow-up work, such as broadcasting."""
 
     async def write_without_sync(self, function: Callable[[Transaction], T]) -> T:
         """Write without waiting for fsync; a power failure may undo it."""
@@ -88,7 +88,7 @@ class MessageDeliveryService:
         self._urls: Sequence[str] = ()
 
     async def announce(self, urls: Sequence[str]) -> None:
-        """Publish this node's signed contact details and trigger maintenance."""
+        """Publish this node's signed contact details with these URLs, and wake the maintenance task."""
         self._urls = urls
         await self._publish_contact()
         self._run_maintenance.set()
@@ -129,7 +129,7 @@ class MessageDeliveryService:
             await self._transport.close()
 
     async def _maintenance_loop(self) -> None:
-        """Periodically rotate the encryption key, replace lost relays and run pending handlers."""
+        """Periodically rotate the encryption key, replace unusable relay nodes and process postponed messages."""
         startup_runs = (
             STARTUP_MAINTENANCE_RUNS  # relays are chosen from contact statements, which arrive soon after startup
         )
@@ -174,7 +174,7 @@ class MessageDeliveryService:
         self._next_due_ms = await self._host.read(lambda tx: tx.messages.get_next_due_ms())
 
     async def _deliver_batch(self, batch: DeliveryBatch) -> None:
-        """Deliver a batch to its recipient or, failing that, to their relays."""
+        """Deliver a batch of messages to the recipient or, failing that, to the recipient's relay nodes."""
         context, body = (
             self._host.context,
             messaging_envelopes.encode_packet_batch([envelope.data for envelope in batch.envelopes]),
@@ -201,7 +201,7 @@ class MessageDeliveryService:
             self.wake()
 
     async def _send_to_relays(self, batch: DeliveryBatch) -> list[int]:
-        """Send a batch to the recipient's relays; return how many of them stored each encrypted message."""
+        """Send messages to an offline recipient's relay nodes. Return, per message, how many relays stored it."""
         relay_counts = [0] * len(batch.envelopes)
         indexes = [index for index, envelope in enumerate(batch.envelopes) if outbox.needs_relay(envelope.entry)]
         if not indexes:
@@ -222,7 +222,7 @@ class MessageDeliveryService:
     # Incoming
 
     async def _poll_relays_loop(self) -> None:
-        """Fetch messages from our relays. A node without a public address long-polls each of them."""
+        """Fetch the messages that relay nodes hold for us. A node without a public address long-polls each relay."""
         polls: dict[bytes, asyncio.Task[None]] = {}
         try:
             while True:
@@ -248,12 +248,12 @@ class MessageDeliveryService:
             await asyncio.gather(*polls.values(), return_exceptions=True)
 
     async def _long_poll(self, relay: bytes, addresses: tuple[PeerAddressRow, ...]) -> None:
-        """Long-poll one relay, and pause if the request fails."""
+        """Long-poll one relay node for our messages, and pause if the request fails."""
         if not await self._fetch_from_relay(relay, addresses, LONG_POLL_TIMEOUT_S):
             await asyncio.sleep(RETRY_DELAY_S)
 
     async def _fetch_from_relay(self, relay: bytes, addresses: tuple[PeerAddressRow, ...], wait_s: int) -> bool:
-        """Fetch all messages from one relay; return whether it responded properly."""
+        """Fetch all messages that one relay node holds for us; return whether it responded properly."""
         acknowledged_ids = b""
         path = f"{RELAY_FETCH_PATH}?wait={wait_s}" if wait_s else RELAY_FETCH_PATH
         try:
@@ -328,7 +328,7 @@ def _maintenance_action(
 
 
 def _load_own_relays(tx: Transaction, context: NodeContext) -> tuple[dict[bytes, tuple[PeerAddressRow, ...]], bool]:
-    """Return our relays with their addresses, and whether we have no public address."""
+    """Return the addresses of the nodes that store messages for us (relays), and whether we lack a public address."""
     contact = None if context.membership is None else get_contact(tx, context.member_id)
     if contact is None:
         return {}, False

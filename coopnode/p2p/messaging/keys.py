@@ -20,7 +20,7 @@ DAY_MS = 24 * 3600 * 1000
 
 
 def ensure_current_key(tx: Transaction, context: NodeContext) -> bytes:
-    """Return the public key to advertise, rotating it if due and deleting expired keys."""
+    """Return the public key with which others encrypt messages to us. Rotate it if due and delete expired keys."""
     now_ms, stored_keys = context.env.now_ms(), tx.relay.list_keys()
     for later, earlier in pairwise(stored_keys):
         if later.created_at_ms + RELAY_RETENTION_MS + DAY_MS < now_ms:
@@ -40,7 +40,7 @@ def ensure_current_key(tx: Transaction, context: NodeContext) -> bytes:
 
 
 def get_private_key(tx: Transaction, context: NodeContext, key_id: bytes) -> bytes:
-    """Return the private key for *key_id*. Raises ProtocolError (decryption_failed) if it is unavailable."""
+    """Return our message decryption key *key_id*. Raises ProtocolError (decryption_failed) if it is unavailable."""
     stored_key = tx.relay.get_key(key_id)
     secret = None if stored_key is None else _decrypt_private_key(context, stored_key)
     if secret is None:

@@ -40,7 +40,7 @@ class OutgoingEnvelope:
 
 @dataclass(frozen=True, slots=True)
 class DeliveryBatch:
-    """The encrypted messages due for one member, with the addresses of the member and their relays."""
+    """The encrypted messages due for one member, with the addresses of that member and of their relay nodes."""
 
     member_id: bytes
     addresses: tuple[PeerAddressRow, ...]
@@ -51,7 +51,7 @@ class DeliveryBatch:
 
 
 def build_due_batches(tx: Transaction, context: NodeContext, busy: Collection[bytes]) -> list[DeliveryBatch]:
-    """Return one batch for each member with due messages, skipping the members in *busy*."""
+    """Group the messages that are due for delivery into one batch per recipient, skipping the members in *busy*."""
     now_ms = context.env.now_ms()
     batches: list[DeliveryBatch] = []
     for member_id in tx.messages.list_due_recipients(now_ms, now_ms + MAX_BACKOFF_MS):
@@ -127,7 +127,7 @@ def _encrypt_message(
 def record_delivery_results(
     tx: Transaction, context: NodeContext, batch: DeliveryBatch, results: Sequence[tuple[str, bytes]]
 ) -> None:
-    """Record the recipient's result for each message of a batch. Raises ProtocolError if their number is wrong."""
+    """Record the recipient's answer to each message of a batch. Raises ProtocolError if the counts differ."""
     if len(results) != len(batch.envelopes):
         raise ProtocolError(RejectionReason.WRONG_SHAPE, "the response must have exactly one result per envelope")
     now_ms, retries = context.env.now_ms(), []
@@ -153,7 +153,10 @@ def record_delivery_results(
 def record_unreachable(
     tx: Transaction, context: NodeContext, batch: DeliveryBatch, error_message: str, relay_counts: Sequence[int]
 ) -> None:
-    """Record that a recipient was unreachable. *relay_counts* is how many relays hold each message."""
+    """Reschedule a batch of messages whose recipient was unreachable.
+
+    *relay_counts* gives, for each message, how many relay nodes stored it for the recipient.
+    """
     now_ms, retries = context.env.now_ms(), []
     for envelope, relay_count in zip(batch.envelopes, relay_counts, strict=True):
         entry = replace(envelope.entry, relay_count=max(envelope.entry.relay_count, relay_count))
@@ -165,17 +168,17 @@ def record_unreachable(
 
 
 def needs_relay(entry: OutboxEntry) -> bool:
-    """Return whether an entry should be sent to the recipient's relays on this attempt."""
+    """Return whether this delivery attempt should also leave the message with the offline recipient's relay nodes."""
     return entry.relay_count == 0 or entry.attempts % RELAY_RESEND_ATTEMPTS == 0
 
 
 def is_stored_by_relay(result: tuple[str, bytes]) -> bool:
-    """Return whether a relay claims to have stored an envelope. Only a receipt proves delivery."""
+    """Return whether a relay node claims to have stored our message. Only the recipient's receipt proves delivery."""
     return result[0] == STORED
 
 
 def apply_backoff(entry: OutboxEntry, now_ms: int, error_message: str) -> OutboxEntry:
-    """Return the entry rescheduled with capped exponential backoff."""
+    """Return a copy of an outbox entry with its next delivery attempt delayed by capped exponential backoff."""
     wait_ms = min(INITIAL_BACKOFF_MS << min(entry.attempts, 20), MAX_BACKOFF_MS)
     return replace(entry, next_attempt_ms=now_ms + wait_ms, attempts=entry.attempts + 1, last_error=error_message[:500])
 

@@ -17,7 +17,10 @@ LAST_COUNTED_KEY = "last_counted_message"
 
 
 def serve_recovery_requests(tx: Transaction, context: NodeContext, requests: Iterable[tuple[bytes, int]]) -> PostCommit:
-    """Resend all messages since the requested time to restored members, once per request."""
+    """Resend direct messages to members who lost them by restoring a backup.
+
+    Each request is a member ID and the time from which to resend. It is served only once.
+    """
     post_commit, now_ms = PostCommit(), context.env.now_ms()
     for member_id, since_ms in requests:
         key = _get_request_key(member_id)
@@ -31,7 +34,7 @@ def serve_recovery_requests(tx: Transaction, context: NodeContext, requests: Ite
 
 
 def has_requested_recovery(tx: Transaction, member_id: bytes) -> bool:
-    """Return whether a member has ever requested recovery of their messages."""
+    """Return whether a member has ever asked for direct messages to be resent after restoring a backup."""
     return tx.meta.get_int(_get_request_key(member_id)) != 0
 
 
@@ -40,7 +43,7 @@ def _get_request_key(member_id: bytes) -> str:
 
 
 def load_recovery_requests(tx: Transaction) -> list[tuple[bytes, int]]:
-    """Return the resend requests in all members' contact details, in case a crash left some unserved."""
+    """Return (member ID, start time) for every member who asks, in their contact details, for messages to be resent."""
     contacts = (
         statements.decode_statement(item.data) for item in tx.gossip_items.list_by_topic(statements.CONTACT.encode())
     )
@@ -52,7 +55,11 @@ def load_recovery_requests(tx: Transaction) -> list[tuple[bytes, int]]:
 
 
 def advance_cursor_for_messages(tx: Transaction) -> None:
-    """Advance the gossip sequence number if messages were stored, so that peers' cursors reveal their loss."""
+    """Advance the gossip sequence number if direct messages were stored since the last call.
+
+    Peers remember that number. If this node later restores an older backup, it can tell from their higher number that
+    it has lost messages.
+    """
     last = tx.messages.get_last_seq()
     if last != tx.meta.get_int(LAST_COUNTED_KEY):
         tx.meta.set_int(LAST_COUNTED_KEY, last)

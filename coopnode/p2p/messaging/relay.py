@@ -20,7 +20,7 @@ MAX_TOTAL_BYTES = 1024 * MIB
 
 
 class MessageRelay:
-    """Stores relayed envelopes within one transaction, caching the storage totals."""
+    """Stores encrypted messages for offline members within one transaction, caching how much storage they use."""
 
     def __init__(self, tx: Transaction, context: NodeContext) -> None:
         self._tx = tx
@@ -28,7 +28,7 @@ class MessageRelay:
         self._usage_bytes: dict[tuple[str, bytes], int] = {}
 
     def store(self, envelope: MessagePacket) -> None:
-        """Store an envelope for another member. Raises ProtocolError (wrong_relay, not_member, quota)."""
+        """Store an encrypted message for an offline member. Raises ProtocolError (wrong_relay, not_member, quota)."""
         tx = self._tx
         contact = get_contact(tx, envelope.recipient_id)
         if contact is None or self._context.member_id not in contact.fields["relays"]:
@@ -67,7 +67,10 @@ class MessageRelay:
 
 
 def handle_fetch_request(tx: Transaction, context: NodeContext, request: MessagePacket) -> list[bytes]:
-    """Delete acknowledged and expired envelopes and return the next batch. *request* must be verified."""
+    """Return the next batch of messages that this relay holds for the requesting member.
+
+    Acknowledged and expired messages are deleted first. The caller must have verified the signature of *request*.
+    """
     acknowledged_ids = request.fields["acknowledged"]
     tx.relay.delete_envelopes(
         request.member_id, (acknowledged_ids[offset : offset + 32] for offset in range(0, len(acknowledged_ids), 32))

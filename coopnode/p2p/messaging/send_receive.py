@@ -55,7 +55,7 @@ class MessageThread:
 
 
 class MessageBox:
-    """The node's messages within one transaction. Follow-up work is collected in `post_commit`."""
+    """Sends and receives direct messages within one transaction. Follow-up work is collected in `post_commit`."""
 
     def __init__(self, tx: Transaction, context: NodeContext) -> None:
         self.tx = tx
@@ -80,7 +80,7 @@ class MessageBox:
 
     @property
     def can_auto_reply(self) -> bool:
-        """Whether this node may send automatic replies now."""
+        """Whether this node may currently send automatic replies to direct messages."""
         elapsed_ms = self.context.env.now_ms() - self.tx.meta.get_int(RESTORED_AT_KEY)
         return self.can_send and not 0 <= elapsed_ms < RECOVERY_GRACE_MS
 
@@ -89,7 +89,7 @@ class MessageBox:
     def load_thread(
         self, thread_id: bytes, received_before_ms: int = MAX_INT64, before: int = MAX_INT64
     ) -> MessageThread:
-        """Load a thread, optionally only the messages received before a time and an arrival number."""
+        """Load a conversation's messages, optionally only those stored before a given time and row ID."""
         by_author: defaultdict[bytes, list[DirectMessage]] = defaultdict(list)
         next_numbers: dict[bytes, int] = {}
         first: DirectMessage | None = None
@@ -112,9 +112,10 @@ class MessageBox:
         seat: int = 0,
         private: Mapping[str, Any] | None = None,
     ) -> DirectMessage:
-        """Sign a message and queue it for delivery on commit. *seat* is 0 for this member, or a guest's number.
+        """Sign a direct message and queue it for delivery when the transaction commits.
 
-        Raises NodeError if this node may not sign now, and ProtocolError if the message is invalid.
+        *seat* identifies the sender: 0 for this node's member, or the number of a guest who uses this node. Raises
+        NodeError if this node may not sign now, and ProtocolError if the message is invalid.
         """
         context = self.context
         membership = context.require_membership()
@@ -148,7 +149,7 @@ class MessageBox:
         return message
 
     def dispatch(self, kind: str, thread_id: bytes, *, urgent: bool = False) -> None:
-        """Run the handler of a thread in this transaction, or queue it if a handler is already running."""
+        """Run a conversation's message handler in this transaction, or queue it if a handler is already running."""
         if (kind, thread_id) in self._pending_threads:
             self._pending_threads.remove((kind, thread_id))
         self._pending_threads.insert(0 if urgent else len(self._pending_threads), (kind, thread_id))
@@ -169,10 +170,10 @@ class MessageBox:
     # Receiving
 
     def receive(self, envelopes: Iterable[bytes], *, from_relay: bool = False) -> list[DeliveryResult]:
-        """Process encrypted messages and return a result for each. With *from_relay*, receipts go to the outbox.
+        """Decrypt and process incoming direct messages, and return a result for each.
 
-        Handlers run after all messages are stored, so a node that recovers ten messages of a thread answers only the
-        last.
+        With *from_relay*, the sender is not connected, so delivery receipts are queued in the outbox. Handlers run
+        after all messages are stored, so a node that recovers ten messages of a conversation answers only the last.
         """
         results = []
         self._is_processing = True
@@ -215,7 +216,7 @@ class MessageBox:
         return RECEIVED, receipt
 
     def _receive_message(self, envelope: MessagePacket, membership: CoopMembership) -> None:
-        """Decrypt an envelope and store its message unless it is a duplicate. Raises ProtocolError."""
+        """Decrypt an incoming direct message and store it unless it is a duplicate. Raises ProtocolError."""
         context, tx = self.context, self.tx
         message, private = envelopes.decrypt_envelope(
             envelope, membership.coop_id, keys.get_private_key(tx, context, envelope.fields["key"])
@@ -278,7 +279,7 @@ class MessageBox:
         self.dispatch(message.kind, message.thread_id)
 
     def _predates_restore(self, message: DirectMessage) -> bool:
-        """Return whether a message waited at a relay while its author was restored, and so may be lost to them."""
+        """Return whether a message's author has restored a backup since sending it, and so may no longer have it."""
         if not recovery.has_requested_recovery(self.tx, message.member_id):
             return False
         contact = get_contact(self.tx, message.member_id)
@@ -287,10 +288,11 @@ class MessageBox:
     def _get_first_received_ms(
         self, envelope: MessagePacket, message: DirectMessage, membership: CoopMembership
     ) -> int | None:
-        """Return when this node first had a message that is resent after a restore, or None for a new message.
+        """Return when this node originally sent or received a message that it lost in a restore, or None if it is new.
 
-        Our own messages carry their send time. Others need our receipt; otherwise a buyer who orders and cancels could
-        make us believe that the goods are back in stock. Raises ProtocolError (proof_mismatch) for a wrong receipt.
+        Our own messages carry their send time. For other messages, the time comes from the receipt that we signed back
+        then. Without that proof, a buyer could pass off a new order and its cancellation as old ones and so inflate our
+        stock. Raises ProtocolError (proof_mismatch) for a wrong receipt.
         """
         own_id, other, data = self.context.member_id, envelope.member_id, envelope.fields["receipt"]
         is_own = message.member_id == own_id
@@ -303,9 +305,10 @@ class MessageBox:
         return message.sent_at_ms if is_own else int(receipt.fields["at_ms"])
 
     def _displace_message(self, own_message_id: bytes, sender_id: bytes) -> None:
-        """Remove a message written since a restore, to free its number for the recovered original.
+        """Delete one of our messages whose sequence number belongs to an older message recovered from a peer.
 
-        Raises ProtocolError (equivocation) if the sender has already acknowledged the newer message.
+        After restoring a backup, this node may have reused numbers. The deleted message is queued for resending if its
+        handler wants that. Raises ProtocolError (equivocation) if the peer has already acknowledged it.
         """
         stored = self.tx.messages.get(own_message_id)
         assert stored is not None, "the message occupies this position, so it is stored"
@@ -319,7 +322,7 @@ class MessageBox:
             self._displaced.append((message, messages.decode_private_part(message, stored.private)))
 
     def _resend_displaced(self) -> None:
-        """Resend our messages that gave up their numbers to ones recovered after a restore, with new numbers."""
+        """Resend our messages whose sequence numbers went to older messages recovered after a restore."""
         displaced, self._displaced = self._displaced, []
         for message, private in displaced:
             self.send(
@@ -340,7 +343,7 @@ class MessageBox:
     # Recovery
 
     def resend_thread(self, thread_id: bytes, member_id: bytes) -> None:
-        """Resend all messages of a thread to a participant that has lost some."""
+        """Resend all messages of a conversation, such as an order, to a participant that has lost some."""
         now_ms = self.context.env.now_ms()
         for data in self.tx.messages.list_thread(thread_id):
             self.tx.messages.requeue(messages.decode_direct_message(data).message_id, member_id, now_ms)
@@ -367,7 +370,7 @@ class MessageBox:
 
 
 def _decode_stored_message(data: bytes) -> DirectMessage:
-    """Decode a stored message. Short ones are cached, since each new message reloads its thread."""
+    """Decode a stored message. Short ones are cached, because a whole conversation is reloaded for each new message."""
     return _read_short(data) if len(data) <= MAX_CACHED_MESSAGE_BYTES else messages.decode_direct_message(data)
 
 

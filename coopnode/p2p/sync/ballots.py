@@ -27,7 +27,7 @@ MAX_PAGES = 256
 
 
 async def fetch_ballots(host: ForwardingHost, forwarder: QueryForwarder, poll_id: bytes, root: bytes) -> bool:
-    """Fetch and store the ballots that hash to *root*; return whether any node had them."""
+    """Fetch and store a poll's ballots if their combined hash equals *root*; return whether any node had them."""
     async for fetch in forwarder.iter_fetchers():
         ballots: list[SignedStatement] = []
         for _ in range(MAX_PAGES):

@@ -30,16 +30,16 @@ class DeltasTooLargeError(Exception):
 
 
 def mark_desync(tx: Transaction, stream: StreamId) -> None:
-    """Record that an author's own deltas do not produce the catalog root hash that they signed."""
+    """Record that applying a catalog's signed changes did not produce the root hash that its author signed."""
     stream_state = tx.catalogs.get_or_create_stream(stream)
     tx.catalogs.set_desync(stream_state, "the author's deltas do not produce the signed root")
 
 
 def apply_deltas(tx: Transaction, head: SignedHead, current: SignedHead, segments: DeltaSegments) -> DeltaResult:
-    """Advance a fully replicated catalog from version *current* to *head*, and store the deltas for peers.
+    """Update our full copy of a catalog from version *current* to *head*, and keep the changes (deltas) for peers.
 
-    Both must have the same epoch (major version). Raises ProtocolError (root_mismatch) if the deltas do not produce
-    *head*, and DeltasTooLargeError if trie sync is cheaper.
+    Both versions must have the same epoch (major version). Raises ProtocolError (root_mismatch) if the deltas do not
+    produce *head*, and DeltasTooLargeError if comparing Merkle tries would be cheaper.
     """
     stream_state = tx.catalogs.get_or_create_stream(head.stream)
     if stream_state.head != current.signed.to_bytes():
@@ -72,9 +72,9 @@ def apply_deltas(tx: Transaction, head: SignedHead, current: SignedHead, segment
 
 
 def inflate_segment(compressed: list[list[object]], exclude: Container[str] = ()) -> dict[str, bytes]:
-    """Decompress one catalog revision's deltas under a shared size limit, skipping collections in *exclude*.
+    """Decompress the changes of one catalog version, by collection (record type), skipping those in *exclude*.
 
-    The shape was validated when the message was decoded.
+    One size limit applies to all of them together. The shape was validated when the message was decoded.
     """
     bodies: dict[str, bytes] = {}
     remaining_bytes = MAX_DELTA_BYTES
@@ -93,12 +93,12 @@ def _get_signed_summary(head: SignedHead) -> DeltaSummary:
 
 
 def matches_signed_deltas(head: SignedHead, current: SignedHead, segments: DeltaSegments) -> bool:
-    """Return whether *segments* are exactly the changes that the author signed to follow version *current*."""
+    """Return whether *segments* hold exactly the signed changes from catalog version *current* to *head*."""
     if len(segments) != 1 or head.since_rev != current.version.rev:
         return False
     return chunks.summarize_delta(inflate_segment(segments[0][1])) == _get_signed_summary(head)
 
 
 def build_wire_segment(rev: int, bodies: bytes) -> list[object]:
-    """Convert stored deltas to their wire form."""
+    """Convert the stored changes of one catalog version to the form in which they are sent to peers."""
     return [rev, decode(bodies, 2 * MAX_DELTA_BYTES)]

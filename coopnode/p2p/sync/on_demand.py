@@ -37,12 +37,12 @@ class SyncStatus:
 
     @property
     def is_catch_up_finished(self) -> bool:
-        """Whether every peer exchange has completed or failed."""
+        """Whether the catch-up with every contacted peer has completed or failed."""
         return self.peers_synced + self.peers_failed == self.peers_contacted
 
     @property
     def is_in_sync(self) -> bool:
-        """Whether at least one exchange completed and all known data is stored."""
+        """Whether we have caught up with at least one peer and stored all data that we know of."""
         return self.is_catch_up_finished and self.peers_synced > 0 and not self.streams and not self.missing_heads
 
 
@@ -85,7 +85,7 @@ class OnDemandSync:
         )
 
     def stop(self) -> None:
-        """Cancel the remaining exchanges."""
+        """Cancel the catch-ups with peers that are still running."""
         for task in self._tasks.values():
             task.cancel()
 

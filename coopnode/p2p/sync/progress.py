@@ -23,7 +23,7 @@ class TransferRate:
     _total: int = 0
 
     def record(self, count: int, now_ms: int) -> None:
-        """Record that *count* more units have arrived."""
+        """Add *count* newly transferred units, such as records or bytes, to the rate estimate."""
         self._total += count
         self._samples.append((now_ms, self._total))
         while len(self._samples) > 2 and self._samples[1][0] <= now_ms - WINDOW_MS:

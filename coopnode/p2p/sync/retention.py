@@ -31,7 +31,7 @@ MAX_PROFILE_LAG_MS = 3_600_000
 
 @dataclass(frozen=True, slots=True)
 class TrimmedStream:
-    """Records dropped from the local copy of a catalog, for updating read models such as the search index."""
+    """The records dropped from our copy of a catalog, so that the search index and other derived data can follow."""
 
     stream: StreamId
     changed: Mapping[str, CollectionChanges]
@@ -45,7 +45,7 @@ def get_wanted_collections(tx: Transaction, scope: ReplicaScope, head: SignedHea
 
 
 def is_in_sync(tx: Transaction, scope: ReplicaScope, head: SignedHead) -> bool:
-    """Return whether the local copy of a catalog is at version *head* and has exactly the wanted collections."""
+    """Return whether our copy of a catalog is at version *head* and has exactly the record types we replicate."""
     if not scope.is_replicated(head.stream.member_id):
         return True
     stream_state = tx.catalogs.get_stream(head.stream)
@@ -62,7 +62,11 @@ def is_in_sync(tx: Transaction, scope: ReplicaScope, head: SignedHead) -> bool:
 
 
 def _can_lag(scope: ReplicaScope, stream_state: StreamState, head: SignedHead) -> bool:
-    """Return whether an update can be skipped: only a recent shop profile is stored, and no region filter uses it."""
+    """Return whether syncing another member's catalog update can be put off.
+
+    It can if we replicate only that member's shop profile, our copy is recent, and no region filter depends on the
+    profile's location.
+    """
     if (
         stream_state.head is None
         or scope.regions is not None
@@ -89,7 +93,7 @@ def find_lagging_heads(tx: Transaction, scope: ReplicaScope) -> list[SignedHead]
 
 
 def trim_replicas(tx: Transaction, scope: ReplicaScope) -> list[TrimmedStream]:
-    """Drop the records that this node no longer replicates; return the changes for the read models."""
+    """Drop the catalog records that this node no longer replicates. Return them so that indexes can be updated."""
     trimmed = []
     for stream_state in tx.catalogs.list_streams(include_incomplete=True):
         if not scope.is_replicated(stream_state.stream.member_id):

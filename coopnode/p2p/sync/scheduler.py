@@ -62,10 +62,10 @@ class SyncHost(sync_trie_sync.TrieSyncHost, Protocol):
         """Run *function* on a reader thread."""
 
     def can_fetch(self, head: SignedHead) -> bool:
-        """Return whether the author's quota allows fetching this catalog version now."""
+        """Return whether the publishing quota of a catalog's author allows fetching this version now."""
 
     def rank_sync_peers(self, author: bytes, providers: list[PeerConnection]) -> list[PeerConnection]:
-        """Return the open connections in the order in which to try them."""
+        """Return the open connections in the order in which to request a catalog from them."""
 
 
 @dataclass(slots=True)
@@ -79,7 +79,7 @@ class StreamSyncJob:
 
 
 class DeltaSyncOutcome(Enum):
-    """The outcome of a delta request to one peer."""
+    """The outcome of asking one peer for the changes (deltas) between two catalog versions."""
 
     SYNCED = auto()
     NEEDS_TRIE_SYNC = auto()
@@ -123,7 +123,7 @@ class SyncScheduler:
         return len(self._tasks)
 
     async def get_progress(self) -> list[StreamSyncProgress]:
-        """Return the progress of each catalog: running trie syncs first, then estimates for the rest."""
+        """Return the sync progress of each catalog: running downloads first, then estimates for the queued ones."""
         active = {
             stream: progress
             for stream, trie_sync in self.trie_syncs.items()
@@ -141,7 +141,7 @@ class SyncScheduler:
 
     @property
     def transfer_totals(self) -> tuple[int, int]:
-        """Records and bytes fetched since startup."""
+        """The number of catalog records and bytes fetched since startup."""
         trie_syncs = self.trie_syncs.values()
         return (
             self.records_in + sum(trie_sync.records_in for trie_sync in trie_syncs),
@@ -173,7 +173,7 @@ class SyncScheduler:
             self._start_task(stream)  # scheduled again between the task's end and this callback
 
     async def _sync_stream(self, stream: StreamId) -> None:
-        """Sync in rounds over all available peers, with exponential backoff between rounds."""
+        """Sync one catalog, retrying over all available peers with exponential backoff between rounds."""
         job = self._jobs[stream]
         rounds = 0
         while rounds < MAX_ROUNDS:
@@ -194,9 +194,9 @@ class SyncScheduler:
         self._jobs.pop(stream, None)
 
     async def _run_round(self, target: SignedHead, connections: list[PeerConnection]) -> tuple[bool, int, bool]:
-        """Wait until fewer than the maximum number of syncs run, then try to sync a catalog to version *target*.
+        """Make one attempt to sync a catalog to version *target*, first waiting if too many syncs are running.
 
-        Returns whether it is synced, the retry delay that busy peers asked for, and whether any chunk arrived.
+        Returns whether it is synced, the retry delay that busy peers asked for, and whether any records arrived.
         """
         self._queued += 1
         try:
@@ -224,7 +224,7 @@ class SyncScheduler:
             self._semaphore.release()
 
     async def _back_off(self, job: StreamSyncJob, rounds: int, retry_ms: int) -> None:
-        """Wait before the next attempt; a peer that announced the version may still be syncing it, or be busy."""
+        """Wait before retrying a catalog sync. Peers may be busy, or still downloading that version themselves."""
         wait_ms = INITIAL_BACKOFF_MS * 2**rounds
         wait_ms = max(self._host.context.env.random_int(wait_ms // 2, wait_ms), retry_ms)
         try:
@@ -242,7 +242,7 @@ class SyncScheduler:
     ) -> tuple[DeltaSyncOutcome, list[PeerConnection]]:
         """Send a request to one peer after another, without waiting for slow ones, until a response is usable.
 
-        Returns the outcome and the peers that may still have the catalog version.
+        Returns the outcome and the peers that may still be able to serve the requested catalog version.
         """
         now_ms = self._host.context.env.monotonic_ms()
         untried = deque(
@@ -277,7 +277,7 @@ class SyncScheduler:
     async def _sync_by_deltas(
         self, head: SignedHead, current: SignedHead, connections: Sequence[PeerConnection]
     ) -> tuple[DeltaSyncOutcome, list[PeerConnection]]:
-        """Advance a fully replicated catalog from version *current* to *head* with deltas."""
+        """Update our full copy of a catalog from version *current* to *head* by fetching only the changes (deltas)."""
 
         async def handle_deltas(connection: PeerConnection, response: DeltaResponse) -> DeltaSyncOutcome:
             return await self._apply_delta_response(head, current, connection, response)
@@ -289,7 +289,7 @@ class SyncScheduler:
     async def _sync_partial(
         self, head: SignedHead, current: SignedHead, connections: Sequence[PeerConnection]
     ) -> tuple[DeltaSyncOutcome, list[PeerConnection]]:
-        """Advance a partially replicated catalog to *head*: fetch its list of collections, then deltas if needed."""
+        """Update a partial copy of a catalog to version *head*: fetch a hash per record type, then any changes."""
         walk, request = await self._host.write(partial_deltas.start_partial_sync, head, self._host.scope)
 
         async def handle_state(connection: PeerConnection, response: TrieResponse) -> DeltaSyncOutcome:
@@ -320,7 +320,7 @@ class SyncScheduler:
     async def _apply_partial_deltas(
         self, walk: TrieSync, current: SignedHead, segments: DeltaSegments
     ) -> DeltaSyncOutcome:
-        """Apply deltas to the replicated collections, and store only the hashes and sizes of the others."""
+        """Apply catalog changes to the record types that we replicate. For the others, store only hashes and sizes."""
         try:
             changed, change_seq = await self._host.write(partial_deltas.apply_partial_deltas, walk, current, segments)
         except ProtocolError as rejection:
@@ -333,7 +333,7 @@ class SyncScheduler:
     async def _get_delta_target(
         self, head: SignedHead, connection: PeerConnection, response: DeltaResponse
     ) -> SignedHead | DeltaSyncOutcome:
-        """Return the catalog version that a response's deltas lead to, or a `DeltaSyncOutcome` if they are unusable."""
+        """Return the catalog version that a peer's deltas lead to, or a `DeltaSyncOutcome` if they are unusable."""
         if response.head is None:
             # A partial replica serves no deltas but may still have the wanted collections.
             return (
@@ -374,7 +374,10 @@ class SyncScheduler:
         self.bytes_in += sum(len(body) for _, bodies in segments for _, body in bodies if isinstance(body, bytes))
 
     async def _sync_by_trie(self, head: SignedHead, connections: Sequence[PeerConnection]) -> tuple[bool, int, bool]:
-        """Repeat trie sync until all wanted collections are stored. Returns the same as `_run_round`."""
+        """Sync a catalog by comparing Merkle tries, repeating until all wanted record types are stored.
+
+        Returns the same as `_run_round`.
+        """
         made_progress = False
         for _ in range(MAX_TRIE_SYNCS_PER_HEAD):
             is_synced, retry_ms, received_data = await self._run_trie_sync(head, connections)
@@ -387,7 +390,7 @@ class SyncScheduler:
         return False, 0, made_progress
 
     async def _run_trie_sync(self, head: SignedHead, connections: Sequence[PeerConnection]) -> tuple[bool, int, bool]:
-        """Run one trie sync to the catalog version *head*. Returns the same as `_run_round`."""
+        """Try once to sync a catalog to version *head* by comparing Merkle tries. Returns the same as `_run_round`."""
         if not connections:
             return False, 0, False
         trie_sync = await sync_trie_sync.start_trie_sync(
@@ -428,7 +431,7 @@ async def _process_response(
 
 
 def _count_records(tx: Transaction, streams: Sequence[StreamId]) -> list[tuple[int, int]]:
-    """Return, per catalog, the number of stored records and the number that this node does not replicate."""
+    """Return, per catalog, the number of records stored here and the number that this node chooses not to replicate."""
     counts = []
     for stream_state in map(tx.catalogs.get_stream, streams):
         summary_maps = (
@@ -443,7 +446,7 @@ def _count_records(tx: Transaction, streams: Sequence[StreamId]) -> list[tuple[i
 
 
 def _load_sync_state(tx: Transaction, head: SignedHead, scope: ReplicaScope) -> tuple[StreamState, bool, bool]:
-    """Return a catalog's stored state, whether it is at version *head*, and whether it is fully replicated."""
+    """Return our stored state of a catalog, whether it is at version *head*, and whether we hold all its records."""
     stream_state = tx.catalogs.get_or_create_stream(head.stream)
     is_full_replica = (
         not stream_state.remote_summaries and get_wanted_collections(tx, scope, head) is accept_all_collections
@@ -452,5 +455,8 @@ def _load_sync_state(tx: Transaction, head: SignedHead, scope: ReplicaScope) -> 
 
 
 def _can_use_deltas(current: SignedHead, head: SignedHead) -> bool:
-    """Return whether deltas can lead from catalog version *current* to *head*: newer, with the same major part."""
+    """Return whether deltas can update a catalog from *current* to *head*.
+
+    That requires *head* to be newer and in the same epoch (major version).
+    """
     return current.version < head.version and current.version.epoch == head.version.epoch

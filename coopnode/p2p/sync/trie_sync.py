@@ -57,18 +57,18 @@ class TrieSyncHost(Protocol):
         """Update read models, such as the search index, after a synced catalog was committed."""
 
     def start_preindexing(self, stream: StreamId) -> None:
-        """Prepare to index listings while they download, for a catalog that has none stored yet."""
+        """Prepare to add listings to the search index while a catalog is downloaded for the first time."""
 
     async def stage_chunks(self, stream: StreamId, function: Callable[[Transaction], list[StagedListingChunk]]) -> None:
-        """Run *function* in the writer's transaction; the listing chunks it returns may be indexed early."""
+        """Run *function* in a write transaction. The listings that it returns may be indexed before the sync ends."""
 
     async def ingest_head(self, data: bytes, connection: PeerConnection) -> SignedHead | None:
-        """Validate and store a signed catalog version (head) from a response; return it if it is valid."""
+        """Validate and store a signed catalog version that a peer sent during sync; return it if it is valid."""
 
 
 @dataclass(frozen=True, slots=True)
 class StreamSyncResult:
-    """The changes committed by a finished sync."""
+    """The changes that a finished sync made to our copy of a catalog."""
 
     stream: StreamId
     changed: dict[str, CollectionChanges]
@@ -77,7 +77,7 @@ class StreamSyncResult:
 
 @dataclass(frozen=True, slots=True)
 class StagedListingChunk:
-    """A verified chunk of listings, held back until the rest of its catalog version arrives."""
+    """A verified batch of downloaded listings that stays invisible until the whole catalog version has arrived."""
 
     chunk_id: int
     chunk: RecordChunk
@@ -85,7 +85,7 @@ class StagedListingChunk:
 
 @dataclass(slots=True)
 class TrieSyncDriver:
-    """One trie sync in progress and its statistics."""
+    """Runs the download of one catalog by Merkle trie comparison, and tracks its statistics."""
 
     host: TrieSyncHost
     env: Environment
@@ -134,7 +134,7 @@ class TrieSyncDriver:
         )
 
     async def run(self, connections: Sequence[PeerConnection]) -> bool:
-        """Sync until all chunks are downloaded or no peer is left; return whether the sync is complete."""
+        """Download until the catalog is complete or no peer is left; return whether it is complete."""
         self._standby = list(connections)
         try:
             while not self.walk.is_done:
@@ -180,7 +180,7 @@ class TrieSyncDriver:
             )
 
     async def _wait_for_progress(self) -> None:
-        """Wait for a response, a finished staging task or a deadline, and process the result."""
+        """Wait until a peer responds, a response has been stored or a deadline passes, and process the result."""
         if self._staging is None and self._unstaged:
             self._staging = asyncio.create_task(self._stage_response(*self._unstaged.popleft()))
         tasks = {*self._in_flight, *([self._staging] if self._staging is not None else [])}
@@ -229,7 +229,7 @@ class TrieSyncDriver:
                 connection.close(rejection.reason, rejection.detail)
 
     async def _stage_response(self, assignment: RequestAssignment[PeerConnection], response: TrieResponse) -> None:
-        """Verify and stage a response; disconnect the peer if it is invalid."""
+        """Verify a peer's sync response and store its records. Disconnect the peer if the response is invalid."""
         count = 0
 
         def stage_in_transaction(tx: Transaction) -> list[StagedListingChunk]:
@@ -266,7 +266,7 @@ class TrieSyncDriver:
         return max(1, min(waits)) if waits else 0
 
     def _is_slow(self) -> bool:
-        """Return whether the time slice is used up at less than one response per second."""
+        """Return whether this sync has run longer than `TIME_SLICE_MS` and averages under one response per second."""
         elapsed_ms = self.env.monotonic_ms() - self.started_ms
         return elapsed_ms > TIME_SLICE_MS and self.responses * 1000 < elapsed_ms
 
@@ -274,7 +274,7 @@ class TrieSyncDriver:
 async def start_trie_sync(
     host: TrieSyncHost, env: Environment, head: SignedHead, has_waiters: Callable[[], bool]
 ) -> TrieSyncDriver:
-    """Prepare a trie sync from the local copy of a catalog to the wanted collections of version *head*."""
+    """Prepare to sync our copy of a catalog to version *head* by comparing Merkle tries."""
     walk, is_initial = await host.write(_create_walk, head, host.scope)
     if is_initial:
         host.start_preindexing(head.stream)
@@ -282,7 +282,7 @@ async def start_trie_sync(
 
 
 async def commit_trie_sync(host: TrieSyncHost, trie_sync: TrieSyncDriver) -> bool:
-    """Make the downloaded chunks the local copy of the catalog; return whether they matched the signed root hash."""
+    """Make the downloaded records our copy of the catalog; return whether they matched the signed root hash."""
     try:
         await host.on_stream_synced(await host.write(_commit_walk, trie_sync.walk))
     except ProtocolError:
@@ -300,7 +300,7 @@ def _discard_staged(tx: Transaction, stream: StreamId) -> None:
 
 
 def _create_walk(tx: Transaction, head: SignedHead, scope: ReplicaScope) -> tuple[TrieSync, bool]:
-    """Create the sync state machine from the local copy; also return whether no listings are stored yet."""
+    """Create the state machine that syncs our copy of a catalog. Also return whether that copy has no listings yet."""
     stream_state = tx.catalogs.get_or_create_stream(head.stream)
 
     def get_summary(collection: str, prefix: str) -> SubtreeSummary:
@@ -313,7 +313,7 @@ def _create_walk(tx: Transaction, head: SignedHead, scope: ReplicaScope) -> tupl
 def _verify_and_stage(
     tx: Transaction, walk: TrieSync, request: TrieRequest, response: TrieResponse
 ) -> tuple[list[StagedListingChunk], int]:
-    """Verify and stage one response; return its listing chunks and the number of records."""
+    """Verify and store a peer's sync response. Return its chunks (batches) of listings and its total record count."""
     changes = walk.receive(request, response)
     stream_state = tx.catalogs.get_or_create_stream(walk.head.stream)
     staged = []

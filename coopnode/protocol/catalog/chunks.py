@@ -42,7 +42,7 @@ class RecordChunk:
 
 
 def encode_chunk(records: Sequence[tuple[bytes, bytes]]) -> bytes:
-    """Encode (key, value) pairs that are already ordered by SHA-256(key).
+    """Compress catalog records into a chunk. The (key, value) pairs must be ordered by SHA-256(key).
 
     A large chunk is one zlib stream with a full flush about every `PART_BYTES`, so that `read_chunk_value` can inflate
     a single part.
@@ -63,7 +63,7 @@ def encode_chunk(records: Sequence[tuple[bytes, bytes]]) -> bytes:
 
 
 def read_chunk_value(packed: bytes, key: bytes, value_hash: bytes, position: float) -> bytes | None:
-    """Return one value without inflating the whole chunk, or None if the caller must decode all of it.
+    """Read one record's value from a compressed chunk of records, or return None if the whole chunk must be decoded.
 
     `position` is the record's relative position, from 0 to 1. The value is checked against `value_hash` because a
     malicious chunk's parts may decode differently from the whole.
@@ -101,10 +101,10 @@ def _array_header(count: int) -> bytes:
 
 
 def decode_chunk(packed: bytes, prefix: str) -> RecordChunk:
-    """Decode a chunk for the subtree at `prefix` (hex nibbles) and compute its trie entries.
+    """Decode a chunk (all records of the Merkle subtree at the hex `prefix`) and compute the records' digests.
 
-    Raises ProtocolError for invalid encoding, record_key, or chunk_mismatch if a record is out of order or outside the
-    prefix.
+    Raises ProtocolError: chunk_mismatch if a record is out of order or outside the prefix, record_key for an invalid
+    key, or an encoding error.
     """
     raw = inflate(packed, MAX_CHUNK_BYTES + CHUNK_ENTRIES * _OVERHEAD_BYTES)
     flat = unpack(raw)
@@ -148,7 +148,7 @@ class DeltaSummary:
 
 
 def encode_delta(delta: CatalogDelta) -> dict[str, bytes]:
-    """Return the uncompressed delta body of each collection."""
+    """Encode the changes between two catalog versions as one uncompressed byte string per record type."""
     return {
         name: encode([item for key in sorted(changes) for item in (key, changes[key])])
         for name, changes in sorted(delta.items())
@@ -157,9 +157,10 @@ def encode_delta(delta: CatalogDelta) -> dict[str, bytes]:
 
 
 def summarize_delta(bodies: Mapping[str, bytes]) -> DeltaSummary:
-    """Hash a delta as SHA-256(0x05 || [[collection, n, SHA-256(body)], ...]).
+    """Return the hash, operation count and size of the changes between two catalog versions.
 
-    Safe to call on received bodies before `decode_delta`. Raises ProtocolError if they are malformed.
+    The hash is the SHA-256 of the byte 0x05 followed by `[[collection, n, SHA-256(body)], ...]`. Safe to call on
+    received bodies before `decode_delta`. Raises ProtocolError if they are malformed.
     """
     rows: list[list[object]] = []
     total = 0
@@ -174,7 +175,10 @@ def summarize_delta(bodies: Mapping[str, bytes]) -> DeltaSummary:
 
 
 def decode_delta(bodies: Mapping[str, bytes]) -> dict[str, dict[bytes, bytes | None]]:
-    """Decode a delta. Raises ProtocolError (wrong_shape, record_key, too_large, not_canonical, malformed)."""
+    """Decode the changes between two catalog versions.
+
+    Raises ProtocolError (wrong_shape, record_key, too_large, not_canonical, malformed).
+    """
     total = 0
     size = 0
     delta: dict[str, dict[bytes, bytes | None]] = {}

@@ -51,7 +51,7 @@ RawRecord = tuple[str, bytes, bytes]
 
 @dataclass(frozen=True, slots=True)
 class WitnessList:
-    """One part of a member's list of the records that an elected officer had published by the end of their term."""
+    """One part of a member's list of the records that an elected officer had published when leaving office."""
 
     office: str
     author_id: bytes
@@ -60,7 +60,7 @@ class WitnessList:
 
 
 def compute_record_digest(collection: str, key: bytes, value: bytes) -> bytes:
-    """Return the digest that identifies a record in a witness list."""
+    """Return the hash by which other members attest that a former officer had published this catalog record."""
     encoded = encode([collection, key, value])
     return hashlib.sha256(b"coopnode/countersigned/v1\0" + encoded).digest()[:DIGEST_BYTES]
 
@@ -71,7 +71,10 @@ def compute_record_digest(collection: str, key: bytes, value: bytes) -> bytes:
 def build_witness_list(
     office: str, author_id: bytes, digests: Sequence[bytes], at_ms: int
 ) -> list[tuple[bytes, dict[str, Any]]]:
-    """Return the (key, value) catalog records that publish a list of digests. An empty list still yields one record."""
+    """Return the (key, value) catalog records in which a member lists the digests of a former officer's records.
+
+    A long list is split into several records. An empty list still yields one.
+    """
     parts = [digests[offset : offset + _MAX_DIGESTS] for offset in range(0, max(1, len(digests)), _MAX_DIGESTS)]
     return [
         (make_witness_list_key(office, author_id, number), {"at_ms": at_ms, "digests": b"".join(part)})
@@ -80,12 +83,15 @@ def build_witness_list(
 
 
 def make_witness_list_key(office: str, author_id: bytes, number: int) -> bytes:
-    """Return the record key of one part of a witness list. Parts are numbered from 0."""
+    """Return the catalog key for part `number` (from 0) of a member's list of a former officer's records."""
     return f"{office}/{author_id.hex()}/{number}".encode()
 
 
 def decode_witness_list(key: bytes, value: bytes) -> WitnessList:
-    """Decode one part of a witness list. Raises ProtocolError (record_key, record_value) or for invalid encoding."""
+    """Decode one part of a list in which a member attests a former officer's records.
+
+    Raises ProtocolError (record_key, record_value, or an encoding error).
+    """
     office, _, rest = key.decode(errors="replace").partition("/")
     member, _, number = rest.partition("/")
     if not office or len(member) != 2 * MEMBER_ID_BYTES or not _HEX.issuperset(member) or not number:
@@ -99,17 +105,20 @@ def decode_witness_list(key: bytes, value: bytes) -> WitnessList:
 
 
 def make_copy_key(author_id: bytes, digest: bytes) -> bytes:
-    """Return the key for a copy of a member's record."""
+    """Return the catalog key under which a member publishes a backup copy of a former officer's record."""
     return f"{author_id.hex()}/{digest.hex()}".encode()
 
 
 def make_record_copy(row: RawRecord) -> dict[str, Any]:
-    """Return the record value that holds a copy of `row`."""
+    """Wrap an elected officer's catalog record so that another member can publish it as a backup copy."""
     return dict(zip(("collection", "key", "value"), row, strict=True))
 
 
 def decode_record_copy(author_id: bytes, key: bytes, value: bytes) -> RawRecord:
-    """Decode a copy of a member's record. Raises ProtocolError (record_key, record_value) or for invalid encoding."""
+    """Decode a backup copy that a member keeps of a former officer's catalog record.
+
+    Raises ProtocolError (record_key, record_value, or an encoding error).
+    """
     fields = _decode_fields(RECORD_COPIES, key, value, _COPY_FIELDS)
     row = fields["collection"], fields["key"], fields["value"]
     if key != make_copy_key(author_id, compute_record_digest(*row)):
@@ -134,7 +143,10 @@ def _decode_fields(
 
 
 def order_witnesses(author_id: bytes, members: Iterable[bytes]) -> list[bytes]:
-    """Return all members except the author, in the pseudorandom order in which they are chosen as witnesses."""
+    """Return the members in the pseudorandom order in which they are chosen to attest a former officer's records.
+
+    The officer (the records' author) is excluded.
+    """
     by_hash = {
         hashlib.sha256(b"coopnode/witness/v1\0" + author_id + member_id).digest(): member_id
         for member_id in members
@@ -146,7 +158,7 @@ def order_witnesses(author_id: bytes, members: Iterable[bytes]) -> list[bytes]:
 def merge_witness_lists(
     parts_by_witness: Mapping[bytes, Iterable[WitnessList]], office: str, author_id: bytes, since_ms: int
 ) -> dict[bytes, frozenset[bytes]]:
-    """Return, by witness, the digests listed since `since_ms` for the records of one holder of an elected office."""
+    """Return, for each witnessing member, the digests of a former officer's records that it listed since `since_ms`."""
     by_witness: defaultdict[bytes, set[bytes]] = defaultdict(set)
     for member_id, parts in parts_by_witness.items():
         for part in parts:
@@ -162,9 +174,10 @@ def merge_witness_lists(
 def get_confirmed_digests(
     lists: Mapping[bytes, frozenset[bytes]], author_id: bytes, *, is_deleted: bool = False
 ) -> frozenset[bytes] | None:
-    """Return the digests listed by at least half of the witnesses, or None if there are too few witnesses.
+    """Return the digests of a former officer's records that at least half of the witnessing members have listed.
 
-    A deleted record no longer has its author's signature, so `is_deleted` requires a strict majority.
+    Returns None if there are too few witnesses. With `is_deleted`, a strict majority is required, because a deleted
+    record no longer has its author's signature.
     """
     witnesses = order_witnesses(author_id, lists)[:MAX_WITNESSES]
     if len(witnesses) < MIN_WITNESSES:

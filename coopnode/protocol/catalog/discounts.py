@@ -47,8 +47,9 @@ def get_storewide_discount_bp(
 ) -> int:
     """Return the store-wide discount that a seller's rules grant a member, in basis points.
 
-    Mutual rules count at face value. Rules limited to some listings or to a minimum quantity are ignored; otherwise
-    discounting one unsold item would earn a reciprocal discount on everything.
+    Mutual (reciprocal) discounts count in full, whatever the member grants in return. Rules limited to some listings or
+    to a minimum quantity are ignored; otherwise discounting one unsold item would earn a reciprocal discount on
+    everything.
     """
     buyer = DiscountBuyer(member_id, meets_criterion, BASIS_POINTS)
     return max(
@@ -92,18 +93,21 @@ def calculate_price(
 
 
 def get_discount_bp(rule: DiscountRule, buyer: DiscountBuyer) -> int:
-    """Return the buyer's discount in basis points. Mutual rules are capped at what the buyer grants."""
+    """Return a rule's discount for a buyer, in basis points.
+
+    A mutual (reciprocal) discount is capped at the discount that the buyer grants the seller in return.
+    """
     discount_bp = int(rule.get("discount_bp", 0))
     return min(discount_bp, buyer.reciprocal_bp) if rule["audience"] == MUTUAL else discount_bp
 
 
 def is_expired(rule: DiscountRule, now_ms: int) -> bool:
-    """Return whether the rule has expired."""
+    """Return whether a discount rule has expired."""
     return now_ms > int(rule.get("until_ms", now_ms))
 
 
 def _is_storewide(rule: DiscountRule, now_ms: int) -> bool:
-    """Return whether the rule currently applies to all listings and quantities."""
+    """Return whether a discount rule currently applies to all listings and quantities."""
     return (
         not is_expired(rule, now_ms)
         and rule.get("min_quantity", 1) == 1
@@ -112,7 +116,7 @@ def _is_storewide(rule: DiscountRule, now_ms: int) -> bool:
 
 
 def matches_buyer(rule: DiscountRule, buyer: DiscountBuyer) -> bool:
-    """Return whether the buyer is in the rule's audience."""
+    """Return whether a buyer is among those to whom a discount rule is offered."""
     match rule["audience"]:
         case "members":
             return True

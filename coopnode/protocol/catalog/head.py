@@ -87,7 +87,7 @@ class SignedHead:
 
     @property
     def head_id(self) -> bytes:
-        """SHA-256 of the body, 32 bytes."""
+        """The 32-byte ID of this signed catalog version: the SHA-256 of its signed bytes."""
         return self.signed.object_id
 
     @property
@@ -163,8 +163,9 @@ def verify_head(head: SignedHead, coop_id: bytes, identity: MemberIdentity) -> N
 def check_head_supersedes(new: SignedHead, current: SignedHead | None) -> None:
     """Raise ProtocolError unless `new` is a newer catalog version than `current`.
 
-    The reason is stale for an older or identical head, and equivocation for different content at the same version. On
-    equivocation the caller keeps both as evidence and uses `wins_tie` until a newer head arrives.
+    The reason is `stale` for an older or identical version, and `equivocation` for different content under the same
+    version number. On equivocation the caller keeps both as evidence and picks one with `wins_tie` until a newer
+    version arrives.
     """
     if current is None or new.version > current.version:
         return
@@ -176,7 +177,7 @@ def check_head_supersedes(new: SignedHead, current: SignedHead | None) -> None:
 
 
 def wins_tie(new: SignedHead, current: SignedHead) -> bool:
-    """Return whether `new` has the same version as `current` and wins by having the lower ID."""
+    """Return whether two signed catalog heads have the same version number and `new` wins by its lower hash."""
     return new.version == current.version and new.head_id < current.head_id
 
 
@@ -190,7 +191,7 @@ def check_not_future(head: SignedHead, now_ms: int) -> None:
 
 
 def next_version(current: StreamVersion | None, epoch: int, now_us: int) -> StreamVersion:
-    """Return the next version of our own catalog: the current time, but always above `current`."""
+    """Return the next version number for our catalog: the current time in microseconds, but always above `current`."""
     if current is None or epoch > current.epoch:
         return StreamVersion(epoch, max(now_us, 1))
     return StreamVersion(current.epoch, max(now_us, current.rev + 1))

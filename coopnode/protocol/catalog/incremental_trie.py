@@ -29,7 +29,7 @@ class IncrementalTrie:
     """Either sixteen children or none."""
 
     def with_changes(self, changes: Mapping[bytes, bytes | None], depth: int = 0) -> IncrementalTrie:
-        """Return the subtree at `depth` with `changes` applied: SHA-256(key) -> new entry, or None to delete."""
+        """Return a copy of this subtree with `changes` applied: SHA-256(key) -> record digest, or None to delete."""
         if not changes:
             return self
         if not self.children:
@@ -50,7 +50,7 @@ EMPTY_TRIE = IncrementalTrie(0, 0, trie.EMPTY_HASH, b"")
 
 
 def build_trie(packed: bytes, depth: int = 0) -> IncrementalTrie:
-    """Build the subtree at `depth` from sorted entries."""
+    """Build the trie subtree at `depth` from sorted record digests."""
     count = len(packed) // ENTRY_BYTES
     if not count:
         return EMPTY_TRIE
@@ -60,7 +60,7 @@ def build_trie(packed: bytes, depth: int = 0) -> IncrementalTrie:
 
 
 def _join_children(children: tuple[IncrementalTrie, ...], depth: int) -> IncrementalTrie:
-    """Build the subtree at `depth` from its sixteen children."""
+    """Build the trie subtree at `depth` from its 16 children."""
     count = sum(child.count for child in children)
     if count <= MAX_FLAT_ENTRIES:
         return build_trie(b"".join([child.get_entries() for child in children]), depth)

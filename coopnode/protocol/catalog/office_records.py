@@ -73,14 +73,14 @@ class OfficeRecord:
 
 
 def make_office_record_key(subject: str, at_ms: int) -> bytes:
-    """Return the record key for a subject and time."""
+    """Return the catalog key for the version of a shared document, such as a guide, that was written at `at_ms`."""
     return f"{subject}/{at_ms}".encode()
 
 
 def decode_office_record(author_id: bytes, collection: str, key: bytes, value: bytes) -> OfficeRecord:
-    """Decode a catalog record published by an elected officer.
+    """Decode a version of a shared document, such as a guide, from an elected officer's catalog.
 
-    Raises ProtocolError (record_key, record_value) or for invalid encoding.
+    Raises ProtocolError (record_key, record_value, or an encoding error).
     """
     subject, _, digits = key.decode(errors="replace").rpartition("/")
     if (
@@ -98,7 +98,7 @@ def decode_office_record(author_id: bytes, collection: str, key: bytes, value: b
 
 
 def check_office_record(collection: str, fields: Mapping[str, Any]) -> None:
-    """Raise ProtocolError (record_value) if the fields violate the collection's schema."""
+    """Raise ProtocolError (record_value) if a shared document, such as a guide or brand, violates its schema."""
     try:
         validation.check_fields(dict(fields), *_SCHEMAS[collection], allow_extra=True)
     except ProtocolError as error:
@@ -108,9 +108,10 @@ def check_office_record(collection: str, fields: Mapping[str, Any]) -> None:
 def group_valid_records(
     office_records: Iterable[OfficeRecord], terms: Mapping[bytes, Sequence[OfficeTerm]], now_ms: int
 ) -> dict[str, tuple[OfficeRecord, ...]]:
-    """Return the records that their authors wrote while in elected office, by subject and newest first.
+    """Group versions of shared documents, such as guides, by subject, newest first.
 
-    `terms` maps each member to the periods in which they held the office.
+    A version counts only if its author held the responsible elected office when writing it. `terms` maps each member to
+    the periods in which they held that office.
     """
     by_subject: defaultdict[str, list[OfficeRecord]] = defaultdict(list)
     for record in sorted(

@@ -59,7 +59,7 @@ class ProofResult:
     entry: bytes | None
 
     def check(self, key: bytes, value: bytes | None) -> None:
-        """Raise ProtocolError (proof_mismatch) unless `value`, or its absence if None, matches the proof."""
+        """Raise ProtocolError (proof_mismatch) unless the proof shows that `key` has `value`. None means absent."""
         if value is not None:
             self.check_value(key, value)
         elif self.entry is not None:
@@ -78,7 +78,7 @@ def build_record_proof(
     get_entries: Callable[[str], bytes],
     get_summary: Callable[[str], trie.SubtreeSummary],
 ) -> bytes:
-    """Return the encoded proof for `key`. The callbacks are described in `build_merkle_path`."""
+    """Return the encoded Merkle proof for the catalog record `key`. See `build_merkle_path` for the callbacks."""
     rows = [
         [name, summary.count, summary.size, summary.hash]
         for name, summary in sorted(collections.items())
@@ -90,10 +90,10 @@ def build_record_proof(
 def build_merkle_path(
     key: bytes, get_entries: Callable[[str], bytes], get_summary: Callable[[str], trie.SubtreeSummary]
 ) -> tuple[list[list[Any]], bytes]:
-    """Return the levels (root first) and the leaf on the path to `key`.
+    """Return the Merkle path to `key`: the inner trie nodes (root first) and the leaf.
 
-    Both callbacks take a prefix. `get_entries` is called once for the leaf, `get_summary` for the path's nodes and
-    their siblings.
+    Both callbacks take a hex prefix of the key hash. `get_entries` returns the leaf's record digests and is called
+    once. `get_summary` returns a subtree's count, size and hash, and is called for the path's nodes and their siblings.
     """
     key_hex = _sha256(key).hexdigest()
     levels: list[list[Any]] = []
@@ -129,7 +129,7 @@ def verify_record_proof(proof: bytes, head: SignedHead, collection: str, key: by
 
 
 def compute_root(levels: list[list[Any]], leaf: bytes, key: bytes) -> tuple[trie.SubtreeSummary, ProofResult]:
-    """Return the root computed from a Merkle path, and the leaf's result for `key`.
+    """Return the root computed from a Merkle path, and whether and with which digest its leaf contains `key`.
 
     The caller must compare the root with a trusted one. Raises ProtocolError (proof_mismatch).
     """
@@ -160,7 +160,7 @@ def compute_root(levels: list[list[Any]], leaf: bytes, key: bytes) -> tuple[trie
 
 
 def _get_sibling_hashes(children: list[bytes], position: int) -> list[bytes]:
-    """Return the four sibling hashes on the path from child `position` to its node."""
+    """Return the four sibling hashes that link child `position` to the hash of its 16-child trie node."""
     siblings = []
     level = children
     while len(level) > 1:

@@ -42,7 +42,7 @@ _BUNDLE: tuple[tuple[str, validation.FieldValidator], ...] = (
 
 @dataclass(frozen=True, slots=True)
 class ProvedRecord:
-    """A record with its Merkle proof against `head`, the catalog's signed root. A `value` of None means absent."""
+    """A catalog record with its Merkle proof against `head`, the signed root. A `value` of None proves absence."""
 
     head: SignedHead
     collection: str
@@ -57,14 +57,17 @@ class ProvedRecord:
 
 @dataclass(frozen=True, slots=True)
 class ProvedRecordBundle:
-    """Proved records in the sender's order. `total` is the sender's unverifiable count of all matches."""
+    """Catalog records with Merkle proofs, in the sender's order. `total` is its unverified count of matches."""
 
     total: int
     rows: tuple[ProvedRecord, ...]
 
 
 def encode_proved_records(total: int, rows: Sequence[ProvedRecord]) -> bytes:
-    """Encode records with their proofs, storing each signed catalog head once. The caller must respect size limits."""
+    """Encode catalog records with their Merkle proofs, including each catalog's signed root only once.
+
+    The caller must respect size limits.
+    """
     head_indexes: dict[bytes, int] = {}
     encoded_rows = [
         [
@@ -80,7 +83,7 @@ def encode_proved_records(total: int, rows: Sequence[ProvedRecord]) -> bytes:
 
 
 def decode_proved_records(data: bytes) -> ProvedRecordBundle:
-    """Decode a bundle without verifying signatures or proofs. Raises ProtocolError if it is malformed."""
+    """Decode catalog records and their Merkle proofs without verifying them. Raises ProtocolError if malformed."""
     value = validation.check_row(decode(data, MAX_PROVED_BYTES), _BUNDLE)
     decoded_heads = [head.decode_head(encoded) for encoded in value[2]]
     rows = []

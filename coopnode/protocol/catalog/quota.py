@@ -24,7 +24,7 @@ CONNECTION_BURST_MS = 10_000
 
 
 class QuotaTier(StrEnum):
-    """Class of authors that a quota applies to."""
+    """The group of authors, members or applicants, that a publishing quota applies to."""
 
     ACTIVE = "active"
     APPLICANT = "applicant"
@@ -32,13 +32,13 @@ class QuotaTier(StrEnum):
 
 
 def get_quota_tier(*, is_member: bool) -> QuotaTier:
-    """Return an author's quota tier. New tiers are added here and in `DEFAULT_QUOTAS`."""
+    """Return which publishing quota applies to an author. New tiers are added here and in `DEFAULT_QUOTAS`."""
     return QuotaTier.ACTIVE if is_member else QuotaTier.APPLICANT
 
 
 @dataclass(frozen=True, slots=True)
 class AuthorQuota:
-    """Limits for one author. Each field is the policy parameter `quota_<tier>_<field>`."""
+    """The publishing limits for one member. Each field is set by the co-op's policy `quota_<tier>_<field>`."""
 
     heads_per_minute: int
     statements_per_minute: int
@@ -76,7 +76,7 @@ def get_quota_parameter_name(tier: QuotaTier, field: str) -> str:
 
 
 def get_quota(policy: Mapping[str, int | str], tier: QuotaTier) -> AuthorQuota:
-    """Return the current quota for a tier, using defaults for missing or non-integer values."""
+    """Return the publishing quota that co-op policy sets for a tier of authors. Invalid values get defaults."""
     values = {}
     for field in fields(AuthorQuota):
         low, high = QUOTA_BOUNDS[field.name]
@@ -110,19 +110,19 @@ class TokenBucket:
         self._level = min(self._level, burst * MINUTE_MS)
 
     def get_wait_ms(self, now_ms: int, cost: int) -> int:
-        """Return the time until `cost` is available, or 0 if it is available now."""
+        """Return the milliseconds until `cost` tokens are available, or 0 if they are available now."""
         self._refill(now_ms)
         return max(0, -((self._level - min(cost, self._burst) * MINUTE_MS) // self._rate_per_minute))
 
     def try_consume(self, now_ms: int, cost: int) -> int:
-        """Consume `cost` and return 0, or consume nothing and return the time to wait."""
+        """Take `cost` tokens and return 0, or take none and return the milliseconds until enough are available."""
         wait_ms = self.get_wait_ms(now_ms, cost)
         if wait_ms == 0:
             self._level -= cost * MINUTE_MS
         return wait_ms
 
     def force_consume(self, now_ms: int, cost: int) -> int:
-        """Consume `cost` unconditionally and return the time until any debt is repaid."""
+        """Take `cost` tokens even if too few are left, and return the milliseconds until the deficit is refilled."""
         self._refill(now_ms)
         self._level -= cost * MINUTE_MS
         return self.get_wait_ms(now_ms, 0)
@@ -134,7 +134,7 @@ class TokenBucket:
 
 
 class QuotaCost(NamedTuple):
-    """Tokens that a catalog update or signed statement consumes from each bucket."""
+    """The tokens that a catalog update or signed statement takes from each of its author's rate-limit buckets."""
 
     heads: int = 0
     statements: int = 0
@@ -143,9 +143,10 @@ class QuotaCost(NamedTuple):
 
 
 def get_head_cost(head: SignedHead) -> QuotaCost:
-    """Return the quota cost of a catalog update from the sizes declared in its signed head, before fetching it.
+    """Return the quota cost of a catalog update, using the sizes that its author declared, before fetching it.
 
-    An update without a delta is charged for the whole catalog, because the cost of syncing it is unknown.
+    An update without a delta (a list of changes) is charged for the whole catalog, because the cost of syncing it is
+    unknown.
     """
     if head.delta_op_count:
         return QuotaCost(heads=1, changes=head.delta_op_count, bytes=head.delta_bytes)
@@ -158,7 +159,7 @@ def get_statement_cost(data: bytes) -> QuotaCost:
 
 
 class AuthorRateLimiter:
-    """The token buckets of one author."""
+    """Enforces one member's publishing quota with a set of token buckets."""
 
     def __init__(self, quota: AuthorQuota, now_ms: int) -> None:
         self.quota = quota
@@ -167,7 +168,7 @@ class AuthorRateLimiter:
         )
 
     def set_quota(self, quota: AuthorQuota, now_ms: int) -> None:
-        """Switch to a new quota after a change of policy or of the author's tier."""
+        """Switch to a new quota, after the co-op changed its policy or the author's membership status changed."""
         if quota == self.quota:
             return
         self.quota = quota
@@ -175,14 +176,14 @@ class AuthorRateLimiter:
             bucket.set_rate(rate_per_minute, burst, now_ms)
 
     def get_wait_ms(self, now_ms: int, cost: QuotaCost) -> int:
-        """Return the time until all of `cost` is available, or 0 if it is available now."""
+        """Return the milliseconds until the author's quota covers all of `cost`, or 0 if it does now."""
         waits = [
             bucket.get_wait_ms(now_ms, amount) for bucket, amount in zip(self._buckets, cost, strict=True) if amount
         ]
         return max(waits, default=0)
 
     def try_consume(self, now_ms: int, cost: QuotaCost) -> int:
-        """Consume `cost` from all buckets and return 0, or consume nothing and return the time to wait."""
+        """Charge `cost` to the author's quota and return 0, or charge nothing and return the milliseconds to wait."""
         wait_ms = self.get_wait_ms(now_ms, cost)
         if wait_ms == 0:
             self.force_consume(now_ms, cost)
@@ -194,16 +195,16 @@ class AuthorRateLimiter:
         return max(waits, key=lambda entry: entry[1].get_wait_ms(now_ms, entry[2]) if entry[2] else -1)[0]
 
     def force_consume(self, now_ms: int, cost: QuotaCost) -> None:
-        """Consume `cost` unconditionally."""
+        """Charge `cost` to the author's quota, even if that exceeds it."""
         for bucket, amount in zip(self._buckets, cost, strict=True):
             bucket.force_consume(now_ms, amount)
 
 
 def make_connection_bucket(member_count: int, quota: AuthorQuota, now_ms: int) -> TokenBucket:
-    """Return the token bucket for a connection, charged one token per message and one per signed object in it.
+    """Return the token bucket that rate-limits a connection. Each message and each signed object costs one token.
 
-    The rate allows all members' quotas combined at one object per message. It is clamped between what catch-up needs
-    and what a node can validate.
+    The rate is enough to relay the combined quotas of all members with one object per message. It is at least what
+    catching up needs, and at most what a node can validate.
     """
     rate_per_minute = 2 * member_count * (quota.heads_per_minute + quota.statements_per_minute)
     rate_per_minute = min(max(rate_per_minute, MIN_CONNECTION_RATE_PER_MINUTE), MAX_CONNECTION_RATE_PER_MINUTE)

@@ -54,7 +54,7 @@ _HEX = frozenset(b"0123456789abcdef")
 
 
 def get_stream_number(collection: str) -> int:
-    """Return which of a member's catalogs holds a collection: 0 (public) or 1 (members only)."""
+    """Return which of a member's catalogs holds a collection (record type): 0 (public) or 1 (members only)."""
     return STREAM_MEMBERS if collection in MEMBERS_ONLY_COLLECTIONS else STREAM_PUBLIC
 
 
@@ -112,7 +112,7 @@ def split_stock_key(key: bytes) -> tuple[str, str]:
 
 
 def check_record_key(collection: str, key: Any) -> None:
-    """Raise ProtocolError (record_key) if the key is invalid for the collection."""
+    """Raise ProtocolError (record_key) if a catalog record's key is invalid for its collection (record type)."""
     if type(key) is not bytes or not 1 <= len(key) <= MAX_KEY_BYTES:
         raise ProtocolError(RejectionReason.RECORD_KEY, f"a key must be 1 to {MAX_KEY_BYTES} bytes long")
     if collection in (LISTING, GROUP_BUY):
@@ -126,9 +126,9 @@ def check_record_key(collection: str, key: Any) -> None:
 
 
 def decode_record(collection: str, key: bytes, value: bytes) -> dict[str, Any]:
-    """Decode a record and validate it against its collection's schema.
+    """Decode a catalog record and validate it against the schema of its collection (record type).
 
-    Raises ProtocolError (record_key, record_value) or for invalid encoding.
+    Raises ProtocolError (record_key, record_value, or an encoding error).
     """
     check_record_key(collection, key)
     if len(value) <= MAX_VALUE_BYTES:
@@ -142,7 +142,7 @@ def decode_record(collection: str, key: bytes, value: bytes) -> dict[str, Any]:
 
 
 def _is_valid_fast(collection: str, value: Any) -> bool:
-    """Return whether `value` would pass `check_types` and `check_record_value`, in a single pass."""
+    """Return whether a record value has only allowed types and matches its schema, in a single fast pass."""
     validators = _get_field_validators(collection, tuple(value)) if type(value) is dict else None
     if validators is None:
         return False
@@ -156,7 +156,7 @@ def _is_valid_fast(collection: str, value: Any) -> bool:
 
 @lru_cache(maxsize=256)
 def _get_field_validators(collection: str, names: tuple[Any, ...]) -> tuple[validation.FieldValidator, ...] | None:
-    """Return a validator for each field name, or None if the names are unsorted, incomplete or inconsistent."""
+    """Return the validators for a record's field names, or None if the names are unsorted or violate the schema."""
     if any(type(name) is not str for name in names) or any(map(str.__ge__, names, names[1:])):
         return None
     required, optional = _SCHEMAS.get(collection, ({}, {}))
@@ -171,7 +171,7 @@ def _get_field_validators(collection: str, names: tuple[Any, ...]) -> tuple[vali
 
 
 def _with_type_check(check: validation.FieldValidator | None) -> validation.FieldValidator:
-    """Add `check_types` where a field's validator does not imply it: for unknown fields and maps."""
+    """Add a check for forbidden value types to a field's validator, unless the validator already excludes them."""
     if check is not None and check not in _MAP_CHECKS:
         return check
 
@@ -184,7 +184,7 @@ def _with_type_check(check: validation.FieldValidator | None) -> validation.Fiel
 
 
 def check_record_value(collection: str, value: Any) -> None:
-    """Raise ProtocolError (record_value) if a decoded value violates the collection's schema."""
+    """Raise ProtocolError (record_value) if a decoded catalog record violates the schema of its record type."""
     schema = _SCHEMAS.get(collection)
     try:
         if schema is None:

@@ -27,12 +27,12 @@ CollectionFilter = Callable[[str, SubtreeSummary], bool]
 
 
 def accept_all_collections(_collection: str, _summary: SubtreeSummary) -> bool:
-    """Replicate every collection."""
+    """A replication filter that accepts every collection (record type) of a catalog."""
     return True
 
 
 def parse_replica_mode(value: Any) -> ReplicaMode:
-    """Parse a peer's replica mode. A missing value means full and an unknown one means light.
+    """Parse how much catalog data a peer says it replicates. A missing value means full, an unknown one light.
 
     Underestimating a peer only costs a request to another peer, while overestimating it causes failures.
     """
@@ -44,5 +44,5 @@ def parse_replica_mode(value: Any) -> ReplicaMode:
 def get_skipped_collections(
     state: Mapping[str, SubtreeSummary], collection_filter: CollectionFilter
 ) -> dict[str, SubtreeSummary]:
-    """Return the collections of a catalog that the filter excludes from replication."""
+    """Return the collections (record types) of a catalog that this node does not replicate."""
     return {name: summary for name, summary in state.items() if not collection_filter(name, summary)}

@@ -57,7 +57,7 @@ def count_entries(packed: bytes) -> int:
 
 
 def sum_entry_sizes(packed: bytes) -> int:
-    """Return the total size of the keys and values described by the entries."""
+    """Return the total size of the keys and values of the records whose packed digests are given."""
     # Summing each byte column with a strided slice takes four C loops instead of a Python loop.
     return (
         (sum(packed[64::ENTRY_BYTES]) << 24)
@@ -68,12 +68,12 @@ def sum_entry_sizes(packed: bytes) -> int:
 
 
 def summarize_entries(packed: bytes, depth: int = 0) -> SubtreeSummary:
-    """Return the summary of the subtree at `depth` that holds the sorted entries."""
+    """Return the record count, size and hash of the subtree at `depth` that holds these sorted record digests."""
     return SubtreeSummary(len(packed) // ENTRY_BYTES, sum_entry_sizes(packed), hash_subtree(packed, depth))
 
 
 def hash_subtree(packed: bytes, depth: int) -> bytes:
-    """Return the hash of the subtree at `depth` nibbles that holds the sorted entries."""
+    """Return the hash of the trie subtree at `depth` that holds these sorted record digests."""
     count = len(packed) // ENTRY_BYTES
     if count == 0:
         return EMPTY_HASH
@@ -93,7 +93,7 @@ def hash_subtree(packed: bytes, depth: int) -> bytes:
 
 
 def split_entries(packed: bytes, depth: int) -> list[bytes]:
-    """Split sorted entries that share `depth` nibbles among the 16 children."""
+    """Split the sorted record digests of a trie node at `depth` among its 16 children."""
     column = packed[depth // 2 :: ENTRY_BYTES]
     low, step = (0, 16) if depth % 2 == 0 else (column[0] & 0xF0 if column else 0, 1)
     parts = []
@@ -106,7 +106,7 @@ def split_entries(packed: bytes, depth: int) -> list[bytes]:
 
 
 def hash_node(count: int, total_size: int, children: Sequence[bytes]) -> bytes:
-    """Hash an inner node from the hashes of its 16 children."""
+    """Hash an inner trie node from the hashes of its 16 children."""
     level = children
     while len(level) > 2:
         pairs = iter(level)
@@ -119,21 +119,21 @@ def hash_node(count: int, total_size: int, children: Sequence[bytes]) -> bytes:
 
 
 def hash_pair(left: bytes, right: bytes) -> bytes:
-    """Hash two siblings within a node. Two empty subtrees hash to the empty hash."""
+    """Combine the hashes of two sibling subtrees. If both are empty, the result is `EMPTY_HASH`."""
     if left == EMPTY_HASH and right == EMPTY_HASH:
         return EMPTY_HASH  # Nodes near the leaves are sparse, so this halves the hashing there.
     return _sha256(b"\x03" + left + right).digest()
 
 
 def hash_node_halves(count: int, total_size: int, left: bytes, right: bytes) -> bytes:
-    """Hash a node from its record count, total size and two halves."""
+    """Hash an inner trie node from its record count, total size and the hashes of its left and right halves."""
     return _sha256(b"\x02" + count.to_bytes(8, "big") + total_size.to_bytes(8, "big") + left + right).digest()
 
 
 def join_summaries(children: Sequence[SubtreeSummary]) -> SubtreeSummary:
-    """Summarize an inner node from its 16 children.
+    """Return the record count, size and hash of an inner trie node, given those of its 16 children.
 
-    Raises InternalError for 16 or fewer entries, since a leaf is hashed from the entries themselves.
+    Raises InternalError for 16 or fewer records, because such a subtree is a leaf and is hashed differently.
     """
     count = sum(child.count for child in children)
     total = sum(child.size for child in children)
@@ -143,7 +143,7 @@ def join_summaries(children: Sequence[SubtreeSummary]) -> SubtreeSummary:
 
 
 def apply_changes(packed: bytes, changes: Mapping[bytes, bytes | None]) -> bytes:
-    """Return the entries with `changes` applied: SHA-256(key) -> new entry, or None to delete."""
+    """Apply `changes` (SHA-256(key) -> new digest, or None to delete) to sorted record digests; return the result."""
     if not changes:
         return packed
     current = {packed[i : i + 32]: packed[i : i + ENTRY_BYTES] for i in range(0, len(packed), ENTRY_BYTES)}
@@ -156,21 +156,21 @@ def apply_changes(packed: bytes, changes: Mapping[bytes, bytes | None]) -> bytes
 
 
 def filter_by_prefix(packed: bytes, prefix: str) -> bytes:
-    """Return the sorted entries whose key hash starts with `prefix` (hex nibbles)."""
+    """Return the sorted record digests whose key hash starts with the hex `prefix`."""
     start = bisect_entries(packed, bytes.fromhex(prefix.ljust(64, "0")))
     end = bisect_entries(packed, bytes.fromhex(prefix.ljust(64, "f")), after=True)
     return packed[start * ENTRY_BYTES : end * ENTRY_BYTES]
 
 
 def find_entry(packed: bytes, key_hash: bytes) -> bytes | None:
-    """Return the entry for `key_hash`, or None."""
+    """Return the record digest with this `key_hash` from a packed, sorted list, or None."""
     index = bisect_entries(packed, key_hash)
     entry = packed[index * ENTRY_BYTES : (index + 1) * ENTRY_BYTES]
     return entry if entry[:HASH_BYTES] == key_hash else None
 
 
 def bisect_entries(packed: bytes, key_hash: bytes, *, after: bool = False) -> int:
-    """Return the number of sorted entries before `key_hash`, including an equal one if `after` is set."""
+    """Return how many of the sorted record digests precede `key_hash`, counting an equal one if `after` is set."""
     low, high = 0, len(packed) // ENTRY_BYTES
     while low < high:
         middle = (low + high) // 2

@@ -58,7 +58,10 @@ def wrap_key(content_key: bytes, public_key: bytes, info: bytes) -> bytes:
 
 
 def unwrap_key(wrapped: bytes, private_key: bytes, info: bytes) -> bytes:
-    """Return the content key. Raises ProtocolError (decryption_failed) if the private key or info does not match."""
+    """Decrypt a message's content key with the recipient's private key.
+
+    Raises ProtocolError (decryption_failed) if the private key or the HPKE info does not match.
+    """
     try:
         return _SUITE.decrypt(wrapped, X25519PrivateKey.from_private_bytes(private_key), info=info)
     except (InvalidTag, ValueError) as error:

@@ -58,13 +58,13 @@ class IdentityStatement:
 
     @property
     def member_id(self) -> bytes:
-        """The 20-byte member ID, if this is the first entry of the member's key log."""
+        """The 20-byte member ID that this statement creates, if it is the first in the member's key history."""
         return self.statement_id[:MEMBER_ID_BYTES]
 
 
 @dataclass(frozen=True, slots=True)
 class MemberIdentity:
-    """A member's log of key changes with forks resolved. It determines which key is valid for each epoch number."""
+    """A member's history of key changes with forks resolved. It determines which key was valid for which signatures."""
 
     member_id: bytes
     log: tuple[IdentityStatement, ...]
@@ -78,29 +78,35 @@ class MemberIdentity:
 
     @property
     def current(self) -> IdentityStatement:
-        """The latest valid entry of the key log."""
+        """The member's latest valid key change, which names their current key."""
         return self.log[-1]
 
     def get_key_for_epoch(self, epoch: int) -> bytes:
-        """Return the signing key valid in `epoch`. Raises ProtocolError (epoch_not_fenced) if it predates the log."""
+        """Return the member's signing key for `epoch`, a counter that increases with each key change or restore.
+
+        Raises ProtocolError (epoch_not_fenced) if `epoch` predates the member's first key.
+        """
         index = bisect_right([statement.epoch for statement in self.log], epoch) - 1
         if index < 0:
             raise ProtocolError(RejectionReason.EPOCH_NOT_FENCED, f"the identity begins at epoch {self.log[0].epoch}")
         return self.log[index].key
 
     def with_any_branch(self) -> MemberIdentity:
-        """Return a copy that accepts keys from any fork of the log, for data that consensus has already finalized."""
+        """Return a copy of this identity that also accepts keys from abandoned forks of the member's key history.
+
+        Use it for data that consensus has already finalized, which must stay valid however a fork is resolved.
+        """
         return replace(self, accepts_any_branch=True)
 
     def with_recorded_epoch(self, epoch: int) -> MemberIdentity:
-        """Return a copy that knows that the latest key recorded by consensus starts at `epoch`."""
+        """Return a copy of this identity whose latest key confirmed by consensus is the one from `epoch`."""
         return replace(self, recorded_epoch=epoch)
 
     def verify(self, signed: SignedObject, domain: str, coop_id: bytes, epoch: int) -> None:
-        """Verify that the member signed an object with the key that was valid in `epoch`.
+        """Verify that the member signed an object with the key that was valid in `epoch` (a key generation number).
 
-        Raises ProtocolError (epoch_not_fenced; identity_frozen for an epoch after an unresolved fork; bad_signature,
-        also for a key from another epoch).
+        Raises ProtocolError: epoch_not_fenced if `epoch` predates the member's key history, identity_frozen if it
+        follows an unresolved fork in that history, or bad_signature, also for a key from another epoch.
         """
         if self.accepts_any_branch:
             self._verify_with_any_branch(signed, domain, coop_id, epoch)
@@ -113,7 +119,10 @@ class MemberIdentity:
         signing.verify_object(signed, domain, coop_id, self.get_key_for_epoch(epoch))
 
     def _verify_with_any_branch(self, signed: SignedObject, domain: str, coop_id: bytes, epoch: int) -> None:
-        """Verify with any key from `recorded_epoch` to `epoch`, on any fork: each may once have seemed current."""
+        """Verify a signature against every key that the member had from `recorded_epoch` to `epoch`.
+
+        Keys on abandoned forks of the member's key history count too, because other nodes may once have accepted them.
+        """
         candidate_keys = {
             statement.key
             for statement in (*self.log, *self.branches)
@@ -156,9 +165,9 @@ def encode_identity_body(
 
 
 def decode_identity_statement(data: bytes) -> IdentityStatement:
-    """Decode an entry of a member's key log and verify its signature with the key that it names.
+    """Decode a member's signed key change and verify its signature with the key that it names.
 
-    Whether that key was authorized depends on the whole log; see `resolve_identity`.
+    Whether that key was authorized depends on the member's whole key history; see `resolve_identity`.
     """
     signed = signing.parse_signed_object(data, MAX_STATEMENT_BYTES)
     value: dict[str, Any] = decode(signed.body, MAX_STATEMENT_BYTES)
@@ -186,10 +195,10 @@ def decode_identity_statement(data: bytes) -> IdentityStatement:
 
 
 def get_signer_priority(statement: IdentityStatement, previous: IdentityStatement) -> int:
-    """Return the priority of the key that signed a key change following `previous`; 0 is the highest.
+    """Return the priority of the key that signed a key change; 0 is the highest. `previous` is the preceding change.
 
-    Raises ProtocolError (not_successor, epoch_not_fenced), or needs_vote for a wrong sequence number or unauthorized
-    key, which a finalized block may still authorize.
+    Raises ProtocolError: not_successor, epoch_not_fenced, or needs_vote for a wrong sequence number or an unauthorized
+    key. The co-op can still approve a needs_vote change by vote.
     """
     if statement.prev != previous.statement_id:
         raise ProtocolError(RejectionReason.NOT_SUCCESSOR, "the statement names a different predecessor")
@@ -210,7 +219,7 @@ def get_signer_priority(statement: IdentityStatement, previous: IdentityStatemen
 
 
 def check_first_statement(statement: IdentityStatement) -> None:
-    """Raise ProtocolError (not_successor) if the identity statement cannot be the first entry of a key log."""
+    """Raise ProtocolError (not_successor) if a signed key change cannot be the first in a member's key history."""
     if statement.seq != 0:
         raise ProtocolError(RejectionReason.NOT_SUCCESSOR, "the identity log does not begin with its first statement")
     if statement.signer_key not in statement.rotation:
@@ -266,7 +275,10 @@ def _rank_successors(
 
 
 def _get_recorded_successors(path: Iterable[IdentityStatement], previous: IdentityStatement) -> list[IdentityStatement]:
-    """Return the successors of `previous` on the branch chosen by consensus, whatever their signer and number."""
+    """Return the key changes in `path` that directly follow `previous`.
+
+    Their signer and sequence number are not checked, because the co-op's consensus has already approved `path`.
+    """
     return [
         statement for statement in path if statement.prev == previous.statement_id and statement.epoch > previous.epoch
     ]
@@ -275,7 +287,7 @@ def _get_recorded_successors(path: Iterable[IdentityStatement], previous: Identi
 def _collect_branches(
     statements: Iterable[IdentityStatement], first: IdentityStatement, path: Iterable[IdentityStatement]
 ) -> tuple[IdentityStatement, ...]:
-    """Return all key changes that descend from `first` and are properly signed or were recorded by consensus."""
+    """Return the key changes on every fork after `first` that are properly signed or were confirmed by consensus."""
     reachable = {first.statement_id: first}
     for previous in (queue := [first]):
         for statement in (
@@ -289,7 +301,7 @@ def _collect_branches(
 
 
 def _get_ancestry(by_id: dict[bytes, IdentityStatement], recorded_id: bytes | None) -> list[IdentityStatement]:
-    """Return the known entries of a key log from `recorded_id` back to the first one."""
+    """Return the known key changes of a member, from `recorded_id` back to the first one."""
     path: list[IdentityStatement] = []
     while recorded_id is not None and recorded_id in by_id and len(path) < len(by_id):
         path.append(by_id[recorded_id])

@@ -24,7 +24,7 @@ class EntryAuthorizer:
     """Checks that the author of a room entry had not left the room or replaced the key that signed it."""
 
     def __init__(self, room: GoalRoom, causal_order: CausalOrder, entries: Sequence[RoomEntry]) -> None:
-        """Prepare to check *entries*, which are all of the room's entries in causal order, or the last ones."""
+        """Prepare to check *entries*: either the goal room's whole log in causal order, or a suffix of it."""
         self._room = room
         self._causal_order = causal_order
         self._first = len(causal_order.order) - len(entries)
@@ -32,16 +32,20 @@ class EntryAuthorizer:
         self._descendants: list[int] | None = None
 
     def index_events(self, payloads: Mapping[bytes, Any]) -> bool:
-        """Index departures and key rotations, and return whether each descends from all entries ordered before it.
+        """Record which new log entries remove a participant or rotate a key.
 
-        If not, they may invalidate entries that were already applied, and the room's state must be rebuilt.
+        Returns False if any of them is concurrent with an earlier entry. It may then invalidate entries that were
+        already applied, and the room's state must be rebuilt.
         """
         is_sequential = self._index_keys(payloads)
         departures = [entry for entry in self._entries if self._index_departures(entry, payloads[entry.entry_id])]
         return is_sequential and all(self._causal_order.has_seen_all(entry.entry_id) for entry in departures)
 
     def _index_keys(self, payloads: Mapping[bytes, Any]) -> bool:
-        """Index key uses and rotations. The return value is as for `index_events`."""
+        """Record which signing key each new log entry uses and which entries announce a key rotation.
+
+        Returns False if a rotation may invalidate entries that were already applied.
+        """
         room, is_sequential, rotations = self._room, True, dict[bytes, dict[int, int]]()
         for entry in self._entries:
             key_number = entry.key_number
@@ -66,7 +70,10 @@ class EntryAuthorizer:
         return is_sequential
 
     def _index_departures(self, entry: RoomEntry, payload: Any) -> bool:
-        """Record who leaves or is removed in an entry, and return whether anyone does. Replaced keys are ignored."""
+        """Record which participants a log entry removes from the room, and return whether there are any.
+
+        An entry signed with a key that its author has since replaced has no effect.
+        """
         buyer, departures = self._room.buyer, self._room.departures
         departed = {_get_departing_party(entry.author, buyer, change) for change in _get_changes(payload)} - {buyer}
         if not departed or self._find_key_error(entry) is not None:
@@ -76,7 +83,10 @@ class EntryAuthorizer:
         return True
 
     def _filter_excluded(self, member_id: bytes, key_number: int, mask: int) -> int:
-        """Return a bitmask of entries without those that a later key rotation of the member invalidates."""
+        """Return *mask*, a bitmask of log entries signed with one of a member's keys, without the invalid entries.
+
+        An entry is invalid if the member replaced that key without having seen the entry.
+        """
         remaining = 0
         while mask:
             position = mask.bit_length() - 1
@@ -85,7 +95,10 @@ class EntryAuthorizer:
         return remaining
 
     def _is_excluded(self, member_id: bytes, key_number: int, position: int) -> bool:
-        """Return whether the member announced a newer key and no such announcement descends from entry *position*."""
+        """Return whether the log entry at *position* is invalid because its signing key was replaced.
+
+        An entry stays valid only if the member had seen it when announcing each newer key.
+        """
         rotations = self._room.key_rotations.get(member_id, {})
         return any(
             later > key_number and mask and not mask & self._get_descendants(position)
@@ -93,13 +106,13 @@ class EntryAuthorizer:
         )
 
     def _get_descendants(self, position: int) -> int:
-        """Return a bitmask of the entry at *position* in the causal order and its descendants."""
+        """Return a bitmask of the log entry at *position* in the causal order and all its descendants."""
         if self._descendants is None:
             self._descendants = self._causal_order.compute_descendants(self._first)
         return self._descendants[position - self._first]
 
     def check_key(self, entry: RoomEntry) -> None:
-        """Reject an entry signed with a key that its member has replaced."""
+        """Reject a goal room log entry signed with a key that its author has replaced."""
         error = self._find_key_error(entry)
         if error is not None:
             raise error
@@ -118,9 +131,9 @@ class EntryAuthorizer:
         return None
 
     def check_author(self, entry: RoomEntry) -> None:
-        """Reject an entry whose author was not in the room.
+        """Reject a goal room log entry whose author was not a participant when writing it.
 
-        Entries concurrent with the author's departure are also rejected, unless they follow a new invitation.
+        An entry concurrent with its author's departure is also rejected, unless the author was invited again.
         """
         if not entry.parents:
             return
@@ -140,12 +153,15 @@ class EntryAuthorizer:
 
 
 def _get_changes(payload: Any) -> Sequence[RoomChange]:
-    """Return an entry's changes, or none if its payload is withheld or invalid."""
+    """Return the changes in a goal room log entry's payload, or none if the payload is withheld or invalid."""
     return payload if type(payload) is list else ()
 
 
 def _get_departing_party(author: bytes, buyer: bytes, change: RoomChange) -> bytes:
-    """Return the participant that a change removes, or the buyer (who cannot leave) if there is none."""
+    """Return the participant who leaves or is removed by a goal room change.
+
+    If nobody does, return the buyer as a placeholder, since the buyer can never leave.
+    """
     if _is_valid_change(ChangeKind.REMOVE, change) and author == buyer:
         party: bytes = change["party"]
         return party
@@ -153,7 +169,7 @@ def _get_departing_party(author: bytes, buyer: bytes, change: RoomChange) -> byt
 
 
 def _is_valid_change(kind: ChangeKind, change: RoomChange) -> bool:
-    """Return whether a change is well-formed and of the given kind."""
+    """Return whether a goal room change is well-formed and of the given kind."""
     try:
         return change.get("type") == kind and changes.validate_change(change) is kind
     except ProtocolError:

@@ -16,7 +16,7 @@ from coopnode.protocol.goal_rooms.entry import RoomEntry
 
 @dataclass(frozen=True, slots=True)
 class CausalOrder:
-    """The entries of one room in causal order, with ancestry queries."""
+    """The log entries of one goal room in causal order, with ancestry queries."""
 
     order: tuple[RoomEntry, ...]
     """Entries whose ancestors are all present."""
@@ -34,19 +34,19 @@ class CausalOrder:
         return entry_id in self._positions
 
     def has_seen(self, later: bytes, earlier: bytes) -> bool:
-        """Return whether *earlier* is *later* or one of its ancestors."""
+        """Return whether the log entry *earlier* is the entry *later* or one of its ancestors."""
         return bool(self._ancestors[self._positions[later]] >> self._positions[earlier] & 1)
 
     def has_seen_any(self, later: bytes, mask: int) -> bool:
-        """Return whether a set of entries, given as a bitmask, contains *later* or any of its ancestors."""
+        """Return whether a bitmask of log entries contains the entry *later* or any of its ancestors."""
         return bool(self._ancestors[self._positions[later]] & mask)
 
     def filter_unseen(self, later: bytes, mask: int) -> int:
-        """Return the bitmask with *later* and its ancestors cleared."""
+        """Remove the log entry *later* and its ancestors from a bitmask of entries, and return the rest."""
         return mask & ~self._ancestors[self._positions[later]]
 
     def compute_descendants(self, first: int) -> list[int]:
-        """Return, for each position from *first* on, a bitmask of its descendants and itself."""
+        """Return, for each log entry from position *first* on, a bitmask of that entry and its descendants."""
         descendants = [1 << position for position in range(first, len(self.order))]
         for position in range(len(self.order) - 1, first - 1, -1):
             for parent in self.order[position].parents:
@@ -55,16 +55,16 @@ class CausalOrder:
         return descendants
 
     def get_bit(self, entry_id: bytes) -> int:
-        """Return the single-bit mask that stands for an entry in sets of entries."""
+        """Return the bit that represents a log entry in bitmasks of entries."""
         return 1 << self._positions[entry_id]
 
     def has_seen_all(self, later: bytes) -> bool:
-        """Return whether every entry ordered before *later* is its ancestor."""
+        """Return whether every log entry sorted before the entry *later* is one of its ancestors."""
         position = self._positions[later]
         return self._ancestors[position] == (1 << position + 1) - 1
 
     def get_causal_past(self, entry_ids: Iterable[bytes]) -> frozenset[bytes]:
-        """Return the given IDs and those of all their ancestors. Unknown IDs are ignored."""
+        """Return the given log entry IDs and those of all their ancestors. Unknown IDs are ignored."""
         mask = 0
         for entry_id in entry_ids:
             if entry_id in self._positions:
@@ -73,14 +73,14 @@ class CausalOrder:
 
 
 def build_causal_order(entries: Iterable[RoomEntry]) -> CausalOrder:
-    """Order the entries of one room. The room ID derives from the root's ID, so there is only one root."""
+    """Sort a goal room's log entries so that each follows its ancestors."""
     return _append_entries(
         CausalOrder((), frozenset(), frozenset(), {}, (), ()), {entry.entry_id: entry for entry in entries}
     )
 
 
 def extend_causal_order(previous: CausalOrder, new: Iterable[RoomEntry]) -> CausalOrder | None:
-    """Append *new* entries, or return None if a full rebuild would not put them last."""
+    """Append *new* log entries to a goal room's sorted log. Return None if the whole log must be sorted again."""
     new_entries = {entry.entry_id: entry for entry in new}
     if not previous.missing.isdisjoint(new_entries):
         return None
@@ -97,7 +97,7 @@ def _sort_key(causal_order: CausalOrder, position: int) -> tuple[int, bytes]:
 
 
 def _append_entries(previous: CausalOrder, new_entries: Mapping[bytes, RoomEntry]) -> CausalOrder:
-    """Topologically sort new entries and append them to an existing order."""
+    """Topologically sort a goal room's new log entries and append them to the existing order."""
     positions, children = dict(previous._positions), defaultdict[bytes, list[RoomEntry]](list)
     pending_parents: dict[bytes, int] = {}
     missing = set(previous.missing)

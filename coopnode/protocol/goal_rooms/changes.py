@@ -52,7 +52,7 @@ class ChangeKind(StrEnum):
 
 
 class RoomRole(StrEnum):
-    """A participant's role. The room's creator is its only buyer."""
+    """A participant's role in a goal room. The room's creator is its only buyer."""
 
     BUYER = "buyer"
     SELLER = "seller"
@@ -61,14 +61,14 @@ class RoomRole(StrEnum):
 
 
 class RoomHistoryAccess(StrEnum):
-    """How much earlier history a new participant may read."""
+    """How much of a goal room's earlier history a new participant may read."""
 
     ALL = "all"
     NO_CHAT = "no_chat"
 
 
 class GoalResult(StrEnum):
-    """How far a goal was reached."""
+    """The extent to which the buyer's goal was achieved."""
 
     REACHED = "reached"
     PARTLY = "partly"
@@ -301,7 +301,7 @@ def validate_change(change: Mapping[str, Any]) -> ChangeKind:
 
 
 def is_chat_only(changes: list[dict[str, Any]]) -> bool:
-    """Return whether all changes are chat messages."""
+    """Return whether all of the given changes to a goal room are chat messages."""
     return all(change.get("type") in CHAT_KINDS for change in changes)
 
 

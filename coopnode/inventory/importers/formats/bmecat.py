@@ -104,7 +104,7 @@ def _read_catalog_header(source: XmlSource, currency: str) -> _CatalogHeader:
 
 
 def _assign_group(catalog: _CatalogHeader, sku: str, group: str) -> None:
-    """Record a product's category ("group"). Products of the same category are usually consecutive."""
+    """Record that a product belongs to the category `group`. Consecutive products share one stored category ID."""
     if not catalog.group_ids or catalog.group_ids[-1] != group:
         catalog.group_ids.append(group)
     catalog.group_index.add(sku, len(catalog.group_ids) - 1)
@@ -226,7 +226,7 @@ def _parse_pricing(element: Element, tag_prefix: str, currency: str) -> dict[str
 
 
 def _select_prices(element: Element, tag_prefix: str) -> list[Element]:
-    """Return the prices of the preferred type in the catalog's first price period."""
+    """Return a product's price elements for its first validity period, keeping only the most preferred price type."""
     details = element.find(f"{tag_prefix}_PRICE_DETAILS")
     prices = [] if details is None else details.findall(f"{tag_prefix}_PRICE")
     for price_type in _PRICE_TYPES:

@@ -45,7 +45,7 @@ def matches_format(names: frozenset[str]) -> bool:
 
 
 def read_listings(source: JsonSource, currency: str) -> Iterator[RowResult]:
-    """Yield a listing for each SuppliedProduct. Prices default to `currency`."""
+    """Yield a listing for each `SuppliedProduct` in the file. Prices without a currency are in `currency`."""
     graph = _Graph(source.content)
     for number, product in enumerate(graph.nodes_of_type("SuppliedProduct"), 1):
         try:

@@ -64,15 +64,15 @@ def parse_item(
 
 
 def parse_unit(code: str) -> dict[str, str]:
-    """Return the listing's unit field, or nothing if `code` is empty."""
+    """Convert a unit of measure code to `{"unit": ...}` for a listing, or return {} if `code` is empty."""
     return {"unit": fields.parse_unit_code(code)} if code else {}
 
 
 def parse_tax(percent: str) -> dict[str, Any]:
-    """Return the tax fields of a listing with a net price, or nothing if `percent` is empty."""
+    """Return a listing's tax fields for a price that excludes `percent` tax, or {} if `percent` is empty."""
     return {"tax_bp": fields.parse_tax_bp(percent, decimal="."), "tax_included": False} if percent else {}
 
 
 def parse_factor(element: Element | None, path: str) -> Decimal:
-    """Parse a number from the document, or return 1 if it is missing."""
+    """Parse the number at the XML `path` below `element`, or return 1 if it is missing."""
     return parse_number(find_text(element, path) or "1", decimal=".")

@@ -151,7 +151,7 @@ class _ProductRow:
     currency: str
 
     def parse(self) -> ImportedListing | SkippedRow:
-        """Parse a product, or a variant that shares the row with its product."""
+        """Parse the row as a plain product, or as a variant if it has options such as size or color."""
         return self.parse_variant(self) if self._parse_options() else self._build_listing(self, {})
 
     def parse_variant(self, product: _ProductRow) -> ImportedListing | SkippedRow:

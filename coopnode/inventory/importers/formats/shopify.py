@@ -67,7 +67,7 @@ def read_listings(table: TableSource, currency: str) -> Iterator[RowResult]:
 
 
 def map_columns(columns: Collection[str]) -> dict[str, list[str]]:
-    """Return, for each field, the columns that hold it."""
+    """Map each product field to those of the file's columns that hold it."""
     return {name: [alias for alias in names if alias in columns] for name, names in _COLUMN_ALIASES.items()}
 
 

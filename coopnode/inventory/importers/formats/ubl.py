@@ -113,7 +113,10 @@ def _find_unit_code(line: Element) -> str:
 
 
 def _parse_classification(item: Element) -> tuple[list[str], list[tuple[str, str]]]:
-    """Return the first named product classification as a category path, and the others as (scheme ID, code)."""
+    """Return a product's category path, and its other classification codes as (scheme ID, code) pairs.
+
+    The category comes from the first classification that has a readable name.
+    """
     category: list[str] = []
     codes = []
     for element in item.findall("CommodityClassification/ItemClassificationCode"):
