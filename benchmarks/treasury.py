@@ -16,7 +16,7 @@ from itertools import pairwise
 
 from benchmarks.results import BenchmarkResult
 from coopnode.protocol.governance.parameters import PolicyValue
-from coopnode.protocol.treasury import accounts, refunds
+from coopnode.protocol.treasury import refunds, sales_reports
 from coopnode.protocol.treasury.sales import RecognizedSale, compute_fee
 
 MEMBERS, PARTNERS = 1_000, 20
@@ -60,11 +60,11 @@ def _measure(count: int) -> tuple[float, ...]:
             sales_by_member[sale.buyer].append(sale)
     timestamps = [time.process_time()]
     reports = {
-        member_id: accounts.build_account(member_id, member_sales)
+        member_id: sales_reports.build_account(member_id, member_sales)
         for member_id, member_sales in sales_by_member.items()
     }
     timestamps.append(time.process_time())
-    reconciliation = accounts.reconcile_accounts(reports)
+    reconciliation = sales_reports.reconcile_accounts(reports)
     timestamps.append(time.process_time())
     assert not reconciliation.discrepancies
     sums = {member_id: totals for (member_id, _), totals in reconciliation.totals.items()}

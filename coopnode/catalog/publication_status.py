@@ -14,7 +14,7 @@ from coopnode.core.publisher import HaltReason, PublisherPhase
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog.head import SignedHead
 from coopnode.protocol.catalog.quota import AuthorQuota
-from coopnode.protocol.p2p.pull import describe_head_mismatch
+from coopnode.protocol.p2p.catalog_sync import describe_head_mismatch
 from coopnode.storage import Transaction
 
 MAX_SILENT_SALE_ATTEMPTS = 3

@@ -21,7 +21,7 @@ from coopnode.catalog.models import OfferHit, ProductGrouping, ProductHit, Searc
 from coopnode.catalog.search import tokenizer
 from coopnode.catalog.search.indexer import SearchIndexer
 from coopnode.catalog.search.ranking_context import RankingContext
-from coopnode.catalog.search.seller_signals import SellerSignalsCache
+from coopnode.catalog.search.seller_ranking_factors import SellerSignalsCache
 from coopnode.core.context import NodeContext
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId

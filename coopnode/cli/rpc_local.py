@@ -25,7 +25,7 @@ from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext, open_context
 from coopnode.governance.members import founding, keys
 from coopnode.governance.members.rpc_schemas import JoinCoop, JoinResult, RecoveredIdentity, RecoverKeys
-from coopnode.node import registry, upgrade
+from coopnode.node import registry, upgrade_backup
 from coopnode.p2p.join import fetch_chain
 from coopnode.storage import Transaction
 
@@ -37,7 +37,7 @@ class LocalRpcClient:
 
     def __init__(self, data_dir: DataDirectory, passphrase: str | None) -> None:
         registry.register_message_handlers()
-        upgrade_notice = upgrade.backup_before_upgrade(data_dir, passphrase, Environment())
+        upgrade_notice = upgrade_backup.backup_before_upgrade(data_dir, passphrase, Environment())
         self._context, self._lock = open_context(data_dir, Environment(), passphrase)
         if upgrade_notice:
             output.print_note(upgrade_notice)

@@ -22,7 +22,7 @@ from coopnode.common.logging import LOG_FORMATS, LOG_LEVELS
 from coopnode.common.replica_config import parse_region
 from coopnode.protocol import validation
 from coopnode.protocol.catalog import records
-from coopnode.protocol.catalog.scope import ReplicaMode
+from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_INT, MAX_NAME_BYTES
 

@@ -16,7 +16,7 @@ from typing import Any
 
 from coopnode.protocol.catalog.office_records import PUBLIC_OFFICE_COLLECTIONS
 from coopnode.protocol.catalog.records import MEMBERS_ONLY_COLLECTIONS, PROFILE
-from coopnode.protocol.catalog.scope import CollectionFilter, ReplicaMode, accept_all_collections
+from coopnode.protocol.catalog.replica_modes import CollectionFilter, ReplicaMode, accept_all_collections
 from coopnode.protocol.catalog.trie import SubtreeSummary
 from coopnode.protocol.limits import LEAF_ENTRIES
 

@@ -17,7 +17,7 @@ from coopnode.common.data_dir import DataDirectory, DirectoryLock
 from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.replica_config import ReplicaScope
-from coopnode.core import charter_presets, keystore, membership, sequence_gaps
+from coopnode.core import charter_presets, keystore, membership, restore_detection
 from coopnode.core.consensus.engine import ConsensusEngine
 from coopnode.core.ingest.pipeline import DEFERRED_KEY, IngestPipeline, IngestResult, IngestStatus, get_head_slot
 from coopnode.core.membership import CoopMembership
@@ -36,7 +36,7 @@ from coopnode.protocol.catalog.quota import (
     get_quota_tier,
 )
 from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY
-from coopnode.protocol.catalog.scope import ReplicaMode
+from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.crypto import identity
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import blocks, invitation, statements
@@ -99,7 +99,7 @@ class NodeContext:
     def _start(self, tx: Transaction) -> None:
         self.ingest.membership = membership.load_membership(tx)
         self.publisher.start(tx)
-        sequence_gaps.add_sequence_gap(tx, self.publisher.instance)
+        restore_detection.add_sequence_gap(tx, self.publisher.instance)
         self._ingest_own_identity_log(tx)
         version = __version__.encode()
         if tx.meta.get(DEFERRED_KEY) is not None or tx.meta.get(LAST_VERSION_KEY) != version:

@@ -34,7 +34,7 @@ from coopnode.protocol.encoding import deflate, encode
 from coopnode.protocol.governance import statements
 from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS, MAX_DELTA_BYTES, MAX_DELTA_OPS, STREAM_MEMBERS, STREAM_PUBLIC
 from coopnode.protocol.p2p.items import ItemKind
-from coopnode.storage import Transaction, run_history
+from coopnode.storage import Transaction, instance_ids
 from coopnode.storage.tables.catalogs import StreamState
 from coopnode.storage.trie.collections import CollectionChanges
 
@@ -139,7 +139,7 @@ class CatalogPublisher:
 
     def start(self, tx: Transaction) -> None:
         """At startup, detect a restore from backup by comparing the database with the last announced version."""
-        run_history.record_id(tx.meta, run_history.RUN_IDS_KEY, self.instance)
+        instance_ids.record_id(tx.meta, instance_ids.RUN_IDS_KEY, self.instance)
         nonce = tx.meta.get("store_nonce")
         if nonce is None:
             nonce = self._env.random_bytes(8)
@@ -344,7 +344,7 @@ class CatalogPublisher:
         *duplicate_instance* identifies another node that runs with the same key, if that is the cause.
         """
         if duplicate_instance is not None:
-            run_history.record_id(tx.meta, run_history.DUPLICATE_RUN_IDS_KEY, duplicate_instance)
+            instance_ids.record_id(tx.meta, instance_ids.DUPLICATE_RUN_IDS_KEY, duplicate_instance)
         self.phase, self.halt_reason = PublisherPhase.HALTED, reason
         tx.meta.set("halted", reason.value.encode())
 
@@ -356,7 +356,7 @@ class CatalogPublisher:
         tx.meta.set("halted", None)
         # Use a new instance ID, to distinguish this node from a duplicate that shared the old one.
         self.instance = self._env.random_bytes(8)
-        run_history.record_id(tx.meta, run_history.RUN_IDS_KEY, self.instance)
+        instance_ids.record_id(tx.meta, instance_ids.RUN_IDS_KEY, self.instance)
         self._restored = self._overridden = True
         self.halt_reason = None
         self.phase = PublisherPhase.BEHIND if self.recovery_targets else PublisherPhase.WAITING
@@ -492,7 +492,7 @@ class CatalogPublisher:
 
     def _start_store_generation(self, tx: Transaction) -> None:
         """Give the database a new random ID (nonce), which makes this node and its peers resync with each other."""
-        run_history.record_id(tx.meta, run_history.STORE_NONCES_KEY, tx.meta.get("store_nonce") or b"")
+        instance_ids.record_id(tx.meta, instance_ids.STORE_NONCES_KEY, tx.meta.get("store_nonce") or b"")
         tx.meta.set("store_nonce", self._env.random_bytes(8))
         tx.peers.clear_cursors()
 

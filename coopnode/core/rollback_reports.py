@@ -8,7 +8,7 @@ always trusted. `CatalogPublisher` performs the recovery.
 from __future__ import annotations
 
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
-from coopnode.storage import run_history
+from coopnode.storage import instance_ids
 from coopnode.storage.meta import MetaTable
 
 REPORT_INTERVAL_MS = 60 * 24 * 3600 * 1000
@@ -17,7 +17,7 @@ PENDING_REPORTS_KEY = "pending_rollback_reports"
 """Key in `meta`: trusted reports not yet acted on, each a member ID and the ID it knows our database by."""
 LOSS_CONFIRMED_KEY = "rollback_confirmed_ms"
 """Key in `meta`: when a reported loss was last confirmed."""
-_ROW_BYTES = MEMBER_ID_BYTES + run_history.ID_BYTES
+_ROW_BYTES = MEMBER_ID_BYTES + instance_ids.ID_BYTES
 
 
 def is_report_trusted(meta: MetaTable, member_id: bytes, now_ms: int) -> bool:
@@ -34,7 +34,7 @@ def record_report(meta: MetaTable, member_id: bytes, store_generation: bytes) ->
     if member_id not in get_reporters(meta):
         meta.set(
             PENDING_REPORTS_KEY,
-            (meta.get(PENDING_REPORTS_KEY) or b"") + member_id + store_generation.ljust(run_history.ID_BYTES, b"\0"),
+            (meta.get(PENDING_REPORTS_KEY) or b"") + member_id + store_generation.ljust(instance_ids.ID_BYTES, b"\0"),
         )
 
 
@@ -50,7 +50,7 @@ def accept_reports(meta: MetaTable, now_ms: int) -> None:
     """
     for row in _load_rows(meta):
         if any(row[MEMBER_ID_BYTES:]):
-            run_history.record_id(meta, run_history.STORE_NONCES_KEY, row[MEMBER_ID_BYTES:])
+            instance_ids.record_id(meta, instance_ids.STORE_NONCES_KEY, row[MEMBER_ID_BYTES:])
         meta.set_int(_get_accepted_key(row[:MEMBER_ID_BYTES]), now_ms)
     meta.set(PENDING_REPORTS_KEY, None)
 

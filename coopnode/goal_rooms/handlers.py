@@ -10,8 +10,8 @@ import hashlib
 import logging
 from collections.abc import Iterable, Sequence
 
-from coopnode.goal_rooms import admission, key_rotation, notifications, orders, reminders, service
-from coopnode.goal_rooms.admission import RoomMembership
+from coopnode.goal_rooms import incoming_entry_limits, key_rotation, notifications, orders, reminders, service
+from coopnode.goal_rooms.incoming_entry_limits import RoomMembership
 from coopnode.goal_rooms.service import LoadedRoom
 from coopnode.p2p.messaging.handlers import MessageHandler
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -59,7 +59,7 @@ def handle_new_entries(mailbox: MessageBox, room_id: bytes, new: Sequence[bytes]
     if loaded is None:
         return
     rooms, own_id, applied = mailbox.tx.goal_rooms, mailbox.context.member_id, _get_newly_applied(causal_order, new)
-    membership, was_removed = admission.get_room_membership(loaded, own_id), rooms.is_removed(room_id)
+    membership, was_removed = incoming_entry_limits.get_room_membership(loaded, own_id), rooms.is_removed(room_id)
     is_removed = membership is RoomMembership.REMOVED
     rooms.set_removed(room_id, is_removed=is_removed)
     notifications.update_summaries(mailbox, loaded, applied, was_removed=is_removed and not was_removed)
@@ -109,7 +109,7 @@ def _get_recipients(loaded: LoadedRoom) -> frozenset[bytes]:
     return frozenset(
         member_id
         for member_id in member_ids
-        if admission.get_room_membership(loaded, member_id) is RoomMembership.ACTIVE
+        if incoming_entry_limits.get_room_membership(loaded, member_id) is RoomMembership.ACTIVE
     )
 
 
@@ -210,7 +210,7 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
             _serve_entry_request(mailbox, room_id, sender, message.body["want"], message.body.get("have", ()))
     for (room_id, sender), entry_ids in new.items():
         if entry_ids:
-            with admission.charge_work_to(mailbox, sender):
+            with incoming_entry_limits.charge_work_to(mailbox, sender):
                 service.run_new_entries_hooks(mailbox, room_id, entry_ids)
         _request_missing_entries(mailbox, room_id, sender)
 
@@ -291,7 +291,8 @@ def _run_maintenance(mailbox: MessageBox) -> None:
         service.run_new_entries_hooks(mailbox, room_id, ())
         loaded, causal_order = service.load_room(mailbox.tx, room_id)
         is_invited = (
-            loaded is not None and admission.get_room_membership(loaded, own_id) is not RoomMembership.NEVER_INVITED
+            loaded is not None
+            and incoming_entry_limits.get_room_membership(loaded, own_id) is not RoomMembership.NEVER_INVITED
         )
         if not is_invited and rooms.get_received_ms(room_id) < now_ms - UNJOINED_ROOM_TTL_MS:
             rooms.delete_room(room_id)  # We were never invited, or no peer has the first entry.
@@ -304,6 +305,6 @@ def _run_maintenance(mailbox: MessageBox) -> None:
 
 HANDLERS = {
     ROOM_ENTRY_KIND: MessageHandler(
-        _validate_message, _handle_thread, _run_maintenance, lambda _: True, admission.admit_message
+        _validate_message, _handle_thread, _run_maintenance, lambda _: True, incoming_entry_limits.admit_message
     )
 }

@@ -14,7 +14,7 @@ from msgspec import structs
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.money import format_minor
-from coopnode.goal_rooms import scenarios
+from coopnode.goal_rooms import what_if_tables
 from coopnode.goal_rooms.notifications import (
     DAY_MS,
     DEFAULT_NOTICE_DAYS,
@@ -305,7 +305,9 @@ class _RoomSerializer:
         total_chars = 0
         for item in self._room.iter_items(SCENARIO):
             total_chars += sum(map(len, item.rows.values()))
-            rows = scenarios.evaluate_table(item.rows, is_over_limit=total_chars > scenarios.MAX_ROOM_FORMULA_CHARS)
+            rows = what_if_tables.evaluate_table(
+                item.rows, is_over_limit=total_chars > what_if_tables.MAX_ROOM_FORMULA_CHARS
+            )
             yield RoomScenarioSchema(
                 **self._get_common_fields(item),
                 name=item.get("name"),

@@ -23,7 +23,7 @@ from coopnode.inventory import reorder
 from coopnode.inventory.exporters import operations as export_operations
 from coopnode.inventory.feeds import operations as feed_operations
 from coopnode.inventory.importers import operations as import_operations
-from coopnode.inventory.importers import round_trip
+from coopnode.inventory.importers import reimport_protection
 from coopnode.node import operations as node_operations
 from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS
 from coopnode.sales.discounts import operations as discount_operations
@@ -64,7 +64,7 @@ OPERATIONS: Mapping[str, RpcOperation] = {
         *export_operations.OPERATIONS,
         *feed_operations.OPERATIONS,
         *import_operations.OPERATIONS,
-        *round_trip.OPERATIONS,
+        *reimport_protection.OPERATIONS,
         *inventory_operations.OPERATIONS,
         *reorder.OPERATIONS,
         *node_operations.OPERATIONS,

@@ -16,7 +16,7 @@ from coopnode.catalog.schemas import (
 )
 from coopnode.common.rpc import RpcRequest
 from coopnode.governance.rpc_schemas import OperatorAlert
-from coopnode.node.metric_schemas import NodeMetrics
+from coopnode.node.metric_definitions import NodeMetrics
 
 # Sync
 

@@ -54,7 +54,7 @@ from coopnode.p2p.sync.scheduler import SyncScheduler
 from coopnode.p2p.sync.trie_sync import StagedListingChunk, StreamSyncResult
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog.head import SignedHead, StreamId
-from coopnode.protocol.catalog.scope import ReplicaMode
+from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.protocol.p2p.overlay import is_full_mesh
 from coopnode.storage import StorageError, StorageUnavailableError, Transaction

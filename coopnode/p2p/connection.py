@@ -16,7 +16,7 @@ import aiohttp
 from aiohttp import web
 
 from coopnode.common.environment import Environment
-from coopnode.protocol.catalog.scope import ReplicaMode
+from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.limits import MAX_MESSAGE_BYTES, MAX_RETRY_MS, MIB
 from coopnode.protocol.p2p.messages import PeerRequest, PeerResponse, WireMessage

@@ -16,7 +16,7 @@ from coopnode.p2p.connection import PeerConnection
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.p2p import duplicate_nodes
 from coopnode.protocol.p2p.messages import DuplicateNodeMessage, PingMessage, PongMessage
-from coopnode.storage import Transaction, run_history
+from coopnode.storage import Transaction, instance_ids
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -65,7 +65,7 @@ class DuplicateNodeDetector:
                 for recipient, duplicate in ((connection, other), (other, connection)):
                     recipient.send(
                         DuplicateNodeMessage(
-                            duplicate.instance or bytes(run_history.ID_BYTES), duplicate.session.handshake_proof
+                            duplicate.instance or bytes(instance_ids.ID_BYTES), duplicate.session.handshake_proof
                         )
                     )
                 return True
@@ -109,6 +109,6 @@ class DuplicateNodeDetector:
 
 
 def _load_known_instances(tx: Transaction) -> set[bytes]:
-    return run_history.get_recorded_ids(tx.meta, run_history.RUN_IDS_KEY) | run_history.get_recorded_ids(
-        tx.meta, run_history.DUPLICATE_RUN_IDS_KEY
+    return instance_ids.get_recorded_ids(tx.meta, instance_ids.RUN_IDS_KEY) | instance_ids.get_recorded_ids(
+        tx.meta, instance_ids.DUPLICATE_RUN_IDS_KEY
     )

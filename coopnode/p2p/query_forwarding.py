@@ -40,7 +40,7 @@ from coopnode.protocol.catalog import proved_records, records
 from coopnode.protocol.catalog.head import SignedHead
 from coopnode.protocol.catalog.proved_records import ProvedRecord
 from coopnode.protocol.catalog.records import LISTING, STOCK
-from coopnode.protocol.catalog.scope import ReplicaMode, parse_replica_mode
+from coopnode.protocol.catalog.replica_modes import ReplicaMode, parse_replica_mode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import statements
 from coopnode.protocol.limits import MAX_PROVED_BYTES, MAX_PROVED_ROWS, STREAM_PUBLIC

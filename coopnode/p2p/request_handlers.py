@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from coopnode.core import sequence_gaps
+from coopnode.core import restore_detection
 from coopnode.core.context import NodeContext
 from coopnode.p2p.sync.deltas import build_wire_segment
 from coopnode.protocol.catalog import head, trie
@@ -26,7 +26,7 @@ from coopnode.protocol.p2p.messages import (
     TrieRequest,
     TrieResponse,
 )
-from coopnode.storage import Transaction, run_history
+from coopnode.storage import Transaction, instance_ids
 from coopnode.storage.tables.catalogs import StreamState
 from coopnode.storage.tables.gossip_items import MAX_SEQ
 
@@ -45,7 +45,7 @@ def handle_request(tx: Transaction, request: PeerRequest) -> PeerResponse:
         case ReconcileRequest():
             nonce = tx.meta.get("store_nonce") or bytes(8)
             return reconciliation.build_reconcile_response(
-                tx.gossip_items.list_ids(), request, nonce, sequence_gaps.get_latest_cursor(tx)
+                tx.gossip_items.list_ids(), request, nonce, restore_detection.get_latest_cursor(tx)
             )
         case ItemsRequest():
             return _handle_get_items(tx, request)
@@ -53,7 +53,7 @@ def handle_request(tx: Transaction, request: PeerRequest) -> PeerResponse:
 
 def _handle_since(tx: Transaction, request: ChangesRequest) -> ChangesResponse:
     nonce = tx.meta.get("store_nonce") or bytes(8)
-    latest_seq = sequence_gaps.get_latest_cursor(tx)
+    latest_seq = restore_detection.get_latest_cursor(tx)
     if request.frontier == tx.gossip_items.get_frontier():
         return ChangesResponse(request.request, nonce, latest_seq, True, False, [], [], [])
     # A cursor is valid for one store generation only; after a restore it is meaningless.
@@ -85,10 +85,10 @@ def _handle_since(tx: Transaction, request: ChangesRequest) -> ChangesResponse:
 def indicates_rollback(tx: Transaction, request: ChangesRequest) -> bool:
     """Return whether a peer has synced more from us than we now store, a sign that we restored a backup."""
     if request.store_nonce == tx.meta.get("store_nonce"):
-        return not sequence_gaps.is_valid_cursor(tx, request.cursor)
+        return not restore_detection.is_valid_cursor(tx, request.cursor)
     return request.store_nonce not in {
-        bytes(run_history.ID_BYTES),
-        *run_history.get_recorded_ids(tx.meta, run_history.STORE_NONCES_KEY),
+        bytes(instance_ids.ID_BYTES),
+        *instance_ids.get_recorded_ids(tx.meta, instance_ids.STORE_NONCES_KEY),
     }
 
 

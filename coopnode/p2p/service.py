@@ -31,7 +31,7 @@ from coopnode.p2p.sync.catchup import catch_up_with_peer
 from coopnode.p2p.sync.retention import find_lagging_heads
 from coopnode.p2p.sync.scheduler import SyncScheduler
 from coopnode.protocol.catalog import head
-from coopnode.protocol.catalog.scope import parse_replica_mode
+from coopnode.protocol.catalog.replica_modes import parse_replica_mode
 from coopnode.protocol.crypto import identity
 from coopnode.protocol.crypto.identity import MemberIdentity
 from coopnode.protocol.errors import InternalError, ProtocolError, RejectionReason

@@ -8,10 +8,10 @@ from coopnode.common import i18n
 from coopnode.common.units import BaseUnit
 from coopnode.shopping.match_models import MatchedProduct, MatchReason, SellerOffer
 from coopnode.shopping.optimality import OptimalityReport, OptimalityStatus
-from coopnode.shopping.packs import RequiredAmount
+from coopnode.shopping.pack_counts import RequiredAmount
 from coopnode.shopping.planner.plan import ShortfallReason
 from coopnode.shopping.planner.problem import PlanningMode
-from coopnode.shopping.trips import TripItem, UnfulfilledItem
+from coopnode.shopping.trip_itinerary import TripItem, UnfulfilledItem
 
 _ = i18n._
 ngettext = i18n.ngettext

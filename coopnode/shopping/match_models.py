@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from coopnode.common.schemas import Json
-from coopnode.shopping.packs import PackOption, RequiredAmount
+from coopnode.shopping.pack_counts import PackOption, RequiredAmount
 from coopnode.shopping.parser.models import ShoppingListLine
 
 

@@ -17,8 +17,8 @@ from rapidfuzz import fuzz
 
 from coopnode.catalog.search import ranking, tokenizer
 from coopnode.catalog.search.synonyms import STOP_WORDS, ConceptPhrase, load_thesaurus
-from coopnode.shopping import match_names
-from coopnode.shopping.match_names import LineConcepts, ListingConcepts
+from coopnode.shopping import thesaurus_lookup
+from coopnode.shopping.thesaurus_lookup import LineConcepts, ListingConcepts
 
 CATEGORY_WEIGHT, TITLE_WEIGHT = 1.0, 0.05
 """Weights of category share and title similarity relative to the search score, tuned on labeled test queries."""
@@ -98,7 +98,7 @@ def score_hits(text: str, hits: Sequence[MatchCandidate]) -> list[MatchScore]:
             continue
         title, concepts = (
             tokenizer.split_words(tokenizer.fold_title(hit.listing["title"])),
-            match_names.extract_listing_concepts(hit.listing),
+            thesaurus_lookup.extract_listing_concepts(hit.listing),
         )
         part_matches = [_match_part(part, title, hit.listing, concepts) for part in query.parts]
         similarities = {
@@ -162,7 +162,7 @@ def _match_part(
     similarities = {word: _match_word(word, title, listing) for word in part.words if word not in _OPTIONAL_WORDS}
     if (
         min(similarities.values(), default=1.0) >= _SUBSTRING_SIMILARITY
-        or (synonym := match_names.find_synonym(part, concepts)) is None
+        or (synonym := thesaurus_lookup.find_synonym(part, concepts)) is None
     ):
         # Try word by word: a tire in a bicycle category is a bike tire.
         return _PartMatch(
@@ -179,7 +179,7 @@ def _match_word_by_synonym(word: str, concepts: ListingConcepts) -> float:
     """Return a fixed high similarity if the listing contains a synonym of *word*, else 0."""
     return (
         _SUBSTRING_SIMILARITY
-        if all(match_names.find_synonym(part, concepts) for part in load_thesaurus().segment((word,)))
+        if all(thesaurus_lookup.find_synonym(part, concepts) for part in load_thesaurus().segment((word,)))
         else 0.0
     )
 
@@ -189,7 +189,7 @@ def _get_uncontradicted_attributes(parts: Sequence[ConceptPhrase], concepts: Lis
     return {
         word
         for part in parts
-        if part.is_qualifier and not match_names.contradicts_attribute(part, concepts)
+        if part.is_qualifier and not thesaurus_lookup.contradicts_attribute(part, concepts)
         for word in part.words
     }
 

@@ -14,10 +14,10 @@ from coopnode.catalog.models import OfferHit, ProductHit, SearchQuery, SearchRes
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.schemas import Json
-from coopnode.shopping import packs, portions
+from coopnode.shopping import pack_counts, recipe_portions
 from coopnode.shopping.match_models import LineMatch, LinePreference, MatchedProduct, MatchReason, SellerOffer
 from coopnode.shopping.match_scoring import MatchCandidate, MatchScore, score_hits
-from coopnode.shopping.packs import PackSizeSource, RequiredAmount
+from coopnode.shopping.pack_counts import PackSizeSource, RequiredAmount
 from coopnode.shopping.parser.models import ShoppingListLine
 from coopnode.storage import Transaction
 
@@ -66,8 +66,8 @@ class ShoppingListMatcher:
     ) -> LineMatch:
         """Return the products that match a shopping list line. *filters* may restrict the location and sellers."""
         preference, filters = preference or LinePreference(), filters or SearchQuery()
-        product_line = portions.to_product_line(line)
-        required = packs.get_required_amount(product_line)
+        product_line = recipe_portions.to_product_line(line)
+        required = pack_counts.get_required_amount(product_line)
         scored = self._search(tx, catalog, product_line, filters)
         preliminary = [
             candidate for result in scored if (candidate := _build_product(catalog, required, result)) is not None
@@ -194,7 +194,7 @@ def _build_offers(
 
 
 def _build_offer(listing: Json, required: RequiredAmount, distance_m: int | None) -> SellerOffer | None:
-    pack = packs.build_pack_option(listing, required)
+    pack = pack_counts.build_pack_option(listing, required)
     if pack is None:
         return None
     quantity, stock_quantity, is_available = pack.get_quantity_needed(required), None, True
@@ -268,7 +268,9 @@ def _rank_products(
             acceptable.append(replace(product, is_acceptable=True))
     if line.pack_size is not None and (
         exact := [
-            candidate for candidate in acceptable if packs.has_pack_size(candidate.best_offer.listing, line.pack_size)
+            candidate
+            for candidate in acceptable
+            if pack_counts.has_pack_size(candidate.best_offer.listing, line.pack_size)
         ]
     ):
         acceptable = exact + [candidate for candidate in acceptable if candidate not in exact]

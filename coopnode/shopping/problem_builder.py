@@ -15,7 +15,7 @@ from enum import StrEnum
 from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.shipping_terms import ShippingTerms
 from coopnode.shopping.match_models import LineMatch, MatchedProduct, SellerOffer
-from coopnode.shopping.planner import distances, hours
+from coopnode.shopping.planner import distances, time_windows
 from coopnode.shopping.planner.distances import GeoPointE7
 from coopnode.shopping.planner.problem import (
     DeliveryRate,
@@ -192,7 +192,7 @@ def find_departure_time(sellers_by_demand: Sequence[Sequence[TripSeller]], now: 
         seller.member: seller for sellers in sellers_by_demand for seller in sellers if seller.place is not None
     }.values():
         spans = (
-            hours.compute_opening_windows(seller.opening_hours, now, _LOOKAHEAD, seller.country).windows_s
+            time_windows.compute_opening_windows(seller.opening_hours, now, _LOOKAHEAD, seller.country).windows_s
             if seller.opening_hours
             else None
         )
@@ -309,7 +309,7 @@ def _build_shop(
     seller: TripSeller, place: int | None, shipping_terms: Sequence[ShippingTerms], departure: datetime
 ) -> PlannerShop:
     windows = (
-        hours.compute_opening_windows(seller.opening_hours, departure, HORIZON, seller.country)
+        time_windows.compute_opening_windows(seller.opening_hours, departure, HORIZON, seller.country)
         if seller.opening_hours
         else None
     )

@@ -13,7 +13,7 @@ from coopnode.catalog.models import SearchLocation
 from coopnode.common.i18n import _
 from coopnode.common.ical import build_event, render_calendar
 from coopnode.shopping import labels
-from coopnode.shopping.trips import ShoppingTrip, TripVisit
+from coopnode.shopping.trip_itinerary import ShoppingTrip, TripVisit
 
 if TYPE_CHECKING:
     from icalendar import Event

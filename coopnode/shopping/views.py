@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from coopnode.catalog.schemas import PriceSchema, RfqSchema
-from coopnode.shopping import labels, packs
+from coopnode.shopping import labels, pack_counts
 from coopnode.shopping.match_models import LineMatch, MatchedProduct, SellerOffer
 from coopnode.shopping.models import get_line_key
 from coopnode.shopping.optimality import OptimalityReport
-from coopnode.shopping.packs import RequiredAmount
+from coopnode.shopping.pack_counts import RequiredAmount
 from coopnode.shopping.parser.models import ShoppingListLine
 from coopnode.shopping.rfqs import PublishedRfq
 from coopnode.shopping.schemas import (
@@ -21,7 +21,7 @@ from coopnode.shopping.schemas import (
     TripShipmentSchema,
     TripStopSchema,
 )
-from coopnode.shopping.trips import ShoppingTrip, TripItem
+from coopnode.shopping.trip_itinerary import ShoppingTrip, TripItem
 
 MAX_OFFERS = 5
 """Per product. The product's own endpoint lists all offers."""
@@ -88,7 +88,7 @@ def serialize_trip(trip: ShoppingTrip) -> TripPlanSchema:
 
 def serialize_rfq(rfq: PublishedRfq, now_ms: int) -> RfqSchema:
     """Serialize a request for quotation."""
-    required = packs.get_required_amount(ShoppingListLine("", "", rfq.quantity))
+    required = pack_counts.get_required_amount(ShoppingListLine("", "", rfq.quantity))
     return RfqSchema(
         member=rfq.member,
         member_name=rfq.member_name,

@@ -19,7 +19,6 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_MEMBERS
 from coopnode.protocol.treasury import journal as treasury_journal
 from coopnode.protocol.treasury import refunds
-from coopnode.protocol.treasury.accounts import AccountReconciliation, MemberTotals
 from coopnode.protocol.treasury.journal import (
     COST_COLLECTION,
     COST_KEY,
@@ -30,6 +29,7 @@ from coopnode.protocol.treasury.journal import (
 )
 from coopnode.protocol.treasury.refunds import PatronageRefund
 from coopnode.protocol.treasury.sales import to_month
+from coopnode.protocol.treasury.sales_reports import AccountReconciliation, MemberTotals
 from coopnode.storage import Transaction
 from coopnode.treasury.totals import AccountingPeriod, LedgerSnapshot
 

@@ -16,7 +16,7 @@ from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.money import format_amount
 from coopnode.common.text import escape_csv_formula
 from coopnode.core.context import NodeContext
-from coopnode.protocol.catalog.scope import ReplicaMode
+from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.treasury import statements
 from coopnode.protocol.treasury.sales import to_month
 from coopnode.protocol.treasury.statements import StatementRun

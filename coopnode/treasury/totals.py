@@ -17,8 +17,8 @@ from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_MEMBERS
-from coopnode.protocol.treasury import accounts
-from coopnode.protocol.treasury.accounts import (
+from coopnode.protocol.treasury import sales_reports
+from coopnode.protocol.treasury.sales_reports import (
     ACCOUNT_COLLECTION,
     AccountDiscrepancy,
     AccountEntry,
@@ -97,7 +97,7 @@ class LedgerSnapshot:
             ),
             dict(fees),
         )
-        return accounts.charge_uncovered_shares(
+        return sales_reports.charge_uncovered_shares(
             reconciliation, self._iter_group_buy_totals(period.last), period.first, period.last
         )
 
@@ -150,11 +150,11 @@ class LedgerSnapshot:
                         )
                     if own_key in version:
                         pair_accounts[member_id][own_key] = version[own_key]
-                for key, totals in accounts.compare_accounts(pair_accounts).totals.items():
+                for key, totals in sales_reports.compare_accounts(pair_accounts).totals.items():
                     self._deltas[month][key].add(totals, sign)
             for own_key, counterparty_entry in counterparty_entries.items():
                 if own_key.counterparty != member_id:
-                    sold, bought = accounts.detect_mismatches(current.get(own_key), counterparty_entry)
+                    sold, bought = sales_reports.detect_mismatches(current.get(own_key), counterparty_entry)
                     self._discrepancies[month, own_key.currency, member_id, own_key.counterparty] = sold
                     self._discrepancies[month, own_key.currency, own_key.counterparty, member_id] = bought
         self._current[member_id] = current
@@ -233,7 +233,7 @@ def _load_account(tx: Transaction, member_id: bytes) -> MemberAccount:
     entries = {}
     for key, value in tx.catalogs.iter_records(StreamId(member_id, STREAM_MEMBERS), ACCOUNT_COLLECTION):
         try:
-            entries[accounts.parse_account_key(key)] = accounts.parse_account_entry(
+            entries[sales_reports.parse_account_key(key)] = sales_reports.parse_account_entry(
                 records.decode_record(ACCOUNT_COLLECTION, key, value)
             )
         except ProtocolError:

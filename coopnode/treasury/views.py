@@ -8,9 +8,8 @@ from functools import partial
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.core.context import NodeContext
-from coopnode.protocol.catalog.scope import ReplicaMode
+from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.governance import parameters
-from coopnode.protocol.treasury.accounts import AccountDiscrepancy, MemberTotals, SalesTotal
 from coopnode.protocol.treasury.journal import (
     INCOME_KINDS,
     PASS_THROUGH_KINDS,
@@ -20,6 +19,7 @@ from coopnode.protocol.treasury.journal import (
 )
 from coopnode.protocol.treasury.refunds import REFUND_BASIS_PARAMETER
 from coopnode.protocol.treasury.sales import to_month
+from coopnode.protocol.treasury.sales_reports import AccountDiscrepancy, MemberTotals, SalesTotal
 from coopnode.protocol.treasury.statements import StatementDiscrepancy
 from coopnode.storage import Transaction
 from coopnode.treasury import reports

@@ -16,7 +16,7 @@ import pytest
 from playwright.async_api import Browser, Page, expect
 
 from coopnode.core.context import open_context
-from coopnode.p2p.messaging.contact import get_contact
+from coopnode.p2p.messaging.contact_details import get_contact
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.cart.seller_terms import SellerTerms as PriceList
 from coopnode.sales.discounts.rpc_schemas import SetDiscount

@@ -26,7 +26,7 @@ from coopnode.catalog.search.cursor import SearchCursor
 from coopnode.common import config, images
 from coopnode.common.errors import NodeError
 from coopnode.core import keystore
-from coopnode.goal_rooms import scenarios
+from coopnode.goal_rooms import what_if_tables
 from coopnode.inventory.importers.reader import UnreadableFileError
 from coopnode.node import backup
 from coopnode.p2p import join
@@ -133,7 +133,7 @@ def _formula_seeds() -> list[FuzzCase]:
 
 def _evaluate_formula(case: FuzzCase) -> str:
     rows = {decode_text(case["called"]): decode_text(case["figure"]), "cost": decode_text(case["data"])}
-    return ", ".join(row.error_message[:20] for row in scenarios.evaluate_table(rows))
+    return ", ".join(row.error_message[:20] for row in what_if_tables.evaluate_table(rows))
 
 
 def _resize_image(case: FuzzCase) -> None:
@@ -349,7 +349,11 @@ INPUT_TARGETS = (
         expected_errors=EXPECTED_ERRORS,
     ),
     FuzzTarget(
-        "formula", _formula_seeds, _evaluate_formula, scenarios.MAX_FORMULA_CHARS, ("data", "data", "figure", "called")
+        "formula",
+        _formula_seeds,
+        _evaluate_formula,
+        what_if_tables.MAX_FORMULA_CHARS,
+        ("data", "data", "figure", "called"),
     ),
     FuzzTarget(
         "settings",

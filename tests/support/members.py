@@ -39,6 +39,7 @@ from coopnode.protocol.governance import invitation, statements
 from coopnode.protocol.governance.parameters import PolicyValue
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.protocol.p2p import messages
+from coopnode.protocol.p2p.catalog_sync import TrieSync
 from coopnode.protocol.p2p.items import GossipItem, ItemKind
 from coopnode.protocol.p2p.messages import (
     BlocksRequest,
@@ -48,7 +49,6 @@ from coopnode.protocol.p2p.messages import (
     PeerResponse,
     TrieResponse,
 )
-from coopnode.protocol.p2p.pull import TrieSync
 from coopnode.storage import Transaction
 
 P = ParamSpec("P")

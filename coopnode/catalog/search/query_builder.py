@@ -14,14 +14,14 @@ import tantivy
 from tantivy import FieldType, Occur, Query
 
 from coopnode.catalog.models import SearchQuery, SearchSort
-from coopnode.catalog.search import bounds, documents, ranking, tokenizer
-from coopnode.catalog.search.bounds import MatchBounds
+from coopnode.catalog.search import documents, ranking, score_bounds, tokenizer
 from coopnode.catalog.search.documents import FILTER_TERMS, LABEL, LISTING_HASH, PRICE, SELLER, TEXT, TITLE, UNIT_PRICE
 from coopnode.catalog.search.facets import FacetCounter
 from coopnode.catalog.search.fuzzy_terms import QueryTerm, TermDictionary, TermForm, TermGroup
 from coopnode.catalog.search.query_expansion import QueryInterpretation, interpret_query
 from coopnode.catalog.search.query_parser import ParsedQuery, QueryToken
 from coopnode.catalog.search.ranking import SCORE_SCALE, RankingWeights
+from coopnode.catalog.search.score_bounds import MatchBounds
 from coopnode.catalog.search.synonyms import load_thesaurus
 from coopnode.common.units import BaseUnit
 
@@ -173,7 +173,7 @@ class SearchQueryBuilder:
             codes,
             text_queries,
             subject_query=subject_query,
-            bounds=bounds.estimate_bounds(self.dictionary, groups, weights),
+            bounds=score_bounds.estimate_bounds(self.dictionary, groups, weights),
         )
 
     def _iter_text_queries(
@@ -304,8 +304,8 @@ class SearchQueryBuilder:
     def _build_subject_query(self, form: TermForm, weights: RankingWeights, term_count: int) -> Query | None:
         """Return the query for titles whose main noun is in `form.words`. Shorter titles score higher."""
         clauses = []
-        for length in bounds.TITLE_LENGTHS:
-            if subject_terms := bounds.count_subject_terms(self.dictionary, form, length):
+        for length in score_bounds.TITLE_LENGTHS:
+            if subject_terms := score_bounds.count_subject_terms(self.dictionary, form, length):
                 score = ranking.score_subject(weights, form.percent, term_count, length)
                 clauses.append(
                     (Occur.Should, Query.const_score_query(self._match_any(FILTER_TERMS, list(subject_terms)), score))

@@ -12,7 +12,7 @@ import msgspec
 
 from coopnode.cli import output
 from coopnode.cli.rpc_client import RpcClient
-from coopnode.node.metric_schemas import NodeMetrics
+from coopnode.node.metric_definitions import NodeMetrics
 from coopnode.node.rpc_schemas import GetStatus, NodeStatus
 
 POLL_INTERVAL_S = 2.0

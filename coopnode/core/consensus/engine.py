@@ -16,13 +16,13 @@ from typing import Any
 
 from coopnode.common.environment import Environment
 from coopnode.core import membership
-from coopnode.core.consensus import mempool, pruning, resubmit, state_proofs
-from coopnode.core.consensus.reconvene import ReconveneQuorum, find_reconvene_quorum
+from coopnode.core.consensus import mempool, pruning, resubmit_after_key_change, state_proofs
 from coopnode.core.consensus.rounds import ConsensusRounds
 from coopnode.core.consensus.tally import NEVER_MS, BallotCounter
+from coopnode.core.consensus.teller_replacement import ReconveneQuorum, find_reconvene_quorum
+from coopnode.core.ingest.consensus_message_limits import CONSENSUS_TOPIC
 from coopnode.core.ingest.pipeline import IngestPipeline, get_object_id
 from coopnode.core.ingest.validators import ValidationContext
-from coopnode.core.ingest.vote_limits import CONSENSUS_TOPIC
 from coopnode.core.membership import CoopMembership
 from coopnode.core.publisher import CatalogPublisher, PublisherPhase
 from coopnode.protocol.errors import InternalError, ProtocolError, RejectionReason
@@ -138,7 +138,7 @@ class ConsensusEngine:
         result = self._ingest.ingest(tx, ItemKind.STATEMENT, statement.signed.to_bytes())
         if result.item is None:
             raise ProtocolError(result.reason or RejectionReason.SUPERSEDED, result.detail)
-        resubmit.track_statement(tx, statement)
+        resubmit_after_key_change.track_statement(tx, statement)
         return result.item
 
     def suspend_voting(self, tx: Transaction) -> None:
@@ -168,7 +168,7 @@ class ConsensusEngine:
                 return True
         if self._publisher.phase is not PublisherPhase.READY or not self._publisher.can_sign(tx, membership):
             return False
-        output.statements.extend(resubmit.resubmit_statements(tx, self.publish_statement))
+        output.statements.extend(resubmit_after_key_change.resubmit_statements(tx, self.publish_statement))
         if rounds is None or self._member_id not in rounds.base_state.tellers:
             return False
         if self._must_abstain(tx, rounds):
@@ -394,7 +394,7 @@ class ConsensusEngine:
         ctx = replace(ctx, membership=after)
         old_entry, new_entry = before.roster.members.get(self._member_id), after.roster.members.get(self._member_id)
         if old_entry is not None and new_entry is not None and old_entry.epoch < new_entry.epoch:
-            resubmit.queue_voided_statements(tx, new_entry.epoch)
+            resubmit_after_key_change.queue_voided_statements(tx, new_entry.epoch)
         pruning.archive_polls(ctx, certificate, get_ballots)
         self.ballot_counter.prune_finished_counts(after.roster)
         pruning.prune_statements(ctx, certificate, before.roster, self._member_id)

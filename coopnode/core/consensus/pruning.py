@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
+from coopnode.core.ingest.consensus_message_limits import CONSENSUS_TOPIC
 from coopnode.core.ingest.pipeline import get_object_id
 from coopnode.core.ingest.validators import ValidationContext, check_author, validate_statement
-from coopnode.core.ingest.vote_limits import CONSENSUS_TOPIC
 from coopnode.protocol.catalog import head
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import statements

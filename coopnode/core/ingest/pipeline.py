@@ -17,8 +17,8 @@ from enum import Enum
 
 from coopnode.core import membership as core_membership
 from coopnode.core.ingest import validators
+from coopnode.core.ingest.consensus_message_limits import ConsensusVoteLimiter
 from coopnode.core.ingest.stats import IngestStats
-from coopnode.core.ingest.vote_limits import ConsensusVoteLimiter
 from coopnode.core.membership import CoopMembership
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog.head import SignedHead

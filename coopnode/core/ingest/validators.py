@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
-from coopnode.core.ingest.vote_limits import CONSENSUS_TOPIC, ConsensusVoteLimiter
+from coopnode.core.ingest.consensus_message_limits import CONSENSUS_TOPIC, ConsensusVoteLimiter
 from coopnode.core.membership import CoopMembership
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import admission, effects, parameters, polls, statements

@@ -15,7 +15,7 @@ from typing import Any
 from coopnode.common.money import format_amount, format_milli
 from coopnode.common.text import escape_csv_formula
 from coopnode.inventory.exporters.models import ExportSeller
-from coopnode.inventory.importers.cells import join_list
+from coopnode.inventory.importers.cell_escaping import join_list
 from coopnode.inventory.importers.fields import format_unit_code
 from coopnode.inventory.importers.html_to_text import html_to_text, strip_title_markup
 from coopnode.inventory.importers.models import ImportedListing, ImportedStockLevel

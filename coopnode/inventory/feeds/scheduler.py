@@ -19,7 +19,7 @@ from msgspec import structs
 
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.inventory.feeds import credentials, file_source, models
-from coopnode.inventory.feeds.apply import FeedPlan, apply_feed_plan, plan_feed_run
+from coopnode.inventory.feeds.apply_changes import FeedPlan, apply_feed_plan, plan_feed_run
 from coopnode.inventory.feeds.download import FetchResult, FileStillChangingError, check_unchanged, fetch_source
 from coopnode.inventory.feeds.http_client import FeedHttpClient
 from coopnode.inventory.feeds.models import FILE_KINDS, LOCAL_KINDS, FeedConfig
@@ -31,7 +31,7 @@ from coopnode.inventory.feeds.safety_checks import FeedImpact
 from coopnode.inventory.feeds.sales_writeback import SalesWriteback, deduct_pending_sales
 from coopnode.inventory.importers import operations as import_operations
 from coopnode.inventory.importers import pipeline as import_pipeline
-from coopnode.inventory.importers import round_trip
+from coopnode.inventory.importers import reimport_protection
 from coopnode.inventory.importers.reader import UnreadableFileError
 from coopnode.inventory.rpc_schemas import AddImportRows
 from coopnode.storage import Transaction
@@ -280,9 +280,9 @@ class FeedScheduler:
             )
             if export_format:
                 unchanged = await self._host.read(
-                    lambda tx: round_trip.find_unchanged_records(tx, context, export_format)
+                    lambda tx: reimport_protection.find_unchanged_records(tx, context, export_format)
                 )
-                await self._host.write(lambda tx: round_trip.keep_published_records(tx, context, unchanged))
+                await self._host.write(lambda tx: reimport_protection.keep_published_records(tx, context, unchanged))
             foreign_count = await self._host.write(lambda tx: tx.feeds.remove_foreign_from_draft(config.name))
             await self._host.write(lambda tx: deduct_pending_sales(tx, config.name, run.started_at_ms))
             plan = await self._host.read(

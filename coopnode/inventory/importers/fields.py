@@ -14,7 +14,7 @@ from typing import Any
 from coopnode.common import units
 from coopnode.common.errors import ParseError
 from coopnode.common.money import parse_number, parse_quantity
-from coopnode.inventory.importers.cells import split_list
+from coopnode.inventory.importers.cell_escaping import split_list
 from coopnode.inventory.importers.html_to_text import strip_title_markup, truncate_utf8
 from coopnode.protocol.catalog.records import is_valid_gtin
 from coopnode.protocol.limits import MAX_TITLE_BYTES

@@ -14,7 +14,7 @@ from typing import Any
 
 from coopnode.common.errors import TranslatableError
 from coopnode.common.i18n import Message
-from coopnode.inventory.importers.cells import unescape_formula
+from coopnode.inventory.importers.cell_escaping import unescape_formula
 from coopnode.inventory.importers.models import BadRow, ImportedListing, ImportedStockLevel, SkippedRow
 from coopnode.protocol.validation import is_control
 

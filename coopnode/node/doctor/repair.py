@@ -30,7 +30,7 @@ from coopnode.protocol.catalog import head
 from coopnode.protocol.catalog.head import StreamVersion
 from coopnode.protocol.governance import blocks
 from coopnode.protocol.p2p.items import ItemKind
-from coopnode.storage import StorageError, Transaction, open_database, run_history
+from coopnode.storage import StorageError, Transaction, instance_ids, open_database
 from coopnode.storage.integrity import iter_corrupt_streams, iter_intact_records
 from coopnode.storage.salvage import (
     delete_orphans,
@@ -173,7 +173,7 @@ def _clean_salvaged_data(tx: Transaction, own_id: bytes, env: Environment) -> No
     _reset_corrupt_catalogs(tx, own_id)
     schedule_reprocessing(tx, env.now_ms())
     nonce = tx.meta.get("store_nonce") or b""
-    run_history.record_id(tx.meta, run_history.STORE_NONCES_KEY, nonce)
+    instance_ids.record_id(tx.meta, instance_ids.STORE_NONCES_KEY, nonce)
     tx.meta.set("store_nonce", None)
     tx.meta.set_int(RECOVER_SINCE_KEY, REDELIVER_ALL_SINCE_MS + int.from_bytes(env.random_bytes(2), "big"))
     tx.meta.set_int(RESTORED_AT_KEY, env.now_ms())

@@ -15,7 +15,7 @@ from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.p2p.messaging import outbox, recovery
-from coopnode.p2p.messaging.contact import build_messaging_fields, get_contact, get_member_addresses
+from coopnode.p2p.messaging.contact_details import build_messaging_fields, get_contact, get_member_addresses
 from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS
 from coopnode.p2p.messaging.outbox import MAX_BACKOFF_MS, DeliveryBatch
 from coopnode.p2p.messaging.send_receive import DeliveryResult, MessageBox

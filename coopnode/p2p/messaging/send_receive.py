@@ -21,7 +21,7 @@ from coopnode.core.membership import CoopMembership
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import RESTORED_AT_KEY, PublisherPhase
 from coopnode.p2p.messaging import keys, receipts, recovery
-from coopnode.p2p.messaging.contact import get_contact
+from coopnode.p2p.messaging.contact_details import get_contact
 from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS
 from coopnode.p2p.messaging.relay import MessageRelay
 from coopnode.protocol.errors import ProtocolError, RejectionReason

@@ -16,8 +16,8 @@ from coopnode.protocol.catalog.head import SignedHead
 from coopnode.protocol.catalog.trie import EMPTY_SUMMARY
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MIB
+from coopnode.protocol.p2p.catalog_sync import TrieSync
 from coopnode.protocol.p2p.messages import TrieRequest
-from coopnode.protocol.p2p.pull import TrieSync
 from coopnode.storage import Transaction
 from coopnode.storage.trie.collections import CollectionChanges
 

@@ -17,7 +17,7 @@ from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import SignedHead, StreamId
 from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY
-from coopnode.protocol.catalog.scope import CollectionFilter, get_skipped_collections
+from coopnode.protocol.catalog.replica_modes import CollectionFilter, get_skipped_collections
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.protocol.p2p.items import ItemKind

@@ -27,11 +27,11 @@ from coopnode.p2p.sync.retention import get_wanted_collections, is_in_sync
 from coopnode.p2p.sync.trie_sync import StreamSyncResult, TrieSyncDriver
 from coopnode.protocol.catalog import head
 from coopnode.protocol.catalog.head import SignedHead, StreamId
-from coopnode.protocol.catalog.scope import ReplicaMode, accept_all_collections
+from coopnode.protocol.catalog.replica_modes import ReplicaMode, accept_all_collections
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.p2p import pull
+from coopnode.protocol.p2p import catalog_sync
+from coopnode.protocol.p2p.catalog_sync import TrieSync
 from coopnode.protocol.p2p.messages import DeltaResponse, PeerRequest, PeerResponse, TrieResponse
-from coopnode.protocol.p2p.pull import TrieSync
 from coopnode.storage import Transaction
 from coopnode.storage.tables.catalogs import StreamState
 
@@ -283,7 +283,7 @@ class SyncScheduler:
             return await self._apply_delta_response(head, current, connection, response)
 
         return await self._send_hedged_request(
-            connections, pull.make_delta_request(head, current.version.rev), DeltaResponse, handle_deltas
+            connections, catalog_sync.make_delta_request(head, current.version.rev), DeltaResponse, handle_deltas
         )
 
     async def _sync_partial(
@@ -314,7 +314,7 @@ class SyncScheduler:
         if outcome is DeltaSyncOutcome.SYNCED or walk.collections is None:
             return outcome, connections
         return await self._send_hedged_request(
-            connections, pull.make_delta_request(head, current.version.rev), DeltaResponse, handle_deltas
+            connections, catalog_sync.make_delta_request(head, current.version.rev), DeltaResponse, handle_deltas
         )
 
     async def _apply_partial_deltas(

@@ -14,7 +14,7 @@ from typing import Any
 from coopnode.protocol import validation
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance import charter, member_status, parameters
+from coopnode.protocol.governance import charter, member_effects, parameters
 from coopnode.protocol.governance.blocks import validate_policy_value
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.state import CoopState, PolicyEntry
@@ -218,21 +218,21 @@ EFFECTS: dict[str, EffectDefinition] = {
         _enact_resolution,
     ),
     "admit": EffectDefinition(
-        member_status.ADMIT_FIELDS, charter.ADMISSION, member_status.enact_admit, member_status.check_admit
+        member_effects.ADMIT_FIELDS, charter.ADMISSION, member_effects.enact_admit, member_effects.check_admit
     ),
     "suspend": EffectDefinition(
-        member_status.SUSPEND_FIELDS, charter.SUSPENSION, member_status.enact_suspend, member_status.check_suspend
+        member_effects.SUSPEND_FIELDS, charter.SUSPENSION, member_effects.enact_suspend, member_effects.check_suspend
     ),
     "expel": EffectDefinition(
-        {"member": _MEMBER}, charter.EXPULSION, member_status.enact_expel, member_status.check_expel
+        {"member": _MEMBER}, charter.EXPULSION, member_effects.enact_expel, member_effects.check_expel
     ),
     "appeal": EffectDefinition(
-        {"poll": validation.binary(32)}, charter.APPEAL, member_status.enact_appeal, member_status.check_appeal
+        {"poll": validation.binary(32)}, charter.APPEAL, member_effects.enact_appeal, member_effects.check_appeal
     ),
     "reinstate": EffectDefinition(
-        {"member": _MEMBER}, charter.ADMISSION, member_status.enact_reinstate, member_status.check_reinstate
+        {"member": _MEMBER}, charter.ADMISSION, member_effects.enact_reinstate, member_effects.check_reinstate
     ),
     "rekey": EffectDefinition(
-        member_status.REKEY_FIELDS, charter.ADMISSION, member_status.enact_rekey, member_status.check_rekey
+        member_effects.REKEY_FIELDS, charter.ADMISSION, member_effects.enact_rekey, member_effects.check_rekey
     ),
 }

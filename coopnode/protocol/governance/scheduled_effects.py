@@ -10,7 +10,7 @@ from dataclasses import replace
 from itertools import takewhile
 
 from coopnode.protocol.errors import ProtocolError
-from coopnode.protocol.governance import effects, member_status
+from coopnode.protocol.governance import effects, member_effects
 from coopnode.protocol.governance.polls import PollResult, PollState
 from coopnode.protocol.governance.state import ACTIVE, CoopState
 
@@ -32,7 +32,7 @@ def apply_due_effects(state: CoopState) -> CoopState:
 
 def next_due_ms(state: CoopState) -> int | None:
     """Return when a time-triggered change, such as the end of a suspension, next requires a block, or None."""
-    pending_expulsions = member_status.get_pending_expulsions(state)
+    pending_expulsions = member_effects.get_pending_expulsions(state)
     times = [state.get_voting_start_ms(entry) for entry in state.members.newcomers[:1]]
     times.extend(
         entry.suspended_until_ms for entry in state.members.suspended if entry.member_id not in pending_expulsions
@@ -40,14 +40,14 @@ def next_due_ms(state: CoopState) -> int | None:
     times.append(state.elected_until_ms)
     times.extend(until_ms for holders in state.offices.values() for _, until_ms in holders)
     for poll in state.polls.values():
-        if poll.enact_at_ms is not None and not member_status.get_open_appeals(poll, state):
+        if poll.enact_at_ms is not None and not member_effects.get_open_appeals(poll, state):
             times.append(poll.enact_at_ms)
     return min(filter(None, times), default=None)
 
 
 def _restore_voting_rights(state: CoopState) -> CoopState:
     """Activate newcomers whose waiting period is over and end expired suspensions."""
-    now_ms, pending_expulsions = state.time_ms, member_status.get_pending_expulsions(state)
+    now_ms, pending_expulsions = state.time_ms, member_effects.get_pending_expulsions(state)
     eligible = takewhile(lambda entry: state.get_voting_start_ms(entry) <= now_ms, state.members.newcomers)
     state = state.with_members(replace(entry, status=ACTIVE) for entry in eligible)
     # A member with a pending expulsion stays suspended, because an appeal may delay it.
@@ -95,7 +95,7 @@ def _is_due(poll: PollState, state: CoopState) -> bool:
     return (
         poll.enact_at_ms is not None
         and poll.enact_at_ms <= state.time_ms
-        and not member_status.get_open_appeals(poll, state)
+        and not member_effects.get_open_appeals(poll, state)
     )
 
 

@@ -13,7 +13,7 @@ from typing import Any, ClassVar, get_args
 import msgpack
 
 from coopnode.protocol import validation
-from coopnode.protocol.catalog.scope import ReplicaMode
+from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.encoding import unpack
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import (

@@ -13,8 +13,8 @@ from dataclasses import dataclass, field, replace
 from typing import Generic, TypeVar
 
 from coopnode.protocol.limits import MAX_REQUESTS_IN_FLIGHT, MAX_TRIE_PREFIXES
+from coopnode.protocol.p2p.catalog_sync import TrieSync
 from coopnode.protocol.p2p.messages import TrieRequest
-from coopnode.protocol.p2p.pull import TrieSync
 
 ConnectionT = TypeVar("ConnectionT", bound=Hashable)
 

@@ -11,8 +11,8 @@ from dataclasses import dataclass
 from coopnode.protocol import allocation
 from coopnode.protocol.governance import parameters
 from coopnode.protocol.governance.parameters import PolicyValue
-from coopnode.protocol.treasury.accounts import MemberTotals
 from coopnode.protocol.treasury.sales import BP_SCALE
+from coopnode.protocol.treasury.sales_reports import MemberTotals
 
 REFUND_BASIS_PARAMETER, RESERVE_PARAMETER = "refund_basis", "reserve_bp"
 """Policy parameter names."""

@@ -12,7 +12,8 @@ from dataclasses import dataclass
 
 from coopnode.protocol.governance import parameters
 from coopnode.protocol.governance.parameters import PolicyValue
-from coopnode.protocol.treasury.accounts import (
+from coopnode.protocol.treasury.journal import MAX_MONTH, JournalEntry, JournalEntryKind
+from coopnode.protocol.treasury.sales_reports import (
     NOT_BILLED,
     AccountEntry,
     AccountKey,
@@ -20,7 +21,6 @@ from coopnode.protocol.treasury.accounts import (
     BilledAmounts,
     TradeKey,
 )
-from coopnode.protocol.treasury.journal import MAX_MONTH, JournalEntry, JournalEntryKind
 
 CENTRAL_BILLING_PARAMETER = "central_billing"
 """The policy parameter that makes members pay each other through the co-op's monthly billing statements."""

@@ -20,7 +20,7 @@ from coopnode.sales.cart import guest_retention
 from coopnode.sales.group_buys import labels as group_buy_labels
 from coopnode.sales.group_buys import queries as group_buy_queries
 from coopnode.sales.group_buys import service as group_buy_service
-from coopnode.sales.orders import buyer, commissions, notifications, reservations, seller, turnover
+from coopnode.sales.orders import buyer, commissions, monthly_totals, notifications, reservations, seller
 from coopnode.sales.orders.loading import load_customer as load_customer
 from coopnode.sales.orders.loading import reduce_thread as reduce_thread  # re-exported
 from coopnode.storage.tables.messages import MAX_INT64
@@ -64,7 +64,7 @@ def handle_order_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     ]
     for side, member_id in sides:
         _index_order(mailbox, thread_id, order, side, member_id)
-    turnover.record_order_sales(mailbox, thread_id, order, thread)
+    monthly_totals.record_order_sales(mailbox, thread_id, order, thread)
     commissions.record_commission(mailbox, thread_id, order)
     # Defer selling until a peer has confirmed that this node's stock is not stale.
     is_seller = any(side is OrderSide.SELLER for side, _ in sides)
@@ -177,7 +177,7 @@ def run_order_tasks(mailbox: MessageBox) -> None:
     notifications.purge_notifications(mailbox)
     if not mailbox.can_auto_reply:
         return
-    turnover.publish_accounts(mailbox)
+    monthly_totals.publish_accounts(mailbox)
     group_buy_service.advance_group_buys(mailbox)
     cutoff_ms = mailbox.context.env.now_ms() - GAP_TIMEOUT_MS
     for deferred in mailbox.tx.orders.list_deferred():

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from coopnode.catalog.models import SearchLocation
-from coopnode.catalog.search.seller_signals import compute_distance_m
+from coopnode.catalog.search.seller_ranking_factors import compute_distance_m
 from coopnode.catalog.shipping_terms import ShippingTerms
 from coopnode.protocol.catalog import discounts
 from coopnode.protocol.catalog.discounts import DiscountBuyer

@@ -14,7 +14,7 @@ from typing import Any
 from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema
-from coopnode.catalog.search.seller_signals import compute_distance_m
+from coopnode.catalog.search.seller_ranking_factors import compute_distance_m
 from coopnode.core.context import NodeContext
 from coopnode.protocol.allocation import MAX_SHAPLEY_PARTIES
 from coopnode.protocol.orders.events import ShippingKind

@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 
-from coopnode.shopping.planner.allocation import PurchaseAllocation
+from coopnode.shopping.planner.objective_weights import PlanningObjective
+from coopnode.shopping.planner.seller_assignment import PurchaseAllocation
 from coopnode.shopping.planner.shipping_costs import AllocationEvaluator
-from coopnode.shopping.planner.weights import PlanningObjective
 
 SURCHARGE_SCALES = (1.0, 0.5, 0.8, 1.3)
 """The search cycles through these multiples of the surcharge.

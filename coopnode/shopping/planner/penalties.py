@@ -7,8 +7,8 @@ worthwhile.
 
 from __future__ import annotations
 
+from coopnode.shopping.planner.objective_weights import PlanningObjective, compute_max_unit_cost_minor
 from coopnode.shopping.planner.route import END, FIRST_SELLER_NODE, START, PurchaserTour
-from coopnode.shopping.planner.weights import PlanningObjective, compute_max_unit_cost_minor
 
 SAFETY_FACTOR = 1.25
 """Margin on the trip cost, so that the item stays worthwhile when the search overestimates it."""

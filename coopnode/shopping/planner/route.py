@@ -12,9 +12,9 @@ from itertools import pairwise
 from random import Random
 from typing import NamedTuple
 
+from coopnode.shopping.planner.objective_weights import PlanningObjective
 from coopnode.shopping.planner.problem import UNREACHABLE
 from coopnode.shopping.planner.route_improvement import build_neighbor_lists, improve_tour
-from coopnode.shopping.planner.weights import PlanningObjective
 
 START, END = 0, 1
 """Indexes of the tour's start and end in the route graph. Seller 0 has index 2, and so on."""

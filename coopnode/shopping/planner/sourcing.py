@@ -13,8 +13,8 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple, Protocol
 
+from coopnode.shopping.planner.objective_weights import PlanningObjective, compute_price_minor
 from coopnode.shopping.planner.problem import PurchaserProblem, SupplyOffer
-from coopnode.shopping.planner.weights import PlanningObjective, compute_price_minor
 
 QUANTITY_SAMPLES = 12
 """Up to this many packs of an offer, every quantity is tried; above it, they are sampled."""

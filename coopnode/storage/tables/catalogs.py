@@ -20,7 +20,7 @@ from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.catalog.trie import EMPTY_HASH, EMPTY_SUMMARY, SubtreeSummary
 from coopnode.protocol.limits import CHUNK_ENTRIES, MAX_CHUNK_BYTES, MIB, STREAM_PUBLIC
-from coopnode.protocol.p2p.pull import SubtreeReplacement
+from coopnode.protocol.p2p.catalog_sync import SubtreeReplacement
 from coopnode.storage.postgres.prefetch import RecordPrefetcher
 from coopnode.storage.trie.chunk_cache import ChunkCache
 from coopnode.storage.trie.collections import CollectionChanges, CollectionStore

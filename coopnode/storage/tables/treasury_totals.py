@@ -11,7 +11,7 @@ import sqlite3
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import astuple, fields
 
-from coopnode.protocol.treasury.accounts import (
+from coopnode.protocol.treasury.sales_reports import (
     AccountEntry,
     AccountKey,
     BilledAmounts,

@@ -11,7 +11,7 @@ from typing import TypeVar
 import msgspec
 from aiohttp import web
 
-from coopnode.catalog import locations
+from coopnode.catalog import geocoding
 from coopnode.catalog.models import SearchLocation, SearchQuery
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.schemas import CoverageSchema
@@ -134,8 +134,8 @@ class ShoppingApi:
         """Parse a location given as coordinates or as the name of a member's town. Returns None for ""."""
         if not (text := text.strip()):
             return None
-        coordinates = locations.parse_coordinates(text) or await self._read_catalog(
-            lambda reader: locations.locate_town(text, reader.list_members())
+        coordinates = geocoding.parse_coordinates(text) or await self._read_catalog(
+            lambda reader: geocoding.locate_town(text, reader.list_members())
         )
         if coordinates is None:
             raise InvalidInputError(
@@ -176,7 +176,7 @@ def parse_location(text: str) -> SearchLocation | None:
     """Parse "latitude,longitude", or return None for "". Raises InvalidInputError."""
     if not text:
         return None
-    coordinates = locations.parse_coordinates(text)
+    coordinates = geocoding.parse_coordinates(text)
     if coordinates is None:
         raise InvalidInputError("Invalid coordinates: {text}.", text=text)
     return SearchLocation(*coordinates)

@@ -17,7 +17,7 @@ from aiohttp.typedefs import Middleware
 from coopnode.common.errors import NodeError
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.request_limiter import MAX_CONCURRENT_REQUESTS, PeerRequestLimiter, QueueFullError
-from coopnode.protocol.catalog.scope import ReplicaMode
+from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.web.middleware.rate_limit import get_client_key
 from coopnode.web.middleware.responses import Handler
 

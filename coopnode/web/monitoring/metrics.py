@@ -1,6 +1,6 @@
 """Node metrics for Prometheus and `coopnode status --watch`.
 
-They identify no members, buyers or listings. The scalar metrics are declared in `node.metric_schemas`.
+They identify no members, buyers or listings. The scalar metrics are declared in `node.metric_definitions`.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from coopnode.common.i18n import _
 from coopnode.common.metrics import MetricFamily
 from coopnode.core.context import NodeContext
 from coopnode.governance.views import GovernanceView
-from coopnode.node.metric_schemas import DatabaseMetrics, NodeMetrics, ProcessMetrics
+from coopnode.node.metric_definitions import DatabaseMetrics, NodeMetrics, ProcessMetrics
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.sync import progress
 from coopnode.protocol.catalog.records import LISTING

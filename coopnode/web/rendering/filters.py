@@ -28,7 +28,7 @@ from coopnode.protocol.governance.parameters import CRITERION_PREFIX, PolicyValu
 from coopnode.sales.orders import descriptions as order_descriptions
 from coopnode.shopping import labels as shopping_labels
 from coopnode.shopping import opening_hours, trip_export
-from coopnode.shopping.trips import ShoppingTrip
+from coopnode.shopping.trip_itinerary import ShoppingTrip
 
 _ = i18n._
 ngettext = i18n.ngettext

@@ -14,7 +14,7 @@ from coopnode.sales.cart.checkout import CheckoutOrderView
 from coopnode.sales.orders import quotes
 from coopnode.sales.orders.quotes import PICKUP_METHOD_NAME
 from coopnode.shopping.match_models import LineMatch, SellerOffer
-from coopnode.shopping.trips import ShoppingTrip
+from coopnode.shopping.trip_itinerary import ShoppingTrip
 
 _ = i18n._
 ngettext = i18n.ngettext

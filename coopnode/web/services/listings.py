@@ -16,7 +16,7 @@ from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.query_forwarding import ForwardedResult
 from coopnode.protocol.catalog import proved_records, records
 from coopnode.protocol.catalog.proved_records import ProvedRecord
-from coopnode.protocol.catalog.scope import ReplicaMode
+from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.errors import ProtocolError
 from coopnode.storage import Transaction
 

@@ -19,7 +19,7 @@ from coopnode.catalog.product_schemas import OfferFilterRequest, ProductSearchRe
 from coopnode.catalog.proofs import RecordProver
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.search import documents, tokenizer
-from coopnode.catalog.search.seller_signals import compute_distance_m
+from coopnode.catalog.search.seller_ranking_factors import compute_distance_m
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import NotFoundError
 from coopnode.common.i18n import Message

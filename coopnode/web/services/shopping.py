@@ -28,7 +28,7 @@ from coopnode.shopping.planner.plan import PurchasePlan
 from coopnode.shopping.planner.problem import PlanningMode, PurchaserProblem
 from coopnode.shopping.planner.worker import PlannerClient, PlanRequest
 from coopnode.shopping.problem_builder import TripOptions, TripProblem, TripSeller, build_trip_problem
-from coopnode.shopping.trips import ShoppingTrip, build_shopping_trip
+from coopnode.shopping.trip_itinerary import ShoppingTrip, build_shopping_trip
 from coopnode.storage import Transaction
 from coopnode.web.services.road_routing import add_road_distances
 

@@ -11,7 +11,7 @@ from urllib.parse import urlencode
 
 from aiohttp import web
 
-from coopnode.catalog import locations, shipping_terms
+from coopnode.catalog import geocoding, shipping_terms
 from coopnode.catalog.models import FacetCount, ProductGrouping, SearchLocation, SearchQuery, SearchResults
 from coopnode.catalog.product_schemas import OfferFilterRequest
 from coopnode.catalog.queries import CatalogCache, CatalogReader
@@ -283,8 +283,8 @@ def resolve_location(catalog: CatalogReader, text: str, within_m: int | None = N
         place = catalog.get_member(parse_member_id(text))["profile"].get("place")
         coordinates = None if place is None else (place["lat_e7"], place["lon_e7"])
     else:
-        coordinates = locations.parse_coordinates(text) or (
-            locations.locate_town(text, catalog.list_members()) if text else None
+        coordinates = geocoding.parse_coordinates(text) or (
+            geocoding.locate_town(text, catalog.list_members()) if text else None
         )
     return None if coordinates is None else SearchLocation(*coordinates, within_m)
 

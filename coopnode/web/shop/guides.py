@@ -12,7 +12,7 @@ from coopnode.common import i18n
 from coopnode.common.schemas import Json
 from coopnode.governance import brands, guide_markup, guides
 from coopnode.node.runtime import NodeRuntime
-from coopnode.protocol.catalog.scope import ReplicaMode
+from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth
 from coopnode.web.api import catalog

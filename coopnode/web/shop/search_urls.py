@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from urllib.parse import urlencode
 
-from coopnode.catalog import locations
+from coopnode.catalog import geocoding
 from coopnode.catalog.models import SearchFacet, SearchLocation, SearchQuery, SearchResults, SearchSort
 from coopnode.catalog.search.documents import CATEGORY_SEPARATOR
 from coopnode.common.errors import InvalidInputError
@@ -186,7 +186,7 @@ class SearchParams:
         name: str, value: str, get_name: Callable[[str], str], currency: str, *, short: bool = False
     ) -> str:
         if name == "near":
-            if locations.parse_coordinates(value):
+            if geocoding.parse_coordinates(value):
                 return _("near you")
             return _("near {name}", name=get_name(value) if is_member_id(value) else value)
         if name == "within":

@@ -25,7 +25,7 @@ from coopnode.shopping import opening_hours, trip_export
 from coopnode.shopping.models import ShoppingList
 from coopnode.shopping.planner.problem import PlanningMode
 from coopnode.shopping.problem_builder import TravelVehicle, TripOptions
-from coopnode.shopping.trips import ShoppingTrip
+from coopnode.shopping.trip_itinerary import ShoppingTrip
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth
 from coopnode.web.api import catalog as catalog_api

@@ -20,7 +20,7 @@ from yarl import URL
 
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.catalog.head import StreamId
-from coopnode.protocol.catalog.scope import ReplicaMode
+from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.encoding import encode
 from coopnode.storage import Transaction
 from coopnode.storage.trie.collections import CollectionChanges

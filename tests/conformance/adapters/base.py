@@ -13,7 +13,7 @@ from coopnode.protocol.crypto import identity, keys, signing
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import invitation, statements, tally
 from coopnode.protocol.limits import REQUEST_TIMEOUT_MS
-from coopnode.protocol.p2p import messages, pull, reconciliation, session
+from coopnode.protocol.p2p import catalog_sync, messages, reconciliation, session
 
 COMPARED_MESSAGE_TYPES = (messages.HelloMessage, messages.AuthMessage, messages.PongMessage)
 VectorInput = dict[str, Any]
@@ -166,10 +166,10 @@ def op_delta(inputs: VectorInput) -> VectorOutput:
     return {"root": summary.root.hex(), "count": summary.count, "size": summary.size}
 
 
-def _start_sync(inputs: VectorInput) -> pull.TrieSync:
+def _start_sync(inputs: VectorInput) -> catalog_sync.TrieSync:
     # Pretend that every local subtree differs, so that all non-empty subtrees are requested.
     other = trie.SubtreeSummary(1, 1, bytes([255] * 32))
-    sync = pull.TrieSync(head.decode_head(unhex(inputs["head"])), {}, lambda _collection, _prefix: other)
+    sync = catalog_sync.TrieSync(head.decode_head(unhex(inputs["head"])), {}, lambda _collection, _prefix: other)
     (request,) = sync.next_requests()
     sync.receive(request, messages.TrieResponse(1, None, unhex(inputs["state"]), []))
     return sync

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from coopnode.protocol.catalog import countersignatures, records
-from coopnode.protocol.treasury import accounts
-from coopnode.protocol.treasury.accounts import ACCOUNT_COLLECTION
+from coopnode.protocol.treasury import sales_reports
+from coopnode.protocol.treasury.sales_reports import ACCOUNT_COLLECTION
 from tests.conformance.adapters.base import VectorInput, VectorOutput, unhex
 
 
@@ -25,14 +25,14 @@ def op_countersignatures(inputs: VectorInput) -> VectorOutput:
 def op_accounts(inputs: VectorInput) -> VectorOutput:
     by_member = {
         unhex(member_hex): {
-            accounts.parse_account_key(key.encode()): accounts.parse_account_entry(
+            sales_reports.parse_account_key(key.encode()): sales_reports.parse_account_entry(
                 records.decode_record(ACCOUNT_COLLECTION, key.encode(), unhex(value))
             )
             for key, value in rows.items()
         }
         for member_hex, rows in inputs["accounts"].items()
     }
-    reconciled = accounts.reconcile_accounts(by_member)
+    reconciled = sales_reports.reconcile_accounts(by_member)
     return {
         "totals": [
             [

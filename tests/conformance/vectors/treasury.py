@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 from coopnode.protocol.catalog import countersignatures as catalog_countersignatures
 from coopnode.protocol.encoding import encode
-from coopnode.protocol.treasury.accounts import AccountEntry, AccountKey, GroupBuyFees, SalesTotal
+from coopnode.protocol.treasury.sales_reports import AccountEntry, AccountKey, GroupBuyFees, SalesTotal
 from tests.conformance.vectors.builders import Vector, make_bytes, make_member_id, make_vector
 
 A, B, C = (make_member_id(name) for name in ("anna", "bert", "cleo"))

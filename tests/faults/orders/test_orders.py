@@ -9,7 +9,7 @@ import pytest
 from hypothesis import HealthCheck, Phase, settings
 from hypothesis.stateful import run_state_machine_as_test
 
-from coopnode.core import sequence_gaps
+from coopnode.core import restore_detection
 from coopnode.core.post_commit import PostCommit
 from coopnode.p2p.messaging import recovery
 from coopnode.sales.orders import reservations
@@ -118,6 +118,6 @@ def test_rollback_is_detected_despite_equal_backlog() -> None:
 
 
 def test_rollback_goes_undetected_without_sequence_gaps(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(sequence_gaps, "add_sequence_gap", lambda *_: None)
+    monkeypatch.setattr(restore_detection, "add_sequence_gap", lambda *_: None)
     with pytest.raises(MarketInvariantError, match="differently"):
         restore_with_equal_backlog()

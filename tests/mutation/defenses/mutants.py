@@ -156,7 +156,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/goal_rooms/admission.py",
+        "coopnode/goal_rooms/incoming_entry_limits.py",
         (
             "_get_work_used(mailbox, sender) >= MAX_WORK_PER_HOUR",
             "False",
@@ -172,7 +172,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/goal_rooms/scenarios.py",
+        "coopnode/goal_rooms/what_if_tables.py",
         (
             "round(float(value), places)",
             "round(value, places)",
@@ -487,7 +487,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/protocol/p2p/pull.py",
+        "coopnode/protocol/p2p/catalog_sync.py",
         (
             "        if summary.hash != expected.hash:",
             "        if False:",
@@ -523,11 +523,11 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/protocol/treasury/accounts.py",
+        "coopnode/protocol/treasury/sales_reports.py",
         (
             "max(0, totals.shares_fee_minor -",
             "max(0, 0 -",
-            "unit/protocol/treasury/test_accounts.py::test_shares_exceeding_the_group_purchase_owe_a_fee",
+            "unit/protocol/treasury/test_sales_reports.py::test_shares_exceeding_the_group_purchase_owe_a_fee",
         ),
     ),
     *_in_file(

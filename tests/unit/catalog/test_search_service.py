@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from coopnode.catalog.models import SearchLocation, SearchQuery, SearchResults, SearchSort
-from coopnode.catalog.search import ranking, seller_signals
+from coopnode.catalog.search import ranking, seller_ranking_factors
 from coopnode.catalog.search.indexer import SearchIndexer
 from coopnode.catalog.search_service import SearchService
 from coopnode.core.context import NodeContext
@@ -119,11 +119,11 @@ async def test_stock_changes_need_no_index_commit(anna: NodeContext, search_inde
 def test_distance_calculation_and_bounds() -> None:
     place = (MUNICH["lat_e7"], MUNICH["lon_e7"])
     berlin = SearchLocation(525_200_000, 134_050_000)
-    assert seller_signals.compute_distance_m(berlin, place) == pytest.approx(504_000, rel=0.01)
-    assert seller_signals.compute_distance_m(SearchLocation(525_200_000, 134_050_000, 100_000), place) is None, (
-        "outside the latitude bound"
-    )
-    assert seller_signals.compute_distance_m(SearchLocation(0, 1_799_999_999), (0, -1_799_999_999)) == 0, (
+    assert seller_ranking_factors.compute_distance_m(berlin, place) == pytest.approx(504_000, rel=0.01)
+    assert (
+        seller_ranking_factors.compute_distance_m(SearchLocation(525_200_000, 134_050_000, 100_000), place) is None
+    ), "outside the latitude bound"
+    assert seller_ranking_factors.compute_distance_m(SearchLocation(0, 1_799_999_999), (0, -1_799_999_999)) == 0, (
         "across the date line"
     )
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.protocol.treasury.accounts import BilledAmounts
+from coopnode.protocol.treasury.sales_reports import BilledAmounts
 from coopnode.protocol.treasury.statements import MemberStatement, StatementDiscrepancy, StatementLine, StatementRun
 from coopnode.treasury import statements
 from tests.unit.cli.runner import NodeCli

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from coopnode.cli.commands import status_watch
 from coopnode.cli.rpc_client import RpcClient
 from coopnode.governance.rpc_schemas import OperatorAlert
-from coopnode.node.metric_schemas import DatabaseMetrics, NodeMetrics, ProcessMetrics
+from coopnode.node.metric_definitions import DatabaseMetrics, NodeMetrics, ProcessMetrics
 from coopnode.node.operations import get_status
 from coopnode.node.rpc_schemas import (
     GetStatus,

@@ -8,7 +8,7 @@ import pytest
 
 from coopnode.common.replica_config import ReplicaRegion, ReplicaScope, haversine_km, parse_region, resolve_member_names
 from coopnode.protocol.catalog.records import LISTING, PROFILE, STOCK
-from coopnode.protocol.catalog.scope import ReplicaMode, accept_all_collections
+from coopnode.protocol.catalog.replica_modes import ReplicaMode, accept_all_collections
 from coopnode.protocol.catalog.trie import SubtreeSummary
 
 ME, ANNA, BERT = bytes(20), b"a" * 20, b"b" * 20

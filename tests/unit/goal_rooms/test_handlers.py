@@ -11,8 +11,8 @@ import pytest
 from coopnode.common.errors import InvalidInputError
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.goal_rooms import admission
 from coopnode.goal_rooms import handlers as room_handlers
+from coopnode.goal_rooms import incoming_entry_limits
 from coopnode.goal_rooms import service as room_service
 from coopnode.goal_rooms.rpc_schemas import InviteToRoom, ListRooms, ResetGuestLink
 from coopnode.goal_rooms.service import DecodedRoomEntry
@@ -377,7 +377,7 @@ def test_quota_counts_changes_as_well_as_entries(room_env: RoomEnvironment, monk
         room_env.perform("solar", room, "comment", {"text": "One more"})
     extra = sign_raw_entry(room_env, "solar", room, "One more", get_tips(room_env, "solar", room))
     assert "reached their quota" in send_entries(room_env, "solar", "bakery", room, extra)
-    monkeypatch.setattr(admission, "MAX_ROOM_CHANGES", 20)
+    monkeypatch.setattr(incoming_entry_limits, "MAX_ROOM_CHANGES", 20)
     assert "full on this node" in send_entries(room_env, "solar", "bakery", room, extra)
 
 
@@ -386,7 +386,7 @@ def test_single_batch_cannot_exceed_the_member_quota(
 ) -> None:
     room = room_env.open_room("bakery", "solar", "heat")
     monkeypatch.setattr(room_service, "MAX_MEMBER_CHANGES", 20)
-    monkeypatch.setattr(admission, "MAX_ROOM_CHANGES", 40)
+    monkeypatch.setattr(incoming_entry_limits, "MAX_ROOM_CHANGES", 40)
     batch = [
         sign_raw_entry(room_env, "solar", room, f"Buy {number}!", get_tips(room_env, "solar", room))
         for number in range(41)
@@ -404,8 +404,8 @@ def test_entries_with_old_parents_are_rate_limited(room_env: RoomEnvironment, mo
     old = get_tips(room_env, "solar", room)
     for number in range(10):
         room_env.perform("bakery", room, "comment", {"text": f"Word {number}"})
-    monkeypatch.setattr(admission, "MAX_WORK_PER_HOUR", 60)
-    monkeypatch.setattr(admission, "_work_by_member", {})
+    monkeypatch.setattr(incoming_entry_limits, "MAX_WORK_PER_HOUR", 60)
+    monkeypatch.setattr(incoming_entry_limits, "_work_by_member", {})
     errors = [
         send_entries(room_env, "solar", "bakery", room, sign_raw_entry(room_env, "solar", room, f"{n}", old))
         for n in range(8)
@@ -420,7 +420,7 @@ def test_entries_with_old_parents_are_rate_limited(room_env: RoomEnvironment, mo
 
 
 def test_new_rooms_are_rate_limited_per_member(room_env: RoomEnvironment, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(admission, "MAX_NEW_ROOMS_PER_DAY", 3)
+    monkeypatch.setattr(incoming_entry_limits, "MAX_NEW_ROOMS_PER_DAY", 3)
     for _ in range(5):
         room_env.open_room("expert", "solar")
     assert len(room_env.net.run_operation("solar", rpc(ListRooms))["rooms"]) == 3
@@ -434,7 +434,7 @@ def test_new_rooms_are_rate_limited_per_member(room_env: RoomEnvironment, monkey
 def test_room_without_its_first_entry_has_a_size_limit(
     room_env: RoomEnvironment, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(admission, "MAX_ROOTLESS_BYTES", 500)
+    monkeypatch.setattr(incoming_entry_limits, "MAX_ROOTLESS_BYTES", 500)
     room = room_env.open_room("bakery", "solar")
     context, room_id = room_env.net["bakery"].context, bytes.fromhex(room)
     *_, later = room_env.net["bakery"].context.database.read(room_service.load_room, room_id)[1].order

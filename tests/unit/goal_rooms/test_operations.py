@@ -10,8 +10,8 @@ import pytest
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError
-from coopnode.goal_rooms import scenarios
 from coopnode.goal_rooms import views as room_views
+from coopnode.goal_rooms import what_if_tables
 from coopnode.goal_rooms.rpc_schemas import RemoveRoom
 from coopnode.goal_rooms.service import DecodedRoomEntry
 from coopnode.protocol.goal_rooms import entry
@@ -127,7 +127,7 @@ def test_guest_without_chat_history_does_not_see_concurrent_chat(room_env: RoomE
 def test_formulas_accept_only_numbers() -> None:
     """Multiplying a string by a number could exhaust the memory of any node that opens the room."""
     for formula in ("'a' * 9999", "b'a' * 9999", "True + n", "1; 2", "a = 1", "1if n else 2"):
-        [row, _] = scenarios.evaluate_table({"price": formula, "n": "1"})
+        [row, _] = what_if_tables.evaluate_table({"price": formula, "n": "1"})
         assert "Invalid formula" in row.error_message, formula
 
 
@@ -135,20 +135,21 @@ def test_round_with_huge_precision_terminates() -> None:
     """Runs in a subprocess, because a long integer computation cannot be interrupted."""
     rows = {"far": "round(1, -999999999)", "near": "round(1234, -2) + round(2.6)"}
     program = (
-        f"from coopnode.goal_rooms.scenarios import evaluate_table; print([row.low for row in evaluate_table({rows})])"
+        "from coopnode.goal_rooms.what_if_tables import evaluate_table; print([row.low for row in "
+        f"evaluate_table({rows})])"
     )
     assert subprocess.check_output([sys.executable, "-c", program], timeout=60, text=True) == "['0', '1203']\n"
 
 
 def test_dotless_i_makes_a_different_row_name() -> None:
-    [_, row] = scenarios.evaluate_table({"price": "2", "cost": "pr\u0131ce"})
+    [_, row] = what_if_tables.evaluate_table({"price": "2", "cost": "pr\u0131ce"})
     assert "This table has no row named" in row.error_message
 
 
 def test_excess_formulas_do_not_make_the_room_unreadable(
     room_env: RoomEnvironment, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(scenarios, "MAX_ROOM_FORMULA_CHARS", 50)
+    monkeypatch.setattr(what_if_tables, "MAX_ROOM_FORMULA_CHARS", 50)
     room = room_env.open_room("bakery", "solar")
     for name in ("First", "Second"):
         room_env.perform(

@@ -33,8 +33,8 @@ from coopnode.protocol.governance.polls import PollResult, PollState
 from coopnode.protocol.governance.state import CoopState, create_genesis_state
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.protocol.limits import CHUNK_ENTRIES
+from coopnode.protocol.p2p.catalog_sync import SubtreeReplacement, TrieSync
 from coopnode.protocol.p2p.messages import TrieRequest, TrieResponse
-from coopnode.protocol.p2p.pull import SubtreeReplacement, TrieSync
 from coopnode.protocol.p2p.session import LocalPeer, PeerSession, SessionEvent, SessionRole
 
 FAST_SETTINGS = settings(max_examples=60, deadline=None, derandomize=True, database=None)

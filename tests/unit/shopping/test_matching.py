@@ -6,7 +6,7 @@ import pytest
 
 from coopnode.catalog.search import query_builder, synonyms
 from coopnode.shopping import labels as shopping_labels
-from coopnode.shopping import match_names
+from coopnode.shopping import thesaurus_lookup
 from coopnode.shopping.match_models import LineMatch, LinePreference, MatchReason
 from coopnode.shopping.parser.models import LineQuantity
 from tests.unit.shopping.builders import ShoppingScenario
@@ -151,6 +151,6 @@ def test_sellers_are_matched_across_languages(multilingual_shops: ShoppingScenar
 
 def test_no_match_without_synonyms(multilingual_shops: ShoppingScenario, monkeypatch: pytest.MonkeyPatch) -> None:
     no_synonyms = synonyms.ProductThesaurus("", "")
-    monkeypatch.setattr(match_names, "load_thesaurus", lambda: no_synonyms)
+    monkeypatch.setattr(thesaurus_lookup, "load_thesaurus", lambda: no_synonyms)
     monkeypatch.setattr(query_builder, "load_thesaurus", lambda: no_synonyms)
     assert multilingual_shops.match_text("bread rolls").acceptable_products == ()

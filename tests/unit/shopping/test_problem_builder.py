@@ -20,7 +20,7 @@ from coopnode.shopping.planner.plan import ShortfallReason
 from coopnode.shopping.planner.problem import PlanningMode
 from coopnode.shopping.planner.solve import solve_plan
 from coopnode.shopping.problem_builder import TravelVehicle, TripOptions, TripProblem, TripSeller
-from coopnode.shopping.trips import ShoppingTrip, build_shopping_trip
+from coopnode.shopping.trip_itinerary import ShoppingTrip, build_shopping_trip
 from tests.unit.shopping.builders import ShoppingScenario
 
 FRIDAY = datetime(2027, 3, 12, 19, 0)  # noqa: DTZ001 - (local time)

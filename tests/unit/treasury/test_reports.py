@@ -19,7 +19,7 @@ from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.governance.parameters import PolicyValue
 from coopnode.protocol.governance.state import PolicyEntry
 from coopnode.protocol.treasury import sales
-from coopnode.sales.orders import seller, turnover
+from coopnode.sales.orders import monthly_totals, seller
 from coopnode.sales.orders.rpc_schemas import (
     BuyItems,
     GetOrder,
@@ -67,7 +67,7 @@ def publish_all_accounts(transport: FakeTransport) -> None:
 
 def write_accounts(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
     box = MessageBox(tx, context)
-    turnover.publish_accounts(box)
+    monthly_totals.publish_accounts(box)
     return None, box.post_commit
 
 

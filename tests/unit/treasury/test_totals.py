@@ -12,8 +12,8 @@ import pytest
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.limits import STREAM_MEMBERS
-from coopnode.protocol.treasury import accounts
-from coopnode.protocol.treasury.accounts import (
+from coopnode.protocol.treasury import sales_reports
+from coopnode.protocol.treasury.sales_reports import (
     ACCOUNT_COLLECTION,
     AccountEntry,
     AccountKey,
@@ -69,9 +69,9 @@ def assert_totals_match(tx: Transaction, membership: Any, expected_accounts: Acc
             item: {p: e for p, e in entries.items() if period.contains(p.month)}
             for item, entries in expected_accounts.items()
         }
-        actual, expected = LedgerSnapshot(tx, membership).reconcile(period), accounts.reconcile_accounts(in_period)
+        actual, expected = LedgerSnapshot(tx, membership).reconcile(period), sales_reports.reconcile_accounts(in_period)
         assert actual.totals == {
-            key: item for key, item in sorted(expected.totals.items()) if item != accounts.MemberTotals()
+            key: item for key, item in sorted(expected.totals.items()) if item != sales_reports.MemberTotals()
         }
         assert actual.discrepancies == expected.discrepancies
         assert {key: item for key, item in actual.fees.items() if item} == {

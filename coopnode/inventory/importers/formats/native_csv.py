@@ -17,7 +17,7 @@ from coopnode.common.i18n import Message
 from coopnode.common.money import detect_decimal_separator, parse_price, parse_quantity
 from coopnode.common.text import slugify
 from coopnode.inventory.importers import fields
-from coopnode.inventory.importers.cells import split_list, split_name_value
+from coopnode.inventory.importers.cell_escaping import split_list, split_name_value
 from coopnode.inventory.importers.html_to_text import html_to_text
 from coopnode.inventory.importers.models import (
     BadRow,

@@ -17,7 +17,7 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import ballot_lists, effects, parameters, polls, statements, tally
 from coopnode.protocol.governance.actions.context import BlockContext
 from coopnode.protocol.governance.charter import RULE_BOUNDS
-from coopnode.protocol.governance.member_status import suspend_pending_expulsion
+from coopnode.protocol.governance.member_effects import suspend_pending_expulsion
 from coopnode.protocol.governance.polls import PollState, PollTally
 from coopnode.protocol.governance.state import DORMANT, CoopState
 from coopnode.protocol.governance.statements import PROPOSAL, SECOND, SignedStatement

@@ -13,7 +13,7 @@ from typing import Any
 
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance.tally import majority, median, ranked, scores
-from coopnode.protocol.governance.tally.question import (
+from coopnode.protocol.governance.tally.shared_types import (
     ABSTAIN,
     BallotChoice,
     CountResult,

@@ -8,7 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from coopnode.protocol.governance.tally.question import BallotChoice, MethodResult, PollQuestion, invalid_choice_error
+from coopnode.protocol.governance.tally.shared_types import (
+    BallotChoice,
+    MethodResult,
+    PollQuestion,
+    invalid_choice_error,
+)
 
 YES, NO = "yes", "no"
 HALF_BP = 5_000

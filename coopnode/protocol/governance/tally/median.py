@@ -9,7 +9,12 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Mapping
 
-from coopnode.protocol.governance.tally.question import BallotChoice, MethodResult, PollQuestion, invalid_choice_error
+from coopnode.protocol.governance.tally.shared_types import (
+    BallotChoice,
+    MethodResult,
+    PollQuestion,
+    invalid_choice_error,
+)
 
 
 def check_number(question: PollQuestion, choice: BallotChoice) -> None:

@@ -20,7 +20,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Mapping
 
-from coopnode.protocol.governance.tally.question import (
+from coopnode.protocol.governance.tally.shared_types import (
     BallotChoice,
     CountRound,
     MethodResult,

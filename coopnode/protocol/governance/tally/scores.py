@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from coopnode.protocol.governance.tally.question import (
+from coopnode.protocol.governance.tally.shared_types import (
     BallotChoice,
     MethodResult,
     PollQuestion,

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from coopnode.common.text import escape_csv_formula
 from coopnode.inventory.exporters.registry import FORMATS, ExportSeller
-from coopnode.inventory.importers import cells
+from coopnode.inventory.importers import cell_escaping
 from coopnode.inventory.importers.html_to_text import html_to_text
 from coopnode.inventory.importers.reader import ImportedListing, ImportedStockLevel, read_listings
 from coopnode.protocol.catalog import records
@@ -127,7 +127,7 @@ def test_quotation_marks_survive_tsv_round_trip(tmp_path: Path) -> None:
 def test_escaped_cell_never_starts_a_formula(text: str) -> None:
     cell = escape_csv_formula(text)
     assert not cell.startswith(("=", "+", "-", "@", "\t", "\r", "＝"))
-    assert cells.unescape_formula(cell) == text
+    assert cell_escaping.unescape_formula(cell) == text
 
 
 def test_title_is_a_formula_when_escaping_is_disabled(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -143,11 +143,11 @@ def test_title_is_a_formula_when_escaping_is_disabled(tmp_path: Path, monkeypatc
 
 
 def test_unescaped_cells_from_other_programs_are_parsed() -> None:
-    assert cells.split_list("red; green|blue", ",;|") == ["red", " green", "blue"]
-    assert cells.split_list(r"C:\new, D:\old", ",") == [r"C:\new", r" D:\old"]
-    assert cells.split_name_value("Colour: light: red") == ("Colour", "light: red")
-    assert cells.split_name_value("Colour") is None
-    assert cells.unescape_formula("'Neath the stars") == "'Neath the stars"
+    assert cell_escaping.split_list("red; green|blue", ",;|") == ["red", " green", "blue"]
+    assert cell_escaping.split_list(r"C:\new, D:\old", ",") == [r"C:\new", r" D:\old"]
+    assert cell_escaping.split_name_value("Colour: light: red") == ("Colour", "light: red")
+    assert cell_escaping.split_name_value("Colour") is None
+    assert cell_escaping.unescape_formula("'Neath the stars") == "'Neath the stars"
 
 
 @pytest.mark.parametrize(

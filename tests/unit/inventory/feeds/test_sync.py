@@ -125,7 +125,7 @@ async def test_broken_export_is_published_without_safety_checks(
     """Control for the previous test."""
     member.add_feed(member.write_csv(*make_rows(10)))
     await member.run_feed()
-    monkeypatch.setattr("coopnode.inventory.feeds.apply.check_impact", lambda *_: None)
+    monkeypatch.setattr("coopnode.inventory.feeds.apply_changes.check_impact", lambda *_: None)
     member.write_csv(*BROKEN_EXPORTS[case])
     assert (await member.run_feed()).status is FeedRunStatus.PUBLISHED
 

@@ -17,7 +17,7 @@ from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.catalog.trie import EMPTY_SUMMARY
 from coopnode.protocol.encoding import encode
-from coopnode.protocol.p2p.pull import TrieSync
+from coopnode.protocol.p2p.catalog_sync import TrieSync
 from coopnode.web.control_socket import ControlServer
 from coopnode.web.shutdown import ShutdownController
 from tests.support.network import LiveNode, run_cluster, wait_until

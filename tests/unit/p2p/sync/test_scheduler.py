@@ -23,7 +23,7 @@ from coopnode.node.rpc_schemas import GetStatus
 from coopnode.p2p.sync import deltas, trie_sync
 from coopnode.protocol.catalog import chunks
 from coopnode.protocol.catalog.head import SignedHead
-from coopnode.protocol.catalog.scope import ReplicaMode
+from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.encoding import deflate, encode
 from coopnode.protocol.limits import MAX_REQUESTS_IN_FLIGHT
 from coopnode.protocol.p2p.messages import (

@@ -13,8 +13,8 @@ import pytest
 from coopnode.protocol.encoding import decode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_REQUESTS_IN_FLIGHT, MAX_TRIE_PREFIXES
+from coopnode.protocol.p2p.catalog_sync import MAX_UNPACKED_BYTES, TrieSync
 from coopnode.protocol.p2p.messages import TrieRequest, TrieResponse
-from coopnode.protocol.p2p.pull import MAX_UNPACKED_BYTES, TrieSync
 from coopnode.protocol.p2p.request_scheduler import (
     HEDGE_AFTER_MS,
     MAX_UNPROCESSED_RESPONSES,

@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from coopnode.protocol.treasury import refunds
-from coopnode.protocol.treasury.accounts import MemberTotals
+from coopnode.protocol.treasury.sales_reports import MemberTotals
 from tests.unit.protocol.builders import FAST_SETTINGS
 
 ANNA, BERT, CARA = (name * 20 for name in (b"a", b"b", b"c"))

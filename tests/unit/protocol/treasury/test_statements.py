@@ -8,10 +8,10 @@ from typing import Any
 from hypothesis import given
 from hypothesis import strategies as st
 
-from coopnode.protocol.treasury import accounts, journal, statements
-from coopnode.protocol.treasury.accounts import AccountEntry, AccountKey, BilledAmounts
+from coopnode.protocol.treasury import journal, sales_reports, statements
 from coopnode.protocol.treasury.journal import JournalEntry, JournalEntryKind
 from coopnode.protocol.treasury.sales import RecognizedSale
+from coopnode.protocol.treasury.sales_reports import AccountEntry, AccountKey, BilledAmounts
 from coopnode.protocol.treasury.statements import StatementRun
 from tests.unit.protocol.builders import FAST_SETTINGS
 
@@ -28,11 +28,13 @@ def make_sale(number: int, seller: bytes, buyer: bytes, billed_minor: int, curre
 
 
 def make_ledgers(*sales: RecognizedSale) -> Ledgers:
-    return {member_id: accounts.build_account(member_id, sales) for member_id in MEMBERS}
+    return {member_id: sales_reports.build_account(member_id, sales) for member_id in MEMBERS}
 
 
 def run_billing(ledgers: Ledgers, *journal_entries: JournalEntry) -> StatementRun:
-    return statements.build_statements(ledgers, accounts.reconcile_accounts(ledgers), journal_entries, MONTH, MONTH)
+    return statements.build_statements(
+        ledgers, sales_reports.reconcile_accounts(ledgers), journal_entries, MONTH, MONTH
+    )
 
 
 def make_journal_entry(
@@ -56,7 +58,7 @@ def test_balances_and_fees_sum_to_zero_despite_false_reports(
     sales: list[RecognizedSale], invented_sales: list[RecognizedSale], order: list[bytes]
 ) -> None:
     ledgers = make_ledgers(*sales)
-    ledgers[BERT] = accounts.build_account(BERT, invented_sales)
+    ledgers[BERT] = sales_reports.build_account(BERT, invented_sales)
     result = run_billing({member_id: ledgers[member_id] for member_id in order})
     assert result == run_billing(ledgers), "the result must not depend on member order"
     for currency in ("EUR", "CHF"):
@@ -94,7 +96,7 @@ def test_honest_statements_have_no_discrepancies_and_can_be_settled(sales: list[
 def test_statement_has_agreed_amounts_and_reports_the_remainder() -> None:
     sales = [make_sale(1, ANNA, BERT, 1_000), make_sale(2, ANNA, BERT, 500), make_sale(3, ANNA, BERT, -200)]
     ledgers = make_ledgers(*sales)
-    ledgers[BERT] = accounts.build_account(BERT, sales[:1])
+    ledgers[BERT] = sales_reports.build_account(BERT, sales[:1])
     result = run_billing(ledgers)
     assert [line.billed for line in result.lines] == [BilledAmounts(1_000, 0)]
     (remainder,) = result.discrepancies
@@ -127,7 +129,7 @@ def test_journal_entries_settle_only_their_month_and_member() -> None:
 def test_billed_amounts_round_trip_through_record() -> None:
     ((_, entry),) = make_ledgers(make_sale(1, ANNA, BERT, 1_000), make_sale(2, BERT, ANNA, -300))[ANNA].items()
     assert (entry.billed_sales, entry.billed_purchases) == (BilledAmounts(1_000, 0), BilledAmounts(0, 300))
-    assert accounts.parse_account_entry(entry.to_value()) == entry
+    assert sales_reports.parse_account_entry(entry.to_value()) == entry
 
 
 def test_central_billing_is_off_until_voted_for() -> None:

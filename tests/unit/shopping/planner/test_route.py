@@ -9,9 +9,9 @@ import pytest
 
 from benchmarks.planning_problems import generate_problem
 from coopnode.shopping.planner import route as planner_route
+from coopnode.shopping.planner.objective_weights import build_objective
 from coopnode.shopping.planner.problem import PlanningMode
 from coopnode.shopping.planner.route import FIRST_SELLER_NODE, PurchaserTour
-from coopnode.shopping.planner.weights import build_objective
 
 
 @pytest.mark.parametrize("limit", [3, 100])

@@ -7,6 +7,7 @@ from random import Random
 import pytest
 
 from benchmarks.planning_problems import generate_problem
+from coopnode.shopping.planner.objective_weights import build_objective
 from coopnode.shopping.planner.problem import (
     ItemDemand,
     PlannerShop,
@@ -21,7 +22,6 @@ from coopnode.shopping.planner.sourcing import (
     SingleSourceSolver,
     build_sourcing_solvers,
 )
-from coopnode.shopping.planner.weights import build_objective
 
 
 def make_scarce_problem(seed: int) -> PurchaserProblem:

@@ -14,7 +14,7 @@ from coopnode.common import config
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.core import keystore
-from coopnode.node import backup, upgrade
+from coopnode.node import backup, upgrade_backup
 from coopnode.storage import StorageError
 from coopnode.storage._sqlite_utils import Database
 from coopnode.storage.migrations import migrations
@@ -61,10 +61,10 @@ def test_pre_upgrade_backup_has_previous_schema(tmp_path: Path, monkeypatch: pyt
         db.write(lambda tx: tx.meta.set("kept", b"\x01"))
         db.close()
 
-    assert "to roll back" in upgrade.backup_before_upgrade(data_dir, None, Environment()).lower()
-    (copy,) = upgrade.list_upgrade_backups(data_dir)
+    assert "to roll back" in upgrade_backup.backup_before_upgrade(data_dir, None, Environment()).lower()
+    (copy,) = upgrade_backup.list_upgrade_backups(data_dir)
     database.PostgresDatabase(data_dir.database, url).close()
-    assert upgrade.backup_before_upgrade(data_dir, None, Environment()) == "", "no migration is pending"
+    assert upgrade_backup.backup_before_upgrade(data_dir, None, Environment()) == "", "no migration is pending"
     backup._extract_backup(copy, None, restored_dir)
     assert read_applied_migrations(restored_dir.database) == [migration.name for migration in old_migrations]
     connection = sqlite3.connect(restored_dir.database)

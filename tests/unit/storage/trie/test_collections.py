@@ -15,7 +15,7 @@ from coopnode.protocol.catalog import chunks, trie
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.trie import EMPTY_SUMMARY, SubtreeSummary
 from coopnode.protocol.limits import CHUNK_ENTRIES, MAX_CHUNK_BYTES, MAX_VALUE_BYTES
-from coopnode.protocol.p2p.pull import SubtreeReplacement
+from coopnode.protocol.p2p.catalog_sync import SubtreeReplacement
 from coopnode.storage import Database, Transaction, open_database
 from coopnode.storage.tables.catalogs import MAX_DELTA_BYTES, StreamState
 from coopnode.storage.trie.collections import CollectionChanges

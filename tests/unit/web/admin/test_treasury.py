@@ -10,7 +10,7 @@ import pytest
 
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.protocol.governance import parameters
-from coopnode.protocol.treasury.accounts import (
+from coopnode.protocol.treasury.sales_reports import (
     AccountDiscrepancy,
     AccountReconciliation,
     BilledAmounts,

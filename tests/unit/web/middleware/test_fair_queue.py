@@ -14,7 +14,7 @@ from multidict import CIMultiDict
 
 from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
-from coopnode.protocol.catalog.scope import ReplicaMode
+from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.web.middleware import fair_queue
 
 

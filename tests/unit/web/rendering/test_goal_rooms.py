@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from coopnode.goal_rooms import parsing as room_parsing
-from coopnode.goal_rooms import scenarios
+from coopnode.goal_rooms import what_if_tables
 from coopnode.web.rendering import goal_rooms
 
 DAY_MS = goal_rooms.DAY_MS
@@ -44,7 +44,7 @@ def test_plan_and_readings_share_one_scale() -> None:
 
 def test_scenarios_are_compared_and_charted() -> None:
     tx = ({"price": "10 | 20 | 30", "left": "100 - price"}, {"Price": "40"})
-    lines = goal_rooms.compare_scenarios(map(scenarios.evaluate_table, tx))
+    lines = goal_rooms.compare_scenarios(map(what_if_tables.evaluate_table, tx))
     assert [line.name for line in lines] == ["price", "left"]
     assert [cell and cell.likely for cell in lines[1].cells] == ["80", None]
     assert lines[1].cells[0] is not None
@@ -63,7 +63,7 @@ def test_negative_numbers_are_supported() -> None:
         "0",
         "3",
     ]
-    (row,) = scenarios.evaluate_table({"outside": "-10 | -2.5 | 8"})
+    (row,) = what_if_tables.evaluate_table({"outside": "-10 | -2.5 | 8"})
     assert (row.low, row.likely, row.high) == ("-10", "-2.5", "8")
 
 

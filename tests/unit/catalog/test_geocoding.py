@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from coopnode.catalog import locations
+from coopnode.catalog import geocoding
 
 
 @pytest.mark.parametrize(
@@ -32,7 +32,7 @@ from coopnode.catalog import locations
     ],
 )
 def test_parse_coordinates(text: str, read: tuple[int, int] | None) -> None:
-    assert locations.parse_coordinates(text) == read
+    assert geocoding.parse_coordinates(text) == read
 
 
 def make_member(address: str, latitude: int = 470_000_000, **extra: Any) -> dict[str, Any]:
@@ -48,12 +48,12 @@ def test_town_is_located_from_member_addresses() -> None:
         make_member("Am Hang 9, Bergen", 480_000_000),
         {"profile": {"name": "Nowhere in Talheim"}},
     ]
-    assert locations.locate_town("talheim", members) == (470_010_000, 83_000_000)
-    assert locations.locate_town("6000 Talheim", members) == (470_010_000, 83_000_000)
-    assert locations.locate_town("muhlegasse", members) == (470_000_000, 83_000_000)
+    assert geocoding.locate_town("talheim", members) == (470_010_000, 83_000_000)
+    assert geocoding.locate_town("6000 Talheim", members) == (470_010_000, 83_000_000)
+    assert geocoding.locate_town("muhlegasse", members) == (470_000_000, 83_000_000)
     for unknown in ("Tal", "", " , ", "Talheim Bergen"):
-        assert locations.locate_town(unknown, members) is None, unknown
+        assert geocoding.locate_town(unknown, members) is None, unknown
 
 
 def test_ambiguous_town_name_is_not_resolved() -> None:
-    assert locations.locate_town("neustadt", [make_member("Neustadt"), make_member("Neustadt", 500_000_000)]) is None
+    assert geocoding.locate_town("neustadt", [make_member("Neustadt"), make_member("Neustadt", 500_000_000)]) is None

@@ -12,9 +12,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from coopnode.protocol.errors import RejectionReason
-from coopnode.protocol.treasury import accounts
-from coopnode.protocol.treasury.accounts import AccountEntry, AccountKey, SalesTotal
+from coopnode.protocol.treasury import sales_reports
 from coopnode.protocol.treasury.sales import DAY_MS, RecognizedSale
+from coopnode.protocol.treasury.sales_reports import AccountEntry, AccountKey, SalesTotal
 from tests.unit.protocol.builders import FAST_SETTINGS, raises_rejection
 
 ANNA, BERT, CARA = (name * 20 for name in (b"a", b"b", b"c"))
@@ -31,7 +31,7 @@ def make_sale(
 
 def make_ledgers(*sales: RecognizedSale, without: Iterable[bytes] = ()) -> dict[bytes, dict[AccountKey, AccountEntry]]:
     return {
-        member_id: accounts.build_account(member_id, sales)
+        member_id: sales_reports.build_account(member_id, sales)
         for member_id in (ANNA, BERT, CARA)
         if member_id not in without
     }
@@ -51,7 +51,7 @@ sales_lists = st.lists(
 @FAST_SETTINGS
 @given(sales_lists)
 def test_honest_accounts_agree_and_add_up(sales: list[RecognizedSale]) -> None:
-    settlement = accounts.reconcile_accounts(make_ledgers(*sales))
+    settlement = sales_reports.reconcile_accounts(make_ledgers(*sales))
     assert settlement.discrepancies == ()
     for currency in ("EUR", "CHF"):
         currency_sales = [row for row in sales if row.currency == currency]
@@ -66,68 +66,71 @@ def test_honest_accounts_agree_and_add_up(sales: list[RecognizedSale]) -> None:
 def test_seller_omitting_a_sale_still_owes_the_fee() -> None:
     first, second = make_sale(1, ANNA, BERT), make_sale(2, ANNA, BERT, 9_000)
     honest, ledgers = make_ledgers(first, second), make_ledgers(first, second)
-    ledgers[ANNA] = accounts.build_account(ANNA, [first])
-    settlement = accounts.reconcile_accounts(ledgers)
+    ledgers[ANNA] = sales_reports.build_account(ANNA, [first])
+    settlement = sales_reports.reconcile_accounts(ledgers)
     (difference,) = settlement.discrepancies
     assert (difference.seller, difference.buyer, difference.month) == (ANNA, BERT, MONTH)
     assert difference.sold is not None
     assert difference.bought is not None
     assert (difference.sold.net_minor, difference.bought.net_minor) == (1_000, 10_000)
-    assert settlement.totals[ANNA, "EUR"].fee_minor == accounts.reconcile_accounts(honest).totals[ANNA, "EUR"].fee_minor
+    assert (
+        settlement.totals[ANNA, "EUR"].fee_minor
+        == sales_reports.reconcile_accounts(honest).totals[ANNA, "EUR"].fee_minor
+    )
 
 
 def test_invented_purchase_earns_no_patronage_refund() -> None:
     ledgers = make_ledgers(make_sale(1, ANNA, BERT), make_sale(2, ANNA, CARA))
-    ledgers[BERT] = accounts.build_account(BERT, [make_sale(1, ANNA, BERT), make_sale(3, ANNA, BERT, 10**9)])
-    settlement = accounts.reconcile_accounts(ledgers)
+    ledgers[BERT] = sales_reports.build_account(BERT, [make_sale(1, ANNA, BERT), make_sale(3, ANNA, BERT, 10**9)])
+    settlement = sales_reports.reconcile_accounts(ledgers)
     assert settlement.totals[BERT, "EUR"].patronage_purchases_minor == 1_000
     assert [difference.buyer for difference in settlement.discrepancies] == [BERT]
 
 
 def test_return_reported_only_by_seller_does_not_reduce_fee() -> None:
     ledgers = make_ledgers(make_sale(1, ANNA, BERT), make_sale(2, ANNA, CARA))
-    ledgers[ANNA] = accounts.build_account(
+    ledgers[ANNA] = sales_reports.build_account(
         ANNA, [make_sale(1, ANNA, BERT), make_sale(2, ANNA, CARA), make_sale(3, ANNA, BERT, -1_000)]
     )
-    assert accounts.reconcile_accounts(ledgers).totals[ANNA, "EUR"].fee_minor == 40
+    assert sales_reports.reconcile_accounts(ledgers).totals[ANNA, "EUR"].fee_minor == 40
     ledgers[BERT] = {}
-    ledgers[ANNA] = accounts.build_account(ANNA, [make_sale(2, ANNA, CARA), make_sale(3, ANNA, BERT, -1_000)])
-    assert accounts.reconcile_accounts(ledgers).totals[ANNA, "EUR"].fee_minor == 20
+    ledgers[ANNA] = sales_reports.build_account(ANNA, [make_sale(2, ANNA, CARA), make_sale(3, ANNA, BERT, -1_000)])
+    assert sales_reports.reconcile_accounts(ledgers).totals[ANNA, "EUR"].fee_minor == 20
 
 
 def test_same_sales_with_different_total_are_a_discrepancy() -> None:
     ledgers = make_ledgers(make_sale(1, ANNA, BERT))
     ((place, entry),) = ledgers[ANNA].items()
     ledgers[ANNA] = {place: AccountEntry(replace(entry.sold, fee_minor=0))}
-    settlement = accounts.reconcile_accounts(ledgers)
+    settlement = sales_reports.reconcile_accounts(ledgers)
     assert (len(settlement.discrepancies), settlement.totals[ANNA, "EUR"].fee_minor) == (1, 20)
 
 
 def test_guest_sales_earn_refund_only_if_they_owe_a_fee() -> None:
     free = replace(make_sale(1, ANNA, ANNA), fee_minor=0)
     for guest_sale, earns_minor in ((free, 0), (make_sale(2, ANNA, ANNA), 1_000)):
-        totals = accounts.reconcile_accounts(make_ledgers(guest_sale)).totals[ANNA, "EUR"]
+        totals = sales_reports.reconcile_accounts(make_ledgers(guest_sale)).totals[ANNA, "EUR"]
         assert (totals.guest_sales_minor, totals.patronage_sales_minor) == (1_000, earns_minor)
 
 
 def test_member_without_accounts_causes_no_discrepancy() -> None:
-    settlement = accounts.reconcile_accounts(make_ledgers(make_sale(1, ANNA, BERT), without=[BERT]))
+    settlement = sales_reports.reconcile_accounts(make_ledgers(make_sale(1, ANNA, BERT), without=[BERT]))
     assert settlement.discrepancies == ()
     assert settlement.totals[BERT, "EUR"].bought_minor == 1_000
 
 
 def test_one_sided_sale_is_reported_once_both_have_published() -> None:
     ledgers = make_ledgers(make_sale(1, ANNA, BERT), make_sale(2, BERT, CARA))
-    ledgers[BERT] = accounts.build_account(BERT, [make_sale(2, BERT, CARA)])
-    (difference,) = accounts.reconcile_accounts(ledgers).discrepancies
+    ledgers[BERT] = sales_reports.build_account(BERT, [make_sale(2, BERT, CARA)])
+    (difference,) = sales_reports.reconcile_accounts(ledgers).discrepancies
     assert (difference.seller, difference.bought) == (ANNA, None)
 
 
 def test_record_key_and_value_round_trip() -> None:
     ((place, entry),) = make_ledgers(make_sale(1, ANNA, BERT), make_sale(2, BERT, ANNA, -300))[ANNA].items()
     assert (place.month, place.currency, place.counterparty) == (MONTH, "EUR", BERT)
-    assert accounts.parse_account_key(place.to_key()) == place
-    assert accounts.parse_account_entry(entry.to_value()) == entry
+    assert sales_reports.parse_account_key(place.to_key()) == place
+    assert sales_reports.parse_account_entry(entry.to_value()) == entry
     assert (entry.sold.net_minor, entry.bought.net_minor, entry.bought.count) == (1_000, -300, 1)
     assert AccountEntry().sold == SalesTotal()
 
@@ -141,24 +144,25 @@ def test_record_key_and_value_round_trip() -> None:
 )
 def test_invalid_record_key_is_rejected(key: bytes) -> None:
     with raises_rejection(RejectionReason.RECORD_KEY):
-        accounts.parse_account_key(key)
+        sales_reports.parse_account_key(key)
 
 
 @pytest.mark.parametrize("value", [{}, {"sold": [0, 0, 0, bytes(32)]}, {"sold": [0, 0, 0], "bought": [0, 0, 0, b""]}])
 def test_malformed_record_value_is_rejected(value: Any) -> None:
     with raises_rejection(RejectionReason.WRONG_SHAPE):
-        accounts.parse_account_entry(value)
+        sales_reports.parse_account_entry(value)
 
 
 def test_each_trade_direction_is_compared_separately() -> None:
     ledgers = make_ledgers(make_sale(1, ANNA, BERT), make_sale(2, BERT, ANNA))
     ((_, mine),), ((_, theirs),) = ledgers[ANNA].items(), ledgers[BERT].items()
-    assert accounts.detect_mismatches(mine, theirs) == (False, False)
-    assert accounts.detect_mismatches(mine, replace(theirs, bought=SalesTotal())) == (True, False)
-    assert accounts.detect_mismatches(None, theirs) == (True, True)
-    assert accounts.detect_mismatches(None, AccountEntry(replace(SalesTotal(), root=bytes(32)))) == (False, False), (
-        "an entry without sales equals a missing entry"
-    )
+    assert sales_reports.detect_mismatches(mine, theirs) == (False, False)
+    assert sales_reports.detect_mismatches(mine, replace(theirs, bought=SalesTotal())) == (True, False)
+    assert sales_reports.detect_mismatches(None, theirs) == (True, True)
+    assert sales_reports.detect_mismatches(None, AccountEntry(replace(SalesTotal(), root=bytes(32)))) == (
+        False,
+        False,
+    ), "an entry without sales equals a missing entry"
 
 
 # Group buy shares
@@ -179,7 +183,7 @@ def make_group_purchase(
 
 
 def test_shares_owe_no_fee_if_the_group_purchase_did() -> None:
-    settlement = accounts.reconcile_accounts(
+    settlement = sales_reports.reconcile_accounts(
         make_ledgers(
             make_group_purchase(1, ANNA, BERT, 3_000),
             make_share_sale(2, BERT, CARA, 2_000),
@@ -191,7 +195,7 @@ def test_shares_owe_no_fee_if_the_group_purchase_did() -> None:
 
 
 def test_shares_exceeding_the_group_purchase_owe_a_fee() -> None:
-    settlement = accounts.reconcile_accounts(
+    settlement = sales_reports.reconcile_accounts(
         make_ledgers(
             make_group_purchase(1, ANNA, BERT), make_share_sale(2, BERT, CARA), make_share_sale(3, BERT, CARA, 5_000)
         )
@@ -200,54 +204,54 @@ def test_shares_exceeding_the_group_purchase_owe_a_fee() -> None:
     assert settlement.fees == {(MONTH, "EUR"): 120}
     ledgers = make_ledgers(make_share_sale(1, BERT, CARA))
     ledgers[BERT] = {}
-    assert accounts.reconcile_accounts(ledgers).totals[BERT, "EUR"].fee_minor == 20, "the buyer's figure is used"
+    assert sales_reports.reconcile_accounts(ledgers).totals[BERT, "EUR"].fee_minor == 20, "the buyer's figure is used"
     ledgers = make_ledgers(make_sale(1, ANNA, BERT, 500), make_share_sale(2, BERT, CARA))
-    ledgers[BERT] = accounts.build_account(
+    ledgers[BERT] = sales_reports.build_account(
         BERT, [make_group_purchase(1, ANNA, BERT, 10**6), make_share_sale(2, BERT, CARA)]
     )
-    assert accounts.reconcile_accounts(ledgers).totals[BERT, "EUR"].fee_minor == 10, (
+    assert sales_reports.reconcile_accounts(ledgers).totals[BERT, "EUR"].fee_minor == 10, (
         "the offset is limited to what the seller owes"
     )
 
 
 def test_buyer_inventing_share_fees_is_reported() -> None:
     ledgers = make_ledgers(make_group_purchase(1, ANNA, BERT), make_share_sale(2, BERT, CARA))
-    assert accounts.reconcile_accounts(ledgers).discrepancies == ()
+    assert sales_reports.reconcile_accounts(ledgers).discrepancies == ()
     ((place, entry),) = ledgers[CARA].items()
     ledgers[CARA] = {place: replace(entry, group_buy_fees=replace(entry.group_buy_fees, bought_minor=10**9))}
-    (difference,) = accounts.reconcile_accounts(ledgers).discrepancies
+    (difference,) = sales_reports.reconcile_accounts(ledgers).discrepancies
     assert (difference.seller, difference.buyer) == (BERT, CARA)
     theirs = ledgers[BERT][replace(place, counterparty=CARA)]
-    assert accounts.detect_mismatches(theirs, ledgers[CARA][place]) == (True, False)
-    assert accounts.detect_mismatches(ledgers[CARA][place], theirs) == (False, True)
+    assert sales_reports.detect_mismatches(theirs, ledgers[CARA][place]) == (True, False)
+    assert sales_reports.detect_mismatches(ledgers[CARA][place], theirs) == (False, True)
 
 
 def test_unrelated_returns_do_not_create_share_fees() -> None:
     before, returned = make_sale(1, ANNA, BERT, 5_000), make_sale(2, ANNA, BERT, -5_000)
     returned = replace(returned, at_ms=NOVEMBER_MS + 31 * DAY_MS)
     sales = [before, returned, make_group_purchase(3, ANNA, BERT, month=1), make_share_sale(4, BERT, CARA, month=1)]
-    assert accounts.reconcile_accounts(make_ledgers(*sales)).totals[BERT, "EUR"].fee_minor == 0
+    assert sales_reports.reconcile_accounts(make_ledgers(*sales)).totals[BERT, "EUR"].fee_minor == 0
     ledgers = make_ledgers(*sales, make_group_purchase(5, CARA, BERT, month=1))
     place = AccountKey(202612, "EUR", BERT)
     ledgers[ANNA][place] = AccountEntry(replace(ledgers[ANNA][place].sold, fee_minor=-(10**9)))
-    assert accounts.reconcile_accounts(ledgers).totals[BERT, "EUR"].fee_minor == 0, (
+    assert sales_reports.reconcile_accounts(ledgers).totals[BERT, "EUR"].fee_minor == 0, (
         "a seller cannot reverse fees that others owe"
     )
 
 
 def test_returns_do_not_create_share_fees() -> None:
-    settlement = accounts.compare_accounts(make_ledgers(make_sale(1, ANNA, BERT, -5_000)))
+    settlement = sales_reports.compare_accounts(make_ledgers(make_sale(1, ANNA, BERT, -5_000)))
     assert settlement.totals[BERT, "EUR"].group_buy_fee_minor == 0
-    settlement = accounts.compare_accounts(make_ledgers(make_group_purchase(1, ANNA, BERT, -5_000)))
+    settlement = sales_reports.compare_accounts(make_ledgers(make_group_purchase(1, ANNA, BERT, -5_000)))
     assert settlement.totals[BERT, "EUR"].group_buy_fee_minor == -100
 
 
 def test_group_purchase_and_shares_may_be_in_different_months() -> None:
-    before = accounts.reconcile_accounts(
+    before = sales_reports.reconcile_accounts(
         make_ledgers(make_group_purchase(1, ANNA, BERT), make_share_sale(2, BERT, CARA, month=1))
     )
     assert before.fees == {(202611, "EUR"): 20, (202612, "EUR"): 0}
-    after = accounts.reconcile_accounts(
+    after = sales_reports.reconcile_accounts(
         make_ledgers(make_share_sale(1, BERT, CARA), make_group_purchase(2, ANNA, BERT, month=1))
     )
     assert after.fees == {(202611, "EUR"): 20, (202612, "EUR"): 0}, "the fee is offset later"
@@ -259,10 +263,10 @@ def test_group_purchase_and_shares_may_be_in_different_months() -> None:
 def test_totals_of_disjoint_sales_are_additive(sales: list[RecognizedSale], others: list[RecognizedSale]) -> None:
     """The two sets use different currencies so that no trade appears in both."""
     others = [replace(item, currency="USD") for item in others]
-    combined = accounts.reconcile_accounts(make_ledgers(*sales, *others)).totals
+    combined = sales_reports.reconcile_accounts(make_ledgers(*sales, *others)).totals
     parts = {
-        **accounts.reconcile_accounts(make_ledgers(*sales)).totals,
-        **accounts.reconcile_accounts(make_ledgers(*others)).totals,
+        **sales_reports.reconcile_accounts(make_ledgers(*sales)).totals,
+        **sales_reports.reconcile_accounts(make_ledgers(*others)).totals,
     }
     assert combined == parts
     for item in combined.values():

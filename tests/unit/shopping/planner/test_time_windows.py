@@ -6,7 +6,7 @@ from datetime import datetime, timedelta
 
 import pytest
 
-from coopnode.shopping.planner.hours import OpeningHoursCaveat, OpeningWindows, compute_opening_windows
+from coopnode.shopping.planner.time_windows import OpeningHoursCaveat, OpeningWindows, compute_opening_windows
 
 MONDAY = datetime(2026, 12, 21, 9, 0)  # noqa: DTZ001  - (local time)
 DAY = timedelta(hours=12)

@@ -17,7 +17,7 @@ from coopnode.protocol.catalog import chunks, trie
 from coopnode.protocol.catalog.chunks import RecordChunk
 from coopnode.protocol.catalog.head import SignedHead
 from coopnode.protocol.catalog.records import check_collection
-from coopnode.protocol.catalog.scope import CollectionFilter, accept_all_collections, get_skipped_collections
+from coopnode.protocol.catalog.replica_modes import CollectionFilter, accept_all_collections, get_skipped_collections
 from coopnode.protocol.catalog.trie import EMPTY_HASH, EMPTY_SUMMARY, SubtreeSummary
 from coopnode.protocol.encoding import decode
 from coopnode.protocol.errors import ProtocolError, RejectionReason

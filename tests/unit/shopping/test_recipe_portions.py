@@ -6,7 +6,7 @@ import pytest
 
 from coopnode.shopping.parser.models import LineQuantity
 from coopnode.shopping.parser.parse import parse_line
-from coopnode.shopping.portions import to_product_line
+from coopnode.shopping.recipe_portions import to_product_line
 
 
 @pytest.mark.parametrize(

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from coopnode.protocol.errors import RejectionReason
-from coopnode.protocol.governance.tally.question import parse_choice_list
+from coopnode.protocol.governance.tally.shared_types import parse_choice_list
 from tests.unit.protocol.builders import raises_rejection
 
 

@@ -16,8 +16,8 @@ from coopnode.protocol.governance import parameters
 from coopnode.protocol.messaging import messages as messages_module
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.treasury import sales
-from coopnode.protocol.treasury.accounts import ACCOUNT_COLLECTION, AccountKey, build_account_entry
 from coopnode.protocol.treasury.sales import FULFILLED_STATUSES, RecognizedSale
+from coopnode.protocol.treasury.sales_reports import ACCOUNT_COLLECTION, AccountKey, build_account_entry
 from coopnode.storage import Transaction
 from coopnode.storage.tables.treasury_sales import TreasurySaleRow
 

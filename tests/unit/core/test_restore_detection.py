@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.core import sequence_gaps
+from coopnode.core import restore_detection
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Database, Transaction, open_database
 
@@ -27,27 +27,29 @@ def add_items(tx: Transaction, count: int) -> int:
     for _ in range(count):
         name = (tx.gossip_items.get_last_seq() + 1).to_bytes(32, "big")
         tx.gossip_items.save(ItemKind.STATEMENT, name, name, ME, b"data", 7)
-    return sequence_gaps.get_latest_cursor(tx)
+    return restore_detection.get_latest_cursor(tx)
 
 
 def test_cursors_from_lost_copy_are_not_recognized(store: Database) -> None:
     def simulate_restore(tx: Transaction) -> tuple[list[int], list[int]]:
         honest = [add_items(tx, 3)]
         for run in (b"\x10run", b"\x20run"):
-            sequence_gaps.add_sequence_gap(tx, run)
+            restore_detection.add_sequence_gap(tx, run)
             honest.append(add_items(tx, 5))
         lost = [honest[-1] + number for number in (1, 2, 40)]  # issued after the backup that is now restored
         for run in (b"\x08run", b"\x18run"):  # the node starts twice before any peer reconnects
-            sequence_gaps.add_sequence_gap(tx, run)
+            restore_detection.add_sequence_gap(tx, run)
             honest.append(add_items(tx, 50))
         return honest, lost
 
     honest, lost = store.write(simulate_restore)
-    assert store.read(lambda tx: [sequence_gaps.is_valid_cursor(tx, cursor) for cursor in honest]) == [True] * len(
+    assert store.read(lambda tx: [restore_detection.is_valid_cursor(tx, cursor) for cursor in honest]) == [True] * len(
         honest
     )
-    assert store.read(lambda tx: [sequence_gaps.is_valid_cursor(tx, cursor) for cursor in lost]) == [False] * len(lost)
-    assert not store.read(lambda tx: sequence_gaps.is_valid_cursor(tx, honest[-1] + 1)), (
+    assert store.read(lambda tx: [restore_detection.is_valid_cursor(tx, cursor) for cursor in lost]) == [False] * len(
+        lost
+    )
+    assert not store.read(lambda tx: restore_detection.is_valid_cursor(tx, honest[-1] + 1)), (
         "beyond the last sequence number"
     )
 
@@ -60,7 +62,7 @@ def test_gap_does_not_make_peer_cursors_look_stale(store: Database) -> None:
         tx.peers.set_cursor(ME, b"another.", 5)
         add_items(tx, 2)
         before = tx.peers.count_items_since_cursor(ME)
-        sequence_gaps.add_sequence_gap(tx, b"any run.")
+        restore_detection.add_sequence_gap(tx, b"any run.")
         return before, tx.peers.count_items_since_cursor(ME)
 
     assert store.write(start) == (2, 2)
@@ -72,10 +74,10 @@ def test_restarts_without_new_items_keep_latest_cursor(store: Database) -> None:
     def start(tx: Transaction) -> tuple[int, int, int]:
         before = add_items(tx, 3)
         for run in (b"one run.", b"another."):
-            sequence_gaps.add_sequence_gap(tx, run)
-        gaps = tx.meta.get(sequence_gaps.GAPS_KEY)
+            restore_detection.add_sequence_gap(tx, run)
+        gaps = tx.meta.get(restore_detection.GAPS_KEY)
         assert gaps is not None
-        return before, sequence_gaps.get_latest_cursor(tx), len(gaps)
+        return before, restore_detection.get_latest_cursor(tx), len(gaps)
 
     before, after, size = store.write(start)
     assert before == after
@@ -83,8 +85,8 @@ def test_restarts_without_new_items_keep_latest_cursor(store: Database) -> None:
 
 
 def test_empty_database_creates_no_gap(store: Database) -> None:
-    store.write(sequence_gaps.add_sequence_gap, b"any run.")
-    assert store.read(lambda tx: (tx.gossip_items.get_last_seq(), tx.meta.get(sequence_gaps.GAPS_KEY))) == (
+    store.write(restore_detection.add_sequence_gap, b"any run.")
+    assert store.read(lambda tx: (tx.gossip_items.get_last_seq(), tx.meta.get(restore_detection.GAPS_KEY))) == (
         0,
         None,
     )
@@ -93,22 +95,22 @@ def test_empty_database_creates_no_gap(store: Database) -> None:
 def test_new_store_nonce_discards_gaps(store: Database) -> None:
     def change_nonce(tx: Transaction) -> list[bool]:
         cursor = add_items(tx, 1) + 1
-        sequence_gaps.add_sequence_gap(tx, b"any run.")
-        results = [sequence_gaps.is_valid_cursor(tx, cursor)]
+        restore_detection.add_sequence_gap(tx, b"any run.")
+        results = [restore_detection.is_valid_cursor(tx, cursor)]
         tx.meta.set("store_nonce", b"nonce-2 ")
-        return [*results, sequence_gaps.is_valid_cursor(tx, cursor)]
+        return [*results, restore_detection.is_valid_cursor(tx, cursor)]
 
     assert store.write(change_nonce) == [False, True]
 
 
 def test_only_latest_gaps_are_kept(store: Database, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(sequence_gaps, "MAX_GAPS", 2)
+    monkeypatch.setattr(restore_detection, "MAX_GAPS", 2)
 
     def restart_repeatedly(tx: Transaction) -> list[bool]:
         skipped = []
         for _ in range(3):
             skipped.append(add_items(tx, 1) + 1)
-            sequence_gaps.add_sequence_gap(tx, b"any run.")
-        return [sequence_gaps.is_valid_cursor(tx, cursor) for cursor in skipped]
+            restore_detection.add_sequence_gap(tx, b"any run.")
+        return [restore_detection.is_valid_cursor(tx, cursor) for cursor in skipped]
 
     assert store.write(restart_repeatedly) == [True, False, False]

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from coopnode.shopping.planner.objective_weights import PlanningObjective, build_objective
+from coopnode.shopping.planner.order_thresholds import enumerate_top_ups
 from coopnode.shopping.planner.problem import (
     DeliveryRate,
     ItemDemand,
@@ -14,8 +16,6 @@ from coopnode.shopping.planner.problem import (
     SupplyPriceTier,
 )
 from coopnode.shopping.planner.solve import solve_plan
-from coopnode.shopping.planner.top_up import enumerate_top_ups
-from coopnode.shopping.planner.weights import PlanningObjective, build_objective
 from tests.unit.shopping.planner.oracle import assert_valid_plan, optimal_cost
 
 CHEAP = SupplyOffer(0, 0, 3, (SupplyPriceTier(1, 300),))

@@ -16,7 +16,7 @@ from coopnode.common import config
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.core import context, keystore
-from coopnode.node import backup, upgrade
+from coopnode.node import backup, upgrade_backup
 from coopnode.storage import StorageError, open_database
 from coopnode.storage.image_store import ImageStore
 from tests.support.migrations import FIRST_PENDING_MIGRATION, pending_migrations
@@ -43,13 +43,13 @@ def data_dir(tmp_path: Path) -> DataDirectory:
 
 
 def back_up(directory: DataDirectory, passphrase: str | None = None) -> str:
-    return upgrade.backup_before_upgrade(directory, passphrase, Environment())
+    return upgrade_backup.backup_before_upgrade(directory, passphrase, Environment())
 
 
 def test_pre_upgrade_backup_holds_the_earlier_version(data_dir: DataDirectory, tmp_path: Path) -> None:
     before = read_applied_migrations(data_dir.database)
     message = back_up(data_dir)
-    (copy,) = upgrade.list_upgrade_backups(data_dir)
+    (copy,) = upgrade_backup.list_upgrade_backups(data_dir)
     assert f"coopnode restore {copy}" in message
     assert copy.stat().st_mode & 0o077 == 0
     assert backup.verify_backup(copy, None).name == "Mill"
@@ -66,15 +66,15 @@ def test_pre_upgrade_backup_holds_the_earlier_version(data_dir: DataDirectory, t
 
 def test_only_latest_pre_upgrade_backup_is_kept(data_dir: DataDirectory) -> None:
     back_up(data_dir)
-    (first,) = upgrade.list_upgrade_backups(data_dir)
-    (data_dir.path / f"{upgrade.UPGRADE_BACKUP_PREFIX}0.backup.part").touch()
+    (first,) = upgrade_backup.list_upgrade_backups(data_dir)
+    (data_dir.path / f"{upgrade_backup.UPGRADE_BACKUP_PREFIX}0.backup.part").touch()
     connection = sqlite3.connect(data_dir.database)
     connection.execute("INSERT INTO meta (name, value) VALUES ('later', x'02')")
     connection.commit()
     connection.close()
     os.utime(data_dir.database)
     back_up(data_dir)
-    (second,) = upgrade.list_upgrade_backups(data_dir)
+    (second,) = upgrade_backup.list_upgrade_backups(data_dir)
     assert second != first
     assert not list(data_dir.path.glob("*.part"))
 
@@ -92,7 +92,7 @@ def test_full_disk_gives_warning_instead_of_backup(data_dir: DataDirectory, monk
     monkeypatch.setattr(shutil, "copyfile", lambda source, target: Path(target).write_bytes(Path(source).read_bytes()))
     assert "No backup was made: it could not be written to disk" in back_up(data_dir)
     assert not data_dir.database_copy.exists()
-    assert not upgrade.list_upgrade_backups(data_dir)
+    assert not upgrade_backup.list_upgrade_backups(data_dir)
 
 
 def test_older_version_suggests_restoring_the_backup(data_dir: DataDirectory) -> None:
@@ -115,7 +115,7 @@ def test_data_directory_of_version_0_1_is_not_upgraded(data_dir: DataDirectory) 
     connection.close()
     with pytest.raises(StorageError, match=r"created by coopnode 0\.1 .* Nothing was changed\.$"):
         back_up(data_dir)
-    assert not upgrade.list_upgrade_backups(data_dir)
+    assert not upgrade_backup.list_upgrade_backups(data_dir)
 
 
 def test_unreadable_database_is_not_backed_up(data_dir: DataDirectory) -> None:

@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from coopnode.common.units import BaseUnit
-from coopnode.shopping import packs
-from coopnode.shopping.packs import PackSizeSource, RequiredAmount
+from coopnode.shopping import pack_counts
+from coopnode.shopping.pack_counts import PackSizeSource, RequiredAmount
 from coopnode.shopping.parser.models import LineQuantity, ShoppingListLine
 
 
@@ -33,7 +33,7 @@ def make_listing(title: str, **fields: Any) -> dict[str, Any]:
 def test_quantity_is_normalized_to_measure_pieces_or_packs(
     quantity: LineQuantity | None, wanted: RequiredAmount
 ) -> None:
-    assert packs.get_required_amount(ShoppingListLine("", "", quantity)) == wanted
+    assert pack_counts.get_required_amount(ShoppingListLine("", "", quantity)) == wanted
 
 
 KILO, PIECES = RequiredAmount(1_000, BaseUnit.KILOGRAM), RequiredAmount(60, BaseUnit.PIECE)
@@ -71,15 +71,15 @@ KILO, PIECES = RequiredAmount(1_000, BaseUnit.KILOGRAM), RequiredAmount(60, Base
     ],
 )
 def test_pack_count_covers_demand(demand: RequiredAmount, product: dict[str, Any], pack_size: int, needed: int) -> None:
-    pack = packs.build_pack_option(product, demand)
+    pack = pack_counts.build_pack_option(product, demand)
     assert pack is not None
     assert (pack.size, pack.get_quantity_needed(demand)) == (pack_size, needed)
 
 
 def test_incompatible_unit_gives_no_pack() -> None:
-    assert packs.build_pack_option(make_listing("Juice, 1 l"), KILO) is None
+    assert pack_counts.build_pack_option(make_listing("Juice, 1 l"), KILO) is None
     assert (
-        packs.build_pack_option(
+        pack_counts.build_pack_option(
             make_listing("Flour", unit="KGM", pack_milli=1_000), RequiredAmount(1_000, BaseUnit.LITER)
         )
         is None
@@ -88,7 +88,7 @@ def test_incompatible_unit_gives_no_pack() -> None:
 
 def test_source_of_pack_size_is_reported() -> None:
     results = [
-        packs.build_pack_option(product, KILO)
+        pack_counts.build_pack_option(product, KILO)
         for product in (make_listing("Flour, 1 kg"), make_listing("Loaf", weight_g=9), make_listing("Bag"))
     ]
     assert [result and result.size_source for result in results] == [
@@ -99,19 +99,19 @@ def test_source_of_pack_size_is_reported() -> None:
 
 
 def test_price_tiers_apply_to_cost() -> None:
-    pack = packs.build_pack_option(make_listing("Tin", price_tiers=[[6, 180], [12, 150]]), RequiredAmount(1))
+    pack = pack_counts.build_pack_option(make_listing("Tin", price_tiers=[[6, 180], [12, 150]]), RequiredAmount(1))
     assert pack is not None
     assert [pack.get_cost_minor(count) for count in (1, 5, 6, 12)] == [200, 1_000, 1_080, 1_800]
 
 
 def test_price_on_request_has_no_cost() -> None:
-    pack = packs.build_pack_option({"title": "Repair", "price": None}, RequiredAmount(1))
+    pack = pack_counts.build_pack_option({"title": "Repair", "price": None}, RequiredAmount(1))
     assert pack is not None
     assert pack.get_cost_minor(1) is None
 
 
 def test_loose_goods_allow_fractional_quantity() -> None:
-    pack = packs.build_pack_option(make_listing("Potatoes", unit="KGM"), RequiredAmount(1_500, BaseUnit.KILOGRAM))
+    pack = pack_counts.build_pack_option(make_listing("Potatoes", unit="KGM"), RequiredAmount(1_500, BaseUnit.KILOGRAM))
     assert pack is not None
     assert (pack.get_quantity_needed(RequiredAmount(1_500, BaseUnit.KILOGRAM)), pack.get_cost_minor(1)) == (1, 300)
     assert (pack.get_packs_in_stock(1_500), pack.get_packs_in_stock(1_499)) == (1, 0)
@@ -119,16 +119,16 @@ def test_loose_goods_allow_fractional_quantity() -> None:
 
 def test_requested_pack_size_is_matched() -> None:
     half = LineQuantity(500_000, "GRM")
-    assert packs.has_pack_size(make_listing("Flour, 500 g"), half)
-    assert packs.has_pack_size(make_listing("Flour", unit="KGM", pack_milli=500), half)
-    assert not packs.has_pack_size(make_listing("Flour, 1 kg"), half)
-    assert not packs.has_pack_size(make_listing("Flour, 500 g"), LineQuantity(2_000, "XBO"))
+    assert pack_counts.has_pack_size(make_listing("Flour, 500 g"), half)
+    assert pack_counts.has_pack_size(make_listing("Flour", unit="KGM", pack_milli=500), half)
+    assert not pack_counts.has_pack_size(make_listing("Flour, 1 kg"), half)
+    assert not pack_counts.has_pack_size(make_listing("Flour, 500 g"), LineQuantity(2_000, "XBO"))
 
 
 @pytest.mark.parametrize(
     ("item", "package"), [("green tea", ""), ("tea bags", "XBG"), ("Teebeutel", "XBG"), ("kitchen rolls", "XRO")]
 )
 def test_package_unit_is_inferred_from_item_name(item: str, package: str) -> None:
-    assert packs.get_required_amount(ShoppingListLine("", item, LineQuantity(10_000, "C62"))) == RequiredAmount(
+    assert pack_counts.get_required_amount(ShoppingListLine("", item, LineQuantity(10_000, "C62"))) == RequiredAmount(
         10, BaseUnit.PIECE, package
     )

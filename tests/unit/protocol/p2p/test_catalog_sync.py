@@ -14,12 +14,12 @@ from hypothesis import strategies as st
 
 from coopnode.protocol.catalog import chunks, trie
 from coopnode.protocol.catalog.head import StreamVersion
-from coopnode.protocol.catalog.scope import CollectionFilter
+from coopnode.protocol.catalog.replica_modes import CollectionFilter
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.p2p import pull
+from coopnode.protocol.p2p import catalog_sync
+from coopnode.protocol.p2p.catalog_sync import TrieSync
 from coopnode.protocol.p2p.messages import DeltaRequest, TrieRequest, TrieResponse
-from coopnode.protocol.p2p.pull import TrieSync
 from tests.unit.protocol.builders import (
     FAST_SETTINGS,
     MemoryCatalog,
@@ -266,7 +266,7 @@ def test_interrupted_sync_resumes() -> None:
 
 def test_deltas_are_requested_in_heads_epoch() -> None:
     head = make_author_catalog().sign_head(AUTHOR, version=StreamVersion(3, 900))
-    assert pull.make_delta_request(head, 800) == DeltaRequest(0, AUTHOR.member_id, 0, 3, 800)
+    assert catalog_sync.make_delta_request(head, 800) == DeltaRequest(0, AUTHOR.member_id, 0, 3, 800)
 
 
 # Misbehaving peers
