@@ -143,12 +143,12 @@ class QueryForwarder:
 
     async def search(self, text: str, limit: int, offset: int) -> ForwardedResult | None:
         """Search on a node that stores all catalogs; return None if no node gave a valid response."""
-        path = f"{SEARCH_PATH}?{urlencode({'q': text, 'limit': limit, 'offset': offset, 'here': 1})}"
+        path = f"{SEARCH_PATH}?{urlencode({'q': text, 'limit': limit, 'offset': offset, 'local_only': 1})}"
         return await self._forward(path, None, partial(verify_search_response, limit=limit))
 
     async def fetch_listing(self, member_id: bytes, sku: str) -> ForwardedResult | None:
         """Fetch one listing, or a proof of its absence, trying its author's node first."""
-        path = f"{LISTING_PATH}?{urlencode({'member': member_id.hex(), 'sku': sku, 'here': 1})}"
+        path = f"{LISTING_PATH}?{urlencode({'member': member_id.hex(), 'sku': sku, 'local_only': 1})}"
         return await self._forward(path, member_id, partial(verify_listing_response, requested=(member_id, sku)))
 
     async def search_products(self, params: Mapping[str, str | int], limit: int) -> ForwardedResult | None:
