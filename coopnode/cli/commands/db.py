@@ -112,7 +112,7 @@ def migrate_database(data_dir: DataDirectory, target_url: str, *, replace: bool)
             data_dir.database.replace(previous_path)
         staging_path.replace(data_dir.database)
     config.update_setting(data_dir.config, "database_url", target_url)
-    if target_url:
+    if target_url and data_dir.database.exists():  # there is no file when moving between PostgreSQL servers
         data_dir.database.replace(previous_path)
         return rows, previous_path
     return rows, None

@@ -86,3 +86,11 @@ def test_remote_worker_requires_a_reachable_database(tmp_path: Path) -> None:
         "worker", "postgresql://hub@db.example/hub", "--node", "db"
     )
     assert "is not responding" in member.run_failing("worker", "postgresql://hub@127.0.0.1:9/hub")
+
+
+def test_migrate_between_postgresql_databases(member: NodeCli, url: str, tmp_path: Path) -> None:
+    other_url = postgres.get_server().url(tmp_path / "other")
+    assert member.invoke("db", "migrate", url).exit_code == 0
+    assert member.run_json("db", "migrate", other_url)["previous_path"] is None
+    assert config.load_config(member.home / "config.toml").database_url == other_url
+    assert member.list_skus() == ["A1", "B2"]
