@@ -235,7 +235,7 @@ def _entry_body_seeds() -> list[FuzzCase]:
 def _parse_entry_body(case: FuzzCase) -> None:
     """Parse an entry body without checking its hash, since the author controls both."""
     value = encoding.decode(case["data"][len(test_entry.SALT) :], 64 * KIB)
-    entry._PAYLOAD(value, "words")
+    entry._PAYLOAD(value, "payload")
     for change in value:
         changes.validate_change(change)
 
@@ -378,7 +378,7 @@ PROTOCOL_TARGETS = (
     _vector_target("delta", "bodies"),
     _vector_target("trie_sync_state", "state"),
     _vector_target("trie_sync_nodes", "nodes"),
-    _vector_target("reconcile_initiate", "answers"),
+    _vector_target("reconcile_initiate", "responses"),
     _vector_target("reconcile_respond", "question"),
     _vector_target("envelope_decrypt", "data"),
     _vector_target("proof", "proof", "key", "value"),
