@@ -416,8 +416,8 @@ def run(budget: SuiteBudget) -> list[GuaranteeResult]:
             result.meets_targets,
             {
                 "p99_ms": result.p99_ms,
-                "quiet_ms": result.baseline_ms,
-                "more_mb": result.extra_mb,
+                "baseline_ms": result.baseline_ms,
+                "extra_mb": result.extra_mb,
                 "recovery_s": result.recovery_s,
                 "edit_ms": result.edit_ms,
             },

@@ -80,15 +80,15 @@ def summarize_outages(outages: Sequence[OutageRecord]) -> tuple[str, dict[str, f
         for outage in outages
     ]
     values = {
-        "deaths": len(outages),
-        "asked": len(requests),
-        "faults": len(failed),
-        "last_fault_s": round(max(error_windows_s, default=0.0), 1),
+        "outages": len(outages),
+        "requests": len(requests),
+        "errors": len(failed),
+        "last_error_s": round(max(error_windows_s, default=0.0), 1),
         "longest_wait_s": round(max((sample.duration_s for sample in requests if not sample.error), default=0.0), 1),
-        "well_s": round(max((sample.recovered_s - sample.killed_s for sample in outages), default=0.0), 1),
+        "recovery_s": round(max((sample.recovered_s - sample.killed_s for sample in outages), default=0.0), 1),
     }
     kinds = ", ".join(f"{number} {kind}" for kind, number in Counter(sample.error for sample in failed).most_common())
-    errors = f"{len(failed)} of {len(requests)} failed ({kinds}), the last after {values['last_fault_s']} s"
+    errors = f"{len(failed)} of {len(requests)} failed ({kinds}), the last after {values['last_error_s']} s"
     text = errors if failed else f"all {len(requests)} succeeded"
     return f"{text}; longest wait {values['longest_wait_s']} s", values
 
@@ -314,8 +314,8 @@ def run(budget: SuiteBudget) -> list[GuaranteeResult]:
     activated_kinds = {"the node": "kill_node", "a worker": "kill_worker", "PostgreSQL": "kill_database"}
     standalone_kinds = {"the node without socket activation": "kill_node"}
     try:
-        for name, kinds, share in (("held", activated_kinds, 2 / 3), ("own", standalone_kinds, 1 / 3)):
-            hub = SupervisedHub(budget.folder / name, server, is_activated=name == "held")
+        for name, kinds, share in (("activated", activated_kinds, 2 / 3), ("standalone", standalone_kinds, 1 / 3)):
+            hub = SupervisedHub(budget.folder / name, server, is_activated=name == "activated")
             try:
                 load = hub.start(stock)
                 outages_by_kind = asyncio.run(run_outages(hub, load, kinds, budget.seconds * share))
@@ -332,8 +332,8 @@ def run(budget: SuiteBudget) -> list[GuaranteeResult]:
                 text, values = summarize_outages(outages)
                 must_not_fail = kind in (BASELINE, "a worker")
                 target = "all requests succeed" if must_not_fail else "recovers automatically"
-                text += "" if kind == BASELINE else f"; recovered after {values['well_s']} s"
-                passed = not (must_not_fail and values["faults"])
+                text += "" if kind == BASELINE else f"; recovered after {values['recovery_s']} s"
+                passed = not (must_not_fail and values["errors"])
                 results.append(GuaranteeResult(f"{kind} is killed under load", target, text, passed, values))
     finally:
         server.remove()

@@ -30,9 +30,9 @@ LISTING_COUNT = 2_000
 UNREPLICATED_ORDERS = 2
 """Checkouts acknowledged between disconnecting the standby and killing the primary."""
 REPLICATION_MODES = {
-    "waits": "a primary with synchronous replication",
+    "sync": "a primary with synchronous replication",
     "async": "a primary with asynchronous replication",
-    "alone": "a primary from which it was disconnected",
+    "disconnected": "a primary from which it was disconnected",
 }
 
 
@@ -42,7 +42,7 @@ class ReplicatedServer(PostgresServer):
     def __init__(self, kind: str) -> None:
         super().__init__(is_durable=True)
         self.standby = PostgresStandby(self)
-        if kind == "waits":
+        if kind == "sync":
             self.configure(synchronous_standby_names="'*'")
             self.reload()
 
@@ -90,7 +90,7 @@ class FailoverHub(SupervisedHub):
 
     async def kill_database(self) -> None:
         """Kill the primary and fail over to the standby."""
-        if self.kind == "alone":
+        if self.kind == "disconnected":
             await self.server.disconnect_standby(self.load)
         await self.server.fail_over()
 
@@ -104,17 +104,19 @@ def run(budget: SuiteBudget) -> list[GuaranteeResult]:
             hub = FailoverHub(budget.folder / str(number), pair, is_activated=True)
             try:
                 hub.kind, load = kind, hub.start(stock)
-                outages = asyncio.run(run_outages(hub, load, {"it": "kill_database"}, 0))
+                outages = asyncio.run(run_outages(hub, load, {"primary": "kill_database"}, 0))
                 lost = asyncio.run(hub.find_lost_orders(load.order_tokens))
             finally:
                 hub.close()
         finally:
             pair.remove()
-        measured, values = summarize_outages(outages["it"])
-        measured += f"; recovered after {values['well_s']} s; {len(lost)} of {len(load.order_tokens)} checkouts lost"
-        target = "recovers automatically" + (", 0 checkouts lost" if kind == "waits" else "")
+        measured, values = summarize_outages(outages["primary"])
+        measured += (
+            f"; recovered after {values['recovery_s']} s; {len(lost)} of {len(load.order_tokens)} checkouts lost"
+        )
+        target = "recovers automatically" + (", 0 checkouts lost" if kind == "sync" else "")
         values |= {"carts": len(load.order_tokens), "lost": len(lost)}
-        passed = bool(load.order_tokens) and not (kind == "waits" and lost)
+        passed = bool(load.order_tokens) and not (kind == "sync" and lost)
         results.append(
             GuaranteeResult(f"a standby takes over from {text}", target, measured, passed, values, tuple(lost[:20]))
         )

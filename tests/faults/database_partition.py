@@ -115,7 +115,7 @@ def run_in_namespace(directory: str) -> None:
     for kind in FAULTS:
         measured, values = summarize_outages(outages[kind])
         measured += (
-            f"; recovered after {values['well_s']} s; {len(lost)} of {len(hub.load.order_tokens)} checkouts lost"
+            f"; recovered after {values['recovery_s']} s; {len(lost)} of {len(hub.load.order_tokens)} checkouts lost"
         )
         target = "recovers automatically, 0 checkouts lost"
         results.append(

@@ -165,8 +165,8 @@ def capture_state(market: OrderEnvironment, orders: tuple[str, ...]) -> Any:
     for name, shop in ((VICTIM, anna), (PEER, bert)):
         views = [market.view_order(name, order) for order in orders]
         state[name] = {
-            "page": shop.slot,
-            "articles": [shop.get_titles(author) for author in (anna, bert)],
+            "slot": shop.slot,
+            "listings": [shop.get_titles(author) for author in (anna, bert)],
             "orders": [(view["status"], view["number"], get_message_ids(view), view["lines"]) for view in views],
         }
     return state

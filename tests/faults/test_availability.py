@@ -14,10 +14,10 @@ def test_summary_reports_worst_of_several_outages() -> None:
     )
     text, values = summarize_outages([short, long])
     assert text == "3 of 5 failed (2 refused, 1 disconnected), the last after 3.0 s; longest wait 4.0 s"
-    assert (values["deaths"], values["well_s"]) == (2, 7.0)
+    assert (values["outages"], values["recovery_s"]) == (2, 7.0)
 
 
 def test_summary_of_outage_without_failed_requests() -> None:
     text, values = summarize_outages([OutageRecord(0.0, 2.0, [RequestSample(0.5, 0.25)])])
     assert text == "all 1 succeeded; longest wait 0.2 s"
-    assert values["faults"] == 0
+    assert values["errors"] == 0
