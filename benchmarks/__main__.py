@@ -1,4 +1,4 @@
-"""Run the benchmarks: `python -m benchmarks [--only NAME] [--listings N] [--out FOLDER]`."""
+"""Run the benchmarks: `python -m benchmarks [--only NAME] [--listings N] [--out DIRECTORY]`."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from benchmarks.csv_import import benchmark_csv_import
 from benchmarks.databases import benchmark_databases
 from benchmarks.governance import benchmark_governance
 from benchmarks.http_search import benchmark_change_propagation, benchmark_http_search, benchmark_in_process_search
-from benchmarks.large_hub import benchmark_large_hub as hub
+from benchmarks.large_hub import benchmark_large_hub
 from benchmarks.matching import benchmark_matching
 from benchmarks.orders import benchmark_orders
 from benchmarks.propagation import benchmark_propagation, benchmark_quota_flood
@@ -82,13 +82,13 @@ def benchmark_slow_receiver(count: int) -> Iterator[BenchmarkResult]:
     )
     yield BenchmarkResult(
         "  listings searchable at the receiver",
-        throttled["replicated"]["found"],
+        throttled["replicated"]["searchable_count"],
         "listings",
         float(count),
         "sent",
         params,
     )
-    memory_growth_mb = [report["served"]["serving_mb"] - report["served"]["resting_mb"] for report in (throttled, fast)]
+    memory_growth_mb = [report["served"]["serving_mb"] - report["served"]["idle_mb"] for report in (throttled, fast)]
     yield BenchmarkResult(
         "  sender memory growth",
         memory_growth_mb[0],
@@ -110,30 +110,30 @@ def build_suites(
 
     return {
         "replication": lambda: benchmark_replication(count),
-        "growth": lambda: benchmark_replication_scaling([10_000, 100_000, large_count]),
-        "slow": lambda: benchmark_slow_receiver(count),
+        "replication-scaling": lambda: benchmark_replication_scaling([10_000, 100_000, large_count]),
+        "slow-receiver": lambda: benchmark_slow_receiver(count),
         "import": lambda: benchmark_csv_import(count),
         "reconnect": lambda: benchmark_reconnect(heads),
-        "live": benchmark_propagation,
+        "propagation": benchmark_propagation,
         "orders": benchmark_orders,
         "treasury": lambda: benchmark_treasury(large_count),
-        "minutes": lambda: benchmark_governance(years),
-        "overquota": benchmark_quota_flood,
-        "verification": microbenchmarks.benchmark_head_verification,
-        "reading": microbenchmarks.benchmark_record_verification,
+        "governance": lambda: benchmark_governance(years),
+        "quota-flood": benchmark_quota_flood,
+        "head-verification": microbenchmarks.benchmark_head_verification,
+        "record-verification": microbenchmarks.benchmark_record_verification,
         "tries": benchmark_tries,
         "relevance": benchmark_relevance,
         "matching": benchmark_matching,
-        "shoppers": benchmark_shopping_lists,
+        "shopping-lists": benchmark_shopping_lists,
         "trips": benchmark_trip_planning,
         "search": lambda: benchmark_search(count),
-        "buyers": lambda: benchmark_http_search(count, directory, workers=workers),
-        "answering": lambda: benchmark_in_process_search(count, directory),
-        "change": benchmark_change_propagation,
-        "sizes": lambda: benchmark_resource_usage(count, directory),
-        "stores": lambda: benchmark_databases(count, directory, workers),
-        "hub": lambda: hub(count, directory),
-        "hub-on-file": lambda: hub(count, directory, use_sqlite=True),
+        "http-search": lambda: benchmark_http_search(count, directory, workers=workers),
+        "in-process-search": lambda: benchmark_in_process_search(count, directory),
+        "change-propagation": benchmark_change_propagation,
+        "resource-usage": lambda: benchmark_resource_usage(count, directory),
+        "databases": lambda: benchmark_databases(count, directory, workers),
+        "hub": lambda: benchmark_large_hub(count, directory),
+        "hub-sqlite": lambda: benchmark_large_hub(count, directory, use_sqlite=True),
         "reads": lambda: microbenchmarks.benchmark_reads(min(count, 100_000)),
         "http": lambda: iter(
             [BenchmarkResult("bare aiohttp JSON", microbenchmarks.measure_bare_http_rate(), "requests/s", None, "", {})]
@@ -150,34 +150,34 @@ def main() -> None:
         "--large",
         type=int,
         default=1_000_000,
-        help="number of records in the large trie and in the last step of `growth`",
+        help="number of records in the large trie and in the last step of `replication-scaling`",
     )
     parser.add_argument("--heads", type=int, default=10_000, help="number of heads in the frontier for `reconnect`")
-    parser.add_argument("--years", type=int, default=1, help="years of blocks to generate for `minutes`")
+    parser.add_argument("--years", type=int, default=1, help="years of blocks to generate for `governance`")
     parser.add_argument(
-        "--folder", type=Path, help="directory in which `buyers` caches its populated node between runs"
+        "--cache-dir", type=Path, help="directory in which `http-search` caches its populated node between runs"
     )
-    parser.add_argument("--workers", type=int, default=0, help="number of worker processes for `buyers`")
+    parser.add_argument("--workers", type=int, default=0, help="number of worker processes for `http-search`")
     parser.add_argument("--out", type=Path, default=Path("build/bench"))
     arguments = parser.parse_args()
     suites = build_suites(
-        arguments.listings, arguments.large, arguments.heads, arguments.years, arguments.folder, arguments.workers
+        arguments.listings, arguments.large, arguments.heads, arguments.years, arguments.cache_dir, arguments.workers
     )
     unknown = set(arguments.only or ()) - set(suites)
     if unknown:
         parser.error(f"unknown benchmark: {', '.join(sorted(unknown))}; available: {', '.join(suites)}")
-    all_figures: list[BenchmarkResult] = []
+    all_results: list[BenchmarkResult] = []
     for name, run in suites.items():
         if arguments.only and name not in arguments.only:
             continue
         print(f"running {name} ...", file=sys.stderr, flush=True)
-        figures: list[BenchmarkResult] = []
-        for figure in run():
-            figures.append(figure)
-            save_json(figures, arguments.out / f"{name}.json")  # Save as we go; some suites take an hour.
-        all_figures.extend(figures)
+        results: list[BenchmarkResult] = []
+        for result in run():
+            results.append(result)
+            save_json(results, arguments.out / f"{name}.json")  # Save as we go; some suites take an hour.
+        all_results.extend(results)
     print(f"Python {platform.python_version()}, {platform.machine()}")
-    print(format_table(all_figures))
+    print(format_table(all_results))
 
 
 if __name__ == "__main__":

@@ -140,14 +140,14 @@ class ChainBuilder:
         """Open an up-to-date node for a member, using the builder's clock."""
         data_dir = DataDirectory(path)
         create_data_dir(path, path.name, keys=self.keys[member])
-        world = Environment(
+        environment = Environment(
             now_ms=lambda: self.now_ms,
             now_us=lambda: self.now_ms * 1_000,
             monotonic_ms=lambda: self.now_ms,
             random_bytes=make_seeded_random_bytes(path.name),
             shuffle=sorted,
         )
-        context, lock = open_context(data_dir, world, None)
+        context, lock = open_context(data_dir, environment, None)
         context.write(context.import_genesis, self.bundle, self.coop_id)
         context.ingest.membership = self.membership
         context.write(lambda tx: context.publisher.force_ready(tx, self.membership))

@@ -102,8 +102,8 @@ def _measure_bare_import(path: Path) -> float:
     started = time.process_time()
     with tempfile.TemporaryDirectory() as directory, path.open(encoding="utf-8", newline="") as file:
         database = sqlite3.connect(Path(directory) / "bare.db")
-        database.execute("CREATE TABLE article (sku TEXT PRIMARY KEY, said TEXT) WITHOUT ROWID")
+        database.execute("CREATE TABLE listing (sku TEXT PRIMARY KEY, data TEXT) WITHOUT ROWID")
         with database:
-            database.executemany("INSERT INTO article VALUES (?, ?)", ((row[0], repr(row)) for row in csv.reader(file)))
+            database.executemany("INSERT INTO listing VALUES (?, ?)", ((row[0], repr(row)) for row in csv.reader(file)))
         database.close()
     return time.process_time() - started

@@ -58,13 +58,15 @@ def benchmark_raw_queries(server: PostgresServer, count: int) -> Iterator[Benchm
     generator = ListingGenerator(5)
     texts = [generator.random_words(25) for _ in range(count)]
     words = [generator.random_words(1) for _ in range(QUERY_COUNT)]
-    connection.execute_script("CREATE TABLE said (id bigint, words tsvector)")
+    connection.execute_script("CREATE TABLE listing (id bigint, words tsvector)")
     lists = "unnest($1::bigint[], $2::text[]) AS new (id, text)"
-    connection.execute_batch(f"INSERT INTO said SELECT id, to_tsvector('simple', text) FROM {lists}", enumerate(texts))
-    connection.execute_script("CREATE INDEX ON said USING gin (words); ANALYZE said")
+    connection.execute_batch(
+        f"INSERT INTO listing SELECT id, to_tsvector('simple', text) FROM {lists}", enumerate(texts)
+    )
+    connection.execute_script("CREATE INDEX ON listing USING gin (words); ANALYZE listing")
     sql = (
-        "SELECT id FROM said, plainto_tsquery('simple', $1) AS wanted WHERE words @@ wanted"
-        " ORDER BY ts_rank(words, wanted) DESC LIMIT 20"
+        "SELECT id FROM listing, plainto_tsquery('simple', $1) AS query WHERE words @@ query"
+        " ORDER BY ts_rank(words, query) DESC LIMIT 20"
     )
     postgres_ms = _mean_ms(lambda value: connection.execute(sql, (value,)).rows, words)
     connection.close()
@@ -110,31 +112,31 @@ def _benchmark_search(server: PostgresServer, count: int, path: Path, workers: i
     data_dir = DataDirectory(path)
     if config.load_config(data_dir.config).database_url:
         migrate_database(data_dir, "", replace=True)
-    sqlite_values = {figure.name: figure.value for figure in _mixed_query_figures(count, path, workers)}
+    sqlite_values = {result.name: result.value for result in _mixed_query_results(count, path, workers)}
     size, started = data_dir.database.stat().st_size, time.perf_counter()
     rows, _ = migrate_database(data_dir, server.url(path), replace=True)
     params = {"rows": rows, "MB": round(size / 1e6)}
     yield BenchmarkResult(
         "verified transfer from SQLite to PostgreSQL", time.perf_counter() - started, "s", None, "", params
     )
-    for figure in _mixed_query_figures(count, path, workers):
+    for result in _mixed_query_results(count, path, workers):
         yield BenchmarkResult(
-            f"PostgreSQL: {figure.name}",
-            figure.value,
-            figure.unit,
-            sqlite_values[figure.name],
+            f"PostgreSQL: {result.name}",
+            result.value,
+            result.unit,
+            sqlite_values[result.name],
             "on SQLite",
-            figure.params,
+            result.params,
         )
     migrate_database(data_dir, "", replace=True)
 
 
-def _mixed_query_figures(count: int, path: Path, workers: int) -> Iterator[BenchmarkResult]:
+def _mixed_query_results(count: int, path: Path, workers: int) -> Iterator[BenchmarkResult]:
     """Yield the results for the mixed queries, uncached and cached."""
     title = ""
-    for figure in benchmark_http_search(count, path, workers=workers):
-        if not figure.name.startswith(" "):
-            title = figure.name.removesuffix(": p50")
+    for result in benchmark_http_search(count, path, workers=workers):
+        if not result.name.startswith(" "):
+            title = result.name.removesuffix(": p50")
         if title.startswith(MIXED_LABEL):
-            name = f"{title}: {figure.name.strip().removeprefix(f'{title}: ')}"
-            yield BenchmarkResult(name, figure.value, figure.unit, None, "", figure.params)
+            name = f"{title}: {result.name.strip().removeprefix(f'{title}: ')}"
+            yield BenchmarkResult(name, result.value, result.unit, None, "", result.params)

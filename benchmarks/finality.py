@@ -153,7 +153,7 @@ class FinalitySimulation:
                 ):
                     self._finalized_id = certificate.block_ids[-1]
             elif consensus.can_propose(int(now_ms), is_pending=is_pending):
-                block_id = b"page %d" % len(self._blocks)
+                block_id = b"block %d" % len(self._blocks)
                 slot, leader = consensus.slot, self._names[teller.number]
                 proposal = BlockProposal(block_id, slot, parent.proposal.block_id, leader, not is_pending, False)
                 self._blocks[block_id] = SimulatedBlock(proposal, now_ms, parent.included | teller.actions, {})

@@ -46,10 +46,10 @@ CHANGES = 40
 _BARE_SERVER_SCRIPT = """
 import sys
 from aiohttp import web
-async def answer(request): return web.Response(body=body, content_type="application/json")
+async def handle(request): return web.Response(body=body, content_type="application/json")
 body = b"x" * int(sys.argv[1])
 app = web.Application()
-app.router.add_get("/", answer)
+app.router.add_get("/", handle)
 web.run_app(app, host="127.0.0.1", port=int(sys.argv[2]), print=lambda *_: print("{}", flush=True), access_log=None)
 """
 
@@ -155,15 +155,15 @@ def benchmark_http_search(
                 before = node.read_cpu_seconds()
                 latencies_ms, rate, size = asyncio.run(send_requests(url, paths, clients))
                 cpu_ms = (node.read_cpu_seconds() - before) / len(latencies_ms) * 1_000
-                figure_params = {**params, "cpu ms/request": round(cpu_ms, 2), "load": round(os.getloadavg()[0], 1)}
+                result_params = {**params, "cpu ms/request": round(cpu_ms, 2), "load": round(os.getloadavg()[0], 1)}
                 yield BenchmarkResult(
-                    f"{name}{suffix}: p50", quantile(latencies_ms, 0.5), "ms", None, "", figure_params
+                    f"{name}{suffix}: p50", quantile(latencies_ms, 0.5), "ms", None, "", result_params
                 )
                 for fraction in (0.95, 0.99):
                     yield BenchmarkResult(
                         f"  p{round(fraction * 100)}", quantile(latencies_ms, fraction), "ms", None, "", {}
                     )
-                yield BenchmarkResult("  answers", rate, "/s", None, "", {})
+                yield BenchmarkResult("  throughput", rate, "/s", None, "", {})
         yield from _benchmark_single_word(node, url, words, bare_ms, size, params)
 
 
@@ -183,8 +183,8 @@ def benchmark_in_process_search(count: int, directory: Path | None = None) -> It
 
         def time_query(tx: Transaction, query: SearchQuery) -> float:
             started = time.thread_time()
-            shelf = CatalogReader(tx, context, cache)
-            to_json(products.format_results(shelf, search_service.search(tx, query)))
+            catalog = CatalogReader(tx, context, cache)
+            to_json(products.format_results(catalog, search_service.search(tx, query)))
             return (time.thread_time() - started) * 1_000
 
         generator, rng = ListingGenerator(SEED), random.Random(13)
@@ -192,9 +192,9 @@ def benchmark_in_process_search(count: int, directory: Path | None = None) -> It
             queries = build_query_mixes(generator, rng, [generator.random_words(1) for _ in range(100)])
             selected = queries.get(name) or [query for mix in queries.values() for query in mix]
             times = sorted(context.database.read(time_query, query) for query in selected)
-            figure_params = {"listings": count, "load": round(os.getloadavg()[0], 1)}
+            result_params = {"listings": count, "load": round(os.getloadavg()[0], 1)}
             yield BenchmarkResult(
-                f"{name or 'all of these, mixed'}: p50", quantile(times, 0.5), "ms", None, "", figure_params
+                f"{name or 'all of these, mixed'}: p50", quantile(times, 0.5), "ms", None, "", result_params
             )
             for fraction in (0.95, 0.99):
                 yield BenchmarkResult(f"  p{round(fraction * 100)}", quantile(times, fraction), "ms", None, "", {})
@@ -222,7 +222,7 @@ def _benchmark_single_word(
         asyncio.run(send_requests(url, paths * rounds))
         cpu_per_request_s = (node.read_cpu_seconds() - before) / len(paths) / rounds
         yield BenchmarkResult(
-            f"{name}, by CPU time", 1 / cpu_per_request_s, "answers/s", baseline, baseline_label, params
+            f"{name}, by CPU time", 1 / cpu_per_request_s, "responses/s", baseline, baseline_label, params
         )
 
 

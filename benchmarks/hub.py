@@ -1,6 +1,6 @@
 """A node with 100 members' catalogs, written directly to its database because replicating them is slow.
 
-The database, signatures, index and server are real. `python -m benchmarks.hub FOLDER` serves the node.
+The database, signatures, index and server are real. `python -m benchmarks.hub DIRECTORY` serves the node.
 """
 
 from __future__ import annotations

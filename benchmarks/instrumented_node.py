@@ -41,15 +41,15 @@ class NodeRecorder:
 
     def install(self) -> None:
         """Start recording events for all nodes in this process."""
-        follow, set_head, commit = NodeRuntime.run_post_commit, CatalogTable.set_head, SearchIndex.commit
+        run_post_commit, set_head, commit = NodeRuntime.run_post_commit, CatalogTable.set_head, SearchIndex.commit
 
-        async def recording_follow(node: NodeRuntime, post_commit: PostCommit, *args: Any, **kwargs: Any) -> None:
+        async def recording_post_commit(node: NodeRuntime, post_commit: PostCommit, *args: Any, **kwargs: Any) -> None:
             now = time.time()
             self.published += [
                 (item.head.stream.member_id.hex(), item.head.version.rev, now) for item in post_commit.published
             ]
             self.accepted += [(item.stream.member_id.hex(), item.version.rev, now) for item in post_commit.heads]
-            await follow(node, post_commit, *args, **kwargs)
+            await run_post_commit(node, post_commit, *args, **kwargs)
 
         def recording_set_head(catalogs: CatalogTable, stream_state: StreamState, data: bytes) -> int:
             seq = set_head(catalogs, stream_state, data)
@@ -60,7 +60,7 @@ class NodeRecorder:
             commit(index, change_seq)
             self.commits.append((change_seq, time.time()))
 
-        NodeRuntime.run_post_commit = recording_follow  # type: ignore[assignment]
+        NodeRuntime.run_post_commit = recording_post_commit  # type: ignore[assignment]
         CatalogTable.set_head = recording_set_head  # type: ignore[assignment]
         SearchIndex.commit = recording_commit  # type: ignore[assignment]
 

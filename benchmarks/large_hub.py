@@ -56,7 +56,7 @@ def benchmark_large_hub(
 ) -> Iterator[BenchmarkResult]:
     """Measure a hub with *count* listings. If given, *directory* caches the sender between runs."""
     with tempfile.TemporaryDirectory(prefix="coopnode-bench-") as scratch:
-        base, server = directory or Path(scratch) / "made", None if use_sqlite else PostgresServer(is_durable=True)
+        base, server = directory or Path(scratch) / "nodes", None if use_sqlite else PostgresServer(is_durable=True)
         try:
             if not base.exists():
                 create_nodes(base, count)
@@ -162,7 +162,7 @@ def _benchmark_search(path: Path, count: int, server: PostgresServer | None) -> 
         )
         for fraction in (0.95, 0.99):
             yield BenchmarkResult(f"  p{round(fraction * 100)}", quantile(latencies_ms, fraction), "ms", None, "", {})
-        yield BenchmarkResult("  answers", rate, "/s", None, "", {"cpu ms/request": round(cpu_ms, 1)})
+        yield BenchmarkResult("  throughput", rate, "/s", None, "", {"cpu ms/request": round(cpu_ms, 1)})
         yield BenchmarkResult("  startup time", ready_s, "s", None, "", {})
         yield BenchmarkResult(
             "  memory of node and workers", memory, "MB", None, "", {"MB of PostgreSQL": round(postgres_mb)}
@@ -266,7 +266,7 @@ async def _skip_indexing(_: SearchIndexer) -> None:
 
 
 def main() -> None:
-    """Run one node: `send FOLDER` or `hub FOLDER`."""
+    """Run one node: `send DIRECTORY` or `hub DIRECTORY`."""
     role, path = sys.argv[1:]
     context, lock = open_context(DataDirectory(Path(path)), ENV, None)
     if role == "send":

@@ -45,7 +45,7 @@ NO_MATCH = -1
 def benchmark_matching() -> Iterator[BenchmarkResult]:
     """Measure the share of correct top matches and the reliability of the confidence score."""
     all_products = load_products()
-    judged = [query for query in load_queries(all_products) if query.kind != "begun"]
+    judged = [query for query in load_queries(all_products) if query.kind != "prefix"]
     with tempfile.TemporaryDirectory(prefix="coopnode-bench-") as directory:
         index, numbers = _build_index(all_products, Path(directory))
         started = time.process_time()
@@ -54,21 +54,21 @@ def benchmark_matching() -> Iterator[BenchmarkResult]:
         absent = [_find_top_match(index, numbers, all_products, text) for text in UNAVAILABLE_PRODUCTS]
     params = {"lines": len(judged), "products": len(all_products)}
     outcomes = [(score, query.grades.get(number) == RELEVANT) for query, number, score, _ in results]
-    yield _percentage_figure("top match is correct", [is_correct for _, is_correct in outcomes], params)
+    yield _percentage_result("top match is correct", [is_correct for _, is_correct in outcomes], params)
     search_only = [query.grades.get(first) == RELEVANT for query, _, _, first in results]
-    yield _percentage_figure("  by search ranking alone", search_only, {})
+    yield _percentage_result("  by search ranking alone", search_only, {})
     confident = [
         is_correct for score, is_correct in outcomes if score is not None and score.confidence >= _HIGH_CONFIDENCE
     ]
-    yield _percentage_figure(
+    yield _percentage_result(
         f"  with confidence of at least {_HIGH_CONFIDENCE} %", confident, {"lines": len(confident)}
     )
     rejected = [score is None or not score.is_confident for _, score, _ in absent]
-    yield _percentage_figure("unavailable products have no match", rejected, {"lines": len(UNAVAILABLE_PRODUCTS)})
+    yield _percentage_result("unavailable products have no match", rejected, {"lines": len(UNAVAILABLE_PRODUCTS)})
     yield BenchmarkResult("CPU time", cpu_ms_per_line, "ms/line", None, "", {})
 
 
-def _percentage_figure(name: str, outcomes: Sequence[bool], params: dict[str, int]) -> BenchmarkResult:
+def _percentage_result(name: str, outcomes: Sequence[bool], params: dict[str, int]) -> BenchmarkResult:
     return BenchmarkResult(name, 100 * sum(outcomes) / len(outcomes), "%", None, "", params)
 
 

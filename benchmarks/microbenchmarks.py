@@ -25,7 +25,8 @@ from coopnode.protocol.catalog import proof, records, trie
 from coopnode.protocol.catalog.head import SignedHead, StreamId, StreamVersion
 from coopnode.protocol.catalog.records import LISTING
 from coopnode.protocol.crypto import identity, keys, signing
-from coopnode.storage import Transaction, open_database
+from coopnode.storage import Database, Transaction, open_database
+from coopnode.storage.tables.catalogs import StreamState
 
 SEED = bytes(range(32))
 COOP_ID = hashlib.sha256(b"benchmark").digest()
@@ -131,10 +132,6 @@ def benchmark_trie_updates(count: int, changes: int = 1_000) -> Iterator[Benchma
         value = bytes(300)
         rng = random.Random(3)
 
-        def insert_range(tx: Transaction, first: int, last: int) -> None:
-            stream_state = tx.catalogs.get_or_create_stream(stream)
-            tx.catalogs.apply_deltas(stream_state, {LISTING: {b"%d" % index: value for index in range(first, last)}})
-
         # Insert in key-hash order, as an import does, so that each chunk is written once.
         order = sorted(range(count), key=lambda index: hashlib.sha256(b"%d" % index).digest())
         for start in range(0, count, 16_384):
@@ -223,16 +220,16 @@ def benchmark_reads(count: int) -> Iterator[BenchmarkResult]:
 
 
 def benchmark_proofs(
-    database: Any, stream_state: Any, head: SignedHead, lookup_keys: list[bytes], params: dict[str, Any]
+    database: Database, stream_state: StreamState, head: SignedHead, lookup_keys: list[bytes], params: dict[str, Any]
 ) -> Iterator[BenchmarkResult]:
     """Measure the rates of building and verifying proofs, and their size."""
     sizes: list[int] = []
-    state = trie.compute_state_root(stream_state.summaries)
+    state = trie.compute_state_root(stream_state.all_summaries)
     signed_head, _ = make_signed_head(state)
 
     def build_one(tx: Transaction, key: bytes) -> bytes:
         return proof.build_record_proof(
-            stream_state.summaries,
+            stream_state.all_summaries,
             LISTING,
             key,
             lambda prefix: tx.catalogs.get_entries(stream_state, LISTING, prefix),

@@ -198,11 +198,11 @@ def measure_bare_order_rate(directory: Path, count: int) -> float:
     started = time.monotonic()
     for number in range(count):
         thread_id = number.to_bytes(16, "big")
-        for step in range(4):
+        for event in range(4):
             for database in databases:
                 database.execute("BEGIN IMMEDIATE")
                 database.execute("INSERT INTO messages (thread, data) VALUES (?, ?)", (thread_id, bytes(MESSAGE_BYTES)))
-                database.execute("INSERT OR REPLACE INTO orders VALUES (?, ?)", (thread_id, str(step)))
+                database.execute("INSERT OR REPLACE INTO orders VALUES (?, ?)", (thread_id, str(event)))
                 database.execute("COMMIT")
     elapsed_s = time.monotonic() - started
     for database in databases:

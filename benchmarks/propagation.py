@@ -147,7 +147,7 @@ async def set_stock(member: NodeProcess, iteration: int) -> None:
 
 async def change_listing(member: NodeProcess, iteration: int) -> None:
     """Publish a new title, which must be indexed."""
-    await member.call("stock.add", sku=f"S{iteration % 10}", listing={"title": f"Article of turn {iteration}"})
+    await member.call("stock.add", sku=f"S{iteration % 10}", listing={"title": f"Listing {iteration}"})
 
 
 @dataclass
@@ -159,7 +159,7 @@ class QuotaFlood:
     sent: int = 0
 
     async def run(self, member: NodeProcess) -> None:
-        """Flood until cancelled."""
+        """Flood until canceled."""
         loop = asyncio.get_running_loop()
         started = loop.time()
 
@@ -183,7 +183,7 @@ async def _drive_nodes(
             async with asyncio.timeout(SETTLE_SECONDS):
                 while (await member.call("status"))["publication"]["state"] != "ready":
                     await asyncio.sleep(0.1)
-        await asyncio.gather(*(member.call("stock.add", sku="S0", listing={"title": "Begin"}) for member in members))
+        await asyncio.gather(*(member.call("stock.add", sku="S0", listing={"title": "Initial"}) for member in members))
         await _wait_for_convergence(members)
         for member in members:
             member.due_times.clear()
@@ -280,7 +280,7 @@ def benchmark_quota_flood(
     flooded = measure_propagation(set_stock, rate, nodes, seconds, flood=flood, policy=policy)
     params = {
         "nodes": nodes,
-        "asked/s": rate,
+        "target/s": rate,
         "flood/s": round(flood.sent / seconds, 1),
         "load": round(os.getloadavg()[0], 1),
     }
@@ -323,7 +323,7 @@ def quantile(sorted_values: list[float], fraction: float) -> float:
     )
 
 
-def delay_figures(label: str, values: list[float], lost: int, params: dict[str, Any]) -> Iterator[BenchmarkResult]:
+def delay_results(label: str, values: list[float], lost: int, params: dict[str, Any]) -> Iterator[BenchmarkResult]:
     """Yield the p50, p99 and loss count of the delays."""
     yield BenchmarkResult(f"{label}, p50", quantile(values, 0.5) * 1000, "ms", None, "", params)
     yield BenchmarkResult("  p99", quantile(values, 0.99) * 1000, "ms", None, "", params)
@@ -335,19 +335,19 @@ def benchmark_propagation(
 ) -> Iterator[BenchmarkResult]:
     """Measure the time until all nodes have accepted a head and indexed a commit."""
     for label, operation, rate in (
-        ("live, heads", set_stock, heads_per_second),
-        ("live, commits", change_listing, commits_per_second),
+        ("heads", set_stock, heads_per_second),
+        ("commits", change_listing, commits_per_second),
     ):
         result = measure_propagation(operation, rate, nodes, seconds)
         params = {
             "nodes": nodes,
-            "asked/s": rate,
+            "target/s": rate,
             "published/s": round(result.rate, 1),
             "cpu ms/publication/node": round(
                 1000 * result.cpu_seconds / nodes / max(1, len(result.accepted) // (nodes - 1)), 2
             ),
             "load": round(os.getloadavg()[0], 1),
         }
-        yield from delay_figures(f"{label} accepted on all nodes", result.accepted, result.lost, params)
+        yield from delay_results(f"{label} accepted on all nodes", result.accepted, result.lost, params)
         if operation is change_listing:
-            yield from delay_figures(f"{label} searchable on all nodes", result.searchable, result.unsearchable, params)
+            yield from delay_results(f"{label} searchable on all nodes", result.searchable, result.unsearchable, params)

@@ -85,9 +85,9 @@ class NodePair:
     """The data directories of two members of a large co-op."""
 
     def __init__(self, base: Path, members: int) -> None:
-        pair_keys = [create_data_dir(base / name, name) for name in ("stays", "comes")]
+        pair_keys = [create_data_dir(base / name, name) for name in ("server", "client")]
         others = [keystore.generate_keys(ENV.random_bytes)[0] for _ in range(members - 2)]
-        self.paths = [base / name for name in ("stays", "comes")]
+        self.paths = [base / name for name in ("server", "client")]
         self.ports = find_free_ports(2)  # Fixed, because a node announces a change of address.
         self.urls = [f"http://127.0.0.1:{port}" for port in self.ports]
         self.keys = [*pair_keys, *others]
@@ -247,6 +247,6 @@ def benchmark_reconnect(members: int = 10_000) -> Iterator[BenchmarkResult]:
         yield BenchmarkResult(
             f"reconnect, {case}", traffic.sync_bytes, "bytes", baseline, "the new heads" if size else "", params
         )
-        yield BenchmarkResult("  round trips", traffic.requests, "questions", None, "", {})
+        yield BenchmarkResult("  round trips", traffic.requests, "requests", None, "", {})
         if traffic.body_bytes:
             yield BenchmarkResult("  body transfer", traffic.body_bytes, "bytes", None, "", {})

@@ -47,7 +47,7 @@ def benchmark_relevance() -> Iterator[BenchmarkResult]:
             for query in judged:
                 search(query.text)
             cpu_ms_per_query = (time.process_time() - started) / len(judged) * 1_000
-            params = {"products": len(all_products), "questions": len(judged)}
+            params = {"products": len(all_products), "queries": len(judged)}
             yield BenchmarkResult(
                 f"{name}: nDCG@10", 100 * _mean(_ndcg(query, hits) for query, hits in results), "%", None, "", params
             )
@@ -56,7 +56,7 @@ def benchmark_relevance() -> Iterator[BenchmarkResult]:
             for kind in dict.fromkeys(query.kind for query in judged):
                 quality = _mean(_ndcg(query, hits) for query, hits in results if query.kind == kind)
                 yield BenchmarkResult(f"    nDCG@10 of kind '{kind}'", 100 * quality, "%", None, "", {})
-            yield BenchmarkResult("  CPU time", cpu_ms_per_query, "ms/question", None, "", {})
+            yield BenchmarkResult("  CPU time", cpu_ms_per_query, "ms/query", None, "", {})
             yield BenchmarkResult("  indexing", indexing_rate, "products/CPU s", None, "", {})
             yield BenchmarkResult("  size", size, "bytes/product", None, "", {})
     yield from benchmark_product_grouping()

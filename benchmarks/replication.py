@@ -35,7 +35,7 @@ def measure_replication(
 
 def _run_nodes(base: Path, count: int, seed: int, throttled: bool, database_url: str) -> dict[str, Any]:
     for name in ("author", "follower"):
-        subprocess.run(_worker_command("make", base / name, name), check=True)
+        subprocess.run(_worker_command("init", base / name, name), check=True)
     config.update_setting(base / "follower" / "config.toml", "database_url", database_url)
     with subprocess.Popen(
         _worker_command("author", base / "author", str(count), str(seed)), stdin=subprocess.PIPE, stdout=subprocess.PIPE
@@ -49,7 +49,7 @@ def _run_nodes(base: Path, count: int, seed: int, throttled: bool, database_url:
             )
             _signal_continue(author.stdin)
             published = _read_json_line(author.stdout)
-            resting_mb = wait_for_stable_memory_mb(author.pid)
+            idle_mb = wait_for_stable_memory_mb(author.pid)
             with subprocess.Popen(
                 _worker_command("follower", base / "follower", str(count)), stdout=subprocess.PIPE
             ) as follower:
@@ -61,7 +61,7 @@ def _run_nodes(base: Path, count: int, seed: int, throttled: bool, database_url:
         finally:
             author.stdin.close()
             author.kill()
-    served.update(resting_mb=resting_mb, serving_mb=serving_mb)
+    served.update(idle_mb=idle_mb, serving_mb=serving_mb)
     return {"published": published, "replicated": replicated, "served": served}
 
 

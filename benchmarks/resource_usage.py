@@ -1,7 +1,7 @@
 """Measure a node's memory, disk, bandwidth and CPU use under buyer traffic.
 
-Uses the same node as the `buyers` suite, with uncached requests for gzipped HTML pages. Memory covers only the main
-process.
+Uses the same node as the `http-search` suite, with uncached requests for gzipped HTML pages. Memory covers only the
+main process.
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
 """Benchmark matching and planning a 30-line shopping list over HTTP in a co-op of 200 shops.
 
 Each shop has about a third of the example products, with its own prices and location; half of them deliver. The
-database, signatures, index, server and planner are real. `python -m benchmarks.shopping_lists FOLDER` serves the node.
+database, signatures, index, server and planner are real. `python -m benchmarks.shopping_lists DIRECTORY` serves the
+node.
 """
 
 from __future__ import annotations
@@ -52,8 +53,8 @@ def benchmark_shopping_lists() -> Iterator[BenchmarkResult]:
                 before = node.read_cpu_seconds()
                 times = asyncio.run(_time_requests(url + path, payloads))
                 cpu_ms = (node.read_cpu_seconds() - before) / LISTS * 1_000
-                figure_params = {**params, "cpu ms/request": round(cpu_ms), "load": round(os.getloadavg()[0], 1)}
-                yield BenchmarkResult(f"{name}: p50", quantile(times, 0.5), "ms", None, "", figure_params)
+                result_params = {**params, "cpu ms/request": round(cpu_ms), "load": round(os.getloadavg()[0], 1)}
+                yield BenchmarkResult(f"{name}: p50", quantile(times, 0.5), "ms", None, "", result_params)
                 yield BenchmarkResult("  p95", quantile(times, 0.95), "ms", None, "", {})
         finally:
             node.stop()

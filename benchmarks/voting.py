@@ -23,7 +23,7 @@ from coopnode.protocol.p2p.items import ItemKind
 BATCH_SIZE = 100
 """Number of ballots that arrive together and are stored in one transaction."""
 TELLER, NON_TELLER = "teller", "non-teller"
-RECEIVING, CLOSING = "hearing", "closing"
+RECEIVING, CLOSING = "receiving", "closing"
 BALLOTS, BALLOT_LISTS, CONSENSUS = "ballots", "ballot lists", "blocks and consensus votes"
 
 

@@ -1,4 +1,4 @@
-"""Run an instrumented node process: `python -m benchmarks.worker ROLE FOLDER ...`.
+"""Run an instrumented node process: `python -m benchmarks.worker ROLE DIRECTORY ...`.
 
 `author` publishes listings and serves them until stdin closes. `follower` starts as an admitted member with no data and
 reports when all listings are verified, durable and searchable.
@@ -28,6 +28,7 @@ from coopnode.inventory.rpc_schemas import AddImportRows, BeginImport, FinishImp
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.join import join_coop
 from coopnode.protocol.catalog.records import LISTING
+from coopnode.storage import Transaction
 from coopnode.web.app import serve
 
 BATCH_SIZE = 2_000
@@ -128,7 +129,7 @@ async def run_follower(context: NodeContext, count: int) -> None:
             stored_seconds=stored_s,
             cpu_seconds=time.process_time() - cpu,
             wire_bytes=sum(connection.bytes_in for connection in connections),
-            found=searchable_count,
+            searchable_count=searchable_count,
             memory_mb=get_peak_memory_mb(),
             disk_bytes=sum(file.stat().st_size for file in context.data_dir.path.rglob("*") if file.is_file()),
         )
@@ -143,12 +144,12 @@ async def wait_until_indexed(node: NodeRuntime) -> None:
         await asyncio.sleep(0.01)
 
 
-def _get_last_change(tx: Any) -> int:
-    return int(tx.catalogs.get_last_change_seq())
+def _get_last_change(tx: Transaction) -> int:
+    return tx.catalogs.get_last_change_seq()
 
 
-def _count_listings(tx: Any) -> int:
-    return int(tx.catalogs.count_records(LISTING))
+def _count_listings(tx: Transaction) -> int:
+    return tx.catalogs.count_records(LISTING)
 
 
 async def serve_while(context: NodeContext, work: Any) -> None:
@@ -191,7 +192,7 @@ async def join_and_leave(context: NodeContext, invitation: str) -> None:
 def main() -> None:
     """Run the role given on the command line."""
     role, path, *args = sys.argv[1:]
-    if role == "make":
+    if role == "init":
         init_data_dir(Path(path), args[0])
         return
     context, lock = open_context(DataDirectory(Path(path)), ENV, None)
