@@ -43,6 +43,7 @@ from coopnode.protocol.catalog.records import LISTING, PROFILE, PROFILE_KEY, STO
 from coopnode.protocol.encoding import unpack
 from coopnode.protocol.limits import MAX_FOUNDERS
 from coopnode.storage import Transaction, open_database
+from tests.support.metrics import parse_unlabeled_metrics
 from tests.support.postgres import PostgresServer
 
 DISTINCT_LISTINGS = 100_000
@@ -115,7 +116,7 @@ def _wait_for_workers(workers: int, url: str) -> None:
     """Wait until all workers are ready. A worker that is loading stock uses a core but serves no requests."""
     while True:
         with urlopen(f"{url}/metrics") as response:
-            if b"coopnode_workers %d" % workers in response.read().splitlines():
+            if parse_unlabeled_metrics(response.read().decode())["coopnode_workers"] == workers:
                 return
         time.sleep(0.2)
 

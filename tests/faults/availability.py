@@ -29,6 +29,7 @@ from coopnode.node.systemd import RESTART_DELAY_S
 from tests.e2e.shop_process import ShopProcess, wait_until, write_stock_csv
 from tests.e2e.socket_activation import SocketActivatedShop
 from tests.faults.suite import GuaranteeResult, SuiteBudget
+from tests.support.metrics import parse_unlabeled_metrics
 from tests.support.postgres import PostgresServer
 
 LISTING_COUNT = 2_000
@@ -248,8 +249,8 @@ class SupervisedHub:
             while True:
                 with suppress(aiohttp.ClientError, TimeoutError):
                     async with session.get("/metrics") as response:
-                        lines = (await response.text()).splitlines()
-                    if {"coopnode_ready 1", f"coopnode_workers {WORKERS}"} <= set(lines):
+                        metrics = parse_unlabeled_metrics(await response.text()) if response.ok else {}
+                    if metrics.get("coopnode_ready") and metrics["coopnode_workers"] == WORKERS:
                         return
                 await asyncio.sleep(0.1)
 
