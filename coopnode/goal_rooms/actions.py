@@ -247,7 +247,7 @@ def answer_commitment(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     item = resolve_item(actor.room, require_text(form, "key", Message("Choose a commitment.")), COMMITMENT)
     response = get_text(form, "response").lower() or "accepted"
     if response not in ("accepted", "declined"):
-        raise InvalidInputError("The response must be accepted or declined.")
+        raise InvalidInputError("The response must be 'accepted' or 'declined'.")
     reason = (
         require_text(form, "reason", Message("Enter a reason for declining. The other participants will see it."))
         if response == "declined"
@@ -397,7 +397,7 @@ def decide_renewal(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     item = resolve_item(actor.room, require_text(form, "key", Message("Choose a renewal.")), RENEWAL)
     decision, expires_ms = get_text(form, "decision").lower(), item.get("expires_ms")
     if decision not in RENEWAL_DECISIONS:
-        raise InvalidInputError("Choose renew, next_goal or expire.")
+        raise InvalidInputError("Choose 'renew', 'next_goal' or 'expire'.")
     if expires_ms is None:
         raise InvalidInputError("Set the expiry date first.")
     fields: ChangeDict = {"decision": decision, "decided_for_ms": expires_ms, "reason": get_text(form, "reason")}

@@ -44,12 +44,16 @@ def _describe_status(state: str, slot: int | None, *, has_voted: bool) -> str:
     if state == "open":
         if not has_voted:
             return _("You have not voted yet.")
-        interim_note = "" if slot is None else _(" It is included in an interim count in block {block}.", block=slot)
+        interim_note = (
+            ""
+            if slot is None
+            else _(" It is included in an interim count in entry {block} of the minutes.", block=slot)
+        )
         return _("Your ballot is recorded but not yet counted. You can change it until the poll closes.") + interim_note
     if state == "counting":
         return _("Your ballot is recorded and is being counted.") if has_voted else _("You did not vote.")
     if slot is not None:
-        return _("Your ballot is included in the final count in block {block}.", block=slot)
+        return _("Your ballot is included in the final count in entry {block} of the minutes.", block=slot)
     return _("Your ballot arrived too late for the final count.") if has_voted else _("You did not vote.")
 
 

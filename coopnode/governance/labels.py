@@ -161,7 +161,7 @@ def describe_effect(fields: Mapping[str, Any]) -> Phrase:
                 return make_phrase(
                     "requires members to be '{criterion}': {question}", criterion=criterion, question=question
                 )
-            return make_phrase("drops '{criterion}'", criterion=criterion)
+            return make_phrase("removes the seller criterion '{criterion}'", criterion=criterion)
         case "set_parameter":
             name = fields["name"]
             return make_phrase(
@@ -182,7 +182,7 @@ def describe_effect(fields: Mapping[str, Any]) -> Phrase:
             candidates = join_members(fields["candidates"])
             return make_phrase("elects: {office} (candidates: {members})", office=fields["office"], members=candidates)
         case "recall":
-            return make_phrase("ends the term of {member}: {office}", member=member, office=fields["office"])
+            return make_phrase("removes {member} from office ({office})", member=member, office=fields["office"])
         case "spend":
             money = format_minor(fields["amount_minor"], fields["currency"])
             return make_phrase("spends {money} on {purpose}", money=money, purpose=fields["to"])

@@ -180,7 +180,8 @@ def get_minutes(tx: Transaction, context: NodeContext, request: GetMinutes) -> M
         blocks = [block for block in blocks if block.slot == request.block]
         if not blocks:
             raise NotFoundError(
-                "Block {block} does not exist. Run `coopnode minutes` to see the latest blocks.", block=request.block
+                "The minutes have no entry {block}. Run `coopnode minutes` to see the latest entries.",
+                block=request.block,
             )
     matching = [block for block in blocks if block.slot >= request.since_block and block.time_ms >= request.since_ms]
     latest = matching[-max(1, min(request.limit, MAX_BLOCKS)) :]

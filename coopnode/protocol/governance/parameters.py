@@ -37,10 +37,19 @@ class PolicyParameter:
 
 
 def _build_quota_parameters() -> dict[str, PolicyParameter]:
+    authors = {quota.QuotaTier.ACTIVE: "member", quota.QuotaTier.APPLICANT: "applicant"}
+    limits = {
+        "heads_per_minute": "catalog publications per minute",
+        "statements_per_minute": "ballots, proposals and other statements per minute",
+        "changes_per_minute": "changed catalog records per minute",
+        "bytes_per_minute": "bytes published per minute",
+        "records": "catalog size in records",
+        "bytes": "catalog size in bytes",
+    }
     return {
         quota.get_quota_parameter_name(tier, name): PolicyParameter(
             getattr(quota.DEFAULT_QUOTAS[tier], name),
-            f"quota per {tier} author: {name.replace('_', ' ')}",
+            f"limit per {authors[tier]}: {limits[name]}",
             low,
             high,
             decision=NUMBER,
@@ -94,7 +103,7 @@ PARAMETERS: dict[str, PolicyParameter] = {
     "admission": PolicyParameter(
         "invitation", "whether new members are admitted by invitation or by vote", choices=("invitation", "vote")
     ),
-    "seconders": PolicyParameter(0, "number of seconds required to bring a proposal to a vote", 0, 20),
+    "seconders": PolicyParameter(0, "number of seconders required to bring a proposal to a vote", 0, 20),
     "attesters": PolicyParameter(0, "attestations required for each criterion of an applicant (0 for none)", 0, 10),
     "wait_ms": PolicyParameter(30 * DAY_MS, "maximum waiting period before a new member can vote", 0, 366 * DAY_MS),
     "poll_extension_ms": PolicyParameter(

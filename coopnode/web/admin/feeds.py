@@ -101,7 +101,7 @@ def get_source_labels() -> dict[str, str]:
 def get_missing_policy_labels() -> dict[str, str]:
     """Return the labels of the options for handling listings that disappear from a feed's source."""
     return {
-        MissingProductPolicy.REMOVE: _("Delete them"),
-        MissingProductPolicy.SOLD_OUT: _("Mark them as sold out"),
-        MissingProductPolicy.KEEP: _("Keep them unchanged"),
+        MissingProductPolicy.REMOVE: _("Delete the products"),
+        MissingProductPolicy.SOLD_OUT: _("Mark the products as sold out"),
+        MissingProductPolicy.KEEP: _("Keep the products unchanged"),
     }

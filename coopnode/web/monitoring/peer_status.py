@@ -162,7 +162,8 @@ def _format_throttled(
     else:
         rule = publication_status.describe_rate_quota(quota, "statements")
         text = _(
-            "{name} has exceeded the co-op's statement limit ({rule}). Queued for relay: {number}.",
+            "{name} has exceeded the co-op's limit on ballots, proposals and other statements ({rule}). "
+            "Waiting to be forwarded: {number}.",
             name=name,
             rule=rule,
             number=entry.count,

@@ -261,13 +261,13 @@ def format_policy_name(policy: PolicyParameterSchema) -> str:
         "fee_bp": _("Fee on members' sales"),
         "central_billing": _("Whether members pay each other through the monthly statement"),
         "admission": _("Who admits new members"),
-        "seconders": _("Number of seconds a proposal needs"),
-        "attesters": _("Number of attestations a new member needs per criterion"),
+        "seconders": _("Number of seconders a proposal needs"),
+        "attesters": _("How many members must confirm that an applicant meets each criterion"),
         "wait_ms": _("Waiting period before new members can vote"),
-        "poll_extension_ms": _("Poll extension after a late change of result"),
+        "poll_extension_ms": _("Extra voting time after a last-minute change of result"),
         "dormant_ms": _("Period of inactivity before a member becomes dormant"),
         "teller_seats": _("Number of tellers"),
-        "reconvene_ms": _("Time unreachable tellers have to return"),
+        "reconvene_ms": _("How long the co-op waits for offline tellers before replacing them"),
         "ballot_grace_ms": _("Grace period for ballots after closing"),
     }
     fallback = _(policy.description) if policy.description else policy.name.removeprefix(CRITERION_PREFIX)

@@ -47,9 +47,9 @@ def _format_round(kind: str, names: str) -> str:
     labels = {
         "approvals": _("Approvals"),
         "scores": _("Points"),
-        "runoff": _("Preferred by"),
+        "runoff": _("Runoff votes"),
         "first": _("First choices"),
-        "surplus": _("Surplus of {names} transferred", names=names),
+        "surplus": _("Surplus votes for {names} transferred to next choices", names=names),
         "excluded": _("{names} eliminated", names=names),
     }
     return labels.get(kind, kind)

@@ -20,7 +20,9 @@ from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.errors import ProtocolError
 from coopnode.storage import Transaction
 
-_UNREACHABLE_MESSAGE = Message("No other site that has it can be reached right now. Try again later.")
+_UNREACHABLE_MESSAGE = Message(
+    "The members' sites that have this product information cannot be reached right now. Try again later."
+)
 
 
 async def is_partial_replica(node: NodeRuntime, cache: CatalogCache) -> bool:

@@ -134,7 +134,7 @@ def test_minutes_as_text_json_and_html(net: InMemoryCoop, members: dict[str, Net
     assert "  '<b>Open</b> on Mondays?': 2 yes, 0 no. 2 of 3 voted;" in output
     assert "    Voted: anna, bert.\n    Did not vote: carl.\n" in output
     assert anna.run_ok("minutes", "--block", "4").count("\nBlock ") == 1
-    assert "Block 99 does not exist" in anna.run_failing("minutes", "--block", "99")
+    assert "The minutes have no entry 99" in anna.run_failing("minutes", "--block", "99")
     last = anna.invoke("minutes", "--limit", "1")
     assert last.stdout.count("UTC\n") == 1
     assert "4 earlier blocks not shown" in last.stderr

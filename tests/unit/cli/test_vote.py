@@ -49,7 +49,7 @@ def test_full_voting_cycle(net: InMemoryCoop, members: dict[str, NetworkCliRunne
     block = anna.run_json("vote", "show", poll)["block"]
     assert f"Passed; in effect since block {block}." in details
     assert f"Final count in block {block}: 1 yes, 0 no, 1 abstained." in details
-    assert f"Your ballot is included in the final count in block {block}." in details
+    assert f"Your ballot is included in the final count in entry {block} of the minutes." in details
     assert "Provisional" not in details
     assert "You did not vote." in dora.run_ok("vote", "show", poll)
     anna.run_ok("vote", "conclude", poll, "From May on.")

@@ -200,7 +200,7 @@ async def test_shop_pages_name_the_source_of_forwarded_results(tmp_path: Path) -
         await cluster.stop("cleo")
         status, page = await get(bert, f"/listing/{anna.context.member_id.hex()}/H-1")
         assert status == 503
-        assert "No other site that has it can be reached right now" in page.decode()
+        assert "sites that have this product information cannot be reached right now" in page.decode()
         status, page = await get(bert, "/", q="hammer")
         assert (status, "Showing only the products stored" in page.decode()) == (200, True)
 

@@ -101,7 +101,7 @@ async def test_feed_page_shows_bad_rows_price_changes_and_sales(member: AdminSes
     file.write_text("sku,title,price\na0,Nail 0,0.15\na1,Nail 1,0.10\na2,Nail 2,cheap\n", "utf-8")
     await node.node.feeds.run("till", FeedTrigger.MANUAL)
     await node.node.feeds.queue_sale("a0", "", -2, reference="receipt 1")
-    text = await reload_until_shown(member, "/admin/feeds/till", "update not sent")
+    text = await reload_until_shown(member, "/admin/feeds/till", "could not be deducted")
     assert "row 4: price: 'cheap' is not a price" in text
     assert "€0.10 €0.15" in text
     assert "Sales cannot be written back to a file" in text

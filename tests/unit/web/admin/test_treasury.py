@@ -99,7 +99,7 @@ async def test_report_shows_members_chart_approvals_and_discrepancies(
     for text in (
         "You owe the co-op €2.00",
         "refund so far is €",
-        "€3.00 to guests",
+        "incl. €3.00 sold to guests",
         "€8.00 Printer",
         "Leaflets: €5.00",
         "€7.00 in sales",

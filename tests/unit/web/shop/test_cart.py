@@ -45,7 +45,7 @@ async def test_cart_is_stored_only_in_the_browser(shop: RunningNode) -> None:
     text = parse_page(cart_response).text
     assert "Wheat flour, 1 kg" in text
     assert "€3.20" in text
-    assert "€0.89 each · discount on 6 or more" in text
+    assert "€0.89 each · discount for buying 6 or more" in text
     assert "from 2 shops €8.54" in text
     directory = shop.node.context.data_dir.path
     assert not [
@@ -290,7 +290,7 @@ async def test_unreplicated_shop_is_asked_for_a_quote(shop: RunningNode, monkeyp
     await guest.add_to_cart((members[CORNER], "kept-elsewhere", 3))
     assert "The shop will send you a quote" in (await guest.page("/cart")).text
     page = await guest.page("/cart/checkout")
-    assert "Quote to follow" in page.text
+    assert "The shop will send a quote" in page.text
     response = await guest.post("/cart/checkout", hidden_fields(page) | CUSTOMER)
     text = (await guest.page(response.headers["Location"])).text
     assert "3 × kept-elsewhere" in text

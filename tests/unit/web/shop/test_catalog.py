@@ -145,7 +145,7 @@ async def test_search_and_listing_pages(coop: LocalCoop) -> None:
         assert "€1,234.56" in page.text
         assert "Price on request" in page.text
         assert "B Bert & Söhne" in page.text
-        assert "Includes the full catalogs of all 2 members" in page.text
+        assert "This site lists all products of all 2 shops" in page.text
         assert page.attribute_values("input", "value") == ["hammer"]
         front = parse_page(await node.get("/"))
         assert "Shop from 2 independent businesses" in front.text
@@ -283,7 +283,7 @@ async def test_member_pages_show_counts_and_ages(coop: LocalCoop) -> None:
         assert "2 members" in page.text
         assert "Anna 0 products updated 3 days ago" in page.text
         assert "Bert 1,200 products updated 3 days ago" in page.text
-        assert "2 of the full catalogs are more than a day old." in page.text
+        assert "Product information from 2 shops is more than a day old." in page.text
         detail = parse_page(await node.get(f"/members/{bert.context.member_id.hex()}"))
         assert bert.context.member_id.hex() in detail.text
 

@@ -142,7 +142,7 @@ def test_runoff_column_has_two_entries() -> None:
         rounds=(("scores", (), (0, 1), (9, 8, 1)), ("runoff", (0, 1), (1,), (3, 4))),
     )
     table = governance.build_rounds_table(tally, ["a", "b", "c"])
-    assert table["columns"] == ["Points", "Preferred by"]
+    assert table["columns"] == ["Points", "Runoff votes"]
     assert [row["cells"] for row in table["rows"]] == [["9", "3"], ["8", "4"], ["1", ""]]
     assert [row["chosen"] for row in table["rows"]] == [False, True, False]
 
