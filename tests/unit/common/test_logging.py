@@ -38,7 +38,7 @@ def test_json_format_has_time_level_and_logger() -> None:
     record = logging.LogRecord("coopnode.p2p.messaging", logging.WARNING, __file__, 1, "two\nlines \u202e", (), None)
     entry = json.loads(logging_module.RedactingFormatter("json").format(record))
     assert entry.pop("time").endswith("Z")
-    assert entry == {"level": "warning", "room": "coopnode.p2p.messaging", "text": "two\nlines \u202e"}
+    assert entry == {"level": "warning", "logger": "coopnode.p2p.messaging", "text": "two\nlines \u202e"}
 
 
 @pytest.mark.parametrize(
