@@ -28,10 +28,10 @@ _BYTES = validation.blob(1, MAX_MESSAGE_BYTES)
 _BYTES_LIST = validation.array(_BYTES, 0, 2 * MAX_MESSAGES_PER_THREAD)
 FIELDS: tuple[tuple[str, validation.FieldValidator], ...] = (
     ("v", validation.integer(1, 1)),
-    ("what", validation.one_of(PROOF_KIND)),
-    ("letters", _BYTES_LIST),
+    ("kind", validation.one_of(PROOF_KIND)),
+    ("messages", _BYTES_LIST),
     ("receipts", _BYTES_LIST),
-    ("extract", _BYTES),
+    ("state_proof", _BYTES),
 )
 """Top-level fields of an order proof. Their number distinguishes it from the other proof formats."""
 
