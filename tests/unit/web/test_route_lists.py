@@ -1,0 +1,32 @@
+"""Lists of paths that select a behavior must name real routes, because a stale entry silently matches nothing."""
+
+from __future__ import annotations
+
+from typing import cast
+
+import pytest
+
+from coopnode.node.runtime import NodeRuntime
+from coopnode.web.app import create_app
+from coopnode.web.middleware import tenant_proxy
+from coopnode.web.middleware.fair_queue import SEARCH_ROUTES
+from coopnode.web.monitoring.request_metrics import KIND_BY_PATH_PREFIX
+from coopnode.web.workers.pool import WORKER_ROUTES
+
+
+@pytest.fixture(scope="module")
+def routes() -> set[str]:
+    return {resource.canonical for resource in create_app(cast(NodeRuntime, None)).router.resources()}
+
+
+def test_worker_and_search_routes_exist(routes: set[str]) -> None:
+    assert (WORKER_ROUTES | SEARCH_ROUTES) - routes == set()
+
+
+def test_metric_path_prefixes_exist(routes: set[str]) -> None:
+    assert set(KIND_BY_PATH_PREFIX) - {route.split("/")[1] for route in routes} == set()
+
+
+@pytest.mark.parametrize("prefix", [*tenant_proxy._PEER_PATHS, *tenant_proxy._UPLOAD_PATHS])
+def test_tenant_proxy_path_prefixes_exist(routes: set[str], prefix: str) -> None:
+    assert any(route.startswith(prefix) for route in routes)
