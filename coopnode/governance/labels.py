@@ -256,8 +256,14 @@ def format_result(count: CountResult, proposal: Mapping[str, Any]) -> str:
         elif kind == "median":
             below, same, above = map(i18n.format_integer, totals)
             median = format_policy_value(proposal["effect"].get("name", ""), chosen[0])
-            text = _("median {median}: {below} below, {same} equal, {above} above")
-            parts.append(text.format(median=median, below=below, same=same, above=above))
+            text = _(
+                "median {median}: {below} below, {same} equal, {above} above",
+                median=median,
+                below=below,
+                same=same,
+                above=above,
+            )
+            parts.append(text)
         else:
             # Ranked ballots have fractional weights, but all are whole in the first round.
             unit = RANKED_BALLOT_WEIGHT if kind == "first" else 1
@@ -280,8 +286,12 @@ def format_turnout(voters: int, eligible: int, quorum: int) -> str:
         "{voters} of {eligible} voted", voters=i18n.format_integer(voters), eligible=i18n.format_integer(eligible)
     )
     if missing > 0:
-        more = _("{number} more needed for the quorum of {quorum}")
-        return f"{voted}; {more.format(number=i18n.format_integer(missing), quorum=i18n.format_integer(quorum))}"
+        more = _(
+            "{number} more needed for the quorum of {quorum}",
+            number=i18n.format_integer(missing),
+            quorum=i18n.format_integer(quorum),
+        )
+        return f"{voted}; {more}"
     return f"{voted}; {_('quorum of {quorum} reached', quorum=i18n.format_integer(quorum))}"
 
 

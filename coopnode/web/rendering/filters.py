@@ -156,11 +156,6 @@ def format_quantity(milli: int, unit: str = "") -> str:
     return f"{i18n.format_scaled(milli, 3)} {units.get_unit_symbol(unit)}".rstrip()
 
 
-def format_hours(minutes: int) -> str:
-    """Format minutes as hours: "1.5", "40"."""
-    return i18n.format_scaled(round(minutes / 6), 1)
-
-
 def format_distance(meters: int) -> str:
     """Format a distance: "800 m", "3.4 km", "120 km"."""
     if meters < 1_000:
@@ -365,7 +360,6 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "geo_uri": get_geo_uri,
     "gross_price_minor": get_gross_price_minor,
     "hostname": get_hostname,
-    "hours": format_hours,
     "image_path": get_image_path,
     "initial": get_initial,
     "integer": count,

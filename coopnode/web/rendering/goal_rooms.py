@@ -199,8 +199,7 @@ def _build_bars(cells: Sequence[ScenarioRowSchema | None]) -> list[Json | None]:
 FILTERS: dict[str, Callable[..., Any]] = {
     "compare_scenarios": compare_scenarios,
     "progress_chart": build_progress_chart,
-    "date": format_date,
-    "decimal": i18n.format_decimal,
+    "calendar_date": format_date,
     "scenario_charts": build_scenario_charts,
     "figure": format_figure,
     "hours": format_hours,

@@ -72,7 +72,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
                 "testimonials": published,
                 "help_minutes": testimonials.sum_help_minutes(published),
                 "membership": membership.roster.members[member_id],
-                "ways": shipping_terms.list_shipping_terms(tx, member_id),
+                "shipping_methods": shipping_terms.list_shipping_terms(tx, member_id),
                 "storefronts": [
                     {"name": storefront.name, "path": get_storefront_path(member_id, storefront.key)}
                     for storefront in storefront_views.list_storefronts(tx, node.context, member_id)

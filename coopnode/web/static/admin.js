@@ -2,7 +2,7 @@
 // each quantity has a submit button and printing uses the browser menu.
 "use strict";
 document.documentElement.classList.add("js");
-const statusMessage = document.getElementById("told");
+const statusMessage = document.getElementById("save-status");
 
 async function saveQuantity(form) {
   const input = form.elements.quantity;

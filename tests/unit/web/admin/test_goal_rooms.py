@@ -137,7 +137,9 @@ async def test_dashboard_shows_unread_messages_until_viewed(
 ) -> None:
     room_coop.perform("solar", room, "comment", {"text": "Hello"})
     assert "new messages" in parse_page(await bakery.get("/admin")).text
-    await bakery.get(f"{ROOMS}/{room}")
+    assert "new messages" in parse_page(await bakery.get(ROOMS)).text
+    room_page = await bakery.get(f"{ROOMS}/{room}")
+    assert '<a href="/admin" aria-current="page">' in room_page.text
     assert "new messages" not in parse_page(await bakery.get("/admin")).text
 
 
