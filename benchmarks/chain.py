@@ -12,7 +12,7 @@ from typing import Any
 from benchmarks.chain_builder import DAY_MS, ChainBuilder, batched
 from benchmarks.microbenchmarks import measure_bare_signature_rate
 from benchmarks.results import BenchmarkResult
-from coopnode.core import membership as core_membership
+from coopnode.core import local_coop_state as core_membership
 from coopnode.protocol.governance import blocks, statements
 from coopnode.protocol.governance.actions import Action
 from coopnode.protocol.governance.polls import PollState

@@ -14,7 +14,7 @@ from typing import Any, TypeVar
 from benchmarks.coop_builder import create_data_dir
 from coopnode.common.data_dir import DataDirectory, DirectoryLock
 from coopnode.common.environment import Environment
-from coopnode.core import membership
+from coopnode.core import local_coop_state
 from coopnode.core.context import NodeContext, open_context
 from coopnode.core.keystore import generate_keys
 from coopnode.protocol.governance import block_validation, blocks, statements
@@ -76,11 +76,11 @@ class ChainBuilder:
             body, signatures, [data for member in founders for data in member.identity_log]
         )
         self.coop_id = hashlib.sha256(body).digest()
-        self.membership = membership.membership_from_genesis(blocks.verify_genesis(self.bundle, self.coop_id))
+        self.membership = local_coop_state.membership_from_genesis(blocks.verify_genesis(self.bundle, self.coop_id))
 
     def admit_all(self) -> None:
         """Make every member a founder, bypassing the charter's limit on founders."""
-        self.membership = membership.membership_from_genesis(
+        self.membership = local_coop_state.membership_from_genesis(
             replace(self.membership.genesis, founders=tuple(self.identities))
         )
 

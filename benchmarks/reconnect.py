@@ -23,7 +23,7 @@ from coopnode.common.data_dir import DataDirectory, DirectoryLock
 from coopnode.core import keystore
 from coopnode.core.context import open_context
 from coopnode.core.ingest.pipeline import get_head_slot
-from coopnode.core.membership import membership_from_genesis
+from coopnode.core.local_coop_state import membership_from_genesis
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.connection import PeerConnection, ResponseT
 from coopnode.protocol.catalog import head, trie

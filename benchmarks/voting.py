@@ -15,7 +15,7 @@ from typing import Any
 
 from benchmarks.chain_builder import ChainBuilder, OfflineNode, batched
 from coopnode.core.post_commit import PostCommit
-from coopnode.protocol.governance import ballot_lists, statements
+from coopnode.protocol.governance import ballot_timeliness, statements
 from coopnode.protocol.governance.simplex import quorum_size
 from coopnode.protocol.governance.statements import ACCEPT, BALLOT, BALLOT_LIST, BLOCK, FINAL, SignedStatement
 from coopnode.protocol.p2p.items import ItemKind
@@ -93,9 +93,9 @@ class PollSimulation:
         others = [teller for teller in state.tellers if teller != self.teller_id]
         lists = [statement for statement in published if statement.kind == BALLOT_LIST]
         if lists:
-            ballot_list = ballot_lists.assemble_ballot_lists(lists, [self.teller_id])[self.teller_id]
+            ballot_list = ballot_timeliness.assemble_ballot_lists(lists, [self.teller_id])[self.teller_id]
             poll_fields = {"poll": lists[0].fields["poll"], "count_index": lists[0].fields["count_index"]}
-            parts = ballot_lists.encode_list_parts(ballot_list.ids, [ballot_list], **poll_fields)
+            parts = ballot_timeliness.encode_list_parts(ballot_list.ids, [ballot_list], **poll_fields)
             self.deliver(
                 [self.builder.sign_statement(teller, BALLOT_LIST, **part) for teller in others for part in parts], phase
             )

@@ -48,7 +48,7 @@ SLOW_PATHS = (
     "unit/storage/postgres",
     "unit/storage/trie",
     "unit/treasury/test_reports.py",
-    "unit/treasury/test_statements.py",
+    "unit/treasury/test_billing_statements.py",
     "unit/web/admin",
     "unit/web/workers",
 )

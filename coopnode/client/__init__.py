@@ -9,7 +9,7 @@ Needs no API key and no extra dependencies.
         print(product.listing.title, product.offers)
 """
 
-from coopnode.catalog.product_schemas import (
+from coopnode.catalog.product_api_schemas import (
     OfferFilterRequest,
     OfferSchema,
     ProductOffersResponse,

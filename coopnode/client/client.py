@@ -11,7 +11,7 @@ from collections.abc import Iterator
 
 import msgspec
 
-from coopnode.catalog.product_schemas import (
+from coopnode.catalog.product_api_schemas import (
     OfferFilterRequest,
     ProductOffersResponse,
     ProductSchema,

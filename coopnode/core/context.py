@@ -17,10 +17,10 @@ from coopnode.common.data_dir import DataDirectory, DirectoryLock
 from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.replica_config import ReplicaScope
-from coopnode.core import charter_presets, keystore, membership, restore_detection
+from coopnode.core import charter_presets, keystore, local_coop_state, restore_detection
 from coopnode.core.consensus.engine import ConsensusEngine
 from coopnode.core.ingest.pipeline import DEFERRED_KEY, IngestPipeline, IngestResult, IngestStatus, get_head_slot
-from coopnode.core.membership import CoopMembership
+from coopnode.core.local_coop_state import CoopMembership
 from coopnode.core.post_commit import PostCommit  # re-exported for callers of NodeContext
 from coopnode.core.publisher import CatalogPublisher, PublisherPhase
 from coopnode.core.replica_scope import ReplicaScopeResolver
@@ -93,11 +93,11 @@ class NodeContext:
 
     def reload(self, tx: Transaction) -> None:
         """Reload the co-op state that another process has written."""
-        self.ingest.membership = membership.load_membership(tx)
+        self.ingest.membership = local_coop_state.load_membership(tx)
         self.resolve_scope(tx)
 
     def _start(self, tx: Transaction) -> None:
-        self.ingest.membership = membership.load_membership(tx)
+        self.ingest.membership = local_coop_state.load_membership(tx)
         self.publisher.start(tx)
         restore_detection.add_sequence_gap(tx, self.publisher.instance)
         self._ingest_own_identity_log(tx)
@@ -375,7 +375,7 @@ class NodeContext:
         genesis = blocks.verify_genesis(bundle, coop_id)
         tx.meta.set("coop_id", coop_id)
         tx.blocks.append(0, coop_id, bundle)
-        self.ingest.membership = membership.membership_from_genesis(genesis)
+        self.ingest.membership = local_coop_state.membership_from_genesis(genesis)
         for founder in genesis.founders:
             for statement in founder.log:
                 self.ingest.store_identity(tx, founder.member_id, statement)

@@ -18,11 +18,11 @@ from enum import Enum
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.common.i18n import Message
-from coopnode.core import high_water_mark, rollback_reports
+from coopnode.core import database_rollback_reports, high_water_mark
 from coopnode.core.high_water_mark import HighWaterMark
 from coopnode.core.ingest.pipeline import get_head_slot
 from coopnode.core.keystore import MemberKeys
-from coopnode.core.membership import CoopMembership
+from coopnode.core.local_coop_state import CoopMembership
 from coopnode.protocol.catalog import chunks, records
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog.chunks import DeltaSummary
@@ -154,7 +154,7 @@ class CatalogPublisher:
             self._restored = mark.store_nonce != nonce or latest is None or latest.version < mark.version
         if self._restored:
             self._start_store_generation(tx)
-        self._rollback_reporters = frozenset(rollback_reports.get_reporters(tx.meta))
+        self._rollback_reporters = frozenset(database_rollback_reports.get_reporters(tx.meta))
         for head in own_heads:
             stream_state = tx.catalogs.get_stream(head.stream)
             if stream_state is None or stream_state.head != head.signed.to_bytes():
@@ -305,13 +305,13 @@ class CatalogPublisher:
         """
         now_ms = self._env.now_ms()
         if reporter_id == self.stream.member_id:
-            rollback_reports.confirm_loss(tx.meta, now_ms)
+            database_rollback_reports.confirm_loss(tx.meta, now_ms)
         self._rollback_reporters |= {reporter_id}
-        if rollback_reports.is_report_trusted(tx.meta, reporter_id, now_ms):
-            rollback_reports.record_report(tx.meta, reporter_id, store_generation)
+        if database_rollback_reports.is_report_trusted(tx.meta, reporter_id, now_ms):
+            database_rollback_reports.record_report(tx.meta, reporter_id, store_generation)
         if self.phase is PublisherPhase.READY and self._should_trust_reports(tx):
             if self._recovery_requested:
-                rollback_reports.accept_reports(tx.meta, now_ms)  # covered by the recovery already requested
+                database_rollback_reports.accept_reports(tx.meta, now_ms)  # covered by the recovery already requested
             else:
                 self._start_recovery(tx)
 
@@ -320,7 +320,7 @@ class CatalogPublisher:
 
         True if one report is trusted, or if more than a third of the peers report it.
         """
-        return bool(rollback_reports.get_reporters(tx.meta)) or 3 * len(self._rollback_reporters) > len(
+        return bool(database_rollback_reports.get_reporters(tx.meta)) or 3 * len(self._rollback_reporters) > len(
             self._rollback_reporters | self._synced_peers
         )
 
@@ -377,7 +377,7 @@ class CatalogPublisher:
                 return
         self.recovery_targets = {}
         self._restored = True
-        rollback_reports.confirm_loss(tx.meta, self._env.now_ms())
+        database_rollback_reports.confirm_loss(tx.meta, self._env.now_ms())
         self._start_store_generation(
             tx
         )  # the mark now reveals the restore, even after a crash before enough peers have synced
@@ -509,7 +509,7 @@ class CatalogPublisher:
         tx.meta.set_int(RECOVER_SINCE_KEY, max(1, since_ms - int.from_bytes(self._env.random_bytes(2), "big")))
         tx.meta.set_int(RESTORED_AT_KEY, now_ms)
         tx.meta.set_int(RESTORE_EPOCH_KEY, self.get_epoch(tx))
-        rollback_reports.accept_reports(tx.meta, now_ms)
+        database_rollback_reports.accept_reports(tx.meta, now_ms)
         self._recovery_requested = self.needs_rebroadcast = True
 
     def _advance_epoch(self, tx: Transaction) -> None:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from coopnode.common.config import NodeConfig
 from coopnode.common.replica_config import ReplicaScope, parse_region, resolve_member_names
-from coopnode.core.membership import CoopMembership
+from coopnode.core.local_coop_state import CoopMembership
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.governance import statements
 from coopnode.storage import Transaction

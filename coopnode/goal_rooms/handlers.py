@@ -10,7 +10,7 @@ import hashlib
 import logging
 from collections.abc import Iterable, Sequence
 
-from coopnode.goal_rooms import incoming_entry_limits, key_rotation, notifications, orders, reminders, service
+from coopnode.goal_rooms import incoming_entry_limits, key_announcements, notifications, orders, reminders, service
 from coopnode.goal_rooms.incoming_entry_limits import RoomMembership
 from coopnode.goal_rooms.service import LoadedRoom
 from coopnode.p2p.messaging.handlers import MessageHandler
@@ -285,7 +285,7 @@ def _run_maintenance(mailbox: MessageBox) -> None:
     """Run periodic goal room tasks: post updates and reminders, send unsent log entries, request missing ones."""
     orders.post_order_updates(mailbox)
     reminders.send_due_reminders(mailbox)
-    key_rotation.announce_key_rotation(mailbox)
+    key_announcements.announce_key_rotation(mailbox)
     rooms, now_ms, own_id = mailbox.tx.goal_rooms, mailbox.context.env.now_ms(), mailbox.context.member_id
     for room_id in rooms.list_pending_deliveries() if mailbox.can_send else ():
         service.run_new_entries_hooks(mailbox, room_id, ())

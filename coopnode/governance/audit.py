@@ -11,9 +11,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from coopnode.core import membership as core_membership
+from coopnode.core import local_coop_state as core_membership
 from coopnode.core.context import NodeContext
-from coopnode.core.membership import CoopMembership
+from coopnode.core.local_coop_state import CoopMembership
 from coopnode.governance.rpc_schemas import AuditFault, MinutesVerification, UnverifiedTally
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import blocks, statements

@@ -18,7 +18,7 @@ from coopnode.governance.block_summary import BlockChange, summarize_block
 from coopnode.governance.labels import NameResolver, PhraseRenderer
 from coopnode.governance.schemas import MinutesBlockSchema, MinutesEntrySchema, TallySchema
 from coopnode.protocol.governance import block_validation, blocks, polls, statements
-from coopnode.protocol.governance.actions.context import BlockContext
+from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from coopnode.protocol.governance.blocks import Block, FinalityCertificate
 from coopnode.protocol.governance.state import CoopState, create_genesis_state
 from coopnode.storage import Transaction

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 
-from coopnode.core.membership import CoopMembership
+from coopnode.core.local_coop_state import CoopMembership
 from coopnode.protocol.catalog.office_records import OfficeTerm
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.polls import PollResult

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from coopnode.core.membership import CoopMembership
+from coopnode.core.local_coop_state import CoopMembership
 from coopnode.governance import labels
 from coopnode.governance.schemas import PolicyHistoryEntrySchema
 from coopnode.protocol.governance import parameters, statements

@@ -14,7 +14,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.governance import labels
 from coopnode.protocol.errors import ProtocolError
-from coopnode.protocol.governance import ballot_lists, statements
+from coopnode.protocol.governance import ballot_timeliness, statements
 from coopnode.protocol.governance.actions import poll_lifecycle
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.state import DORMANT, NEWCOMER
@@ -115,7 +115,7 @@ def cast_ballot(
             "{value} is out of range: this poll allows {low} to {high}.", value=requested, low=low, high=high
         )
     fields: dict[str, Any] = {"proposal": poll.poll_id, "choice": choice}
-    earlier = ballot_lists.build_earlier_field(_get_own_ballot(tx, context, poll))
+    earlier = ballot_timeliness.build_earlier_field(_get_own_ballot(tx, context, poll))
     if earlier:
         fields["earlier"] = earlier
     if reason:

@@ -15,7 +15,7 @@ from coopnode.catalog.member_names import MemberNames
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NotFoundError
 from coopnode.core.context import NodeContext
-from coopnode.governance import alerts, labels, parameter_history
+from coopnode.governance import labels, operator_alerts, parameter_history
 from coopnode.governance.schemas import (
     BallotSchema,
     CharterRuleSchema,
@@ -204,7 +204,7 @@ class GovernanceView:
         return TellersResponse(
             teller_epoch=state.teller_epoch,
             elected_until_ms=state.elected_until_ms or None,
-            warning=alerts.get_term_end_warning(state, self._now_ms),
+            warning=operator_alerts.get_term_end_warning(state, self._now_ms),
             quorum=quorum,
             max_offline=len(state.tellers) - quorum,
             tellers=tuple(

@@ -13,7 +13,7 @@ from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
-from coopnode.governance.alerts import get_alerts, get_term_end_warning
+from coopnode.governance.operator_alerts import get_alerts, get_term_end_warning
 from coopnode.governance.views import GovernanceView
 from coopnode.node.rpc_schemas import (
     BackupSource,

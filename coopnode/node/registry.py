@@ -14,7 +14,7 @@ from coopnode.goal_rooms import operations as room_operations
 from coopnode.goal_rooms import orders as room_orders
 from coopnode.goal_rooms import rfq_responses, testimonial_operations
 from coopnode.goal_rooms.service import NEW_ENTRIES_HOOKS
-from coopnode.governance import brands, guides
+from coopnode.governance import brands, guide_pages
 from coopnode.governance import operations as governance_operations
 from coopnode.governance.members import founding, keys
 from coopnode.governance.members import operations as member_operations
@@ -38,7 +38,7 @@ from coopnode.sales.orders import (
 from coopnode.sales.orders import handlers as order_handlers
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.shipping import operations as shipping_operations
-from coopnode.sales.shipping import pickup_operations
+from coopnode.sales.shipping import pickup_route_operations
 from coopnode.sales.storefronts import earnings, licenses, sections
 from coopnode.sales.storefronts import operations as storefront_operations
 from coopnode.shopping import operations as shopping_operations
@@ -56,7 +56,7 @@ OPERATIONS: Mapping[str, RpcOperation] = {
         *rfq_responses.OPERATIONS,
         *testimonial_operations.OPERATIONS,
         *brands.OPERATIONS,
-        *guides.OPERATIONS,
+        *guide_pages.OPERATIONS,
         *founding.OPERATIONS,
         *keys.OPERATIONS,
         *member_operations.OPERATIONS,
@@ -76,7 +76,7 @@ OPERATIONS: Mapping[str, RpcOperation] = {
         *csv_export.OPERATIONS,
         *saved_replies.OPERATIONS,
         *shipping_operations.OPERATIONS,
-        *pickup_operations.OPERATIONS,
+        *pickup_route_operations.OPERATIONS,
         *earnings.OPERATIONS,
         *licenses.OPERATIONS,
         *storefront_operations.OPERATIONS,

@@ -40,15 +40,15 @@ from coopnode.p2p.address_policy import filter_advertised_urls
 from coopnode.p2p.anti_entropy import AntiEntropy
 from coopnode.p2p.connection import PeerConnection
 from coopnode.p2p.dialer import PeerDialer
+from coopnode.p2p.gossip_service import GossipService, IncomingItem
 from coopnode.p2p.join import poll_for_admission
 from coopnode.p2p.mdns import MdnsDiscovery
 from coopnode.p2p.messaging import recovery
 from coopnode.p2p.messaging.delivery import MessageDeliveryService
-from coopnode.p2p.messaging.transport import MessageTransport
+from coopnode.p2p.messaging.http_transport import MessageTransport
 from coopnode.p2p.peer_bans import PeerBanList
 from coopnode.p2p.query_forwarding import QueryForwarder, load_invitation_urls
 from coopnode.p2p.quota_throttle import QuotaThrottle
-from coopnode.p2p.service import GossipService, IncomingItem
 from coopnode.p2p.sync.retention import find_lagging_heads, trim_replicas
 from coopnode.p2p.sync.scheduler import SyncScheduler
 from coopnode.p2p.sync.trie_sync import StagedListingChunk, StreamSyncResult

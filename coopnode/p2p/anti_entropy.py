@@ -7,7 +7,7 @@ import logging
 from collections.abc import Callable, Iterable
 
 from coopnode.core.context import NodeContext
-from coopnode.p2p.service import GossipService
+from coopnode.p2p.gossip_service import GossipService
 from coopnode.protocol.limits import ANTI_ENTROPY_INTERVAL_MS
 from coopnode.protocol.p2p.overlay import is_evaluation_complete, is_full_mesh, select_peer_to_rotate
 

@@ -27,7 +27,7 @@ from coopnode.p2p.address_policy import (
     resolve_host,
 )
 from coopnode.p2p.connection import dial_peer
-from coopnode.p2p.service import GossipService
+from coopnode.p2p.gossip_service import GossipService
 from coopnode.protocol.governance import statements
 from coopnode.protocol.p2p.overlay import select_peers_to_dial
 from coopnode.protocol.p2p.session import SessionRole

@@ -9,7 +9,7 @@ from typing import Annotated, Literal
 
 from msgspec import Meta, field
 
-from coopnode.catalog.product_schemas import ProductId
+from coopnode.catalog.product_api_schemas import ProductId
 from coopnode.catalog.schemas import CoverageSchema, PriceSchema
 from coopnode.common.schemas import ApiRequest, ApiResponse, Count, MemberId, describe_field
 

@@ -11,7 +11,7 @@ import hashlib
 from dataclasses import dataclass
 
 from coopnode.core.ingest import pipeline as ingest_pipeline
-from coopnode.core.membership import CoopMembership
+from coopnode.core.local_coop_state import CoopMembership
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog.head import SignedHead, StreamId, StreamVersion
 from coopnode.protocol.crypto import identity, keys, signing

@@ -45,12 +45,12 @@ from coopnode.protocol.p2p.session import (
 from coopnode.simulator.connection import NEVER_US, SimulatedConnection
 from coopnode.simulator.coop import START_TIME_MS, SimulatedCoop, SimulatedMember
 from coopnode.simulator.dialer import SimulatedDialer
-from coopnode.simulator.ingest import IngestBatch, SimulatedWriter
+from coopnode.simulator.gossip_ingest import IngestBatch, SimulatedWriter
 from coopnode.simulator.network import ConnectionEndpoint, SimulatedNetwork
+from coopnode.simulator.peer_sessions import SimulatedSync
 from coopnode.simulator.recorder import SimulationRecorder
 from coopnode.simulator.scheduler import MS, SECOND, EventScheduler
 from coopnode.simulator.storage import MemoryTransaction
-from coopnode.simulator.sync import SimulatedSync
 
 ADMISSION_TIMEOUT_US = 60 * SECOND
 

@@ -20,23 +20,23 @@ from coopnode.storage import versions
 from coopnode.storage.meta import MetaTable
 from coopnode.storage.tables.blocks import BlockTable
 from coopnode.storage.tables.catalogs import CatalogTable
-from coopnode.storage.tables.feed_sales import FeedSaleTable
 from coopnode.storage.tables.feeds import FeedTable
 from coopnode.storage.tables.goal_rooms import GoalRoomTable
 from coopnode.storage.tables.gossip_items import GossipItemTable
 from coopnode.storage.tables.messages import MessageTable
 from coopnode.storage.tables.notifications import NotificationTable
 from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.own_trades import TreasurySaleTable
 from coopnode.storage.tables.peers import PeerTable
 from coopnode.storage.tables.pending_edits import PendingEditTable
 from coopnode.storage.tables.poll_archive import PollArchiveTable
 from coopnode.storage.tables.relay import RelayTable
 from coopnode.storage.tables.reorder_rules import ReorderRuleTable
 from coopnode.storage.tables.rfq_responses import RfqResponseTable
+from coopnode.storage.tables.sales_writeback import FeedSaleTable
 from coopnode.storage.tables.sessions import SessionTable
 from coopnode.storage.tables.shopping import ShoppingTable
 from coopnode.storage.tables.storefronts import StorefrontTable
-from coopnode.storage.tables.treasury_sales import TreasurySaleTable
 from coopnode.storage.tables.treasury_totals import TreasuryTotalsTable
 from coopnode.storage.trie.chunk_cache import ChunkCache
 

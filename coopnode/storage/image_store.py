@@ -21,7 +21,7 @@ from pathlib import Path
 
 from coopnode.common.data_dir import mkdir_durably, write_durably
 from coopnode.common.errors import NodeError
-from coopnode.common.images import LARGE_SIZE_PX, resize_image
+from coopnode.common.image_processing import LARGE_SIZE_PX, resize_image
 
 log = logging.getLogger(__name__)
 

@@ -28,7 +28,7 @@ from coopnode.protocol.treasury.journal import (
 from coopnode.protocol.treasury.sales import DAY_MS, to_month
 from coopnode.protocol.treasury.statements import MemberStatement
 from coopnode.storage import Transaction
-from coopnode.treasury import journal_export, reports, statements, views
+from coopnode.treasury import billing_statements, journal_export, reports, views
 from coopnode.treasury.journal_export import JournalFormat
 from coopnode.treasury.rpc_schemas import (
     ExportJournal,
@@ -69,13 +69,13 @@ def get_statement(tx: Transaction, context: NodeContext, request: GetStatement) 
     """Return a member's monthly billing statement and every member's balance."""
     member_id = parse_member_id(request.member) if request.member else context.member_id
     period = _parse_statement_period(request.period, context.env.now_ms())
-    return statements.build_statement_report(tx, context, period, member_id)
+    return billing_statements.build_statement_report(tx, context, period, member_id)
 
 
 def export_statements(tx: Transaction, context: NodeContext, request: ExportStatements) -> TreasuryExport:
     """Return all members' monthly billing statements as CSV."""
     period = _parse_statement_period(request.period, context.env.now_ms())
-    return TreasuryExport(statements.export_statements_csv(tx, context, period))
+    return TreasuryExport(billing_statements.export_statements_csv(tx, context, period))
 
 
 def mark_statement_paid(
@@ -87,7 +87,9 @@ def mark_statement_paid(
     if period.first != period.last:
         raise InvalidInputError("A statement covers one month. Specify it like 2026-12.")
     currency = _resolve_currency(context, request.currency)
-    statement = statements.load_statements(tx, context, period).statements.get((member_id, currency), MemberStatement())
+    statement = billing_statements.load_statements(tx, context, period).statements.get(
+        (member_id, currency), MemberStatement()
+    )
     if not statement.get_settlement_entries():
         raise InvalidInputError("This statement has no outstanding balance.")
     if request.expected_minor not in (None, statement.outstanding_minor):

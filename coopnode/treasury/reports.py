@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
 from coopnode.core.context import NodeContext
-from coopnode.core.membership import CoopMembership
+from coopnode.core.local_coop_state import CoopMembership
 from coopnode.governance import countersignatures, offices
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId

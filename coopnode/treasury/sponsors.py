@@ -12,7 +12,7 @@ from dataclasses import dataclass
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.core.context import NodeContext
-from coopnode.core.membership import CoopMembership
+from coopnode.core.local_coop_state import CoopMembership
 from coopnode.protocol.governance import blocks, parameters
 from coopnode.protocol.treasury.journal import JournalEntryKind
 from coopnode.protocol.treasury.sales import DAY_MS

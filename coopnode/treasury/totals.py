@@ -12,7 +12,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import astuple, dataclass
 
 from coopnode.core.context import NodeContext
-from coopnode.core.membership import CoopMembership
+from coopnode.core.local_coop_state import CoopMembership
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.errors import ProtocolError

@@ -30,9 +30,9 @@ from coopnode.web import verifier
 from coopnode.web.api import (
     cart,
     catalog,
+    chain_and_joining,
     goal_rooms,
     governance,
-    peer_bootstrap,
     peer_messages,
     products,
     storefronts,
@@ -51,11 +51,11 @@ from coopnode.web.middleware.fair_queue import (
     release_slot,
     release_slot_on_prepare,
 )
-from coopnode.web.monitoring import health
+from coopnode.web.monitoring import endpoints
 from coopnode.web.monitoring.metrics import MetricsCollector
 from coopnode.web.monitoring.readiness import READINESS_KEY, ReadinessChecker
 from coopnode.web.monitoring.request_metrics import RequestMetrics
-from coopnode.web.services import images
+from coopnode.web.services import image_proxy
 from coopnode.web.services.checkout import CheckoutService
 from coopnode.web.services.shopping import ShoppingService
 from coopnode.web.shop import routes, sitemap
@@ -104,7 +104,7 @@ def create_app(
     app.cleanup_ctx.append(request_metrics.lag_monitor_context)
     app[SHOPPING_SERVICE_KEY], app[METRICS_KEY], app[READINESS_KEY] = shopping, metrics, readiness
     app.router.add_get("/gossip/v1", _create_gossip_handler(node))
-    app.router.add_routes(peer_bootstrap.create_routes(node))
+    app.router.add_routes(chain_and_joining.create_routes(node))
     app.router.add_routes(webhooks.create_routes(node))
     app.router.add_routes(list(peer_messages.create_routes(node)))
     app.router.add_routes(list(catalog.create_routes(node, cache)))
@@ -116,10 +116,10 @@ def create_app(
     app.router.add_routes(list(streams.create_routes(node, cache)))
     app.router.add_routes(list(governance.create_routes(node, cache)))
     app.router.add_routes(list(sitemap.create_routes(node, cache)))
-    app.router.add_routes(list(images.create_routes(node, cache)))
+    app.router.add_routes(list(image_proxy.create_routes(node, cache)))
     app.router.add_routes(list(routes.create_routes(node, cache, shopping, checkout)))
     app.router.add_routes(verifier.create_routes())
-    app.router.add_routes(list(health.create_routes(node, readiness, metrics)))
+    app.router.add_routes(list(endpoints.create_routes(node, readiness, metrics)))
     app.router.add_routes(tenant_proxy.create_routes())
     return app
 

@@ -59,17 +59,17 @@ from coopnode.node.rpc_schemas import (
 )
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.sync.ballots import fetch_ballots
-from coopnode.p2p.sync.on_demand import OnDemandSync
+from coopnode.p2p.sync.manual_sync import OnDemandSync
 from coopnode.shopping.rpc_schemas import MatchShoppingList, PlanShoppingTrip
 from coopnode.storage import StorageError
 from coopnode.web.api.catalog import MAX_LIMIT
 from coopnode.web.api.shopping import ShoppingApi
-from coopnode.web.middleware import sessions
+from coopnode.web.middleware import admin_sessions
 from coopnode.web.monitoring import peer_status
 from coopnode.web.monitoring.metrics import MetricsCollector
 from coopnode.web.monitoring.readiness import ReadinessChecker
 from coopnode.web.monitoring.request_metrics import RequestMetrics
-from coopnode.web.services import listings
+from coopnode.web.services import listing_lookup
 from coopnode.web.services.shopping import ShoppingService
 from coopnode.web.shutdown import ShutdownController
 
@@ -174,10 +174,10 @@ class ControlServer:
 
     async def _search(self, request: SearchListings) -> ListingSearchResponse:
         node, text, limit, offset = self._node, request.text, request.limit, request.offset
-        page = await listings.search_remote(node, self._cache, text, min(limit, MAX_LIMIT), offset)
+        page = await listing_lookup.search_remote(node, self._cache, text, min(limit, MAX_LIMIT), offset)
         if page is None:
             page = await node.read(
-                lambda tx: listings.search_local(
+                lambda tx: listing_lookup.search_local(
                     node, CatalogReader(tx, node.context, self._cache), text, limit, offset
                 )
             )
@@ -239,10 +239,10 @@ class ControlServer:
 
     async def _create_login_link(self, request: CreateLoginLink) -> LoginLink:
         """Create an admin login link. Access to this socket already grants full control."""
-        token = await self._node.write(sessions.create_login_token, self._node.context.env)
+        token = await self._node.write(admin_sessions.create_login_token, self._node.context.env)
         base_urls = dict.fromkeys((self._node.local_url, self._node.context.config.public_url.rstrip("/")))
         urls = [f"{base_url}/login/{token}" for base_url in base_urls if base_url]
-        return LoginLink(urls, sessions.LOGIN_LINK_TTL_MS // sessions.MINUTE_MS)
+        return LoginLink(urls, admin_sessions.LOGIN_LINK_TTL_MS // admin_sessions.MINUTE_MS)
 
     async def _send_test_notification(self, request: SendTestNotification) -> NotificationTestReport:
         return NotificationTestReport(await scheduler.send_test_notification(self._node))

@@ -19,8 +19,8 @@ from aiohttp import web
 from coopnode.common.errors import NodeError
 from coopnode.core.context import NodeContext
 from coopnode.web.middleware import socket_filter
-from coopnode.web.middleware.accept_queue import AcceptQueue
 from coopnode.web.middleware.connection_limits import CONNECTION_LIMITER_KEY
+from coopnode.web.middleware.connection_pacing import AcceptQueue
 
 LAST_PORT_META_KEY = "last_port"
 LISTEN_FDS_START = 3

@@ -16,9 +16,9 @@ import pytest
 from playwright.async_api import Browser, Page, expect
 
 from coopnode.core.context import open_context
-from coopnode.p2p.messaging.contact_details import get_contact
+from coopnode.p2p.messaging.addresses_and_relays import get_contact
 from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.sales.cart.seller_terms import SellerTerms as PriceList
+from coopnode.sales.cart.pricing_inputs import SellerTerms as PriceList
 from coopnode.sales.discounts.rpc_schemas import SetDiscount
 from coopnode.sales.invoices.rpc_schemas import (
     SetInvoiceSettings,
@@ -30,7 +30,7 @@ from coopnode.sales.orders.rpc_schemas import (
 )
 from coopnode.sales.shipping.rpc_schemas import SetPickupRoute, SetShippingMethod
 from coopnode.storage import Transaction
-from coopnode.web.middleware import sessions
+from coopnode.web.middleware import admin_sessions
 from tests.browser.test_pages import SCREENSHOT_DIR, VIEWPORTS, accessibility_violations
 from tests.support.rpc import rpc
 from tests.unit.shopping.builders import create_default_coop
@@ -166,7 +166,7 @@ async def test_member_buys_at_member_price(page: Page, shops: list[RunningNode])
     mill, _, corner = shops
     await corner.perform(rpc(SetDiscount), name="Among neighbours", percent="25")
     await wait_until(lambda: bool(mill.node.context.database.read(_known_discounts, mill, corner)))
-    link = await mill.node.write(sessions.create_login_token, mill.node.context.env)
+    link = await mill.node.write(admin_sessions.create_login_token, mill.node.context.env)
     page.set_default_timeout(15_000)
     for price, path in (("€0.99", "/?q=tomatoes"), ("€0.75", f"/login/{link}")):
         await page.goto(mill.url + path)

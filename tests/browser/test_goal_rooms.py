@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from playwright.async_api import Browser, ConsoleMessage, Page, expect
 
-from coopnode.web.middleware import sessions
+from coopnode.web.middleware import admin_sessions
 from tests.browser.test_pages import SCREENSHOT_DIR, VIEWPORTS, accessibility_violations
 from tests.unit.goal_rooms.room_environment import GOAL, RoomEnvironment, create_environment
 from tests.unit.web.api.test_governance import serve_member
@@ -26,7 +26,7 @@ def room_coop(tmp_path: Path) -> Iterator[RoomEnvironment]:
 
 
 async def log_in(page: Page, shop: RunningNode) -> None:
-    link = await shop.node.write(sessions.create_login_token, shop.node.context.env)
+    link = await shop.node.write(admin_sessions.create_login_token, shop.node.context.env)
     await page.goto(f"{shop.url}/login/{link}")
     await page.get_by_role("button", name="Log in on this browser").click()
 

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from playwright.async_api import Browser, Page, expect
 
-from coopnode.web.middleware import sessions
+from coopnode.web.middleware import admin_sessions
 from tests.browser.test_pages import SCREENSHOT_DIR, VIEWPORTS, accessibility_violations
 from tests.unit.sales import order_environment
 from tests.unit.sales.order_environment import OrderEnvironment
@@ -27,7 +27,7 @@ def market(tmp_path: Path) -> Iterator[OrderEnvironment]:
 
 
 async def log_in(page: Page, shop: RunningNode) -> None:
-    link = await shop.node.write(sessions.create_login_token, shop.node.context.env)
+    link = await shop.node.write(admin_sessions.create_login_token, shop.node.context.env)
     await page.goto(f"{shop.url}/login/{link}")
     await page.get_by_role("button", name="Log in on this browser").click()
 

@@ -24,7 +24,7 @@ from coopnode.inventory.feeds.run_log import FeedTrigger
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY
 from coopnode.sales.storefronts.rpc_schemas import SetStorefront
-from coopnode.web.middleware import sessions
+from coopnode.web.middleware import admin_sessions
 from tests.support.rpc import rpc
 from tests.unit.web.admin import test_invoices
 from tests.unit.web.admin.test_admin_pages import wait_until_poll_opens
@@ -110,7 +110,7 @@ async def add_feed(shop: RunningNode, file: Path) -> None:
 
 
 async def log_in(page: Page, shop: RunningNode) -> None:
-    link = await shop.node.write(sessions.create_login_token, shop.node.context.env)
+    link = await shop.node.write(admin_sessions.create_login_token, shop.node.context.env)
     await page.goto(f"{shop.url}/login/{link}")
     await page.get_by_role("button", name="Log in on this browser").click()
     await expect(page.get_by_role("heading", name="Anna's Lamps")).to_be_visible()

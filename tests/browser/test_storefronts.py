@@ -15,7 +15,7 @@ from coopnode.sales.orders.rpc_schemas import (
     ListOrders,
 )
 from coopnode.sales.storefronts.rpc_schemas import GrantLicense, ListCommissions
-from coopnode.web.middleware import sessions
+from coopnode.web.middleware import admin_sessions
 from tests.browser.test_checkout import ShopNetwork
 from tests.browser.test_pages import SCREENSHOT_DIR, VIEWPORTS, accessibility_violations
 from tests.support.rpc import rpc
@@ -36,7 +36,9 @@ async def open_admin_page(context: BrowserContext, shop: RunningNode) -> Page:
     """Return a new page that is logged in to a node."""
     page = await context.new_page()
     page.set_default_timeout(15_000)
-    await page.goto(f"{shop.url}/login/{await shop.node.write(sessions.create_login_token, shop.node.context.env)}")
+    await page.goto(
+        f"{shop.url}/login/{await shop.node.write(admin_sessions.create_login_token, shop.node.context.env)}"
+    )
     await page.get_by_role("button", name="Log in").click()
     return page
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.p2p.messaging.contact_details import get_contact
+from coopnode.p2p.messaging.addresses_and_relays import get_contact
 from coopnode.storage.engines import open_read_only
 from tests.e2e.shop_process import ShopProcess, create_coop_with_cli, wait_for_same_roots, wait_until, write_stock_csv
 

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from coopnode.common.data_dir import DataDirectory
-from coopnode.node.doctor.checks import DoctorReport, run_checks
+from coopnode.node.doctor.data_directory_checks import DoctorReport, run_checks
 from coopnode.node.doctor.repair import repair_data_directory
 from coopnode.p2p.sync.retention import find_lagging_heads
 from coopnode.protocol.governance import blocks

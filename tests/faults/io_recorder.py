@@ -20,7 +20,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, TypeVar
 
-from coopnode.common import config, data_dir, images
+from coopnode.common import config, data_dir, image_processing
 from coopnode.core import high_water_mark, keystore
 from coopnode.storage import Database, Transaction
 
@@ -137,7 +137,7 @@ def install_markers(emit: Callable[[str, Path, str], None]) -> None:
         marked_write,
         unmarked_write,
     )
-    for module in (data_dir, high_water_mark, keystore, config, images):
+    for module in (data_dir, high_water_mark, keystore, config, image_processing):
         setattr(module, "write_durably", marked_write_file)  # noqa: B010 - (each module imports its own reference)
 
 

@@ -18,9 +18,9 @@ from xml.etree.ElementTree import Element, SubElement
 
 from coopnode.common.errors import ParseError
 from coopnode.inventory.feeds import connectors
+from coopnode.inventory.feeds.connector_protocol import FeedRequest, FeedResponse, with_retries
 from coopnode.inventory.feeds.http_client import FeedHttpClient
 from coopnode.inventory.feeds.models import build_feed_config
-from coopnode.inventory.feeds.requests import FeedRequest, FeedResponse, with_retries
 from coopnode.inventory.importers import archives, spreadsheets
 from coopnode.inventory.importers import reader as import_reader
 from coopnode.inventory.importers.archives import ArchiveSource

@@ -23,7 +23,7 @@ from PIL import Image
 from coopnode.catalog.models import SearchSort
 from coopnode.catalog.search import query_parser
 from coopnode.catalog.search.cursor import SearchCursor
-from coopnode.common import config, images
+from coopnode.common import config, image_processing
 from coopnode.common.errors import NodeError
 from coopnode.core import keystore
 from coopnode.goal_rooms import what_if_tables
@@ -138,12 +138,15 @@ def _evaluate_formula(case: FuzzCase) -> str:
 
 def _resize_image(case: FuzzCase) -> None:
     """Resize with a low pixel limit, because a valid photograph would exceed the time limit per input."""
-    with patch.dict(images.MAX_PIXELS, dict.fromkeys(images.MAX_PIXELS, 10_000)), catch_warnings(action="ignore"):
-        images.resize_image(case["data"], 4)
+    with (
+        patch.dict(image_processing.MAX_PIXELS, dict.fromkeys(image_processing.MAX_PIXELS, 10_000)),
+        catch_warnings(action="ignore"),
+    ):
+        image_processing.resize_image(case["data"], 4)
 
 
 def _image_seeds() -> list[FuzzCase]:
-    files = {kind: BytesIO() for kind in images.MAX_PIXELS}
+    files = {kind: BytesIO() for kind in image_processing.MAX_PIXELS}
     for kind, file in files.items():
         Image.new("RGB", (6, 3), "red").save(file, kind)
     return [{"data": file.getvalue()} for file in files.values()]

@@ -63,13 +63,13 @@ ERROR_CONSTRUCTORS = (
 )
 ERROR_SOURCES = (
     "coopnode/catalog/barcode_lookup.py",
-    "coopnode/common/images.py",
+    "coopnode/common/image_processing.py",
     "coopnode/common/money.py",
     "coopnode/core/own_records.py",
     "coopnode/goal_rooms",
     "coopnode/governance/brands.py",
     "coopnode/governance/guide_markup.py",
-    "coopnode/governance/guides.py",
+    "coopnode/governance/guide_pages.py",
     "coopnode/governance/office_records.py",
     "coopnode/governance/operations.py",
     "coopnode/governance/parsing.py",

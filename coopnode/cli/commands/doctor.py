@@ -22,7 +22,7 @@ from coopnode.common.errors import NodeError
 from coopnode.node.rpc_schemas import GetStatus
 
 if TYPE_CHECKING:
-    from coopnode.node.doctor.checks import DoctorReport
+    from coopnode.node.doctor.data_directory_checks import DoctorReport
     from coopnode.node.doctor.models import CheckResult
 
 CHECK_TIMEOUT_S = 60.0
@@ -78,7 +78,7 @@ def _get_passphrase(data_dir: DataDirectory) -> str | None:
 
 def _run_repairs(data_dir: DataDirectory, key_passphrase: str | None) -> tuple[str, ...]:
     from coopnode.common.environment import Environment
-    from coopnode.node.doctor.checks import run_checks
+    from coopnode.node.doctor.data_directory_checks import run_checks
     from coopnode.node.doctor.repair import repair_data_directory
 
     env = Environment()
@@ -91,7 +91,7 @@ def _run_checks(
     """Check the data directory, the running node and its reachability."""
     from coopnode.common import config as config_module
     from coopnode.common.environment import Environment
-    from coopnode.node.doctor.checks import run_checks
+    from coopnode.node.doctor.data_directory_checks import run_checks
     from coopnode.node.doctor.models import error_result, note_result, ok_result
     from coopnode.node.doctor.network_checks import check_network
 

@@ -32,7 +32,7 @@ def worker(state: CliContext, database_url: str, node_url: str, host: str | None
 
     from coopnode.common import config as config_module
     from coopnode.common import logging
-    from coopnode.web.workers import remote
+    from coopnode.web.workers import remote_read_worker
 
     data_dir = DataDirectory(state.data_dir.path / "worker")
     config = config_module.load_config(data_dir.config)
@@ -49,7 +49,7 @@ def worker(state: CliContext, database_url: str, node_url: str, host: str | None
     logging.configure_logging(config.log_format, config.log_level)
     data_dir.path.mkdir(mode=0o700, parents=True, exist_ok=True)
     with data_dir.lock():
-        asyncio.run(remote.serve(data_dir, config, node_url, _report_ready))
+        asyncio.run(remote_read_worker.serve(data_dir, config, node_url, _report_ready))
     output.print_note("The worker has stopped.")
 
 

@@ -15,20 +15,20 @@ from functools import partial
 from typing import Any
 
 from coopnode.common.environment import Environment
-from coopnode.core import membership
-from coopnode.core.consensus import mempool, pruning, resubmit_after_key_change, state_proofs
-from coopnode.core.consensus.rounds import ConsensusRounds
+from coopnode.core import local_coop_state
+from coopnode.core.consensus import mempool, resubmit_after_key_change, state_proofs, statement_pruning
+from coopnode.core.consensus.pending_blocks import ConsensusRounds
 from coopnode.core.consensus.tally import NEVER_MS, BallotCounter
 from coopnode.core.consensus.teller_replacement import ReconveneQuorum, find_reconvene_quorum
 from coopnode.core.ingest.consensus_message_limits import CONSENSUS_TOPIC
 from coopnode.core.ingest.pipeline import IngestPipeline, get_object_id
-from coopnode.core.ingest.validators import ValidationContext
-from coopnode.core.membership import CoopMembership
+from coopnode.core.ingest.statement_rules import ValidationContext
+from coopnode.core.local_coop_state import CoopMembership
 from coopnode.core.publisher import CatalogPublisher, PublisherPhase
 from coopnode.protocol.errors import InternalError, ProtocolError, RejectionReason
 from coopnode.protocol.governance import block_validation, blocks, scheduled_effects, statements
 from coopnode.protocol.governance.actions import Action
-from coopnode.protocol.governance.actions.context import BlockContext
+from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from coopnode.protocol.governance.blocks import FinalityCertificate
 from coopnode.protocol.governance.simplex import VoteKind
 from coopnode.protocol.governance.state import CoopState
@@ -388,16 +388,16 @@ class ConsensusEngine:
             state_proofs.update_epoch_path(tx, before.roster, after)
         except InternalError:  # Only state proofs need this, so a failure must not halt the chain.
             log.exception("Cannot build the teller proof for block %d", after.roster.slot)
-        membership.save_snapshot_if_due(tx, after)
+        local_coop_state.save_snapshot_if_due(tx, after)
         if self._confirms_return(tx, certificate):
             tx.meta.set(RECOVERY_NONCE_KEY, None)
         ctx = replace(ctx, membership=after)
         old_entry, new_entry = before.roster.members.get(self._member_id), after.roster.members.get(self._member_id)
         if old_entry is not None and new_entry is not None and old_entry.epoch < new_entry.epoch:
             resubmit_after_key_change.queue_voided_statements(tx, new_entry.epoch)
-        pruning.archive_polls(ctx, certificate, get_ballots)
+        statement_pruning.archive_polls(ctx, certificate, get_ballots)
         self.ballot_counter.prune_finished_counts(after.roster)
-        pruning.prune_statements(ctx, certificate, before.roster, self._member_id)
+        statement_pruning.prune_statements(ctx, certificate, before.roster, self._member_id)
 
     def _confirms_return(self, tx: Transaction, certificate: FinalityCertificate) -> bool:
         """Return whether these finalized blocks contain a message that this teller signed after its restore."""

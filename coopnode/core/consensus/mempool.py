@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 
-from coopnode.core.ingest.validators import ValidationContext
+from coopnode.core.ingest.statement_rules import ValidationContext
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import actions, statements
 from coopnode.protocol.governance.actions import Action
-from coopnode.protocol.governance.actions.context import BlockContext
+from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.protocol.limits import MAX_BLOCK_ACTIONS, MAX_STATEMENT_BYTES

@@ -12,7 +12,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from itertools import pairwise
 
-from coopnode.core.membership import CoopMembership
+from coopnode.core.local_coop_state import CoopMembership
 from coopnode.protocol.crypto import identity
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES, IdentityStatement
 from coopnode.protocol.encoding import decode, encode

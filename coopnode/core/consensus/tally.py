@@ -12,13 +12,13 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
-from coopnode.core.ingest.validators import ValidationContext, get_ballot_list_time_ms
+from coopnode.core.ingest.statement_rules import ValidationContext, get_ballot_list_time_ms
 from coopnode.protocol.errors import ProtocolError
-from coopnode.protocol.governance import ballot_lists, statements
+from coopnode.protocol.governance import ballot_timeliness, statements
 from coopnode.protocol.governance.actions import Action
-from coopnode.protocol.governance.actions.context import BallotLookup
 from coopnode.protocol.governance.actions.poll_lifecycle import build_count_action, is_countable
-from coopnode.protocol.governance.ballot_lists import BallotList, BallotRef
+from coopnode.protocol.governance.actions.validation_inputs import BallotLookup
+from coopnode.protocol.governance.ballot_timeliness import BallotList, BallotRef
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.simplex import quorum_size
 from coopnode.protocol.governance.state import CoopState
@@ -87,7 +87,7 @@ class BallotCounter:
             ballot_box = self._load_ballot_box(ctx, poll)
             own_list = ballot_box.lists.get(own_id)
             # A restored database may lack ballots from its own list. Other tellers exhibit whatever the new list omits.
-            if own_list is None or ballot_lists.find_missing_ballots(own_list, ballot_box.ballot_refs):
+            if own_list is None or ballot_timeliness.find_missing_ballots(own_list, ballot_box.ballot_refs):
                 # If our earlier list is no longer complete, its base list has changed and may change again, so use no
                 # base.
                 bases = (
@@ -121,7 +121,7 @@ class BallotCounter:
             lists = {
                 teller: ballot_list
                 for teller, ballot_list in ballot_box.lists.items()
-                if not ballot_lists.find_missing_ballots(ballot_list, ballot_box.ballot_refs)
+                if not ballot_timeliness.find_missing_ballots(ballot_list, ballot_box.ballot_refs)
             }
             versions = {
                 (statement.member_id, statement.fields["list_hash"]) for statement in ballot_box.list_statements
@@ -154,12 +154,14 @@ class BallotCounter:
             ballot_box = self._load_ballot_box(ctx, poll)
             lists = self._get_named_lists(ballot_box, action)
             if lists is None:  # A node that missed the lists often still has the right ballots.
-                ballots = _select_counted_ballots(ballot_box, [ballot_lists.make_ballot_list(ballot_box.timely_ids)], 1)
+                ballots = _select_counted_ballots(
+                    ballot_box, [ballot_timeliness.make_ballot_list(ballot_box.timely_ids)], 1
+                )
             else:
                 ballots = _select_counted_ballots(ballot_box, lists.values(), len(ctx.roster.tellers))
             return (
                 ballots
-                if ballot_lists.hash_ballots(map(ballot_lists.make_ballot_ref, ballots)) == action["ballots"]
+                if ballot_timeliness.hash_ballots(map(ballot_timeliness.make_ballot_ref, ballots)) == action["ballots"]
                 else None
             )
 
@@ -193,7 +195,7 @@ class BallotCounter:
             elif statement.kind == EXHIBIT and statement.fields["count_index"] == poll.count_index:
                 self._add_exhibit(ctx, poll, ballot_box, statement)
         if len(ballot_box.list_statements) > previous_count:
-            ballot_box.lists = ballot_lists.assemble_ballot_lists(ballot_box.list_statements, ctx.roster.tellers)
+            ballot_box.lists = ballot_timeliness.assemble_ballot_lists(ballot_box.list_statements, ctx.roster.tellers)
         return ballot_box
 
     def _add_ballot(
@@ -201,7 +203,7 @@ class BallotCounter:
     ) -> None:
         ballot_box.ballots[ballot.statement_id] = ballot
         ballot_box.ballot_refs[ballot.statement_id] = (
-            ballot_lists.make_ballot_ref(ballot) if is_countable(ballot, poll, ctx.roster) else None
+            ballot_timeliness.make_ballot_ref(ballot) if is_countable(ballot, poll, ctx.roster) else None
         )
 
     def _add_exhibit(
@@ -224,10 +226,10 @@ class BallotCounter:
 
         Ballots that arrive afterward are deferred with the reason `count_in_progress`.
         """
-        ids = ballot_lists.select_latest_ballot_ids(
+        ids = ballot_timeliness.select_latest_ballot_ids(
             filter(None, map(ballot_box.ballot_refs.get, sorted(ballot_box.timely_ids)))
         )
-        for fields in ballot_lists.encode_list_parts(ids, bases, poll=poll.poll_id, count_index=poll.count_index):
+        for fields in ballot_timeliness.encode_list_parts(ids, bases, poll=poll.poll_id, count_index=poll.count_index):
             yield self._publish(ctx.tx, BALLOT_LIST, fields)
 
     def _publish_exhibits(
@@ -254,7 +256,7 @@ class BallotCounter:
             if (
                 ballot_list is None
                 or ballot_list.list_hash != list_hash
-                or ballot_lists.find_missing_ballots(ballot_list, ballot_box.ballot_refs)
+                or ballot_timeliness.find_missing_ballots(ballot_list, ballot_box.ballot_refs)
             ):
                 return None
             lists[teller] = ballot_list
@@ -278,5 +280,5 @@ def _select_counted_ballots(
     """Return the ballots that enough tellers listed as received in time, ordered by voter."""
     return [
         ballot_box.ballots[ballot.ballot_id]
-        for ballot in ballot_lists.select_ballots(lists, ballot_box.ballot_refs, teller_count).counted
+        for ballot in ballot_timeliness.select_ballots(lists, ballot_box.ballot_refs, teller_count).counted
     ]

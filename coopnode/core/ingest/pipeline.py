@@ -15,11 +15,11 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from enum import Enum
 
-from coopnode.core import membership as core_membership
-from coopnode.core.ingest import validators
+from coopnode.core import local_coop_state as core_membership
+from coopnode.core.ingest import statement_rules
 from coopnode.core.ingest.consensus_message_limits import ConsensusVoteLimiter
 from coopnode.core.ingest.stats import IngestStats
-from coopnode.core.membership import CoopMembership
+from coopnode.core.local_coop_state import CoopMembership
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog.head import SignedHead
 from coopnode.protocol.crypto import identity, signing
@@ -266,12 +266,14 @@ class IngestPipeline:
         membership = self._require_membership()
         if statement.kind != statements.APPLICATION:  # an application carries its author's identity
             statements.verify_author(statement, membership.coop_id, membership.get_identity)
-        validators.check_author(statement, membership.roster)
+        statement_rules.check_author(statement, membership.roster)
         if self._vote_limiter is None or self._vote_limiter.finalized_state is not membership.roster:
             self._vote_limiter = ConsensusVoteLimiter(membership.roster)
-        topic = validators.validate_statement(
+        topic = statement_rules.validate_statement(
             statement,
-            validators.ValidationContext(tx, membership, self._now_ms(), self.reconvened_state, self._vote_limiter),
+            statement_rules.ValidationContext(
+                tx, membership, self._now_ms(), self.reconvened_state, self._vote_limiter
+            ),
         )
         current_data = tx.gossip_items.get_by_slot(ItemKind.STATEMENT, statement.slot)
         current = None if current_data is None else statements.decode_statement(current_data)
@@ -293,7 +295,7 @@ class IngestPipeline:
             statements.PROPOSAL,
             statements.INVITATION,
         )
-        self.change_count += statement.kind not in validators.NON_ACTION_KINDS
+        self.change_count += statement.kind not in statement_rules.NON_ACTION_KINDS
         return IngestResult(
             IngestStatus.ACCEPTED,
             GossipItem(ItemKind.STATEMENT, statement.slot, data, statement.member_id),

@@ -11,7 +11,7 @@ from dataclasses import asdict, dataclass, replace
 from datetime import UTC, datetime
 from email.utils import parsedate_to_datetime
 
-from coopnode.inventory.feeds.requests import FeedResponse
+from coopnode.inventory.feeds.connector_protocol import FeedResponse
 
 OVERLAP_S = 10 * 60
 """How far before the last seen change a sync starts, because shops timestamp a change before it becomes visible."""

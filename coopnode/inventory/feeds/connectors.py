@@ -8,9 +8,9 @@ from __future__ import annotations
 from typing import Protocol
 
 from coopnode.inventory.feeds import odoo, shopify, woocommerce
+from coopnode.inventory.feeds.connector_protocol import ConnectorSteps
 from coopnode.inventory.feeds.credentials import build_auth_headers
 from coopnode.inventory.feeds.models import FeedConfig, FeedKind
-from coopnode.inventory.feeds.requests import ConnectorSteps
 
 
 class ShopConnector(Protocol):

@@ -14,8 +14,8 @@ from urllib.parse import urlsplit
 from coopnode.common.errors import InvalidInputError
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
+from coopnode.inventory.feeds.connector_protocol import FeedSourceError
 from coopnode.inventory.feeds.models import FeedConfig
-from coopnode.inventory.feeds.requests import FeedSourceError
 
 MAX_BYTES = 4_096
 

@@ -18,10 +18,10 @@ from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.inventory.exporters import ndjson
 from coopnode.inventory.feeds import connectors, file_source
+from coopnode.inventory.feeds.connector_protocol import FullSyncRequiredError, ProductBatch, with_retries
 from coopnode.inventory.feeds.credentials import FeedSecrets, build_auth_headers
 from coopnode.inventory.feeds.http_client import FeedHttpClient
 from coopnode.inventory.feeds.models import LOCAL_KINDS, FeedConfig, FeedKind
-from coopnode.inventory.feeds.requests import FullSyncRequiredError, ProductBatch, with_retries
 from coopnode.inventory.feeds.shop_product_validator import ShopProductValidator
 from coopnode.inventory.importers.pipeline import MAX_REPORTED_BAD_ROWS, ImportReport
 

@@ -10,8 +10,8 @@ from pathlib import Path, PurePosixPath
 from urllib.parse import unquote, urlsplit
 
 from coopnode.common.errors import NodeError
+from coopnode.inventory.feeds.connector_protocol import ConnectorSteps, FeedRequest
 from coopnode.inventory.feeds.models import FeedConfig, FeedKind
-from coopnode.inventory.feeds.requests import ConnectorSteps, FeedRequest
 
 _TEMPORARY_SUFFIXES = (".part", ".partial", ".tmp", ".temp", ".crdownload", ".filepart", ".lock", "~")
 ABSENT = "absent"

@@ -15,8 +15,7 @@ from urllib.parse import urljoin, urlsplit
 import aiohttp
 
 from coopnode.common.environment import Environment
-from coopnode.inventory.feeds.oauth1 import build_oauth_query
-from coopnode.inventory.feeds.requests import (
+from coopnode.inventory.feeds.connector_protocol import (
     NO_RESPONSE,
     ConnectorSteps,
     FeedDelay,
@@ -25,6 +24,7 @@ from coopnode.inventory.feeds.requests import (
     FeedSourceError,
     ProductBatch,
 )
+from coopnode.inventory.feeds.oauth1 import build_oauth_query
 from coopnode.p2p.address_policy import AddressKind, AddressNotAllowedError, AddressPolicy, classify_url, open_client
 
 MIB = 1024 * 1024

@@ -20,8 +20,7 @@ from coopnode.common.money import parse_price
 from coopnode.common.schemas import Json
 from coopnode.inventory.feeds import checkpoints
 from coopnode.inventory.feeds.checkpoints import SyncCursor
-from coopnode.inventory.feeds.models import FeedConfig
-from coopnode.inventory.feeds.requests import (
+from coopnode.inventory.feeds.connector_protocol import (
     ConnectorStep,
     ConnectorSteps,
     FeedRequest,
@@ -30,6 +29,7 @@ from coopnode.inventory.feeds.requests import (
     FullSyncRequiredError,
     ProductBatch,
 )
+from coopnode.inventory.feeds.models import FeedConfig
 from coopnode.inventory.importers import fields
 from coopnode.inventory.importers.html_to_text import html_to_text
 from coopnode.inventory.importers.models import BadRow, SkippedRow

@@ -29,8 +29,8 @@ from coopnode.inventory.feeds.rpc_schemas import (
 from coopnode.inventory.feeds.run_log import FeedRunResult, parse_log_entry
 from coopnode.protocol.catalog.records import LISTING
 from coopnode.storage import Transaction
-from coopnode.storage.tables.feed_sales import FeedSaleRow
 from coopnode.storage.tables.feeds import FeedRow
+from coopnode.storage.tables.sales_writeback import FeedSaleRow
 
 MAX_FEEDS = 50
 """The maximum number of feeds on one node."""

@@ -18,15 +18,15 @@ from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.feeds import connectors, credentials, models
+from coopnode.inventory.feeds.connector_protocol import ProductBatch, SourceUnavailableError, with_retries
 from coopnode.inventory.feeds.http_client import FeedHttpClient
 from coopnode.inventory.feeds.models import FILE_KINDS
 from coopnode.inventory.feeds.node_interface import FeedHost
-from coopnode.inventory.feeds.requests import ProductBatch, SourceUnavailableError, with_retries
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import STOCK
 from coopnode.protocol.limits import MAX_QUANTITY_MILLI
 from coopnode.storage import Transaction
-from coopnode.storage.tables.feed_sales import FeedSaleRow, FeedSaleStatus
+from coopnode.storage.tables.sales_writeback import FeedSaleRow, FeedSaleStatus
 
 log = logging.getLogger(__name__)
 INITIAL_BACKOFF_MS = 60_000

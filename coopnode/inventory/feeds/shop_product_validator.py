@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from coopnode.common.i18n import Message
-from coopnode.inventory.feeds.requests import ProductBatch
+from coopnode.inventory.feeds.connector_protocol import ProductBatch
 from coopnode.inventory.importers.pipeline import ImportReport
 from coopnode.inventory.importers.reader import BadRow, ImportedListing
 from coopnode.protocol.errors import ProtocolError

@@ -20,8 +20,7 @@ from coopnode.common.i18n import Message
 from coopnode.common.schemas import Json
 from coopnode.inventory.feeds import checkpoints
 from coopnode.inventory.feeds.checkpoints import SyncCursor
-from coopnode.inventory.feeds.models import FeedConfig
-from coopnode.inventory.feeds.requests import (
+from coopnode.inventory.feeds.connector_protocol import (
     ConnectorStep,
     ConnectorSteps,
     FeedDelay,
@@ -31,6 +30,7 @@ from coopnode.inventory.feeds.requests import (
     FullSyncRequiredError,
     ProductBatch,
 )
+from coopnode.inventory.feeds.models import FeedConfig
 from coopnode.inventory.importers.formats.shopify import ShopifyProduct, map_columns
 from coopnode.inventory.importers.html_to_text import truncate_utf8
 from coopnode.inventory.importers.reader import ImportedStockLevel, RowResult

@@ -21,9 +21,7 @@ from coopnode.common.i18n import Message
 from coopnode.common.schemas import Json
 from coopnode.inventory.feeds import checkpoints
 from coopnode.inventory.feeds.checkpoints import SyncCursor
-from coopnode.inventory.feeds.credentials import build_auth_headers
-from coopnode.inventory.feeds.models import FeedConfig
-from coopnode.inventory.feeds.requests import (
+from coopnode.inventory.feeds.connector_protocol import (
     ConnectorStep,
     ConnectorSteps,
     FeedRequest,
@@ -33,6 +31,8 @@ from coopnode.inventory.feeds.requests import (
     ProductBatch,
     raise_for_status,
 )
+from coopnode.inventory.feeds.credentials import build_auth_headers
+from coopnode.inventory.feeds.models import FeedConfig
 from coopnode.inventory.importers.formats.woocommerce import WooCommerceRowParser
 from coopnode.inventory.importers.reader import ImportedListing, RowResult
 from coopnode.inventory.importers.tables import TableRow

@@ -24,7 +24,7 @@ from coopnode.core.high_water_mark import HighWaterMark
 from coopnode.core.keystore import MemberKeys
 from coopnode.core.publisher import RECOVER_SINCE_KEY, RESTORED_AT_KEY
 from coopnode.node.doctor import signature_checks
-from coopnode.node.doctor.checks import DoctorReport, get_peer_urls
+from coopnode.node.doctor.data_directory_checks import DoctorReport, get_peer_urls
 from coopnode.p2p.join import restore_chain
 from coopnode.protocol.catalog import head
 from coopnode.protocol.catalog.head import StreamVersion

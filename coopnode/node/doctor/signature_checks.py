@@ -8,8 +8,8 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Iterator, Mapping
 
-from coopnode.core import membership
-from coopnode.core.membership import CoopMembership
+from coopnode.core import local_coop_state
+from coopnode.core.local_coop_state import CoopMembership
 from coopnode.protocol.catalog import head
 from coopnode.protocol.crypto import identity, signing
 from coopnode.protocol.crypto.identity import MemberIdentity
@@ -84,15 +84,15 @@ def verify_chain(tx: Transaction) -> tuple[CoopMembership | None, int | None]:
     The number is None if all blocks are valid, and -1 if the genesis block is unreadable.
     """
     try:
-        return membership.load_membership(tx), None
+        return local_coop_state.load_membership(tx), None
     except (*CORRUPTION_ERRORS, AssertionError):
         pass
     try:
         bundle, coop_id = tx.blocks.get_genesis(), tx.meta.get("coop_id")
         if bundle is None or coop_id is None:
             return None, -1
-        membership_state = membership.membership_from_genesis(blocks.verify_genesis(bundle, coop_id))
-        identities: Mapping[bytes, MemberIdentity] = membership.load_identities(tx, membership_state)
+        membership_state = local_coop_state.membership_from_genesis(blocks.verify_genesis(bundle, coop_id))
+        identities: Mapping[bytes, MemberIdentity] = local_coop_state.load_identities(tx, membership_state)
         membership_state = membership_state.with_identities({**membership_state.identities, **identities})
     except CORRUPTION_ERRORS:
         return None, -1

@@ -16,7 +16,7 @@ import aiohttp
 from coopnode.common import i18n
 from coopnode.common.i18n import _, format_datetime
 from coopnode.core.context import NodeContext
-from coopnode.governance.alerts import get_alerts, get_term_end_warning
+from coopnode.governance.operator_alerts import get_alerts, get_term_end_warning
 from coopnode.governance.views import GovernanceView
 from coopnode.node.notifications import orders
 from coopnode.node.notifications.channels import (

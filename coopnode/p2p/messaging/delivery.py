@@ -15,17 +15,17 @@ from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.p2p.messaging import outbox, recovery
-from coopnode.p2p.messaging.contact_details import build_messaging_fields, get_contact, get_member_addresses
+from coopnode.p2p.messaging.addresses_and_relays import build_messaging_fields, get_contact, get_member_addresses
 from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS
-from coopnode.p2p.messaging.outbox import MAX_BACKOFF_MS, DeliveryBatch
-from coopnode.p2p.messaging.send_receive import DeliveryResult, MessageBox
-from coopnode.p2p.messaging.transport import (
+from coopnode.p2p.messaging.http_transport import (
     MESSAGES_PATH,
     RELAY_FETCH_PATH,
     MessageTransport,
     PeerUnreachableError,
     wait_for_event,
 )
+from coopnode.p2p.messaging.outbox import MAX_BACKOFF_MS, DeliveryBatch
+from coopnode.p2p.messaging.send_receive import DeliveryResult, MessageBox
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_FETCH_ACKS
 from coopnode.protocol.messaging import envelopes as messaging_envelopes

@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 
 from coopnode.core.context import NodeContext
 from coopnode.p2p.messaging import receipts
-from coopnode.p2p.messaging.contact_details import get_contact, get_member_addresses
+from coopnode.p2p.messaging.addresses_and_relays import get_contact, get_member_addresses
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.protocol.limits import MAX_BATCH_PACKETS, MAX_PACKET_BATCH_BYTES

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from coopnode.core.context import NodeContext
-from coopnode.core.membership import CoopMembership
+from coopnode.core.local_coop_state import CoopMembership
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging import envelopes
 from coopnode.protocol.messaging.envelopes import RECEIPT, MessagePacket

@@ -7,7 +7,7 @@ their relay, with storage limits per sender, per recipient and in total.
 from __future__ import annotations
 
 from coopnode.core.context import NodeContext
-from coopnode.p2p.messaging.contact_details import get_contact
+from coopnode.p2p.messaging.addresses_and_relays import get_contact
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_BATCH_PACKETS, MAX_PACKET_BATCH_BYTES, RELAY_RETENTION_MS
 from coopnode.protocol.messaging.envelopes import MessagePacket

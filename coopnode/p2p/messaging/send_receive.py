@@ -17,11 +17,11 @@ from typing import Any
 
 from coopnode.common.errors import NodeError
 from coopnode.core.context import NodeContext
-from coopnode.core.membership import CoopMembership
+from coopnode.core.local_coop_state import CoopMembership
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import RESTORED_AT_KEY, PublisherPhase
 from coopnode.p2p.messaging import keys, receipts, recovery
-from coopnode.p2p.messaging.contact_details import get_contact
+from coopnode.p2p.messaging.addresses_and_relays import get_contact
 from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS
 from coopnode.p2p.messaging.relay import MessageRelay
 from coopnode.protocol.errors import ProtocolError, RejectionReason

@@ -25,8 +25,8 @@ from coopnode.protocol.catalog.records import LISTING
 from coopnode.protocol.catalog.trie import SubtreeSummary
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.p2p.catalog_sync import TrieSync
+from coopnode.protocol.p2p.download_scheduler import RequestAssignment, RequestScheduler
 from coopnode.protocol.p2p.messages import TrieRequest, TrieResponse
-from coopnode.protocol.p2p.request_scheduler import RequestAssignment, RequestScheduler
 from coopnode.storage import Transaction
 from coopnode.storage.trie.collections import CollectionChanges
 

@@ -16,7 +16,7 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import actions as governance_actions
 from coopnode.protocol.governance import parameters, scheduled_effects
 from coopnode.protocol.governance.actions import Action
-from coopnode.protocol.governance.actions.context import BlockContext
+from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from coopnode.protocol.governance.blocks import Block, FinalityCertificate
 from coopnode.protocol.governance.simplex import quorum_size
 from coopnode.protocol.governance.state import DORMANT, CoopState

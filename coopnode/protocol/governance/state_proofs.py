@@ -18,8 +18,8 @@ from coopnode.protocol.crypto import identity as crypto_identity
 from coopnode.protocol.crypto.identity import IdentityStatement, MemberIdentity
 from coopnode.protocol.encoding import decode, encode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance import block_validation, blocks, snapshot, statements
-from coopnode.protocol.governance.actions.context import BlockContext
+from coopnode.protocol.governance import block_validation, blocks, state_restoration, statements
+from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from coopnode.protocol.governance.blocks import Block, CoopGenesis, FinalityCertificate
 from coopnode.protocol.governance.simplex import quorum_size
 from coopnode.protocol.governance.state import CoopState, MemberEntry, PolicyEntry, create_genesis_state
@@ -114,7 +114,7 @@ class VerifiedState:
     def get_member(self, member_id: bytes) -> MemberEntry | None:
         """Return a member's roster entry, or None if the ID never belonged to the co-op."""
         value = self.get_entry(MEMBER_PREFIX + member_id)
-        return None if value is None else snapshot.parse_member_entry(member_id, value)
+        return None if value is None else state_restoration.parse_member_entry(member_id, value)
 
     def get_identity(self, member_id: bytes) -> MemberIdentity | None:
         """Return a member's key history, or None if the proof lacks the member or their last recorded key change."""
@@ -241,7 +241,7 @@ class StateProofVerifier:
         for state_entry in step.entries:
             state_entry.verify(block.state_hash)
             if state_entry.key.startswith(MEMBER_PREFIX) and state_entry.value is not None:
-                entry = snapshot.parse_member_entry(
+                entry = state_restoration.parse_member_entry(
                     state_entry.key.removeprefix(MEMBER_PREFIX), decode(state_entry.value, MAX_MESSAGE_BYTES)
                 )
                 self.recorded_identities[entry.member_id] = entry.identity_id
@@ -305,7 +305,7 @@ class StateProofVerifier:
         """Validate a finality certificate by executing its blocks on the complete co-op state, like a full node."""
         before = create_genesis_state(self._genesis)
         if self.block is not None:
-            before = snapshot.restore_state(entries, self._genesis, self.block)
+            before = state_restoration.restore_state(entries, self._genesis, self.block)
         self.recorded_identities = {entry.member_id: entry.identity_id for entry in before.members.values()}
         after = block_validation.verify_certificate(certificate, before, BlockContext(self._get_identity))
         self.recorded_identities = {entry.member_id: entry.identity_id for entry in after.members.values()}

@@ -25,11 +25,11 @@ from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.cart import guest_retention
 from coopnode.sales.cart.models import StorefrontReferral
-from coopnode.sales.orders import buyer
+from coopnode.sales.orders import buyer_automation
 from coopnode.sales.orders import notifications as order_notifications
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders import views as order_views
-from coopnode.sales.orders.buyer import PriceLimit
+from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.rpc_schemas import (
     OrderView,
 )
@@ -78,7 +78,7 @@ def check_out(
     customer: Mapping[str, Any],
     destination: Mapping[str, Any],
     *,
-    seat: int = buyer.GUEST_SEAT,
+    seat: int = buyer_automation.GUEST_SEAT,
 ) -> tuple[bool, PostCommit]:
     """Check out a cart by sending a quote request to every seller.
 
@@ -105,7 +105,7 @@ def check_out(
         )
         if draft.referral is not None:
             request_fields["referrer"] = draft.referral.to_body()
-        buyer.request_quote(
+        buyer_automation.request_quote(
             mailbox,
             draft.seller,
             draft.items,
@@ -115,7 +115,7 @@ def check_out(
             seat=seat,
             price_limit=draft.price_limit,
         )
-    if seat == buyer.GUEST_SEAT and customer.get("email") and context.config.smtp_server:
+    if seat == buyer_automation.GUEST_SEAT and customer.get("email") and context.config.smtp_server:
         order_notifications.request_email_opt_in(
             tx, context, checkout_id, access_token, customer["email"]
         )  # so that emails can link to the orders
@@ -155,7 +155,7 @@ def build_checkout_views(
                 max_total=None
                 if limit is None
                 else order_views.build_optional_price(limit.max_total_minor, limit.currency),
-                is_waiting_for_stops=limit is not None and buyer.is_waiting_for_stops(order, limit),
+                is_waiting_for_stops=limit is not None and buyer_automation.is_waiting_for_stops(order, limit),
             )
         )
     return views

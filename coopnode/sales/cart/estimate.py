@@ -15,7 +15,7 @@ from coopnode.core.context import NodeContext
 from coopnode.protocol.catalog.discounts import DiscountBuyer
 from coopnode.protocol.orders.totals import OrderTotal, compute_total
 from coopnode.sales.cart.models import CartItem, ShoppingCart
-from coopnode.sales.cart.seller_terms import SellerTerms
+from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.orders import quotes, reservations
 from coopnode.sales.orders.views import build_optional_price, build_shipping_option
 from coopnode.sales.schemas import CartLineSchema, SellerCartSchema

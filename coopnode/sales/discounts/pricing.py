@@ -16,7 +16,7 @@ from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.protocol.catalog import discounts
 from coopnode.protocol.catalog.discounts import DiscountBuyer, DiscountedPrice, DiscountRule
-from coopnode.sales.cart.seller_terms import SellerTerms
+from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.storage import Transaction
 
 

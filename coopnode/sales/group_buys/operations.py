@@ -20,7 +20,7 @@ from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
 from coopnode.protocol.orders.group_buys import GroupBuy, GroupBuyStatus
 from coopnode.protocol.orders.models import compute_quote_total
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.sales.cart.seller_terms import SellerTerms
+from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.group_buys import labels, participation, queries, service
 from coopnode.sales.group_buys.queries import GroupBuyEntry
 from coopnode.sales.group_buys.rpc_schemas import (
@@ -37,7 +37,7 @@ from coopnode.sales.group_buys.rpc_schemas import (
     ListGroupBuys,
 )
 from coopnode.sales.orders import operations as order_operations
-from coopnode.sales.orders import seller
+from coopnode.sales.orders import seller_automation
 from coopnode.sales.orders.quotes import QuoteDraft, compute_quote
 from coopnode.sales.storefronts.sections import resolve_member
 from coopnode.storage import Transaction
@@ -175,7 +175,7 @@ def _require_organized(tx: Transaction, context: NodeContext, text: str, *status
     entry = _find_group_buy(tx, context, text)
     if entry.organizer != context.member_id:
         raise InvalidInputError("Only the organizer can close a group buy.")
-    seller.require_synced(context)
+    seller_automation.require_synced(context)
     if entry.group_buy.status not in statuses:
         raise InvalidInputError("This group buy is already closed.")
     return entry

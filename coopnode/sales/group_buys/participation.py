@@ -17,8 +17,8 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.group_buys import queries
 from coopnode.sales.group_buys.queries import GroupBuyEntry
-from coopnode.sales.orders import buyer
-from coopnode.sales.orders.buyer import PriceLimit
+from coopnode.sales.orders import buyer_automation
+from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderRow
 
@@ -46,7 +46,7 @@ def request_share(mailbox: MessageBox, entry: GroupBuyEntry, pieces: int, custom
         )
     price_limit = PriceLimit(pieces * group_buy.max_piece_price_minor, group_buy.currency)
     items = [(entry.key, pieces)]
-    return buyer.request_quote(
+    return buyer_automation.request_quote(
         mailbox, entry.organizer, items, {GROUP_BUY: entry.key}, customer, entry.checkout_id, price_limit=price_limit
     )
 

@@ -43,8 +43,8 @@ from coopnode.sales.group_buys.labels import (
     PURCHASE_CANCELED_MESSAGE,
     SHORTAGE_MESSAGE,
 )
-from coopnode.sales.orders import buyer
-from coopnode.sales.orders.buyer import PriceLimit
+from coopnode.sales.orders import buyer_automation
+from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.loading import reduce_thread
 from coopnode.sales.orders.numbering import ORDER_SERIES, allocate_number
 from coopnode.sales.orders.quotes import LIMITED_STOCK, PICKUP_METHOD_NAME
@@ -213,7 +213,7 @@ def get_own_delivery_details(mailbox: MessageBox) -> tuple[dict[str, Any], dict[
 def _request_bulk_order(mailbox: MessageBox, key: str, group_buy: GroupBuy, quantity: int) -> None:
     destination, customer = get_own_delivery_details(mailbox)
     try:
-        buyer.request_quote(
+        buyer_automation.request_quote(
             mailbox,
             group_buy.seller,
             [(group_buy.sku, quantity)],
@@ -254,14 +254,14 @@ def _review_quote(mailbox: MessageBox, key: str, group_buy: GroupBuy, thread_id:
         _, customer = get_own_delivery_details(mailbox)
         pieces = sum(quantity for _, quantity in order.request["items"]) * group_buy.pieces_per_unit
         price_limit = PriceLimit(pieces * group_buy.max_piece_price_minor, group_buy.currency)
-        authorization = buyer.save_authorization(
+        authorization = buyer_automation.save_authorization(
             mailbox, thread_id, queries.derive_checkout_id(mailbox.context.member_id, key), customer, price_limit
         )
-    method_index = buyer.find_authorized_method(order, authorization)
+    method_index = buyer_automation.find_authorized_method(order, authorization)
     if method_index is None:
         cancel_group_buy(mailbox, key, group_buy, "terms_changed")
     else:
-        buyer.place_order(mailbox, thread_id, order, method_index)
+        buyer_automation.place_order(mailbox, thread_id, order, method_index)
 
 
 def _quote_shares(mailbox: MessageBox, key: str, group_buy: GroupBuy, purchase: OrderState) -> None:

@@ -20,7 +20,7 @@ from coopnode.protocol.messaging.messages import PARTY_ID_BYTES, get_party_membe
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.sales.cart.seller_terms import SellerTerms
+from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.invoices import builder, service, xml_export
 from coopnode.sales.invoices.models import DocumentKind, DocumentParty, OrderDocument
 from coopnode.sales.invoices.rpc_schemas import (

@@ -25,7 +25,7 @@ from coopnode.protocol.orders import reducer as order_reducer
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.sales.cart.seller_terms import SellerTerms
+from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.invoices import bank_details, tax_ids
 from coopnode.sales.invoices.rpc_schemas import (
     InvoiceIssuer,

@@ -16,7 +16,7 @@ from coopnode.protocol.orders.commissions import COMMISSION
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.treasury import sales
 from coopnode.protocol.treasury.sales import FULFILLED_STATUSES
-from coopnode.sales.orders import monthly_totals
+from coopnode.sales.orders import treasury_reporting
 from coopnode.storage.tables.storefronts import CommissionRow
 
 
@@ -91,7 +91,7 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     messages = [
         message for message in thread.by_author.get(thread.first_message.author, ()) if message.kind == COMMISSION
     ]
-    monthly_totals.save_sales(mailbox, thread_id, sales.derive_commission_sales(thread_id, messages))
+    treasury_reporting.save_sales(mailbox, thread_id, sales.derive_commission_sales(thread_id, messages))
     if not messages or get_party_member_id(thread.first_message.recipients[0]) != mailbox.context.member_id:
         return
     latest, body = messages[-1], messages[-1].body

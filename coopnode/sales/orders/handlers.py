@@ -20,7 +20,14 @@ from coopnode.sales.cart import guest_retention
 from coopnode.sales.group_buys import labels as group_buy_labels
 from coopnode.sales.group_buys import queries as group_buy_queries
 from coopnode.sales.group_buys import service as group_buy_service
-from coopnode.sales.orders import buyer, commissions, monthly_totals, notifications, reservations, seller
+from coopnode.sales.orders import (
+    buyer_automation,
+    commissions,
+    notifications,
+    reservations,
+    seller_automation,
+    treasury_reporting,
+)
 from coopnode.sales.orders.loading import load_customer as load_customer
 from coopnode.sales.orders.loading import reduce_thread as reduce_thread  # re-exported
 from coopnode.storage.tables.messages import MAX_INT64
@@ -64,7 +71,7 @@ def handle_order_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     ]
     for side, member_id in sides:
         _index_order(mailbox, thread_id, order, side, member_id)
-    monthly_totals.record_order_sales(mailbox, thread_id, order, thread)
+    treasury_reporting.record_order_sales(mailbox, thread_id, order, thread)
     commissions.record_commission(mailbox, thread_id, order)
     # Defer selling until a peer has confirmed that this node's stock is not stale.
     is_seller = any(side is OrderSide.SELLER for side, _ in sides)
@@ -85,7 +92,11 @@ def handle_order_thread(mailbox: MessageBox, thread_id: bytes) -> None:
         reservations.reconcile_after_restore(mailbox, thread_id, before, after)
     for side, _ in sides:
         try:
-            advance = seller.advance_seller_order if side is OrderSide.SELLER else buyer.advance_buyer_order
+            advance = (
+                seller_automation.advance_seller_order
+                if side is OrderSide.SELLER
+                else buyer_automation.advance_buyer_order
+            )
             advance(mailbox, thread_id, order)
             if side is OrderSide.BUYER:
                 group_buy_service.handle_bulk_order(mailbox, order)
@@ -129,7 +140,7 @@ def _index_order(
     mailbox: MessageBox, thread_id: bytes, order: OrderState, side: OrderSide, counterparty: bytes
 ) -> None:
     tx, now_ms = mailbox.tx, mailbox.context.env.now_ms()
-    side_name = GUEST_SIDE if side is OrderSide.BUYER and order.buyer[-1] == buyer.GUEST_SEAT else side.value
+    side_name = GUEST_SIDE if side is OrderSide.BUYER and order.buyer[-1] == buyer_automation.GUEST_SEAT else side.value
     previous, authorization = tx.orders.get(thread_id, side_name), tx.orders.get_price_limit(thread_id)
     checkout_id = authorization.cart_id if authorization is not None else None if previous is None else previous.cart_id
     group_buy_checkout_id = group_buy_queries.get_group_buy_checkout_id(order, side)
@@ -177,7 +188,7 @@ def run_order_tasks(mailbox: MessageBox) -> None:
     notifications.purge_notifications(mailbox)
     if not mailbox.can_auto_reply:
         return
-    monthly_totals.publish_accounts(mailbox)
+    treasury_reporting.publish_accounts(mailbox)
     group_buy_service.advance_group_buys(mailbox)
     cutoff_ms = mailbox.context.env.now_ms() - GAP_TIMEOUT_MS
     for deferred in mailbox.tx.orders.list_deferred():
@@ -197,7 +208,7 @@ def should_resend(message: DirectMessage) -> bool:
     body = message.body
     return (
         body.get("event") != events.OrderEventKind.QUOTE
-        and body.get("reason") not in seller.AUTOMATIC_MESSAGES | group_buy_labels.AUTOMATIC_MESSAGES
+        and body.get("reason") not in seller_automation.AUTOMATIC_MESSAGES | group_buy_labels.AUTOMATIC_MESSAGES
     )
 
 

@@ -13,7 +13,7 @@ from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_in
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
-from coopnode.p2p.messaging.contact_details import get_contact
+from coopnode.p2p.messaging.addresses_and_relays import get_contact
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol import validation
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -23,8 +23,8 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.group_buys import participation
 from coopnode.sales.invoices import service as invoice_service
-from coopnode.sales.orders import buyer, handlers, seller, views
-from coopnode.sales.orders.buyer import PriceLimit
+from coopnode.sales.orders import buyer_automation, handlers, seller_automation, views
+from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.notifications import get_order_side
 from coopnode.sales.orders.numbering import ORDER_SERIES, allocate_number
 from coopnode.sales.orders.rpc_schemas import (
@@ -125,7 +125,7 @@ def buy_items(tx: Transaction, context: NodeContext, request: BuyItems) -> tuple
     _validate_fields(request.data, events.EVENT_SCHEMAS[OrderEventKind.REQUEST_QUOTE][1])
     _validate_fields(customer, events.PRIVATE_FIELDS)
     checkout_id = context.env.random_bytes(16)
-    thread_id = buyer.request_quote(
+    thread_id = buyer_automation.request_quote(
         mailbox,
         seller_id,
         request.items,
@@ -233,13 +233,13 @@ def send_order_event(
             "This order is settled through the co-op's monthly statement. Do not pay it separately."
         )
     if side is OrderSide.SELLER and kind in REQUIRES_SYNC:
-        seller.require_synced(mailbox.context)
+        seller_automation.require_synced(mailbox.context)
     _validate_event(order, side, kind, fields)
     if side is OrderSide.SELLER and kind is OrderEventKind.ACCEPT and order.status is OrderStatus.ORDERED:
-        seller.check_can_accept(mailbox, thread_id, order, dict(fields.get("lines", ())))
+        seller_automation.check_can_accept(mailbox, thread_id, order, dict(fields.get("lines", ())))
     try:
         if kind is OrderEventKind.PLACE_ORDER:
-            message = buyer.place_order(mailbox, thread_id, order, fields.get("shipping_method", 0), fields)
+            message = buyer_automation.place_order(mailbox, thread_id, order, fields.get("shipping_method", 0), fields)
         else:
             body = {**_get_default_fields(mailbox, order, kind, fields), **fields, "event": kind.value}
             sender, recipient = (order.buyer, order.seller) if side is OrderSide.BUYER else (order.seller, order.buyer)

@@ -11,7 +11,7 @@ from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.schemas import Json
 from coopnode.core.consensus import state_proofs
-from coopnode.core.membership import CoopMembership
+from coopnode.core.local_coop_state import CoopMembership
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance.state_proofs import MEMBER_PREFIX
 from coopnode.protocol.messaging import messages as messages_module

@@ -18,7 +18,7 @@ from coopnode.protocol.catalog import discounts
 from coopnode.protocol.catalog.discounts import DiscountBuyer
 from coopnode.protocol.limits import MAX_SHIPPING_METHODS
 from coopnode.protocol.orders.events import ShippingKind
-from coopnode.sales.cart.seller_terms import SellerTerms
+from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.invoices import tax_ids
 
 QuoteFields = dict[str, Any]

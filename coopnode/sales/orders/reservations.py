@@ -16,7 +16,7 @@ from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import STOCK
 from coopnode.protocol.orders.models import EventBody, OrderState
 from coopnode.protocol.orders.transitions import OrderStatus
-from coopnode.sales.cart.seller_terms import SellerTerms
+from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import ReservationRow
 

@@ -14,7 +14,7 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.protocol.orders.events import ShippingKind
 from coopnode.protocol.orders.group_buys import FOR_GROUP_BUY, GROUP_BUY
 from coopnode.protocol.orders.totals import BP_SCALE
-from coopnode.sales.cart.seller_terms import SellerTerms
+from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.invoices import service as invoice_service
 from coopnode.sales.invoices import tax_ids
 from coopnode.sales.orders.quotes import QuoteDraft, QuoteFields

@@ -19,7 +19,7 @@ from coopnode.core.context import NodeContext
 from coopnode.protocol.allocation import MAX_SHAPLEY_PARTIES
 from coopnode.protocol.orders.events import ShippingKind
 from coopnode.sales.cart.estimate import SellerEstimate
-from coopnode.sales.cart.seller_terms import SellerTerms
+from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.schemas import ConsolidatedDeliverySchema, PickupStopSchema
 from coopnode.sales.shipping import pickup_routes
 from coopnode.sales.shipping.pickup_routes import PickupRoute, PickupRouteTerms

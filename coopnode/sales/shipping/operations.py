@@ -16,7 +16,7 @@ from coopnode.core.own_records import omit_empty
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.protocol.catalog.records import POLICY
-from coopnode.sales.cart.seller_terms import SellerTerms
+from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.shipping.rpc_schemas import (
     ListShippingMethods,
     RemoveShippingMethod,

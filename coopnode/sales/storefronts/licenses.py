@@ -30,7 +30,7 @@ from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import DirectMessage
 from coopnode.protocol.orders import commissions
 from coopnode.protocol.orders.commissions import LICENSE, LicenseRule
-from coopnode.sales.cart.seller_terms import SellerTerms
+from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.orders import notifications as order_notifications
 from coopnode.sales.storefronts import operations, views
 from coopnode.sales.storefronts.rpc_schemas import (

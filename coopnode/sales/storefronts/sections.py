@@ -23,7 +23,7 @@ from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation
 from coopnode.protocol.catalog.records import SECTION
 from coopnode.protocol.limits import MAX_KEY_BYTES
-from coopnode.sales.cart.seller_terms import SellerTerms
+from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.storefronts import operations, views
 from coopnode.sales.storefronts.rpc_schemas import (
     AddSectionItem,

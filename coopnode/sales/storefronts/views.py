@@ -21,7 +21,7 @@ from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import SECTION, STOREFRONT
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_KEY_BYTES, STREAM_PUBLIC
-from coopnode.sales.cart.seller_terms import SellerTerms
+from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.storefronts.rpc_schemas import (
     HiddenItemView,
     HiddenReason,

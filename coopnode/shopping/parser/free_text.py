@@ -11,8 +11,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 
-from coopnode.shopping.parser import multi_item, table_rows
-from coopnode.shopping.parser.grammar import skip_request_phrase
+from coopnode.shopping.parser import line_splitting, table_rows
 from coopnode.shopping.parser.lexicon import (
     CLOSINGS,
     CONJUNCTIONS,
@@ -33,6 +32,7 @@ from coopnode.shopping.parser.lexicon import (
     SENTENCE_OPENERS,
     SERVING_WORDS,
 )
+from coopnode.shopping.parser.line_scanner import skip_request_phrase
 from coopnode.shopping.parser.table_rows import ShoppingListEntry
 
 MAX_LINES = 1_000
@@ -95,7 +95,7 @@ class _TextLine:
     @cached_property
     def segments(self) -> list[str]:
         """The line split into one segment per item."""
-        return multi_item.split_items(self.text)
+        return line_splitting.split_items(self.text)
 
     @cached_property
     def item_texts(self) -> list[str]:
@@ -289,7 +289,7 @@ def _iter_requested_items(text: str) -> Iterator[str]:
         if (
             request
             and words[0].casefold() not in NON_ITEM_WORDS
-            and (len(words) <= _MAX_SHORT_ITEM_WORDS or len(multi_item.split_items(request)) > 1)
+            and (len(words) <= _MAX_SHORT_ITEM_WORDS or len(line_splitting.split_items(request)) > 1)
         ):
             yield request
 

@@ -16,8 +16,8 @@ from fractions import Fraction
 from coopnode.common.errors import InvalidInputError
 from coopnode.protocol.catalog.records import is_valid_gtin
 from coopnode.shopping.parser import free_text, remarks
-from coopnode.shopping.parser.grammar import LineScanner, QuantityFactor, scan_line
 from coopnode.shopping.parser.lexicon import REQUEST_ENDINGS
+from coopnode.shopping.parser.line_scanner import LineScanner, QuantityFactor, scan_line
 from coopnode.shopping.parser.models import LineQuantity, ShoppingListLine
 from coopnode.shopping.parser.quantities import parse_numeral
 from coopnode.shopping.parser.tokens import join_tokens

@@ -13,12 +13,12 @@ from importlib.util import find_spec
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any
 
+from coopnode.shopping.planner.item_sourcing import PurchaseLot
 from coopnode.shopping.planner.objective_weights import PlanningObjective, build_objective, compute_price_minor
 from coopnode.shopping.planner.plan import PurchasePlan
 from coopnode.shopping.planner.problem import PlanningMode, PurchaserProblem, SupplyOffer
 from coopnode.shopping.planner.route import END, FIRST_SELLER_NODE, START, PurchaserTour
 from coopnode.shopping.planner.solve import build_plan
-from coopnode.shopping.planner.sourcing import PurchaseLot
 
 if TYPE_CHECKING:
     from ortools.sat.python import cp_model

@@ -13,13 +13,13 @@ from math import log
 from random import Random
 from typing import NamedTuple
 
-from coopnode.shopping.planner.budget import BudgetRelaxation, find_budget_relaxations
+from coopnode.shopping.planner.budget_relaxation import BudgetRelaxation, find_budget_relaxations
+from coopnode.shopping.planner.item_sourcing import DemandSourcing, compute_shortfalls
+from coopnode.shopping.planner.missing_item_penalties import compute_search_penalties
 from coopnode.shopping.planner.objective_weights import PlanningObjective
-from coopnode.shopping.planner.penalties import compute_search_penalties
 from coopnode.shopping.planner.route import FIRST_SELLER_NODE, ImprovementEffort, PurchaserTour, TourSnapshot
 from coopnode.shopping.planner.seller_assignment import AllocationSnapshot as HeldCart
 from coopnode.shopping.planner.shipping_costs import AllocationCost, estimate_best_fee, find_cheapest_shipping
-from coopnode.shopping.planner.sourcing import DemandSourcing, compute_shortfalls
 
 FIRST_ROUND_ITERATIONS = 250
 START_TEMPERATURE, END_TEMPERATURE = 0.3, 0.001

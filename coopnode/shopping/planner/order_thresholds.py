@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from itertools import product
 
+from coopnode.shopping.planner.item_sourcing import QUANTITY_SAMPLES, DemandSourcing, PurchaseLot
 from coopnode.shopping.planner.objective_weights import PlanningObjective, compute_price_minor
 from coopnode.shopping.planner.problem import SupplyOffer
-from coopnode.shopping.planner.sourcing import QUANTITY_SAMPLES, DemandSourcing, PurchaseLot
 
 MAX_COMBINATIONS = 500
 """With more combinations of one seller's offers for a demand, none are tried."""

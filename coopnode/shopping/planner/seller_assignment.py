@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from coopnode.shopping.planner.item_sourcing import DemandSourcing, SourcingSolver, build_sourcing_solvers
 from coopnode.shopping.planner.objective_weights import PlanningObjective
 from coopnode.shopping.planner.order_thresholds import enumerate_top_ups
-from coopnode.shopping.planner.sourcing import DemandSourcing, SourcingSolver, build_sourcing_solvers
 
 
 class AllocationSnapshot(NamedTuple):

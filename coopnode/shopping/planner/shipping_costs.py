@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
+from coopnode.shopping.planner.item_sourcing import QUANTITY_SAMPLES, DemandSourcing, PurchaseLot
 from coopnode.shopping.planner.objective_weights import PlanningObjective, compute_price_minor
 from coopnode.shopping.planner.problem import DeliveryRate
 from coopnode.shopping.planner.seller_assignment import PurchaseAllocation
-from coopnode.shopping.planner.sourcing import QUANTITY_SAMPLES, DemandSourcing, PurchaseLot
 
 MAX_KNAPSACK_STATES = 200
 """Beam width when searching for a way to reach a threshold."""

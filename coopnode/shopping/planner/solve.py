@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 
+from coopnode.shopping.planner.item_sourcing import PurchaseLot, compute_shortfalls
 from coopnode.shopping.planner.local_search import run_local_search
 from coopnode.shopping.planner.objective_weights import PlanningObjective, build_objective
 from coopnode.shopping.planner.plan import (
@@ -22,7 +23,6 @@ from coopnode.shopping.planner.plan import (
 from coopnode.shopping.planner.problem import PlanningMode, PurchaserProblem
 from coopnode.shopping.planner.route import END, FIRST_SELLER_NODE, START, PurchaserTour
 from coopnode.shopping.planner.shipping_costs import find_cheapest_shipping
-from coopnode.shopping.planner.sourcing import PurchaseLot, compute_shortfalls
 
 DEFAULT_ITERATIONS = 2000
 """Enough for thirty lines and a few dozen shops."""

@@ -24,14 +24,14 @@ from coopnode.simulator import metrics as simulator_metrics
 from coopnode.simulator.cluster import NodeFactory, SimulatedCluster
 from coopnode.simulator.connection import NEVER_US, SimulatedConnection
 from coopnode.simulator.coop import SimulatedMember
-from coopnode.simulator.ingest import SimulatedWriter
+from coopnode.simulator.gossip_ingest import SimulatedWriter
 from coopnode.simulator.metrics import SimulationMetrics, TrafficMeter
 from coopnode.simulator.node import SimulatedNode, SimulationEnvironment
 from coopnode.simulator.parameters import InvalidSimulationError, SimulationParameters
+from coopnode.simulator.peer_sessions import SimulatedSync
 from coopnode.simulator.scenarios.broadcast import CONVERGENCE_TIMEOUT_S, finish_run
 from coopnode.simulator.scheduler import SECOND
 from coopnode.simulator.storage import MemoryTransaction
-from coopnode.simulator.sync import SimulatedSync
 
 ATTACK_INTERVAL_US = 2 * SECOND
 """Interval between attacks."""

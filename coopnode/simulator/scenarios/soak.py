@@ -13,7 +13,7 @@ from dataclasses import replace
 from types import BuiltinFunctionType, FunctionType, ModuleType
 from typing import Any
 
-from coopnode.core.membership import CoopMembership
+from coopnode.core.local_coop_state import CoopMembership
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.charter import DEFAULT_RULES, ORDINARY
 from coopnode.protocol.governance.polls import PollResult, PollState

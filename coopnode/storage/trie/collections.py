@@ -21,7 +21,6 @@ from coopnode.protocol.catalog import chunks, trie
 from coopnode.protocol.catalog.trie import EMPTY_SUMMARY, SubtreeSummary
 from coopnode.protocol.limits import CHUNK_ENTRIES, KIB, LEAF_ENTRIES
 from coopnode.storage.trie.chunk_cache import ChunkCache, MissingChunkBodyError
-from coopnode.storage.trie.chunk_lookup import PartialReadError, read_single_record
 from coopnode.storage.trie.chunk_rows import (
     HashedEdit,
     HashedRow,
@@ -31,6 +30,7 @@ from coopnode.storage.trie.chunk_rows import (
     get_hash_range,
 )
 from coopnode.storage.trie.outline import ChunkRow, TrieOutline
+from coopnode.storage.trie.record_lookup import PartialReadError, read_single_record
 
 _sha256 = hashlib.sha256
 T = TypeVar("T")

@@ -16,7 +16,7 @@ from coopnode.common.errors import NodeError
 from coopnode.common.schemas import Json
 from coopnode.node.runtime import NodeRuntime
 from coopnode.storage import Transaction
-from coopnode.web.middleware import csrf, sessions
+from coopnode.web.middleware import admin_sessions, csrf
 from coopnode.web.rendering import templates
 
 Form = Mapping[str, str]
@@ -80,8 +80,8 @@ class AdminAuth:
     async def is_logged_in(self, request: web.Request) -> bool:
         """Return whether the request has a valid session, and periodically update its last-seen time."""
         token, now_ms = self.get_session_token(request), self.node.context.env.now_ms()
-        session = await self.node.read(sessions.find_session, token, now_ms) if token else None
-        if session is not None and now_ms - session.last_seen_ms > sessions.LAST_SEEN_INTERVAL_MS:
+        session = await self.node.read(admin_sessions.find_session, token, now_ms) if token else None
+        if session is not None and now_ms - session.last_seen_ms > admin_sessions.LAST_SEEN_INTERVAL_MS:
             await self.node.write(lambda tx: tx.sessions.touch(session.token_hash, now_ms))
         return session is not None
 

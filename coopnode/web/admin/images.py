@@ -13,7 +13,7 @@ import aiohttp
 from aiohttp import web
 
 from coopnode.common.errors import InvalidInputError, NotFoundError
-from coopnode.common.images import MAX_IMAGE_BYTES
+from coopnode.common.image_processing import MAX_IMAGE_BYTES
 from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.inventory.rpc_schemas import AddListing, GetInventoryItem

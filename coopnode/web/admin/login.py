@@ -17,7 +17,7 @@ from coopnode.common.i18n import _
 from coopnode.common.schemas import Json
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
-from coopnode.web.middleware import csrf, sessions
+from coopnode.web.middleware import admin_sessions, csrf
 
 ADMIN_HOME = "/admin"
 
@@ -25,7 +25,7 @@ ADMIN_HOME = "/admin"
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the login and session routes."""
     node = admin.node
-    throttle = sessions.LoginThrottle()
+    throttle = admin_sessions.LoginThrottle()
 
     async def show_login(request: web.Request) -> web.StreamResponse:
         """Show the login page, or the confirmation button for a login link."""
@@ -39,8 +39,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         def build(tx: Transaction, _catalog: CatalogReader) -> Json:
             return {
                 "token": token,
-                "is_valid_token": bool(token) and sessions.is_valid_login_token(tx, token, node.context.env.now_ms()),
-                "has_passphrase": sessions.has_passphrase(tx),
+                "is_valid_token": bool(token)
+                and admin_sessions.is_valid_login_token(tx, token, node.context.env.now_ms()),
+                "has_passphrase": admin_sessions.has_passphrase(tx),
                 "next_path": _get_safe_next_path(request.query.get("next", "")),
                 "error_message": error_message,
                 "tenant_name": _get_tenant_name(node.context.config),
@@ -60,7 +61,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         next_path = _get_safe_next_path(str(form.get("next", "")))
         link_token = str(form.get("token", ""))
         if link_token:
-            token = await node.write(sessions.redeem_login_token, env, link_token, user_agent)
+            token = await node.write(admin_sessions.redeem_login_token, env, link_token, user_agent)
             if token is None:
                 return await render_login(
                     request,
@@ -72,17 +73,19 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         throttle.check(env.now_ms())
         # Count the attempt first, or concurrent attempts would bypass the throttle.
         throttle.record_attempt(env.now_ms(), success=False)
-        if not await node.read(sessions.verify_passphrase, str(form.get("passphrase", ""))):
+        if not await node.read(admin_sessions.verify_passphrase, str(form.get("passphrase", ""))):
             return await render_login(request, "", _("Incorrect passphrase."), 403)
         throttle.record_attempt(env.now_ms(), success=True)
-        return redirect_with_session(request, await node.write(sessions.create_session, env, user_agent), next_path)
+        return redirect_with_session(
+            request, await node.write(admin_sessions.create_session, env, user_agent), next_path
+        )
 
     def redirect_with_session(request: web.Request, token: str, next_path: str) -> web.Response:
         response = see_other(next_path)
         response.set_cookie(
-            sessions.get_session_cookie_name(node.context.member_id),
+            admin_sessions.get_session_cookie_name(node.context.member_id),
             token,
-            max_age=sessions.SESSION_MAX_AGE_MS // 1_000,
+            max_age=admin_sessions.SESSION_MAX_AGE_MS // 1_000,
             httponly=True,
             samesite="Strict",
             secure=csrf.is_https(request, node.context.config.public_url),
@@ -92,9 +95,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def log_out(request: web.Request, _form: Form) -> web.StreamResponse:
         """End the current session."""
-        await node.write(sessions.end_session, admin.get_session_token(request))
+        await node.write(admin_sessions.end_session, admin.get_session_token(request))
         response = see_other("/")
-        response.del_cookie(sessions.get_session_cookie_name(node.context.member_id))
+        response.del_cookie(admin_sessions.get_session_cookie_name(node.context.member_id))
         return response
 
     async def show_sessions(request: web.Request) -> web.StreamResponse:
@@ -103,7 +106,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
         def build(tx: Transaction, _catalog: CatalogReader) -> Json:
             now_ms = node.context.env.now_ms()
-            current = sessions.find_session(tx, token, now_ms)
+            current = admin_sessions.find_session(tx, token, now_ms)
             rows = [
                 {
                     "id": session.token_hash.hex(),
@@ -114,7 +117,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 }
                 for session in tx.sessions.list_all()
             ]
-            return {"sessions": rows, "has_passphrase": sessions.has_passphrase(tx)}
+            return {"sessions": rows, "has_passphrase": admin_sessions.has_passphrase(tx)}
 
         return await admin.render_page(request, "admin/sessions.html", build)
 
@@ -130,7 +133,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def set_passphrase(_request: web.Request, form: Form) -> web.StreamResponse:
         """Set or remove the login passphrase."""
         passphrase = form.get("passphrase", "")
-        await node.write(sessions.set_passphrase, node.context.env, passphrase)
+        await node.write(admin_sessions.set_passphrase, node.context.env, passphrase)
         return see_other("/admin/sessions", done="passphrase" if passphrase else "no_passphrase")
 
     yield web.get("/login", show_login)

@@ -16,7 +16,7 @@ from coopnode.common.i18n import translate_message
 from coopnode.common.schemas import Json
 from coopnode.core.rpc import parse_date_ms, parse_member_id
 from coopnode.governance import parsing as governance_parsing
-from coopnode.sales.cart.seller_terms import SellerTerms
+from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.storefronts import views
 from coopnode.sales.storefronts.operations import require_own_storefront
 from coopnode.sales.storefronts.rpc_schemas import (

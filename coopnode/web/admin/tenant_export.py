@@ -16,7 +16,7 @@ from coopnode.common.schemas import Json
 from coopnode.node.hosting import archive_encryption
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form
-from coopnode.web.middleware import sessions
+from coopnode.web.middleware import admin_sessions
 
 MOVE_PATH = "/admin/move"
 HOST_COMMAND_HEADER = "Coopnode-Host-Command"
@@ -24,7 +24,7 @@ HOST_COMMAND_HEADER = "Coopnode-Host-Command"
 `CLOSE_COMMAND`.
 """
 EXPORT_COMMAND, CLOSE_COMMAND = "export", "close"
-RECENT_LOGIN_MS = 15 * sessions.MINUTE_MS
+RECENT_LOGIN_MS = 15 * admin_sessions.MINUTE_MS
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -33,7 +33,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     def is_recent_login(tx: Transaction, token: str) -> bool:
         now_ms = node.context.env.now_ms()
-        session = sessions.find_session(tx, token, now_ms)
+        session = admin_sessions.find_session(tx, token, now_ms)
         return session is not None and now_ms - session.created_at_ms < RECENT_LOGIN_MS
 
     def require_tenant() -> None:

@@ -26,7 +26,7 @@ from coopnode.common.schemas import (
     PaginationRequest,
     to_json,
 )
-from coopnode.core.membership import CoopMembership
+from coopnode.core.local_coop_state import CoopMembership
 from coopnode.core.rpc import parse_member_id
 from coopnode.goal_rooms import testimonials
 from coopnode.governance.views import GovernanceView
@@ -40,7 +40,7 @@ from coopnode.web.middleware import response_cache
 from coopnode.web.middleware.responses import matches_etag, prefers_type
 from coopnode.web.monitoring import peer_status
 from coopnode.web.rendering.templates import CACHEABLE_AGES_KEY
-from coopnode.web.services import listings
+from coopnode.web.services import listing_lookup
 from coopnode.web.services.proofs import ProofService
 from coopnode.web.shop import json_ld
 
@@ -59,18 +59,20 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
         """Search the co-op's catalog. Query parameters: `q`, `limit`, `offset`."""
         params = parse_query(request, ListingSearchRequest)
         search_args = params.q, params.limit, params.offset
-        forwarded = None if params.local_only else await listings.search_remote(node, cache, *search_args)
+        forwarded = None if params.local_only else await listing_lookup.search_remote(node, cache, *search_args)
         if forwarded is not None:
             return uncached_response(request, forwarded)
         return await respond(
-            request, lambda _, catalog: listings.search_local(node, catalog, *search_args), cacheable=True
+            request, lambda _, catalog: listing_lookup.search_local(node, catalog, *search_args), cacheable=True
         )
 
     async def get_listing(request: web.Request) -> web.Response:
         """Return one listing of a member."""
         member_id, sku = parse_listing_path(request)
         params = parse_query(request, ListingDetailRequest)
-        forwarded = None if params.local_only else await listings.fetch_remote_listing(node, cache, member_id, sku)
+        forwarded = (
+            None if params.local_only else await listing_lookup.fetch_remote_listing(node, cache, member_id, sku)
+        )
         extra: Json = {}
         if params.proof:
             require_coop(node)
@@ -85,7 +87,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
             return uncached_response(request, forwarded | extra, to_json_ld)
         return await respond(
             request,
-            lambda _, catalog: listings.get_local_listing(catalog, member_id, sku) | extra,
+            lambda _, catalog: listing_lookup.get_local_listing(catalog, member_id, sku) | extra,
             to_json_ld=to_json_ld,
             cacheable=not params.proof,
         )
@@ -96,7 +98,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
         params = parse_query(request, ListingSearchRequest)
         search_args = params.q, params.limit, params.offset
         return msgpack_response(
-            await listings.search_with_proofs(node, cache, *search_args, allow_forwarding=not params.local_only)
+            await listing_lookup.search_with_proofs(node, cache, *search_args, allow_forwarding=not params.local_only)
         )
 
     async def get_listing_with_proof(request: web.Request) -> web.Response:
@@ -105,7 +107,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
         params = parse_query(request, ListingProofRequest)
         member_id = parse_member_id(params.member)
         return msgpack_response(
-            await listings.get_listing_bundle(
+            await listing_lookup.get_listing_bundle(
                 node, cache, member_id, params.sku, allow_forwarding=not params.local_only
             )
         )

@@ -14,7 +14,7 @@ from typing import Annotated, Any, Generic, Literal, TypeVar
 import msgspec
 from msgspec import Meta
 
-from coopnode.catalog import product_schemas
+from coopnode.catalog import product_api_schemas
 from coopnode.catalog import schemas as catalog_schemas
 from coopnode.common.schemas import (
     ApiRequest,
@@ -85,7 +85,7 @@ PATH_PARAMS: dict[str, Any] = {
     "block": Annotated[str, Meta(pattern="^[0-9]+$", description="Block number.")],
     "name": Annotated[str, Meta(min_length=1, description="Name of the requested item.")],
     "storefront": Annotated[str, describe_field("Storefront key.")],
-    "product_id": product_schemas.ProductId,
+    "product_id": product_api_schemas.ProductId,
     "access_token": Annotated[str, describe_field("Access token from the private link.")],
     "kind": Annotated[
         Literal["member", "policy", "charter", "office", "outcome"], describe_field("Kind of state entry to prove.")
@@ -151,16 +151,16 @@ PRODUCTS = ApiEndpoint(
     "products",
     "/api/v1/products",
     "Search products, with facets, using the ranking voted by the members.",
-    product_schemas.ProductSearchResponse,
-    product_schemas.ProductSearchRequest,
+    product_api_schemas.ProductSearchResponse,
+    product_api_schemas.ProductSearchRequest,
     requires_coop=False,
 )
 PRODUCT = ApiEndpoint(
     "product",
     "/api/v1/products/{product_id}",
     "List all offers for a product.",
-    product_schemas.ProductOffersResponse,
-    product_schemas.OfferFilterRequest,
+    product_api_schemas.ProductOffersResponse,
+    product_api_schemas.OfferFilterRequest,
     has_json_ld=True,
     requires_coop=False,
     can_return_404=True,
@@ -169,14 +169,14 @@ PROVED_PRODUCTS: ApiEndpoint[ApiResponse] = ApiEndpoint(
     "proved_products",
     "/api/v1/proved/products",
     "Search products and return their top offers with proofs.",
-    query_type=product_schemas.ProductSearchRequest,
+    query_type=product_api_schemas.ProductSearchRequest,
     media_type=MSGPACK,
 )
 PROVED_PRODUCT: ApiEndpoint[ApiResponse] = ApiEndpoint(
     "proved_product",
     "/api/v1/proved/products/{product_id}",
     "List a product's offers with proofs.",
-    query_type=product_schemas.OfferFilterRequest,
+    query_type=product_api_schemas.OfferFilterRequest,
     media_type=MSGPACK,
     can_return_404=True,
 )

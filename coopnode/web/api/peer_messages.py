@@ -16,7 +16,7 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core.post_commit import PostCommit
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.messaging import relay
-from coopnode.p2p.messaging.transport import wait_for_event
+from coopnode.p2p.messaging.http_transport import wait_for_event
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_PACKET_BATCH_BYTES
 from coopnode.protocol.messaging import envelopes as messaging_envelopes

@@ -12,7 +12,7 @@ from functools import cache
 from aiohttp import web
 
 from coopnode.catalog.models import OfferHit, ProductGrouping, ProductHit, SearchQuery, SearchResults, SearchSort
-from coopnode.catalog.product_schemas import OfferFilterRequest, ProductSearchRequest
+from coopnode.catalog.product_api_schemas import OfferFilterRequest, ProductSearchRequest
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.search.documents import CATEGORY_SEPARATOR
 from coopnode.catalog.search_service import SearchService
@@ -32,7 +32,7 @@ from coopnode.web.api.catalog import (
     uncached_response,
 )
 from coopnode.web.api.routing import bind_operation, parse_query
-from coopnode.web.services import listings, remote_products
+from coopnode.web.services import listing_lookup, search_forwarding
 from coopnode.web.shop import json_ld
 
 INVALID_PRODUCT_ID = 2**64
@@ -49,13 +49,13 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         """Search for products."""
         params = parse_query(request, ProductSearchRequest)
         query = to_search_query(params)
-        forwarded = await remote_products.search_remote_products(node, catalog_cache, params)
+        forwarded = await search_forwarding.search_remote_products(node, catalog_cache, params)
         if forwarded is not None:
             return uncached_response(request, forwarded)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             payload = format_results(catalog, get_search_service().search(tx, query))
-            return payload | {"upstream": None, "note": listings.get_partial_replica_note(node, catalog)}
+            return payload | {"upstream": None, "note": listing_lookup.get_partial_replica_note(node, catalog)}
 
         return await respond_from_snapshot(
             node, catalog_cache, request, build, etag_suffix=_get_hourly_etag_suffix(node), cacheable=True
@@ -66,7 +66,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         params, product_id = parse_query(request, OfferFilterRequest), parse_product_id(request)
         query = SearchQuery(**_get_offer_filters(params))
         forwarded = (
-            await remote_products.fetch_remote_offers(node, catalog_cache, str(product_id), params)
+            await search_forwarding.fetch_remote_offers(node, catalog_cache, str(product_id), params)
             if product_id < INVALID_PRODUCT_ID
             else None
         )
@@ -78,7 +78,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
             rows = [row for offer in offers if (row := _format_offer(catalog, offer)) is not None]
             if not rows:
                 raise NotFoundError("This product is not currently available from any seller.")
-            origin = {"upstream": None, "note": listings.get_partial_replica_note(node, catalog)}
+            origin = {"upstream": None, "note": listing_lookup.get_partial_replica_note(node, catalog)}
             return {"id": str(product_id), "offers": rows, "coverage": catalog.get_coverage(), **origin}
 
         return await respond_from_snapshot(
@@ -98,7 +98,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         """Search for products and return the first few offers of each, with Merkle proofs."""
         require_coop(node)
         query = to_search_query(parse_query(request, ProductSearchRequest))
-        cursor, body = await node.read(remote_products.build_products_bundle, get_search_service(), query)
+        cursor, body = await node.read(search_forwarding.build_products_bundle, get_search_service(), query)
         response = msgpack_response(body)
         if cursor:
             response.headers["Link"] = build_link_header(request, {"cursor": cursor})
@@ -109,7 +109,9 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         require_coop(node)
         query = SearchQuery(**_get_offer_filters(parse_query(request, OfferFilterRequest)))
         return msgpack_response(
-            await node.read(remote_products.build_offers_bundle, get_search_service(), parse_product_id(request), query)
+            await node.read(
+                search_forwarding.build_offers_bundle, get_search_service(), parse_product_id(request), query
+            )
         )
 
     yield from bind_operation(endpoints.PROVED_PRODUCTS, search_products_with_proofs)
@@ -179,7 +181,7 @@ def _get_offer_filters(params: OfferFilterRequest) -> Json:
     """Return the search query fields that filter and sort offers."""
     criteria = tuple(name.strip() for name in params.criteria.split(",") if name.strip())
     return {
-        "near": remote_products.parse_buyer_location(params),
+        "near": search_forwarding.parse_buyer_location(params),
         "criteria": criteria,
         "in_stock": bool(params.in_stock),
         "sort": SearchSort(params.sort),

@@ -31,7 +31,7 @@ from coopnode.shopping.rpc_schemas import MatchShoppingList, PlanShoppingTrip
 from coopnode.shopping.schemas import ListMatchRequest, ListMatchResponse, TripPlanRequest, TripPlanResponse
 from coopnode.web.api import catalog, endpoints
 from coopnode.web.api.routing import bind_operation, parse_json_body
-from coopnode.web.services import listings
+from coopnode.web.services import listing_lookup
 from coopnode.web.services.shopping import ShoppingService
 
 T = TypeVar("T")
@@ -103,7 +103,7 @@ class ShoppingApi:
                 lines=lines,
                 found=sum(line.found for line in lines),
                 coverage=msgspec.convert(reader.get_coverage(), CoverageSchema),
-                note=listings.get_partial_replica_note(self._node, reader),
+                note=listing_lookup.get_partial_replica_note(self._node, reader),
             )
         )
 
@@ -121,7 +121,7 @@ class ShoppingApi:
         modes = sorted(PlanningMode, key=lambda mode: mode is not selected_mode)
         return TripPlanResponse(
             plans=tuple(shopping_views.serialize_trip(plans[mode]) for mode in modes),
-            note=await self._read_catalog(lambda reader: listings.get_partial_replica_note(self._node, reader)),
+            note=await self._read_catalog(lambda reader: listing_lookup.get_partial_replica_note(self._node, reader)),
         )
 
     async def _load_member_list(self, text: str) -> ShoppingList:

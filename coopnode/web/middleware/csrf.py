@@ -18,7 +18,7 @@ from urllib.parse import urlsplit
 from aiohttp import web
 
 from coopnode.common.errors import NodeError
-from coopnode.web.middleware import sessions
+from coopnode.web.middleware import admin_sessions
 
 CSRF_FIELD = "form"
 LOCAL_HOSTNAMES = ("localhost",)
@@ -59,7 +59,7 @@ def check_origin(request: web.Request, public_url: str) -> None:
 
 def check_csrf_token(session_token: str, form: Mapping[str, object]) -> None:
     """Reject a form whose CSRF token does not belong to this session."""
-    if not sessions.is_valid_csrf_token(session_token, str(form.get(CSRF_FIELD, ""))):
+    if not admin_sessions.is_valid_csrf_token(session_token, str(form.get(CSRF_FIELD, ""))):
         raise _csrf_error()
 
 

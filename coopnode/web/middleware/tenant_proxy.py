@@ -29,11 +29,11 @@ from coopnode.node.hosting.supervisor import TenantSupervisor
 from coopnode.node.hosting.tenants import TENANT_PATH_PREFIX, HostedTenant, parse_tenant_host
 from coopnode.node.runtime import NodeRuntime
 from coopnode.web.admin.tenant_export import CLOSE_COMMAND, HOST_COMMAND_HEADER
-from coopnode.web.middleware import csrf, sessions
+from coopnode.web.middleware import admin_sessions, csrf
 from coopnode.web.middleware.rate_limit import get_client_address
 from coopnode.web.rendering import templates
 from coopnode.web.rendering.templates import LANGUAGE_COOKIE, get_cart_cookie_name
-from coopnode.web.workers.proxy import (
+from coopnode.web.workers.proxy_to_node import (
     CHUNK_BYTES,
     PROXY_TIMEOUT,
     REGENERATED_RESPONSE_HEADERS,
@@ -57,7 +57,9 @@ class TenantProxy:
         self._node = node
         self._supervisor = supervisor
         self._disk_quota = _TenantDiskQuota()
-        self._unlock_throttles: defaultdict[str, sessions.LoginThrottle] = defaultdict(sessions.LoginThrottle)
+        self._unlock_throttles: defaultdict[str, admin_sessions.LoginThrottle] = defaultdict(
+            admin_sessions.LoginThrottle
+        )
 
     def create_routes(self) -> Iterator[web.RouteDef]:
         """Return the routes that serve hosted sellers under this node's own domain."""
@@ -176,7 +178,11 @@ def _build_upstream_headers(request: web.Request, tenant: HostedTenant) -> list[
     headers = filter_proxy_headers(request.headers, hdrs.COOKIE, hdrs.ACCEPT_ENCODING)
     headers.append((hdrs.X_FORWARDED_FOR, get_client_address(request)))  # the tenant trusts this proxy only
     member_id = bytes.fromhex(tenant.member)
-    allowed_cookies = (LANGUAGE_COOKIE, sessions.get_session_cookie_name(member_id), get_cart_cookie_name(member_id))
+    allowed_cookies = (
+        LANGUAGE_COOKIE,
+        admin_sessions.get_session_cookie_name(member_id),
+        get_cart_cookie_name(member_id),
+    )
     cookies = "; ".join(f"{name}={request.cookies[name]}" for name in allowed_cookies if name in request.cookies)
     # Request an uncompressed response because it is rewritten here and compressed afterwards. Without `Via`, remote
     # clients would look like localhost, which has more privileges.

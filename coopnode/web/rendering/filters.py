@@ -17,7 +17,7 @@ from markupsafe import Markup, escape
 from coopnode.catalog import unit_prices
 from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.schemas import PriceSchema
-from coopnode.common import i18n, images, units
+from coopnode.common import i18n, image_processing, units
 from coopnode.common.money import format_amount, format_money
 from coopnode.common.schemas import Json
 from coopnode.common.units import BaseUnit
@@ -301,10 +301,12 @@ def get_listing_path(listing: Json) -> str:
 
 def get_image_path(listing: Json, size: str = "small") -> str:
     """Return the versioned local URL of a listing's first image, or "" if it has none."""
-    if not images.get_image_source(listing) or listing.get("is_verified"):  # forwarded listings are not stored here
+    if not image_processing.get_image_source(listing) or listing.get(
+        "is_verified"
+    ):  # forwarded listings are not stored here
         return ""
     path = get_listing_path(listing).replace("/listing/", "/image/", 1)
-    return f"{path}{'&' if '?' in path else '?'}size={size}&v={images.get_image_version(listing)}"
+    return f"{path}{'&' if '?' in path else '?'}size={size}&v={image_processing.get_image_version(listing)}"
 
 
 def get_hostname(url: str) -> str:

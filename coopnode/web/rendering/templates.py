@@ -22,15 +22,15 @@ from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.common import i18n
 from coopnode.common.money import format_money
 from coopnode.common.schemas import Json
-from coopnode.governance.alerts import get_alerts
+from coopnode.governance.operator_alerts import get_alerts
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.discounts.pricing import MemberPrices
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderFilter
 from coopnode.treasury import sponsors
-from coopnode.web.middleware import sessions
-from coopnode.web.rendering import filters, goal_rooms, governance, orders, treasury
+from coopnode.web.middleware import admin_sessions
+from coopnode.web.rendering import filters, goal_room_filters, governance_filters, order_filters, treasury_filters
 from coopnode.web.shop import json_ld
 
 DEFAULT_CSP = (
@@ -70,7 +70,7 @@ def get_cart_cookie_name(member_id: bytes) -> str:
 def get_visitor(request: web.Request, node: NodeRuntime) -> PageVisitor:
     """Return the visitor who sent the request."""
     path = request.rel_url.raw_path_qs if request.method in ("GET", "HEAD") else "/"
-    return PageVisitor(path, request.cookies.get(sessions.get_session_cookie_name(node.context.member_id), ""))
+    return PageVisitor(path, request.cookies.get(admin_sessions.get_session_cookie_name(node.context.member_id), ""))
 
 
 def _create_jinja_environment() -> jinja2.Environment:
@@ -83,7 +83,13 @@ def _create_jinja_environment() -> jinja2.Environment:
         lstrip_blocks=True,
     )
     jinja_env.filters.update(
-        {**filters.FILTERS, **governance.FILTERS, **orders.FILTERS, **treasury.FILTERS, **goal_rooms.FILTERS}
+        {
+            **filters.FILTERS,
+            **governance_filters.FILTERS,
+            **order_filters.FILTERS,
+            **treasury_filters.FILTERS,
+            **goal_room_filters.FILTERS,
+        }
     )
     jinja_env.tests["quota"] = lambda name: name.startswith("quota_")
     jinja_env.tests["has_image"] = filters.get_image_path
@@ -153,7 +159,7 @@ async def render_page(
 
     def render(tx: Transaction) -> web.Response:
         session = (
-            sessions.find_session(tx, visitor.session_token, node.context.env.now_ms())
+            admin_sessions.find_session(tx, visitor.session_token, node.context.env.now_ms())
             if visitor.session_token
             else None
         )
@@ -172,7 +178,7 @@ async def render_page(
             "orders_waiting": 0
             if session is None
             else tx.orders.count(OrderFilter(OrderSide.SELLER, needs_action=True)),
-            "form_token": "" if session is None else sessions.get_csrf_token(visitor.session_token),
+            "form_token": "" if session is None else admin_sessions.get_csrf_token(visitor.session_token),
         }
         return _render_html(visitor, status, template, **common, **build(tx, catalog))
 

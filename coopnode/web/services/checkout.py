@@ -25,8 +25,8 @@ from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.sales.cart import checkout, estimate
 from coopnode.sales.cart.checkout import SellerOrderDraft
 from coopnode.sales.cart.models import ShoppingCart, StorefrontReferral
-from coopnode.sales.orders import buyer
-from coopnode.sales.orders.buyer import PriceLimit
+from coopnode.sales.orders import buyer_automation
+from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.schemas import (
     CartEstimateResponse,
     SellerOrderInput,
@@ -93,7 +93,7 @@ class CheckoutService:
         customer: Mapping[str, Any],
         destination: Mapping[str, Any],
         *,
-        seat: int = buyer.GUEST_SEAT,
+        seat: int = buyer_automation.GUEST_SEAT,
     ) -> None:
         """Send an order to each seller and wait briefly for their responses.
 
@@ -103,7 +103,7 @@ class CheckoutService:
         already_placed = await node.read(
             lambda tx: bool(tx.orders.list_by_cart(checkout.hash_access_token(access_token)))
         )
-        if not already_placed and seat == buyer.GUEST_SEAT:
+        if not already_placed and seat == buyer_automation.GUEST_SEAT:
             await self._check_checkout_limit(request)
 
         def place(tx: Transaction) -> tuple[bool, PostCommit]:

@@ -9,14 +9,14 @@ from __future__ import annotations
 from coopnode.catalog.queries import CatalogCache
 from coopnode.common.errors import NotFoundError
 from coopnode.core.consensus import state_proofs
-from coopnode.core.membership import CoopMembership
+from coopnode.core.local_coop_state import CoopMembership
 from coopnode.goal_rooms import testimonials
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.goal_rooms import testimonial as room_testimonial
 from coopnode.protocol.governance import offer_proof
 from coopnode.protocol.governance.state_proofs import MEMBER_PREFIX
 from coopnode.protocol.messaging.messages import get_party_member_id
-from coopnode.web.services import listings
+from coopnode.web.services import listing_lookup
 
 MAX_CACHED_PROOFS = 100
 
@@ -51,7 +51,9 @@ class ProofService:
         """Return a listing with proofs of its contents and of its seller's membership. Raises NotFoundError."""
         state_proof = await self.get_state_proof(await self.get_committed_membership(), MEMBER_PREFIX + member_id)
         return offer_proof.encode_offer_proof(
-            await listings.get_offer_rows(self._node, self._cache, member_id, sku, allow_forwarding=allow_forwarding),
+            await listing_lookup.get_offer_rows(
+                self._node, self._cache, member_id, sku, allow_forwarding=allow_forwarding
+            ),
             state_proof,
         )
 

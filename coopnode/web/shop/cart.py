@@ -25,7 +25,7 @@ from coopnode.node.runtime import NodeRuntime
 from coopnode.sales.cart import checkout as cart_checkout
 from coopnode.sales.cart import models as cart_models
 from coopnode.sales.cart.models import CartItem, ShoppingCart, StorefrontReferral
-from coopnode.sales.orders import buyer
+from coopnode.sales.orders import buyer_automation
 from coopnode.sales.schemas import (
     ConsolidatedDeliverySchema,
     MoneyInput,
@@ -191,11 +191,11 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
         """Place the orders and redirect to the order status page."""
         csrf.check_origin(request, node.context.config.public_url)
         form = {name: str(value).strip() for name, value in (await request.post()).items()}
-        cart, seat = load_cart(request), buyer.GUEST_SEAT
+        cart, seat = load_cart(request), buyer_automation.GUEST_SEAT
         if await auth.is_logged_in(request):
             await auth.require_login(request)
             csrf.check_csrf_token(auth.get_session_token(request), form)
-            seat = buyer.MEMBER_SEAT
+            seat = buyer_automation.MEMBER_SEAT
         try:
             orders = _parse_orders(form.get("orders", ""))
             customer = _parse_customer(form, cart.country)

@@ -13,7 +13,7 @@ from aiohttp import web
 
 from coopnode.catalog import geocoding, shipping_terms
 from coopnode.catalog.models import FacetCount, ProductGrouping, SearchLocation, SearchQuery, SearchResults
-from coopnode.catalog.product_schemas import OfferFilterRequest
+from coopnode.catalog.product_api_schemas import OfferFilterRequest
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.search_service import SearchService
 from coopnode.common import i18n
@@ -32,8 +32,8 @@ from coopnode.web.api import catalog as catalog_api
 from coopnode.web.rendering import member_map
 from coopnode.web.rendering.filters import get_gross_price_minor
 from coopnode.web.rendering.templates import render_page
-from coopnode.web.services import listings as listing_service
-from coopnode.web.services import remote_products
+from coopnode.web.services import listing_lookup as listing_service
+from coopnode.web.services import search_forwarding
 from coopnode.web.shop.search_urls import WITHIN_KM, SearchParams, is_member_id
 
 PRODUCTS_PER_PAGE = 20
@@ -80,9 +80,9 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
         params = SearchParams(request.query)
         # The buyer's location is never sent to another node, so searches with one use local data.
         local_only = catalog_api.is_local_only(request) or bool(params.near)
-        remote_request = remote_products.to_products_request(params.to_query(PRODUCTS_PER_PAGE))
+        remote_request = search_forwarding.to_products_request(params.to_query(PRODUCTS_PER_PAGE))
         forwarded = (
-            None if local_only else await remote_products.search_remote_products(node, catalog_cache, remote_request)
+            None if local_only else await search_forwarding.search_remote_products(node, catalog_cache, remote_request)
         )
         if forwarded is not None:
             return await render_page(
@@ -125,7 +125,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
         forwarded = (
             None
             if catalog_api.is_local_only(request)
-            else await remote_products.fetch_remote_offers(node, catalog_cache, text, OfferFilterRequest())
+            else await search_forwarding.fetch_remote_offers(node, catalog_cache, text, OfferFilterRequest())
         )
         if forwarded is not None:
 

@@ -14,7 +14,7 @@ from coopnode.web.admin import routes
 from coopnode.web.rendering.templates import LANGUAGE_COOKIE, read_static_file
 from coopnode.web.services.checkout import CheckoutService
 from coopnode.web.services.shopping import ShoppingService
-from coopnode.web.shop import cart, catalog, goal_rooms, governance, guides, members, orders, storefronts, trips
+from coopnode.web.shop import cart, catalog, goal_rooms, governance, guide_pages, members, orders, storefronts, trips
 from coopnode.web.shop import shopping as shopping_pages
 
 STATIC_FILES = {
@@ -40,7 +40,7 @@ def create_routes(
     yield from members.create_routes(node, cache)
     yield from storefronts.create_routes(node, cache)
     yield from governance.create_routes(node, cache)
-    yield from guides.create_routes(node, cache)
+    yield from guide_pages.create_routes(node, cache)
     yield from routes.create_routes(node, cache, shopping)
     yield web.get("/language/{language}", set_language)
     for name in STATIC_FILES:

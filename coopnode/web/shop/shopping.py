@@ -27,7 +27,7 @@ from coopnode.web.admin.auth import AdminAuth, get_flash_message
 from coopnode.web.api import catalog as catalog_api
 from coopnode.web.middleware import csrf
 from coopnode.web.rendering.templates import render_page
-from coopnode.web.services import listings
+from coopnode.web.services import listing_lookup
 from coopnode.web.services.shopping import ShoppingService
 
 PATH = "/list"
@@ -83,7 +83,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
                 "found": sum(bool(match.acceptable_products) for match in matches),
                 "total": _get_cheapest_total(matches),
                 "coverage": catalog.get_coverage(),
-                "note": listings.get_partial_replica_note(node, catalog),
+                "note": listing_lookup.get_partial_replica_note(node, catalog),
             }
 
         return await render_page(node, cache, request, "shop/list_matches.html", build)

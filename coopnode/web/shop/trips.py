@@ -32,7 +32,7 @@ from coopnode.web.api import catalog as catalog_api
 from coopnode.web.rendering import member_map
 from coopnode.web.rendering.member_map import MapMarker
 from coopnode.web.rendering.templates import render_page
-from coopnode.web.services import listings
+from coopnode.web.services import listing_lookup
 from coopnode.web.services.shopping import ShoppingService
 from coopnode.web.shop.catalog import resolve_location
 from coopnode.web.shop.shopping import MultiForm, parse_list_form, read_multi_form
@@ -146,7 +146,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
                 "trip_map": trip_map,
                 "route_path": "" if trip_map is None else member_map.build_route_path(trip_map, stop_anchors),
                 "criteria": parameters.get_criteria(catalog_api.require_coop(node).roster.policy),
-                "note": listings.get_partial_replica_note(node, catalog),
+                "note": listing_lookup.get_partial_replica_note(node, catalog),
             }
 
         return await render_page(node, cache, request, "shop/trip_plan.html", build)

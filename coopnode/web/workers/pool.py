@@ -219,7 +219,7 @@ class WorkerPool:
         node, path = self.node, self.node.context.data_dir.get_socket_path(f"worker{index}.sock")
         path.unlink(missing_ok=True)
         process = await asyncio.create_subprocess_exec(
-            sys.executable, "-m", "coopnode.web.workers.local", stdin=asyncio.subprocess.PIPE
+            sys.executable, "-m", "coopnode.web.workers.local_read_worker", stdin=asyncio.subprocess.PIPE
         )
         timeout = aiohttp.ClientTimeout(total=WORKER_TIMEOUT_S)
         async with aiohttp.ClientSession(connector=aiohttp.UnixConnector(str(path)), timeout=timeout) as client:

@@ -9,17 +9,17 @@ from coopnode.protocol import encoding, validation
 from coopnode.protocol.crypto import identity
 from coopnode.protocol.crypto.identity import MemberIdentity
 from coopnode.protocol.governance import (
-    ballot_lists,
+    ballot_timeliness,
     block_validation,
     blocks,
     parameters,
     polls,
-    snapshot,
     state,
+    state_restoration,
     statements,
 )
-from coopnode.protocol.governance.actions.context import BlockContext
 from coopnode.protocol.governance.actions.poll_lifecycle import check_countable
+from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from coopnode.protocol.governance.state import CoopState
 from tests.conformance.adapters.base import VectorInput, VectorOutput, unhex
 
@@ -46,7 +46,9 @@ def action_context_from_input(inputs: VectorInput, coop_state: CoopState) -> Blo
 def state_from_input(inputs: VectorInput) -> CoopState:
     block = blocks.parse_block(statements.decode_statement_as(unhex(inputs["block"]), statements.BLOCK))
     genesis = blocks.CoopGenesis(unhex(inputs["coop"]), "", (), 0, {}, {}, b"")
-    return snapshot.restore_state(((unhex(key), unhex(value)) for key, value in inputs["rows"]), genesis, block)
+    return state_restoration.restore_state(
+        ((unhex(key), unhex(value)) for key, value in inputs["rows"]), genesis, block
+    )
 
 
 def _rows(coop_state: CoopState) -> dict[str, str]:
@@ -134,19 +136,19 @@ def op_tally(inputs: VectorInput) -> VectorOutput:
 
 def op_ballot_lists(inputs: VectorInput) -> VectorOutput:
     parts = [statements.decode_statement_as(unhex(item), statements.BALLOT_LIST) for item in inputs["ballot_list"]]
-    lists = ballot_lists.assemble_ballot_lists(parts, list(map(unhex, inputs["tellers"])))
+    lists = ballot_timeliness.assemble_ballot_lists(parts, list(map(unhex, inputs["tellers"])))
     return {"lists": {teller.hex(): [ballot_id.hex() for ballot_id in item.ids] for teller, item in lists.items()}}
 
 
 def op_ballot_selection(inputs: VectorInput) -> VectorOutput:
     ballots = [
-        ballot_lists.make_ballot_ref(statements.decode_statement_as(unhex(item), statements.BALLOT))
+        ballot_timeliness.make_ballot_ref(statements.decode_statement_as(unhex(item), statements.BALLOT))
         for item in inputs["ballots"]
     ]
-    lists = [ballot_lists.make_ballot_list(map(unhex, item)) for item in inputs["lists"]]
-    chosen = ballot_lists.select_ballots(lists, {item.ballot_id: item for item in ballots}, inputs["tellers"])
+    lists = [ballot_timeliness.make_ballot_list(map(unhex, item)) for item in inputs["lists"]]
+    chosen = ballot_timeliness.select_ballots(lists, {item.ballot_id: item for item in ballots}, inputs["tellers"])
     return {
         "counted": [item.ballot_id.hex() for item in chosen.counted],
         "equivocators": [item.hex() for item in chosen.equivocators],
-        "root": ballot_lists.hash_ballots(chosen.counted).hex(),
+        "root": ballot_timeliness.hash_ballots(chosen.counted).hex(),
     }

@@ -13,7 +13,7 @@ from typing import Any
 
 from coopnode.protocol.crypto import identity
 from coopnode.protocol.governance import blocks, state, statements
-from coopnode.protocol.governance.actions.context import BlockContext
+from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from coopnode.protocol.governance.polls import InterimResult, PollState
 from coopnode.protocol.governance.state import CoopState, MemberEntry, PolicyEntry
 from tests.conformance.vectors.builders import (

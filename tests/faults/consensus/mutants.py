@@ -10,8 +10,8 @@ from dataclasses import dataclass, replace
 from typing import Any
 from unittest import mock
 
-from coopnode.protocol.governance import ballot_lists
-from coopnode.protocol.governance.ballot_lists import BallotList, BallotRef, BallotSelection
+from coopnode.protocol.governance import ballot_timeliness
+from coopnode.protocol.governance.ballot_timeliness import BallotList, BallotRef, BallotSelection
 from coopnode.protocol.governance.simplex import (
     BlockProposal,
     ConsensusVote,
@@ -129,8 +129,8 @@ def _patch_selection(name: str, replacement: Callable[..., object]) -> Callable[
     def choose(
         lists: Iterable[BallotList], ballots: Mapping[bytes, BallotRef | None], teller_count: int
     ) -> BallotSelection:
-        with mock.patch.object(ballot_lists, name, replacement):
-            return ballot_lists.select_ballots(lists, ballots, teller_count)
+        with mock.patch.object(ballot_timeliness, name, replacement):
+            return ballot_timeliness.select_ballots(lists, ballots, teller_count)
 
     return choose
 

@@ -14,8 +14,8 @@ from dataclasses import dataclass, field
 from random import Random
 
 from coopnode.protocol.crypto.signing import SignedObject
-from coopnode.protocol.governance import ballot_lists, statements
-from coopnode.protocol.governance.ballot_lists import BallotList, BallotRef, BallotSelection
+from coopnode.protocol.governance import ballot_timeliness, statements
+from coopnode.protocol.governance.ballot_timeliness import BallotList, BallotRef, BallotSelection
 from coopnode.protocol.governance.simplex import quorum_size
 from coopnode.protocol.governance.statements import SignedStatement
 
@@ -30,7 +30,7 @@ class CountingRules:
     """How ballots are listed and counted. Each mutant disables one rule."""
 
     choose: Callable[[Iterable[BallotList], Mapping[bytes, BallotRef | None], int], BallotSelection] = (
-        ballot_lists.select_ballots
+        ballot_timeliness.select_ballots
     )
     lists_needed: Callable[[int], int] = quorum_size
     names_earlier: bool = True
@@ -105,14 +105,14 @@ class PollOracle:
         rng = self._rng
         if voter.is_honest:
             revision = len(voter.ballots)
-            earlier = ballot_lists.build_earlier_field(voter.last) if self.counting.names_earlier else b""
+            earlier = ballot_timeliness.build_earlier_field(voter.last) if self.counting.names_earlier else b""
         else:
             revision = int(rng.random() * MAX_BALLOTS)
             earlier = b"".join(previous.ballot_id for previous in voter.ballots if rng.random() < 0.5)
         ballot_id = b"ballot %25d" % (len(self._bits) + 1)
         fields = {"earlier": earlier}
         voter.last = SignedStatement(UNSIGNED, ballot_id, statements.BALLOT, voter.name, 0, revision, fields)
-        ballot = ballot_lists.make_ballot_ref(voter.last)
+        ballot = ballot_timeliness.make_ballot_ref(voter.last)
         voter.ballots.append(ballot)
         self._by_id[ballot_id] = ballot
         self._closed_before[ballot_id] = self.closed
@@ -130,10 +130,10 @@ class PollOracle:
         """Sign a teller's ballot list and return its bit."""
         ids = [ballot_id for ballot_id, bit in self._bits.items() if ballots & bit]
         if teller in self.boxes:
-            ids = ballot_lists.select_latest_ballot_ids(self._by_id[ballot_id] for ballot_id in ids)
+            ids = ballot_timeliness.select_latest_ballot_ids(self._by_id[ballot_id] for ballot_id in ids)
             ballots = sum(self._bits[ballot_id] for ballot_id in ids)
         bit = self._allocate_bit()
-        self.lists[bit] = TellerList(bit, teller, ballots, ballot_lists.make_ballot_list(ids))
+        self.lists[bit] = TellerList(bit, teller, ballots, ballot_timeliness.make_ballot_list(ids))
         if self._log is not None:
             self._log(f"member {teller} lists ballots {', '.join(map(_format_ballot_id, ids))}")
         return bit

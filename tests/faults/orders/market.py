@@ -30,9 +30,9 @@ from coopnode.protocol.messaging.messages import DirectMessage
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
-from coopnode.sales.orders import buyer as order_buyer
+from coopnode.sales.orders import buyer_automation as order_buyer
 from coopnode.sales.orders import handlers as order_handlers
-from coopnode.sales.orders.buyer import PriceLimit
+from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.rpc_schemas import (
     SubmitOrderAction,
 )

@@ -83,26 +83,26 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/common/images.py",
+        "coopnode/common/image_processing.py",
         (
             '            if image.width * image.height > MAX_PIXELS.get(image_format or "", 0):',
             "            if False:",
-            "unit/common/test_images.py::test_decompression_bomb_is_rejected",
+            "unit/common/test_image_processing.py::test_decompression_bomb_is_rejected",
         ),
         (
             '            if image_format == "JPEG" and data.count(_JPEG_SCAN_MARKER) > MAX_JPEG_SCANS:',
             "            if False:",
-            "unit/common/test_images.py::test_jpeg_with_too_many_scans_is_rejected",
+            "unit/common/test_image_processing.py::test_jpeg_with_too_many_scans_is_rejected",
         ),
         (
             '        flattened.save(output, "WEBP", quality=_WEBP_QUALITY)',
             '        flattened.save(output, "WEBP", quality=_WEBP_QUALITY, exif=image.info.get("exif", b""))',
-            "unit/common/test_images.py::test_metadata_is_stripped_and_orientation_applied",
+            "unit/common/test_image_processing.py::test_metadata_is_stripped_and_orientation_applied",
         ),
         (
             "    except Exception as error:",
             "    except KeyError as error:",
-            "unit/common/test_images.py::test_non_image_is_rejected",
+            "unit/common/test_image_processing.py::test_non_image_is_rejected",
         ),
     ),
     *_in_file(
@@ -148,11 +148,11 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/core/rollback_reports.py",
+        "coopnode/core/database_rollback_reports.py",
         (
             "meta.set_int(LOSS_CONFIRMED_KEY, now_ms)",
             "pass",
-            "unit/core/test_rollback_reports.py::test_confirmed_reporter_is_trusted_again",
+            "unit/core/test_database_rollback_reports.py::test_confirmed_reporter_is_trusted_again",
         ),
     ),
     *_in_file(
@@ -164,11 +164,11 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/goal_rooms/key_rotation.py",
+        "coopnode/goal_rooms/key_announcements.py",
         (
             "if not key_number or not mailbox.can_send:",
             "if True:",
-            "unit/goal_rooms/test_key_rotation.py::test_entry_signed_with_rotated_key_is_rejected",
+            "unit/goal_rooms/test_key_announcements.py::test_entry_signed_with_rotated_key_is_rejected",
         ),
     ),
     *_in_file(
@@ -201,7 +201,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/governance/alerts.py",
+        "coopnode/governance/operator_alerts.py",
         (
             'effect["kind"] != "rekey"',
             "True",
@@ -277,14 +277,14 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             " | run_history.get_recorded_ids(\n        tx.meta, run_history.DUPLICATE_RUN_IDS_KEY\n    )",
             "",
-            "unit/p2p/test_service.py::test_replayed_duplicate_proof_does_not_undo_takeover",
+            "unit/p2p/test_gossip_service.py::test_replayed_duplicate_proof_does_not_undo_takeover",
         ),
         (
             "duplicate_nodes.verify_duplicate_proof(\n"
             "                report.proof, context.require_membership().coop_id, context.keys.identity\n"
             "            )",
             "report.instance",
-            "unit/p2p/test_service.py::test_unproven_duplicate_claim_does_not_halt_node",
+            "unit/p2p/test_gossip_service.py::test_unproven_duplicate_claim_does_not_halt_node",
         ),
     ),
     *_in_file(
@@ -292,7 +292,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "        self._failed_ms[member_id, name] = self._host.context.env.monotonic_ms()",
             "        pass",
-            "unit/common/test_images.py::test_failed_fetch_is_not_repeated",
+            "unit/common/test_image_processing.py::test_failed_fetch_is_not_repeated",
         ),
     ),
     *_in_file(
@@ -491,7 +491,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "        if summary.hash != expected.hash:",
             "        if False:",
-            "unit/p2p/test_service.py::test_mismatched_chunk_closes_session_and_is_not_stored",
+            "unit/p2p/test_gossip_service.py::test_mismatched_chunk_closes_session_and_is_not_stored",
         ),
     ),
     *_in_file(
@@ -682,7 +682,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/web/middleware/sessions.py",
+        "coopnode/web/middleware/admin_sessions.py",
         (
             "    session = tx.sessions.get(_hash_token(token))",
             '    session = tx.sessions.get(_hash_token(token)) or SessionRow(b"", now_ms, now_ms, "")',

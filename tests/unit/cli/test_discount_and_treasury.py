@@ -8,7 +8,7 @@ import pytest
 
 from coopnode.protocol.treasury.sales_reports import BilledAmounts
 from coopnode.protocol.treasury.statements import MemberStatement, StatementDiscrepancy, StatementLine, StatementRun
-from coopnode.treasury import statements
+from coopnode.treasury import billing_statements
 from tests.unit.cli.runner import NodeCli
 
 
@@ -69,7 +69,7 @@ def test_monthly_statement_shows_amounts_due(member: NodeCli, monkeypatch: pytes
         (other, "EUR"): MemberStatement(10_000),
     }
     monkeypatch.setattr(
-        statements, "load_statements", lambda *_: StatementRun(by_member, (line,), (mismatch,), {"EUR": 200})
+        billing_statements, "load_statements", lambda *_: StatementRun(by_member, (line,), (mismatch,), {"EUR": 200})
     )
     output = member.invoke("treasury", "statement", "2026-12").stdout
     for text in (

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.sales.orders import seller
+from coopnode.sales.orders import seller_automation
 from tests.unit.cli.runner import NodeCli
 from tests.unit.sales import order_environment
 from tests.unit.sales.group_buy_environment import GroupBuyEnvironment
@@ -33,7 +33,7 @@ def open_offline_cli(market: OrderEnvironment | GroupBuyEnvironment, name: str) 
 @pytest.fixture
 def assume_synced(monkeypatch: pytest.MonkeyPatch) -> None:
     """Let a stopped node accept and number orders as if it had synced with its peers."""
-    monkeypatch.setattr(seller, "require_synced", lambda context: None)
+    monkeypatch.setattr(seller_automation, "require_synced", lambda context: None)
 
 
 def test_accepting_orders_requires_a_running_node(market: OrderEnvironment) -> None:

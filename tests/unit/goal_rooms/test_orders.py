@@ -13,7 +13,7 @@ from coopnode.goal_rooms.rpc_schemas import GetRoomShoppingList
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.sales.cart import checkout
 from coopnode.sales.cart.checkout import SellerOrderDraft
-from coopnode.sales.orders.buyer import PriceLimit
+from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.rpc_schemas import (
     BuyItems,
     GetOrder,

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from coopnode.common.data_dir import write_durably
-from coopnode.governance.alerts import get_alerts
+from coopnode.governance.operator_alerts import get_alerts
 from coopnode.node import disk_full
 from coopnode.node.runtime import NodeRuntime
 from coopnode.storage import Database, StorageUnavailableError, Transaction, open_database

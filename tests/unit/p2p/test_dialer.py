@@ -17,7 +17,7 @@ from coopnode.node import runtime
 from coopnode.p2p import dialer as p2p_dialer
 from coopnode.p2p.connection import PeerConnection, PeerSocket
 from coopnode.p2p.dialer import PeerDialer
-from coopnode.p2p.service import GossipService
+from coopnode.p2p.gossip_service import GossipService
 from coopnode.protocol.governance import statements
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.protocol.p2p.overlay import OverlayConnection

@@ -29,7 +29,7 @@ from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.crypto import signing
 from coopnode.protocol.limits import MAX_PROVED_BYTES
 from coopnode.storage import Transaction
-from coopnode.web.services import listings
+from coopnode.web.services import listing_lookup
 from tests.support.network import LiveCluster, LiveNode, run_canary, run_cluster, wait_until
 from tests.support.rpc import rpc
 from tests.unit.web.harness import listing_record, stock_record
@@ -496,9 +496,11 @@ async def test_full_node_forwards_nothing(tmp_path: Path) -> None:
 
 async def test_forwarded_queries_cannot_be_forwarded_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Otherwise two partial replicas could pass a query back and forth."""
-    spies = {name: AsyncMock(wraps=getattr(listings, name)) for name in ("search_with_proofs", "get_listing_bundle")}
+    spies = {
+        name: AsyncMock(wraps=getattr(listing_lookup, name)) for name in ("search_with_proofs", "get_listing_bundle")
+    }
     for name, spy in spies.items():
-        monkeypatch.setattr(listings, name, spy)
+        monkeypatch.setattr(listing_lookup, name, spy)
     async with run_shops(tmp_path) as (_, anna, bert, _):
         assert await bert.node.forwarder.search("nails", 10, 0) is not None
         assert await bert.node.forwarder.fetch_listing(anna.context.member_id, NAILS) is not None

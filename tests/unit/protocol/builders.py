@@ -26,7 +26,7 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import block_validation, statements
 from coopnode.protocol.governance import blocks as governance_blocks
 from coopnode.protocol.governance.actions import poll_lifecycle
-from coopnode.protocol.governance.actions.context import BlockContext
+from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from coopnode.protocol.governance.blocks import Block, FinalityCertificate
 from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.governance.polls import PollResult, PollState

@@ -9,11 +9,11 @@ import pytest
 
 from coopnode.simulator import runner
 from coopnode.simulator.connection import SimulatedConnection
-from coopnode.simulator.ingest import SimulatedWriter
+from coopnode.simulator.gossip_ingest import SimulatedWriter
 from coopnode.simulator.node import SimulatedNode
 from coopnode.simulator.parameters import SimulationParameters, apply_overrides
+from coopnode.simulator.peer_sessions import SimulatedSync
 from coopnode.simulator.scenarios.chaos import MAX_DUPLICATE_RATE, draw_fault_profile
-from coopnode.simulator.sync import SimulatedSync
 
 SEEDS = range(20)
 

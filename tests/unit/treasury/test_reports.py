@@ -19,7 +19,7 @@ from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.governance.parameters import PolicyValue
 from coopnode.protocol.governance.state import PolicyEntry
 from coopnode.protocol.treasury import sales
-from coopnode.sales.orders import monthly_totals, seller
+from coopnode.sales.orders import seller_automation, treasury_reporting
 from coopnode.sales.orders.rpc_schemas import (
     BuyItems,
     GetOrder,
@@ -67,7 +67,7 @@ def publish_all_accounts(transport: FakeTransport) -> None:
 
 def write_accounts(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
     box = MessageBox(tx, context)
-    monthly_totals.publish_accounts(box)
+    treasury_reporting.publish_accounts(box)
     return None, box.post_commit
 
 
@@ -118,7 +118,7 @@ def test_quoted_fee_applies_despite_later_fee_change(transport: FakeTransport) -
 
 def test_fee_is_owed_even_if_the_quote_omits_it(transport: FakeTransport, monkeypatch: pytest.MonkeyPatch) -> None:
     set_policy(transport.net, "fee_bp", 200)
-    monkeypatch.setattr(seller, "parameters", SimpleNamespace(get_int_parameter=lambda *_: 0))
+    monkeypatch.setattr(seller_automation, "parameters", SimpleNamespace(get_int_parameter=lambda *_: 0))
     buy_flour(transport, "cara", 3)
     publish_all_accounts(transport)
     assert get_member_totals(transport.net.run_operation("bert", rpc(GetTreasuryReport)), "anna")["fee"] == "0.60 EUR"

@@ -13,7 +13,7 @@ from coopnode.governance.rpc_schemas import CommentOnProposal
 from coopnode.node.rpc_schemas import SetProfile
 from coopnode.sales.cart import checkout
 from coopnode.sales.cart.checkout import SellerOrderDraft
-from coopnode.sales.orders.buyer import PriceLimit
+from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.storefronts.rpc_schemas import AddSectionItem, SetSection, SetStorefront
 from coopnode.web.api.endpoints import ApiEndpoint
 from tests.support.members import InMemoryCoop

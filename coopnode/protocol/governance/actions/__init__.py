@@ -12,7 +12,7 @@ from typing import Any
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import scheduled_effects
 from coopnode.protocol.governance.actions import membership_changes, poll_lifecycle
-from coopnode.protocol.governance.actions.context import BlockContext
+from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from coopnode.protocol.governance.state import CoopState
 
 Action = dict[str, Any]

@@ -14,7 +14,7 @@ from coopnode.protocol.crypto import identity
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import admission, parameters, statements
-from coopnode.protocol.governance.actions.context import BlockContext
+from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from coopnode.protocol.governance.member_effects import record_key_change
 from coopnode.protocol.governance.state import ACTIVE, DORMANT, LEFT, CoopState
 from coopnode.protocol.governance.statements import (

@@ -14,8 +14,8 @@ from typing import Any
 from coopnode.protocol import validation
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance import ballot_lists, effects, parameters, polls, statements, tally
-from coopnode.protocol.governance.actions.context import BlockContext
+from coopnode.protocol.governance import ballot_timeliness, effects, parameters, polls, statements, tally
+from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from coopnode.protocol.governance.charter import RULE_BOUNDS
 from coopnode.protocol.governance.member_effects import suspend_pending_expulsion
 from coopnode.protocol.governance.polls import PollState, PollTally
@@ -186,7 +186,7 @@ def build_count_action(
         "poll": poll.poll_id,
         "count_index": poll.count_index,
         "lists": [list(entry) for entry in sorted(lists)],
-        "ballots": ballot_lists.hash_ballots(map(ballot_lists.make_ballot_ref, ballots)),
+        "ballots": ballot_timeliness.hash_ballots(map(ballot_timeliness.make_ballot_ref, ballots)),
         "voted": bytes(bits),
         "result": encode_count_result(
             tally.count_choices(poll.question, [ballot.fields["choice"] for ballot in ballots])
@@ -219,7 +219,7 @@ def _recount(
     ballots: Any, root: bytes, voters: list[bytes], result: CountResult, poll: PollState, state: CoopState
 ) -> None:
     if (
-        ballot_lists.hash_ballots(map(ballot_lists.make_ballot_ref, ballots)) != root
+        ballot_timeliness.hash_ballots(map(ballot_timeliness.make_ballot_ref, ballots)) != root
         or [ballot.member_id for ballot in ballots] != voters
     ):
         raise ProtocolError(RejectionReason.WRONG_COUNT, "the ballots do not match the count's hash or voter bitmap")

@@ -10,9 +10,9 @@ from typing import Any
 
 import pytest
 
-from coopnode.core import membership
+from coopnode.core import local_coop_state
 from coopnode.core.consensus import state_proofs
-from coopnode.core.membership import CoopMembership
+from coopnode.core.local_coop_state import CoopMembership
 from coopnode.protocol.encoding import decode
 from coopnode.protocol.governance import block_validation, blocks
 from coopnode.protocol.governance import state_proofs as governance_state_proofs
@@ -87,7 +87,7 @@ def create_chain(tmp_path: Path) -> Iterator[Any]:
     def create(founders: int, **policy: Any) -> StoredChain:
         built = make_coop(founders, **{"wait_ms": 0, "poll_extension_ms": 0, "dormant_ms": 0, **policy})
         stores.append(open_database(tmp_path / f"{len(stores)}.db"))
-        initial = membership.membership_from_genesis(built.genesis)
+        initial = local_coop_state.membership_from_genesis(built.genesis)
         stores[-1].write(lambda tx: tx.blocks.append(0, built.coop_id, built.genesis.bundle))
         return StoredChain(**vars(built), store=stores[-1], stored_membership=initial)
 

@@ -10,7 +10,7 @@ import pytest
 from coopnode.core.ingest.pipeline import IngestStatus
 from coopnode.governance.members.rpc_schemas import RotateKey
 from coopnode.protocol.errors import RejectionReason
-from coopnode.protocol.governance import ballot_lists, statements
+from coopnode.protocol.governance import ballot_timeliness, statements
 from coopnode.protocol.governance.statements import BALLOT, BALLOT_LIST, EXHIBIT
 from coopnode.protocol.limits import EPOCHS_PER_KEY
 from coopnode.protocol.p2p.items import GossipItem, ItemKind
@@ -200,7 +200,7 @@ def test_teller_listing_unavailable_ballot_does_not_stall_tally(five_members: In
     five_members.stop("emil")
     five_members.clock.tick(3 / 60)
     emil = open_member(five_members.get_data_dir("emil"), five_members.clock, "a liar")
-    [part] = ballot_lists.encode_list_parts([bytes(32)], poll=bytes.fromhex(poll), count_index=0)
+    [part] = ballot_timeliness.encode_list_parts([bytes(32)], poll=bytes.fromhex(poll), count_index=0)
     false_list = sign_statement(emil, BALLOT_LIST, revision=2**60, **part)
     emil.close()
     five_members.submit_items("anna", None, ItemKind.STATEMENT, false_list)

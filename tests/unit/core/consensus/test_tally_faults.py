@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable
 import pytest
 
 from coopnode.governance.rpc_schemas import GetProposal
-from coopnode.protocol.governance import ballot_lists, statements
+from coopnode.protocol.governance import ballot_timeliness, statements
 from coopnode.protocol.p2p.items import GossipItem, ItemKind
 from tests.support.members import InMemoryCoop, decode_statement, sign_statement
 from tests.support.rpc import rpc
@@ -67,7 +67,9 @@ def tally_with_byzantine_teller(
     net.is_lost = is_lost
     for revision in range(14):
         for name in net.get_online_names():
-            for part in ballot_lists.encode_list_parts(lists(ballots, name, revision), poll=poll_id, count_index=0):
+            for part in ballot_timeliness.encode_list_parts(
+                lists(ballots, name, revision), poll=poll_id, count_index=0
+            ):
                 net.submit_items(
                     name,
                     None,
@@ -87,7 +89,7 @@ def test_teller_changing_its_list_does_not_stall_tally(net: InMemoryCoop) -> Non
 
 
 def test_lists_based_on_a_changing_list_are_resent_in_full(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(ballot_lists, "BALLOT_LIST_PART_IDS", 1)
+    monkeypatch.setattr(ballot_timeliness, "BALLOT_LIST_PART_IDS", 1)
 
     def lists(ballots: list[bytes], name: str, revision: int) -> list[bytes]:
         return [*ballots, hashlib.sha256(b"%d" % revision).digest()]

@@ -9,7 +9,7 @@ from urllib.parse import parse_qs
 
 from aiohttp import web
 
-from coopnode.inventory.feeds.requests import FeedRequest, FeedResponse
+from coopnode.inventory.feeds.connector_protocol import FeedRequest, FeedResponse
 from coopnode.inventory.feeds.shopify import API_VERSION
 
 CLIENT_CREDENTIALS = "client-id:client-secret"

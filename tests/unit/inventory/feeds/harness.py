@@ -14,16 +14,16 @@ from aiohttp import web
 
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
+from coopnode.inventory.feeds.connector_protocol import ConnectorSteps, FeedRequest, FeedResponse, ProductBatch
 from coopnode.inventory.feeds.http_client import FeedHttpClient
 from coopnode.inventory.feeds.operations import get_feed_log
-from coopnode.inventory.feeds.requests import ConnectorSteps, FeedRequest, FeedResponse, ProductBatch
 from coopnode.inventory.feeds.rpc_schemas import AddFeed, GetFeedLog, RemoveFeed
 from coopnode.inventory.feeds.run_log import FeedRunResult, FeedTrigger
 from coopnode.inventory.feeds.scheduler import FeedScheduler
 from coopnode.inventory.importers import reader as import_reader
 from coopnode.inventory.rpc_schemas import GetInventoryItem, ListInventory
 from coopnode.storage import Transaction
-from coopnode.storage.tables.feed_sales import FeedSaleRow, FeedSaleStatus
+from coopnode.storage.tables.sales_writeback import FeedSaleRow, FeedSaleStatus
 from tests.support.members import FakeClock, InMemoryCoop
 from tests.support.rpc import rpc
 

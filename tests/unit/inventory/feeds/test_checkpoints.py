@@ -12,7 +12,7 @@ from coopnode.inventory.feeds.checkpoints import (
     parse_cursor,
     parse_timestamp_s,
 )
-from coopnode.inventory.feeds.requests import FeedResponse
+from coopnode.inventory.feeds.connector_protocol import FeedResponse
 
 NOON_S = 1_767_268_800
 NOON = {"date": "Thu, 01 Jan 2026 12:00:00 GMT"}

@@ -9,9 +9,8 @@ import pytest
 from aiohttp import web
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.inventory.feeds import file_source, http_client, requests
-from coopnode.inventory.feeds.http_client import FeedHttpClient
-from coopnode.inventory.feeds.requests import (
+from coopnode.inventory.feeds import connector_protocol, file_source, http_client
+from coopnode.inventory.feeds.connector_protocol import (
     ConnectorSteps,
     FeedDelay,
     FeedRequest,
@@ -19,6 +18,7 @@ from coopnode.inventory.feeds.requests import (
     FeedSourceError,
     with_retries,
 )
+from coopnode.inventory.feeds.http_client import FeedHttpClient
 from coopnode.inventory.feeds.rpc_schemas import GetFeedLog, ListFeeds
 from coopnode.inventory.feeds.run_log import FeedRunStatus, FeedTrigger
 from coopnode.p2p.address_policy import AddressKind, AddressPolicy
@@ -68,7 +68,7 @@ async def test_busy_source_is_retried_and_failure_reported(member: FeedHarness) 
         "Nothing was found at this URL. Check that it is correct.",
     )
     assert str((await member.run_feed()).error_message).startswith("The source is not responding")
-    assert len(member.waited_s) == 2 + requests.MAX_ATTEMPTS - 1
+    assert len(member.waited_s) == 2 + connector_protocol.MAX_ATTEMPTS - 1
     assert len(member.stock()) == 3
 
 
@@ -152,7 +152,7 @@ def test_non_idempotent_request_is_not_retried() -> None:
     conversation = with_retries(single_request())
     assert isinstance(next(conversation), FeedRequest)
     with pytest.raises(FeedSourceError, match="is not responding"):
-        conversation.send(FeedResponse(requests.NO_RESPONSE))
+        conversation.send(FeedResponse(connector_protocol.NO_RESPONSE))
 
 
 @pytest.mark.parametrize(

@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 from aiohttp import web
 
-from coopnode.inventory.feeds import requests
+from coopnode.inventory.feeds import connector_protocol
+from coopnode.inventory.feeds.connector_protocol import FeedRequest, FeedResponse, FeedSourceError
 from coopnode.inventory.feeds.models import FeedConfig, FeedKind
-from coopnode.inventory.feeds.requests import FeedRequest, FeedResponse, FeedSourceError
 from coopnode.inventory.feeds.run_log import FeedRunStatus
 from coopnode.inventory.feeds.woocommerce import WooCommerceConnector
 from coopnode.inventory.importers.reader import ImportedListing, read_listings
@@ -326,7 +326,7 @@ async def test_shop_without_variations_endpoint_always_gets_full_run(
 async def test_unreachable_shop_is_retried(member: FeedHarness) -> None:
     member.add_feed("http://127.0.0.1:9", name="shop", kind="woocommerce", secret=KEYS)
     assert "is not responding" in str((await member.run_feed("shop")).error_message)
-    assert len(member.waited_s) == requests.MAX_ATTEMPTS - 1
+    assert len(member.waited_s) == connector_protocol.MAX_ATTEMPTS - 1
 
 
 async def test_taxes_are_imported(member: FeedHarness) -> None:

@@ -17,7 +17,7 @@ from coopnode.core.context import open_context
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.node.hosting import archive, archive_encryption
 from coopnode.storage.image_store import ImageStore
-from coopnode.web.middleware import sessions
+from coopnode.web.middleware import admin_sessions
 from tests.support.rpc import rpc
 from tests.unit.web.harness import LocalCoop
 
@@ -31,8 +31,8 @@ def exported(tmp_path: Path) -> tuple[DataDirectory, Path, str]:
     coop = LocalCoop(tmp_path)
     (shop,) = coop.create("mill")
     shop.run_operation(rpc(AddListing), sku="P1", listing={"title": "Blue jug"})
-    shop.context.write(sessions.create_session, ENV, "a browser")
-    shop.context.write(sessions.create_login_token, ENV)
+    shop.context.write(admin_sessions.create_session, ENV, "a browser")
+    shop.context.write(admin_sessions.create_login_token, ENV)
     data_dir = shop.context.data_dir
     (data_dir.path / "images" / "own" / "0a").mkdir(parents=True)
     (data_dir.path / "images" / "own" / "0a" / IMAGE_HASH).write_bytes(b"image")

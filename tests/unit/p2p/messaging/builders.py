@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from coopnode.p2p.messaging.contact_details import get_contact
+from coopnode.p2p.messaging.addresses_and_relays import get_contact
 from coopnode.protocol.messaging import envelopes, messages
 from coopnode.protocol.messaging.messages import DirectMessage
 from tests.support.members import MemberNode

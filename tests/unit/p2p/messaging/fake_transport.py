@@ -10,7 +10,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.p2p.messaging import delivery, outbox
 from coopnode.p2p.messaging import relay as messaging_relay
-from coopnode.p2p.messaging.contact_details import build_messaging_fields
+from coopnode.p2p.messaging.addresses_and_relays import build_messaging_fields
 from coopnode.p2p.messaging.outbox import DeliveryBatch
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.messaging import envelopes as messaging_envelopes

@@ -9,7 +9,7 @@ from typing import Any, TypeVar
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.p2p.messaging.delivery import MessageDeliveryService
-from coopnode.p2p.messaging.transport import RELAY_FETCH_PATH, MessageTransport
+from coopnode.p2p.messaging.http_transport import RELAY_FETCH_PATH, MessageTransport
 from coopnode.protocol.messaging import envelopes
 from coopnode.storage import Transaction
 from coopnode.storage.tables.peers import PeerAddressRow

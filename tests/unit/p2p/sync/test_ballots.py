@@ -12,7 +12,7 @@ from coopnode.governance import audit
 from coopnode.p2p.query_forwarding import ForwardingHost, QueryForwarder
 from coopnode.p2p.sync.ballots import fetch_ballots
 from coopnode.protocol.encoding import encode
-from coopnode.web.api import peer_bootstrap
+from coopnode.web.api import chain_and_joining
 from tests.support.members import InMemoryCoop, MemberNode
 from tests.support.voting import run_poll, sync_all
 
@@ -31,7 +31,7 @@ class FakeBallotFetcher:
     async def _fetch(self, path: str) -> bytes | None:
         poll, _, after = path.rpartition("/")[2].partition("?after=")
         response = self._other.context.database.read(
-            peer_bootstrap._read_ballots, bytes.fromhex(poll), bytes.fromhex(after)
+            chain_and_joining._read_ballots, bytes.fromhex(poll), bytes.fromhex(after)
         )
         return encode(self._tamper(response))
 
@@ -68,5 +68,5 @@ def test_new_member_recounts_with_fetched_ballots(net: InMemoryCoop, spoil: Any,
 
 
 def test_ballots_are_fetched_in_batches(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(peer_bootstrap, "MAX_ITEMS", 2)
+    monkeypatch.setattr(chain_and_joining, "MAX_ITEMS", 2)
     test_new_member_recounts_with_fetched_ballots(net, lambda response: response, True)

@@ -6,7 +6,7 @@ import pytest
 
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.governance import state
-from coopnode.protocol.governance.actions.context import BlockContext
+from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from tests.unit.protocol.builders import (
     CoopHarness,
     IdentityScenario,

@@ -10,7 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance import blocks, scheduled_effects, snapshot
+from coopnode.protocol.governance import blocks, scheduled_effects, state_restoration
 from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.governance.polls import PollState
 from tests.unit.protocol.builders import (
@@ -192,7 +192,7 @@ def test_invariants_hold_after_any_action_sequence(founders: int, steps: list[tu
         next_ms = scheduled_effects.next_due_ms(state)
         assert next_ms is None or next_ms > harness.now_ms
         block = blocks.decode_certificate(harness.chain[-1]).blocks[-1]
-        assert snapshot.restore_state(state.rows(), harness.genesis, block) == state
+        assert state_restoration.restore_state(state.rows(), harness.genesis, block) == state
 
 
 def test_most_action_factories_produce_valid_actions() -> None:

@@ -22,8 +22,8 @@ from coopnode.protocol.treasury import sales
 from coopnode.sales.group_buys import labels
 from coopnode.sales.group_buys import service as group_buy_service
 from coopnode.sales.group_buys.rpc_schemas import CancelGroupBuy
-from coopnode.sales.orders import buyer
-from coopnode.sales.orders.buyer import PriceLimit
+from coopnode.sales.orders import buyer_automation
+from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.rpc_schemas import (
     GetOrder,
     ListOrders,
@@ -293,7 +293,7 @@ def request_raw_share(
     def write(tx: Transaction, context: NodeContext) -> tuple[bytes, PostCommit]:
         mailbox = MessageBox(tx, context)
         agreed = PriceLimit(10_000, "EUR")
-        return buyer.request_quote(
+        return buyer_automation.request_quote(
             mailbox, bert, items, {"group_buy": group_buy}, {}, bytes(16), seat=seat, price_limit=agreed
         ), mailbox.post_commit
 

@@ -12,8 +12,8 @@ from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.rpc_schemas import ListInventory, SetStock
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog.records import LISTING
-from coopnode.sales.orders import buyer, reservations
-from coopnode.sales.orders.buyer import PriceLimit
+from coopnode.sales.orders import buyer_automation, reservations
+from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.reservations import RESERVATION_COOLDOWN_MS, RESERVATION_TTL_MS
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderTable
@@ -182,8 +182,15 @@ def test_guest_and_member_cannot_both_get_the_last_unit(order_env: OrderEnvironm
 
     def order_as_guest(tx: Transaction, _: NodeContext) -> tuple[bytes, PostCommit]:
         box, agreed = MessageBox(tx, context), PriceLimit(1_000, "EUR")
-        thread_id = buyer.request_quote(
-            box, context.member_id, [("flour", 1)], {}, {}, bytes(16), seat=buyer.GUEST_SEAT, price_limit=agreed
+        thread_id = buyer_automation.request_quote(
+            box,
+            context.member_id,
+            [("flour", 1)],
+            {},
+            {},
+            bytes(16),
+            seat=buyer_automation.GUEST_SEAT,
+            price_limit=agreed,
         )
         return thread_id, box.post_commit
 

@@ -8,7 +8,7 @@ from typing import Any, cast
 
 import pytest
 
-from coopnode.sales.cart.seller_terms import SellerTerms
+from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.invoices import service as invoice_service
 from coopnode.sales.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.sales.orders import tax_exemptions

@@ -15,7 +15,7 @@ from coopnode.node.rpc_schemas import SetProfile
 from coopnode.sales.cart import checkout, estimate
 from coopnode.sales.cart.checkout import SellerOrderDraft
 from coopnode.sales.cart.models import CartItem, ShoppingCart
-from coopnode.sales.orders.buyer import PriceLimit
+from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.shipping import consolidation
 from coopnode.sales.shipping.rpc_schemas import SetPickupRoute, SetShippingMethod
 from coopnode.storage import Transaction

@@ -16,8 +16,8 @@ from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.node.rpc_schemas import SetProfile
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog.records import POLICY
-from coopnode.sales.orders import buyer
-from coopnode.sales.orders.buyer import PriceLimit
+from coopnode.sales.orders import buyer_automation
+from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.rpc_schemas import (
     GetOrder,
 )
@@ -132,11 +132,13 @@ def test_route_is_ordered_after_all_sellers_accept(net: InMemoryCoop) -> None:
         box, cart_id = MessageBox(tx, context), bytes(16)
         pickup_limit = PriceLimit(250, "EUR", "pick-up", collector_id=hub)
         thread_ids = [
-            buyer.request_quote(box, net[name].member_id, [("flour", 1)], {}, {}, cart_id, price_limit=pickup_limit)
+            buyer_automation.request_quote(
+                box, net[name].member_id, [("flour", 1)], {}, {}, cart_id, price_limit=pickup_limit
+            )
             for name in ("anna", "bert")
         ]
         where = {"stops": stops, "place": {"lat_e7": destination.lat_e7, "lon_e7": destination.lon_e7}}
-        route_thread_id = buyer.request_quote(
+        route_thread_id = buyer_automation.request_quote(
             box, hub, [("cargo bike", 1)], where, {}, cart_id, price_limit=PriceLimit(500, "EUR")
         )
         return [*thread_ids, route_thread_id], box.post_commit

@@ -20,12 +20,12 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.orders import commissions, events
 from coopnode.protocol.orders.commissions import COMMISSION
-from coopnode.sales.cart.seller_terms import SellerTerms
+from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.orders.rpc_schemas import (
     GetOrder,
     SubmitOrderAction,
 )
-from coopnode.sales.orders.seller import QUOTE_TTL_MS
+from coopnode.sales.orders.seller_automation import QUOTE_TTL_MS
 from coopnode.sales.storefronts import sections
 from coopnode.sales.storefronts.rpc_schemas import (
     GetStorefront,

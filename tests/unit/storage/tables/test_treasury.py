@@ -7,7 +7,7 @@ from pathlib import Path
 
 from coopnode.protocol.treasury.sales_reports import MemberTotals
 from coopnode.storage import open_database
-from coopnode.storage.tables.treasury_sales import TreasurySaleRow
+from coopnode.storage.tables.own_trades import TreasurySaleRow
 
 ANNA, THREAD = b"a" * 20, b"t" * 16
 SALE = TreasurySaleRow(b"s" * 32, THREAD, 202612, "EUR", ANNA, False, 1_000, 20, 1)

@@ -18,7 +18,7 @@ from coopnode.governance.rpc_schemas import CreateProposal, GetProposal
 from coopnode.inventory.rpc_schemas import GetInventoryItem, ListInventory
 from coopnode.storage.tables.sessions import SessionTable
 from coopnode.web.admin import inventory_import
-from coopnode.web.middleware import csrf, sessions
+from coopnode.web.middleware import admin_sessions, csrf
 from tests.support.rpc import rpc
 from tests.unit.web.harness import (
     HttpResponse,
@@ -58,11 +58,11 @@ class AdminSession:
 
 
 def session_cookie_name(node: RunningNode) -> str:
-    return sessions.get_session_cookie_name(node.node.context.member_id)
+    return admin_sessions.get_session_cookie_name(node.node.context.member_id)
 
 
 async def new_login_token(node: RunningNode) -> str:
-    return await node.node.write(sessions.create_login_token, node.node.context.env)
+    return await node.node.write(admin_sessions.create_login_token, node.node.context.env)
 
 
 async def submit_login(node: RunningNode, headers: dict[str, str] | None = None, **fields: str) -> HttpResponse:
@@ -77,7 +77,7 @@ def session_token(response: HttpResponse, node: RunningNode) -> str:
 
 async def log_in_admin(node: RunningNode) -> AdminSession:
     token = session_token(await submit_login(node, token=await new_login_token(node)), node)
-    return AdminSession(node, token, sessions.get_csrf_token(token))
+    return AdminSession(node, token, admin_sessions.get_csrf_token(token))
 
 
 @pytest.fixture
@@ -129,15 +129,15 @@ async def test_unconsumed_login_link_would_be_reusable(node: RunningNode, monkey
 
 async def test_login_links_and_sessions_expire(node: RunningNode, coop: LocalCoop) -> None:
     link = await new_login_token(node)
-    coop.clock.ahead_ms += sessions.LOGIN_LINK_TTL_MS + 1
+    coop.clock.ahead_ms += admin_sessions.LOGIN_LINK_TTL_MS + 1
     assert (await submit_login(node, token=link)).status == 403
     member = await log_in_admin(node)
     assert (await member.get("/admin")).status == 200
-    coop.clock.ahead_ms += sessions.SESSION_IDLE_TIMEOUT_MS + 1
+    coop.clock.ahead_ms += admin_sessions.SESSION_IDLE_TIMEOUT_MS + 1
     assert (await member.get("/admin")).headers["Location"] == "/login?next=%2Fadmin"
     member = await log_in_admin(node)
-    for _ in range(sessions.SESSION_MAX_AGE_MS // sessions.SESSION_IDLE_TIMEOUT_MS * 2 + 1):
-        coop.clock.ahead_ms += sessions.SESSION_IDLE_TIMEOUT_MS // 2
+    for _ in range(admin_sessions.SESSION_MAX_AGE_MS // admin_sessions.SESSION_IDLE_TIMEOUT_MS * 2 + 1):
+        coop.clock.ahead_ms += admin_sessions.SESSION_IDLE_TIMEOUT_MS // 2
         last = await member.get("/admin")
     assert last.status == 303  # even an active session has a maximum lifetime
 
@@ -225,15 +225,15 @@ async def test_each_defense_stops_its_attack(
 async def test_passphrase_guessing_is_throttled(
     node: RunningNode, coop: LocalCoop, defended: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    await node.node.write(sessions.set_passphrase, node.node.context.env, PASSPHRASE)
+    await node.node.write(admin_sessions.set_passphrase, node.node.context.env, PASSPHRASE)
     if not defended:
-        monkeypatch.setattr(sessions.LoginThrottle, "check", lambda *_: None)
-    for _ in range(sessions.MAX_FREE_ATTEMPTS):
+        monkeypatch.setattr(admin_sessions.LoginThrottle, "check", lambda *_: None)
+    for _ in range(admin_sessions.MAX_FREE_ATTEMPTS):
         assert "Incorrect passphrase." in parse_page(await submit_login(node, passphrase="guess"), 403).text
     response = await submit_login(node, passphrase=PASSPHRASE)
     assert response.status == (429 if defended else 303)
     assert session_token(await submit_login(node, token=await new_login_token(node)), node)  # a login link still works
-    coop.clock.ahead_ms += 2 * sessions.MINUTE_MS
+    coop.clock.ahead_ms += 2 * admin_sessions.MINUTE_MS
     assert session_token(await submit_login(node, passphrase=PASSPHRASE), node)
 
 

@@ -14,7 +14,7 @@ from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.protocol.orders.models import OrderState
 from coopnode.sales.cart import checkout
 from coopnode.sales.cart.checkout import SellerOrderDraft
-from coopnode.sales.orders.buyer import PriceLimit
+from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.rpc_schemas import (
     GetOrder,
     SubmitOrderAction,

@@ -12,8 +12,8 @@ import pytest
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.sales.orders import buyer
-from coopnode.sales.orders.buyer import PriceLimit
+from coopnode.sales.orders import buyer_automation
+from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.rpc_schemas import (
     GetOrder,
 )
@@ -190,7 +190,9 @@ async def test_seller_sees_who_picks_up_the_order(market: OrderEnvironment) -> N
 
     def request_quote(tx: Transaction, context: NodeContext) -> tuple[str, PostCommit]:
         mailbox, price_limit = MessageBox(tx, context), PriceLimit(10_000, "EUR", "pick-up", collector_id=hub)
-        thread_id = buyer.request_quote(mailbox, anna, [("salt", 1)], {}, {}, b"b" * 16, price_limit=price_limit)
+        thread_id = buyer_automation.request_quote(
+            mailbox, anna, [("salt", 1)], {}, {}, b"b" * 16, price_limit=price_limit
+        )
         return thread_id.hex(), mailbox.post_commit
 
     order = market.post.execute("bert", request_quote)

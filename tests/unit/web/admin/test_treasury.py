@@ -18,11 +18,11 @@ from coopnode.protocol.treasury.sales_reports import (
     SalesTotal,
 )
 from coopnode.protocol.treasury.statements import MemberStatement, StatementDiscrepancy, StatementLine, StatementRun
+from coopnode.treasury import billing_statements as treasury_statements
 from coopnode.treasury import reports
-from coopnode.treasury import statements as treasury_statements
 from coopnode.treasury.rpc_schemas import TreasuryMonthView
 from coopnode.treasury.totals import LedgerSnapshot
-from coopnode.web.rendering import treasury
+from coopnode.web.rendering import treasury_filters
 from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node
 from tests.unit.web.shop.test_catalog import parse_page
@@ -124,11 +124,11 @@ async def test_sponsor_is_shown_only_if_policy_allows(
 def test_chart_bars_stay_within_bounds() -> None:
     euros = partial(PriceSchema.from_minor, currency="EUR")
     months = [TreasuryMonthView(202612, euros(0), euros(minor), euros(50)) for minor in (0, 1, 100)]
-    chart = treasury.build_monthly_chart(months, 200)
+    chart = treasury_filters.build_monthly_chart(months, 200)
     assert [bar["height"] for bar in chart["bars"]] == [0, 25, 1, 25, 50, 25]
     assert all(bar["y"] + bar["height"] == 100 and bar["x"] + chart["bar_width"] <= 1_000 for bar in chart["bars"])
     assert chart["line_y"] == 0
-    assert treasury.build_monthly_chart([], 0)["bars"] == []
+    assert treasury_filters.build_monthly_chart([], 0)["bars"] == []
 
 
 async def test_treasurer_views_and_settles_a_statement(

@@ -11,13 +11,13 @@ import pytest
 from coopnode.core.post_commit import PostCommit
 from coopnode.sales.cart import checkout as cart_checkout
 from coopnode.sales.cart.checkout import SellerOrderDraft
-from coopnode.sales.orders import buyer
+from coopnode.sales.orders import buyer_automation
 from coopnode.sales.orders.rpc_schemas import (
     ListOrders,
 )
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from coopnode.storage import Transaction
-from coopnode.web.middleware import sessions
+from coopnode.web.middleware import admin_sessions
 from coopnode.web.services import checkout
 from tests.support.rpc import rpc
 from tests.unit.shopping.builders import create_default_coop
@@ -181,12 +181,14 @@ async def test_member_orders_are_hidden_from_the_api(shop: RunningNode) -> None:
     share = SellerOrderDraft(bytes.fromhex(members[CORNER]), (("tin", 1),), None)
 
     def buy(tx: Transaction) -> tuple[bool, PostCommit]:
-        return cart_checkout.check_out(tx, shop.node.context, ORDER_TOKEN, [share], {}, {}, seat=buyer.MEMBER_SEAT)
+        return cart_checkout.check_out(
+            tx, shop.node.context, ORDER_TOKEN, [share], {}, {}, seat=buyer_automation.MEMBER_SEAT
+        )
 
     assert await shop.node.run_action(buy)
     assert (await shop.get(f"/api/v1/orders/{ORDER_TOKEN}")).status == 404
-    token = await shop.node.write(sessions.create_session, shop.node.context.env, "test")
-    cookie = {"Cookie": f"{sessions.get_session_cookie_name(shop.node.context.member_id)}={token}"}
+    token = await shop.node.write(admin_sessions.create_session, shop.node.context.env, "test")
+    cookie = {"Cookie": f"{admin_sessions.get_session_cookie_name(shop.node.context.member_id)}={token}"}
     assert (await shop.get(f"/order/{ORDER_TOKEN}", headers=cookie)).status == 200, (
         "the member sees it on the order page"
     )

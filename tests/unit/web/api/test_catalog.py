@@ -31,7 +31,7 @@ from coopnode.protocol.encoding import encode
 from coopnode.protocol.limits import MAX_QUANTITY_MILLI, STREAM_PUBLIC
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.web import app
-from coopnode.web.api import catalog, peer_bootstrap
+from coopnode.web.api import catalog, chain_and_joining
 from coopnode.web.control_socket import ControlServer
 from coopnode.web.middleware import responses
 from coopnode.web.monitoring.peer_status import list_peers
@@ -546,7 +546,7 @@ async def test_failed_peer_connection_closes_only_its_socket(
 
 
 def raised_problem_types() -> set[str]:
-    sources = (Path(str(module.__file__)) for module in (catalog, app, peer_bootstrap, core_rpc, responses))
+    sources = (Path(str(module.__file__)) for module in (catalog, app, chain_and_joining, core_rpc, responses))
     return {kind for source in sources for kind in re.findall(r'\bcode="([a-z_]+)"', source.read_text("utf-8"))}
 
 

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from coopnode.core.context import NodeContext
-from coopnode.p2p.messaging import contact_details, keys
-from coopnode.p2p.messaging.transport import MESSAGES_PATH, MSGPACK_CONTENT_TYPE, RELAY_FETCH_PATH
+from coopnode.p2p.messaging import addresses_and_relays, keys
+from coopnode.p2p.messaging.http_transport import MESSAGES_PATH, MSGPACK_CONTENT_TYPE, RELAY_FETCH_PATH
 from coopnode.protocol.limits import MAX_PACKET_BATCH_BYTES
 from coopnode.protocol.messaging import envelopes, messages
 from coopnode.storage import Transaction
@@ -79,7 +79,7 @@ def encrypted_envelope(author: NodeContext, to: NodeContext) -> bytes:
         coop_id=coop_id,
         seed=seed,
     )
-    recipient = author.database.read(contact_details.get_contact, to.member_id)
+    recipient = author.database.read(addresses_and_relays.get_contact, to.member_id)
     assert recipient is not None
     return envelopes.encrypt_envelope(
         message,

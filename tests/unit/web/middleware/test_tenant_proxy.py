@@ -18,7 +18,7 @@ from coopnode.node.hosting import archive_encryption
 from coopnode.node.hosting.supervisor import TenantSupervisor
 from coopnode.node.hosting.tenants import HostedTenant
 from coopnode.web.admin import tenant_export
-from coopnode.web.middleware import rate_limit, sessions, tenant_proxy
+from coopnode.web.middleware import admin_sessions, rate_limit, tenant_proxy
 from tests.support.rpc import rpc
 from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, running_node
 
@@ -91,14 +91,14 @@ async def nodes(tmp_path: Path) -> AsyncIterator[tuple[RunningNode, RunningNode,
 
 async def log_in(host: RunningNode, tenant: RunningNode) -> tuple[str, str]:
     """Log in to the tenant's admin pages and return the session cookie and CSRF token."""
-    token = await tenant.node.write(sessions.create_login_token, tenant.node.context.env)
+    token = await tenant.node.write(admin_sessions.create_login_token, tenant.node.context.env)
     response = await host.request("POST", "/at/mill/login", data={"token": token}, headers={"Origin": host.url})
     assert (response.status, response.headers["Location"]) == (303, "/at/mill/admin")
     set_cookie = response.headers["Set-Cookie"]
     assert "Path=/at/mill" in set_cookie
     assert "HttpOnly" in set_cookie
     cookie = set_cookie.partition(";")[0]
-    return cookie, sessions.get_csrf_token(cookie.partition("=")[2])
+    return cookie, admin_sessions.get_csrf_token(cookie.partition("=")[2])
 
 
 async def test_links_are_rewritten_to_the_tenant_prefix(nodes: tuple[RunningNode, RunningNode, FakeSupervisor]) -> None:
@@ -156,7 +156,7 @@ async def test_host_cookies_are_not_forwarded(
         return headers
 
     monkeypatch.setattr(tenant_proxy, "_build_upstream_headers", spy)
-    host_cookie = f"{sessions.get_session_cookie_name(host.node.context.member_id)}=secret"
+    host_cookie = f"{admin_sessions.get_session_cookie_name(host.node.context.member_id)}=secret"
     await host.get("/at/mill/admin", headers={"Cookie": f"{host_cookie}; {cookie}; language=de"})
     assert seen == [f"language=de; {cookie}"]
 
@@ -243,7 +243,7 @@ async def test_tenant_subdomain_is_a_separate_site(
     moved = await host.get("/at/mill/admin/stock?q=x")
     assert (moved.status, moved.headers["Location"]) == (308, "http://mill.shops.example/admin/stock?q=x")
     site_headers = {"Host": "mill.shops.example", "Origin": "http://mill.shops.example"}
-    token = await tenant.node.write(sessions.create_login_token, tenant.node.context.env)
+    token = await tenant.node.write(admin_sessions.create_login_token, tenant.node.context.env)
     entered = await host.request("POST", "/login", data={"token": token}, headers=site_headers)
     assert (entered.status, entered.headers["Location"]) == (303, "/admin")
     cookie = entered.headers["Set-Cookie"].partition(";")[0]
@@ -265,7 +265,7 @@ async def test_unlock_attempts_are_throttled(nodes: tuple[RunningNode, RunningNo
     host, _, supervisor = nodes
     supervisor.passphrase = "seven brown loaves"
     headers = {"Origin": host.url}
-    for _ in range(sessions.MAX_FREE_ATTEMPTS):
+    for _ in range(admin_sessions.MAX_FREE_ATTEMPTS):
         assert (await host.request("POST", "/at/mill/unlock", data={"passphrase": "x"}, headers=headers)).status == 403
     right = await host.request("POST", "/at/mill/unlock", data={"passphrase": "seven brown loaves"}, headers=headers)
     assert right.status == 429

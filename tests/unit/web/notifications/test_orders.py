@@ -24,7 +24,7 @@ from coopnode.node.notifications.channels import SmtpServer
 from coopnode.node.rpc_schemas import ChannelTestResult
 from coopnode.sales.cart import checkout
 from coopnode.sales.cart.checkout import SellerOrderDraft
-from coopnode.sales.orders.buyer import PriceLimit
+from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.storage.tables.notifications import GuestEmailConsent
 from tests.unit.sales import order_environment
 from tests.unit.sales.order_environment import OrderEnvironment

@@ -14,7 +14,7 @@ from coopnode.sales.orders.rpc_schemas import (
     ListOrders,
 )
 from coopnode.sales.shipping.rpc_schemas import SetPickupRoute, SetShippingMethod
-from coopnode.web.middleware import csrf, sessions
+from coopnode.web.middleware import admin_sessions, csrf
 from coopnode.web.services import checkout
 from tests.support.rpc import rpc
 from tests.unit.shopping.builders import create_default_coop
@@ -199,8 +199,8 @@ async def test_guest_orders_respect_the_hourly_setting(shop: RunningNode) -> Non
 
 async def test_logged_in_member_orders_in_its_own_name(shop: RunningNode) -> None:
     guest, members = GuestBrowser(shop), await member_ids(shop)
-    token = await shop.node.write(sessions.create_session, shop.node.context.env, "test")
-    guest.cookies[sessions.get_session_cookie_name(shop.node.context.member_id)] = token
+    token = await shop.node.write(admin_sessions.create_session, shop.node.context.env, "test")
+    guest.cookies[admin_sessions.get_session_cookie_name(shop.node.context.member_id)] = token
     await guest.add_to_cart((members[HARDWARE], "soap", 2), (members[MILL], "w1", 1))
     page = await guest.page("/cart/checkout")
     assert "You are ordering as The Mill" in page.text

@@ -8,7 +8,7 @@ import pytest
 
 from coopnode.governance.rpc_schemas import CommentOnProposal, ConcludeProposal
 from coopnode.governance.schemas import PolicyHistoryEntrySchema, TallySchema
-from coopnode.web.rendering import governance
+from coopnode.web.rendering import governance_filters
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, cast_ballots, open_poll, run_poll
@@ -131,7 +131,7 @@ async def test_about_policy_and_minutes_pages(four_members: InMemoryCoop) -> Non
     [(0, "0"), (400_000, "4"), (333_328, "3.33"), (50_000, "0.5"), (120_000_000, "1,200"), (999, "0")],
 )
 def test_fractional_vote_counts_are_shortened(parts: int, written: str) -> None:
-    assert governance.format_ranked_votes(parts) == written
+    assert governance_filters.format_ranked_votes(parts) == written
 
 
 def test_runoff_column_has_two_entries() -> None:
@@ -141,7 +141,7 @@ def test_runoff_column_has_two_entries() -> None:
         chosen=("b",),
         rounds=(("scores", (), (0, 1), (9, 8, 1)), ("runoff", (0, 1), (1,), (3, 4))),
     )
-    table = governance.build_rounds_table(tally, ["a", "b", "c"])
+    table = governance_filters.build_rounds_table(tally, ["a", "b", "c"])
     assert table["columns"] == ["Points", "Runoff votes"]
     assert [row["cells"] for row in table["rows"]] == [["9", "3"], ["8", "4"], ["1", ""]]
     assert [row["chosen"] for row in table["rows"]] == [False, True, False]
@@ -152,4 +152,4 @@ def test_policy_history_is_drawn_as_steps() -> None:
         PolicyHistoryEntrySchema(value=value, text="", block=0, since_ms=since_ms, proposal=None)
         for value, since_ms in ((0, 0), (200, 500), (100, 750))
     ]
-    assert governance.build_step_chart(history, 1_000) == "M0 100H500V0H750V50H1000"
+    assert governance_filters.build_step_chart(history, 1_000) == "M0 100H500V0H750V50H1000"

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from coopnode.protocol.errors import RejectionReason
-from coopnode.protocol.governance import ballot_lists, polls
+from coopnode.protocol.governance import ballot_timeliness, polls
 from coopnode.protocol.governance.actions import poll_lifecycle
 from coopnode.protocol.governance.charter import DAY_MS, DEFAULT_RULES
 from coopnode.protocol.governance.polls import PollResult, PollState
@@ -289,7 +289,7 @@ def test_count_with_invalid_ballot_is_rejected() -> None:
     harness, poll = make_closed_poll()
     action = harness.make_count_action(poll, harness.make_ballots(poll, "y"))
     invalid_ballots = [harness.make_ballot(poll, harness.get_member(poll.voters[0]), "maybe")]
-    root = ballot_lists.hash_ballots(map(ballot_lists.make_ballot_ref, invalid_ballots))
+    root = ballot_timeliness.hash_ballots(map(ballot_timeliness.make_ballot_ref, invalid_ballots))
     harness.ballots[root] = invalid_ballots
     with raises_rejection(RejectionReason.WRONG_CHOICE):
         harness.commit_block({**action, "ballots": root})

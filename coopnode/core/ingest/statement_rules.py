@@ -1,0 +1,251 @@
+"""Rules for each kind of signed statement (proposal, ballot, ...) beyond shape and signature.
+
+Each validator returns the statement's topic, the key under which related statements are stored. Statements are
+validated against the co-op state after the latest finalized block. Anything that a block already includes or could
+never include is rejected, since it would otherwise be relayed forever.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+
+from coopnode.core.ingest.consensus_message_limits import CONSENSUS_TOPIC, ConsensusVoteLimiter
+from coopnode.core.local_coop_state import CoopMembership
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.governance import admission, effects, parameters, polls, statements
+from coopnode.protocol.governance.actions import poll_lifecycle
+from coopnode.protocol.governance.polls import PollState
+from coopnode.protocol.governance.state import DORMANT, AttestationEntry, CoopState
+from coopnode.protocol.governance.statements import SignedStatement
+from coopnode.protocol.limits import COMMENT_WINDOW_MS
+from coopnode.protocol.p2p.items import ItemKind
+from coopnode.storage import Transaction
+
+OFF_CHAIN_KINDS = frozenset({statements.CONTACT, statements.COMMENT, statements.OUTCOME})
+"""Kinds of signed statement that no block depends on; they stay valid after a key rotation."""
+NON_ACTION_KINDS = frozenset(
+    {
+        statements.CONTACT,
+        statements.BALLOT,  # the tally uses the tellers' ballot lists
+        statements.COMMENT,
+        statements.OUTCOME,
+        statements.BLOCK,
+        statements.ACCEPT,
+        statements.SKIP,
+        statements.FINAL,
+        statements.RECONVENE,
+    }
+)
+"""Kinds of signed statement that blocks never include, so their arrival needs no new block proposal."""
+
+
+@dataclass(frozen=True, slots=True)
+class ValidationContext:
+    """The transaction, co-op state and time that a signed statement is validated against."""
+
+    tx: Transaction
+    membership: CoopMembership
+    now_ms: int
+    reconvened_state: CoopState | None = None
+    """The co-op state with replacement tellers, while unresponsive ones are being replaced."""
+    vote_limiter: ConsensusVoteLimiter | None = None
+    """Limits on tellers' votes, if they are enforced."""
+
+    @property
+    def roster(self) -> CoopState:
+        """The co-op state after the latest finalized block."""
+        return self.membership.roster
+
+    def iter_statements(self, topic: bytes, kind: str) -> Iterable[SignedStatement]:
+        """Yield the signed statements of one kind stored under *topic* (a poll ID or a keyword)."""
+        stored = (statements.decode_statement(item.data) for item in self.tx.gossip_items.list_by_topic(topic))
+        return (statement for statement in stored if statement.kind == kind)
+
+
+def validate_statement(statement: SignedStatement, validation: ValidationContext) -> bytes:
+    """Check a signed statement against the rules for its kind; return the topic (index key) to store it under.
+
+    Raises ProtocolError: superseded if a block includes this statement or a newer one, unknown_proposal if it should be
+    retried later, or a reason specific to its kind.
+    """
+    if statement.kind not in OFF_CHAIN_KINDS:
+        validation.roster.check_key_epoch(statement)
+    validator = _VALIDATORS.get(statement.kind)
+    return statement.kind.encode() if validator is None else validator(statement, validation)
+
+
+def check_author(statement: SignedStatement, state: CoopState) -> None:
+    """Raise ProtocolError (not_member) if a statement's author is no member. Applications and ballots are exempt."""
+    if statement.kind not in (statements.APPLICATION, statements.BALLOT) and not state.is_member(statement.member_id):
+        raise ProtocolError(
+            RejectionReason.NOT_MEMBER, f"the author of the {statement.kind} is not a member of the co-op"
+        )
+
+
+def _validate_invitation(invitation: SignedStatement, validation: ValidationContext) -> bytes:
+    used = validation.roster.invitation_uses.get(invitation.slot, 0)
+    if validation.roster.time_ms > invitation.fields["until_ms"] or used >= invitation.fields["uses"]:
+        raise ProtocolError(RejectionReason.SUPERSEDED, "the invitation has expired or has been used up")
+    return invitation.kind.encode()
+
+
+def _validate_application(application: SignedStatement, validation: ValidationContext) -> bytes:
+    if application.member_id in validation.roster.members:
+        raise ProtocolError(RejectionReason.SUPERSEDED, "the applicant is already on the roster")
+    admission.verify_application(application.signed.to_bytes(), validation.roster)
+    invitation_data = validation.tx.gossip_items.get_by_slot(ItemKind.STATEMENT, application.fields["invitation"])
+    if invitation_data is None:  # not received yet, or used up and dropped; `_validate_invitation` tells which
+        raise ProtocolError(RejectionReason.UNKNOWN_PROPOSAL, "the invitation for this application is not known yet")
+    admission.check_invitation(invitation_data, application, validation.roster, validation.membership.get_identity)
+    return application.kind.encode()
+
+
+# Member voting
+
+
+def _validate_proposal(proposal: SignedStatement, validation: ValidationContext) -> bytes:
+    if proposal.statement_id in validation.roster.polls or proposal.statement_id in validation.roster.outcomes:
+        raise ProtocolError(RejectionReason.SUPERSEDED, "the proposal is already in the chain")
+    effects.get_effect_definition(proposal)
+    return proposal.kind.encode()
+
+
+def _validate_second(second: SignedStatement, validation: ValidationContext) -> bytes:
+    proposal_id = bytes(second.fields["proposal"])
+    if proposal_id in validation.roster.polls or proposal_id in validation.roster.outcomes:
+        raise ProtocolError(RejectionReason.SUPERSEDED, "the proposal has already been put to a vote")
+    _require_proposal(proposal_id, validation)
+    return proposal_id
+
+
+def _validate_comment(statement: SignedStatement, validation: ValidationContext) -> bytes:
+    """Validate a comment on a proposal, or the proposer's summary of the outcome."""
+    proposal_id = bytes(statement.fields["proposal"])
+    _require_proposal(proposal_id, validation)
+    return proposal_id
+
+
+def _require_proposal(proposal_id: bytes, validation: ValidationContext) -> None:
+    outcome = validation.roster.outcomes.get(proposal_id)
+    if outcome is not None and outcome.time_ms + COMMENT_WINDOW_MS <= validation.roster.time_ms:
+        raise ProtocolError(RejectionReason.POLL_CLOSED, "the poll closed too long ago")
+    if (
+        outcome is None
+        and proposal_id not in validation.roster.polls
+        and not validation.tx.gossip_items.contains(proposal_id)
+    ):
+        raise ProtocolError(RejectionReason.UNKNOWN_PROPOSAL, "the proposal is not known yet")
+
+
+def _validate_ballot(ballot: SignedStatement, validation: ValidationContext) -> bytes:
+    poll = validation.roster.require_open_poll(ballot.fields["proposal"])
+    polls.check_ballot(ballot, poll)
+    poll_lifecycle.check_countable(ballot, poll, validation.roster)
+    # Use the closing time, not the next tally time: there may be an earlier tally whose block is late.
+    if validation.now_ms > poll.closes_at_ms + parameters.get_int_parameter(
+        validation.roster.policy, "ballot_grace_ms"
+    ):
+        raise ProtocolError(
+            RejectionReason.COUNT_IN_PROGRESS, "the poll is being tallied; the ballot is deferred in case it continues"
+        )
+    return poll.poll_id
+
+
+def get_ballot_list_time_ms(poll: PollState, state: CoopState) -> int:
+    """Return when tellers publish the ballots they received: just after a poll closes, to allow for transit."""
+    assert poll.due_ms is not None
+    return poll.due_ms + parameters.get_int_parameter(state.policy, "ballot_grace_ms")
+
+
+def _validate_ballot_list(statement: SignedStatement, validation: ValidationContext) -> bytes:
+    """Validate a teller's list of the ballots it received in time, or its republished copies of them."""
+    poll = validation.roster.require_open_poll(statement.fields["poll"])
+    if statement.fields["count_index"] < poll.count_index:
+        raise ProtocolError(RejectionReason.SUPERSEDED, "this tally is already in the chain")
+    if statement.fields["count_index"] > poll.count_index:
+        raise ProtocolError(RejectionReason.UNKNOWN_PROPOSAL, "the previous tally is not known yet")
+    _require_teller(statement, validation.reconvened_state or validation.roster)
+    return poll.poll_id
+
+
+# Consensus
+
+
+def _validate_consensus_message(statement: SignedStatement, validation: ValidationContext) -> bytes:
+    """Validate a block proposal or a teller's vote."""
+    state = validation.roster
+    if (
+        validation.reconvened_state is not None
+        and statement.fields["teller_epoch"] == validation.reconvened_state.teller_epoch
+    ):
+        state = validation.reconvened_state
+    if (statement.fields["teller_epoch"], statement.fields["slot"]) <= (state.teller_epoch, state.slot):
+        raise ProtocolError(RejectionReason.SUPERSEDED, "this slot is already finalized")
+    if statement.fields["teller_epoch"] > state.teller_epoch:
+        raise ProtocolError(RejectionReason.UNKNOWN_PROPOSAL, "the block that appoints these tellers is not known yet")
+    _require_teller(statement, state)
+    if validation.vote_limiter is not None:
+        validation.vote_limiter.check(statement, validation.tx, state)
+    return CONSENSUS_TOPIC
+
+
+def _require_teller(statement: SignedStatement, state: CoopState) -> None:
+    if statement.member_id not in state.tellers:
+        raise ProtocolError(RejectionReason.NOT_ENTITLED, f"only a teller can send a {statement.kind}")
+
+
+def _validate_reconvene(statement: SignedStatement, validation: ValidationContext) -> bytes:
+    parent = bytes(statement.fields["parent"])
+    if parent != validation.roster.block_id and not validation.tx.gossip_items.contains(parent):
+        raise ProtocolError(
+            RejectionReason.WRONG_PARENT, "the parent is neither the latest block nor a known block proposal"
+        )
+    if not validation.roster.is_active(statement.member_id):
+        raise ProtocolError(RejectionReason.NOT_ENTITLED, "only active members can reconvene the co-op")
+    return statement.kind.encode()
+
+
+# Membership status and attestations
+
+
+def _validate_status_change(statement: SignedStatement, validation: ValidationContext) -> bytes:
+    entry = validation.roster.members[statement.member_id]
+    if statement.fields["slot"] < entry.since_slot or (
+        statement.kind == statements.REACTIVATE and entry.status != DORMANT
+    ):
+        raise ProtocolError(RejectionReason.SUPERSEDED, "the chain already has this or a newer statement")
+    return statement.kind.encode()
+
+
+def _validate_attestation(statement: SignedStatement, validation: ValidationContext) -> bytes:
+    fields = statement.fields
+    existing = validation.roster.attested.get((fields["about"], fields["criterion"]), ())
+    if AttestationEntry(statement.member_id, fields["until_ms"]) in existing or (
+        not fields["until_ms"] and all(attestation.attester_id != statement.member_id for attestation in existing)
+    ):
+        raise ProtocolError(RejectionReason.SUPERSEDED, "the chain already has this attestation")
+    admission.check_attestation(statement, validation.roster)
+    return statement.kind.encode()
+
+
+_VALIDATORS: dict[str, Callable[[SignedStatement, ValidationContext], bytes]] = {
+    statements.INVITATION: _validate_invitation,
+    statements.APPLICATION: _validate_application,
+    statements.PROPOSAL: _validate_proposal,
+    statements.SECOND: _validate_second,
+    statements.COMMENT: _validate_comment,
+    statements.OUTCOME: _validate_comment,
+    statements.BALLOT: _validate_ballot,
+    statements.BALLOT_LIST: _validate_ballot_list,
+    statements.EXHIBIT: _validate_ballot_list,
+    statements.BLOCK: _validate_consensus_message,
+    statements.ACCEPT: _validate_consensus_message,
+    statements.SKIP: _validate_consensus_message,
+    statements.FINAL: _validate_consensus_message,
+    statements.RECONVENE: _validate_reconvene,
+    statements.LEAVE: _validate_status_change,
+    statements.REACTIVATE: _validate_status_change,
+    statements.RETURN: _validate_status_change,
+    statements.ATTESTATION: _validate_attestation,
+}

@@ -1,0 +1,144 @@
+"""The local view of the co-op: founding data (genesis), state after the latest block, and members' keys.
+
+The view is immutable, so any thread may read it. A new finalized block or key change produces a new one.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+
+from coopnode.protocol.crypto import identity
+from coopnode.protocol.crypto.identity import IdentityStatement, MemberIdentity
+from coopnode.protocol.encoding import decode, encode
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.governance import block_validation, blocks, state, state_proofs, state_restoration
+from coopnode.protocol.governance.actions.validation_inputs import BallotLookup, BlockContext, no_ballots
+from coopnode.protocol.governance.blocks import CoopGenesis, FinalityCertificate
+from coopnode.protocol.governance.state import CoopState
+from coopnode.protocol.p2p.items import ItemKind
+from coopnode.storage import Transaction
+
+log = logging.getLogger(__name__)
+SNAPSHOT_INTERVAL_SLOTS = 32
+"""Number of consensus rounds (slots) between snapshots of the co-op state."""
+
+
+@dataclass(frozen=True, slots=True)
+class CoopMembership:
+    """The co-op's founding data, current state and members' keys: all that is needed to validate signed data."""
+
+    genesis: CoopGenesis
+    roster: CoopState
+    identities: Mapping[bytes, MemberIdentity]
+
+    @property
+    def coop_id(self) -> bytes:
+        """The co-op ID."""
+        return self.genesis.coop_id
+
+    def get_identity(self, member_id: bytes) -> MemberIdentity | None:
+        """Return a member's public keys and key history, or None if they are unknown."""
+        return self.identities.get(member_id)
+
+    def build_block_context(self, get_ballots: BallotLookup = no_ballots) -> BlockContext:
+        """Return the lookups of member keys and ballots that are needed to validate blocks."""
+        return BlockContext(self.get_identity, get_ballots)
+
+    def apply_certificate(
+        self, certificate: FinalityCertificate, get_ballots: BallotLookup = no_ballots
+    ) -> CoopMembership:
+        """Verify the next batch of finalized blocks and return the resulting view of the co-op.
+
+        Raises ProtocolError as specified in protocol/spec/consensus.md.
+        """
+        new_state = block_validation.verify_certificate(certificate, self.roster, self.build_block_context(get_ballots))
+        return replace(
+            self,
+            roster=new_state,
+            identities={**self.identities, **self.build_block_context().get_updated_identities(new_state)},
+        )
+
+    def with_identities(self, new_identities: Mapping[bytes, MemberIdentity]) -> CoopMembership:
+        """Return a copy of this view of the co-op with the members' keys replaced by *new_identities*."""
+        return replace(self, identities=new_identities)
+
+
+def membership_from_genesis(genesis: CoopGenesis) -> CoopMembership:
+    """Return the view of a co-op at its founding: its genesis, initial state and founders' keys."""
+    return CoopMembership(
+        genesis, state.create_genesis_state(genesis), {founder.member_id: founder for founder in genesis.founders}
+    )
+
+
+def load_membership(tx: Transaction) -> CoopMembership | None:
+    """Load the co-op's state and members' keys from the database; return None if the node has no co-op.
+
+    The latest snapshot is verified against the block that commits to it, and later blocks are replayed.
+    """
+    bundle = tx.blocks.get_genesis()
+    if bundle is None:
+        return None
+    coop_id = tx.meta.get("coop_id")
+    assert coop_id is not None
+    membership = _load_snapshot(tx, membership_from_genesis(blocks.verify_genesis(bundle, coop_id)))
+    logs = _load_identity_logs(tx)
+    membership = membership.with_identities({**membership.identities, **_reduce_identity_logs(logs, membership)})
+    for data in tx.blocks.list_after(membership.roster.slot, 1_000_000):
+        membership = membership.apply_certificate(blocks.decode_certificate(data))
+    return membership.with_identities({**membership.identities, **_reduce_identity_logs(logs, membership)})
+
+
+def save_snapshot_if_due(tx: Transaction, membership: CoopMembership) -> None:
+    """Save a periodic snapshot of the co-op state, so that startup need not replay years of blocks."""
+    state = membership.roster
+    if state.slot >= tx.blocks.get_state_slot() + SNAPSHOT_INTERVAL_SLOTS:
+        tx.blocks.save_state(state.slot, encode([list(row) for row in state.rows()]))
+
+
+def _load_snapshot(tx: Transaction, initial: CoopMembership) -> CoopMembership:
+    stored = tx.blocks.get_state()
+    if stored is None:
+        return initial
+    slot, data = stored
+    certificate = tx.blocks.get_by_slot(slot)
+    assert certificate is not None, "a snapshot is stored together with its block"
+    try:
+        block = next(candidate for candidate in blocks.decode_certificate(certificate).blocks if candidate.slot == slot)
+        return replace(initial, roster=state_restoration.restore_state(decode(data, len(data)), initial.genesis, block))
+    except ProtocolError as error:
+        log.warning("The state snapshot is damaged (%s); replaying all blocks", error)
+        return initial
+
+
+def load_identities(
+    tx: Transaction, membership: CoopMembership, member_id: bytes | None = None
+) -> dict[bytes, MemberIdentity]:
+    """Compute the current keys of one or all members from their stored key changes.
+
+    Includes members that are not on the roster yet.
+    """
+    return _reduce_identity_logs(_load_identity_logs(tx, member_id), membership)
+
+
+def _load_identity_logs(tx: Transaction, member_id: bytes | None = None) -> dict[bytes, list[IdentityStatement]]:
+    return state_proofs.group_by_member(
+        identity.decode_identity_statement(item.data)
+        for item in tx.gossip_items.list_by_kind(ItemKind.IDENTITY, member_id)
+    )
+
+
+def _reduce_identity_logs(
+    logs: Mapping[bytes, list[IdentityStatement]], membership: CoopMembership
+) -> dict[bytes, MemberIdentity]:
+    return {
+        member_id: identity.resolve_identity(log, member_id, get_recorded_identity_id(membership.roster, member_id))
+        for member_id, log in logs.items()
+    }
+
+
+def get_recorded_identity_id(state: CoopState, member_id: bytes) -> bytes | None:
+    """Return the ID of the member's latest key change that a block records, if any."""
+    entry = state.members.get(member_id)
+    return None if entry is None else entry.identity_id

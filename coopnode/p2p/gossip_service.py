@@ -1,0 +1,484 @@
+"""The gossip service: manages connections, serves peer requests and broadcasts new items.
+
+Items are signed catalog versions (heads), signed statements such as ballots, and key changes. A connection is set up in
+stages. Both sides prove their keys, then compare their chains of blocks, and the side that is behind catches up. Only
+then is membership checked. Finally each side fetches the items it missed and receives new ones by broadcast. Validation
+is left to the ingest pipeline.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections import Counter
+from collections.abc import Callable, Coroutine, Sequence
+from functools import partial
+from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar
+
+from coopnode.core.context import NodeContext
+from coopnode.core.ingest.pipeline import IngestResult, IngestStatus, get_object_id
+from coopnode.core.local_coop_state import get_recorded_identity_id
+from coopnode.core.publisher import PublisherPhase
+from coopnode.p2p.broadcast import GossipBroadcaster
+from coopnode.p2p.connection import NoResponseError, PeerConnection, PeerSocket, open_session
+from coopnode.p2p.duplicate_nodes import DuplicateNodeDetector
+from coopnode.p2p.peer_bans import PeerBanList
+from coopnode.p2p.quota_throttle import QuotaThrottle
+from coopnode.p2p.rejection_counts import RejectionLog
+from coopnode.p2p.request_handlers import build_status, handle_request, indicates_rollback
+from coopnode.p2p.request_limiter import PeerRequestLimiter, QueueFullError
+from coopnode.p2p.sync.catchup import catch_up_with_peer
+from coopnode.p2p.sync.retention import find_lagging_heads
+from coopnode.p2p.sync.scheduler import SyncScheduler
+from coopnode.protocol.catalog import head
+from coopnode.protocol.catalog.replica_modes import parse_replica_mode
+from coopnode.protocol.crypto import identity
+from coopnode.protocol.crypto.identity import MemberIdentity
+from coopnode.protocol.errors import InternalError, ProtocolError, RejectionReason
+from coopnode.protocol.limits import MAX_REQUESTS_IN_FLIGHT, REQUEST_TIMEOUT_MS
+from coopnode.protocol.p2p import messages
+from coopnode.protocol.p2p.catchup import ReceivedItems
+from coopnode.protocol.p2p.items import ItemKind
+from coopnode.protocol.p2p.messages import (
+    BlocksRequest,
+    BlocksResponse,
+    BusyMessage,
+    DuplicateNodeMessage,
+    GraftMessage,
+    HaveMessage,
+    PongMessage,
+    PruneMessage,
+    PushMessage,
+    StatusMessage,
+)
+from coopnode.protocol.p2p.overlay import OverlayConnection, can_accept_connection
+from coopnode.protocol.p2p.session import (
+    LocalPeer,
+    MessageReceived,
+    PeerUnresponsive,
+    SessionClosed,
+    SessionOpened,
+    SessionRole,
+)
+from coopnode.storage import StorageUnavailableError, Transaction
+
+P = ParamSpec("P")
+T = TypeVar("T")
+log = logging.getLogger(__name__)
+
+VISIT_IDLE_TIMEOUT_S = 1.0
+"""A visit (a connection for a single exchange) ends once the peer has sent no request for this long."""
+ADMISSION_TIMEOUT_S = 60.0
+"""How long a connection may stay open before the peer is confirmed as a member."""
+IncomingItem = tuple[ItemKind, bytes]
+
+
+class GossipHost(Protocol):
+    """Node services that the gossip service needs."""
+
+    @property
+    def context(self) -> NodeContext:
+        """The node context."""
+
+    @property
+    def sync_scheduler(self) -> SyncScheduler:
+        """The scheduler that fetches catalog records."""
+
+    @property
+    def throttle(self) -> QuotaThrottle:
+        """The per-member quota throttle."""
+
+    @property
+    def peer_bans(self) -> PeerBanList:
+        """The peers banned for sending forged items."""
+
+    async def ingest_items(
+        self, items: Sequence[IncomingItem], source: PeerConnection | None, *, pushed: bool = False
+    ) -> list[IngestResult]:
+        """Validate and durably store gossip items, batched with concurrent arrivals, and relay the new ones."""
+
+    async def import_blocks(self, blocks: Sequence[bytes], identity_statements: Sequence[bytes]) -> None:
+        """Import finalized blocks. Raises ProtocolError for an invalid block."""
+
+    async def read(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
+        """Run *function* on a reader thread."""
+
+    async def write(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
+        """Run *function* in the writer's transaction."""
+
+    async def record_peer_synced(self, member_id: bytes) -> None:
+        """Record that a peer has told us which version of our own catalog it has."""
+
+    async def halt_publishing(self, reason: str, instance: bytes | None) -> None:
+        """Stop publishing because another running node uses this member's keys."""
+
+
+class GossipService:
+    """Manages all peer connections of one node."""
+
+    def __init__(self, host: GossipHost) -> None:
+        self._host, self._context = host, host.context
+        self.request_limiter: PeerRequestLimiter[PeerConnection] = PeerRequestLimiter(host.context.env)
+        self.broadcaster = GossipBroadcaster(self._context.env)
+        self.duplicate_detector = DuplicateNodeDetector(host)
+        self.connections: set[PeerConnection] = set()
+        self._rejection_log = RejectionLog(host.write)
+        self.closed_traffic: Counter[str] = Counter()  # bytes transferred over closed connections
+        self._pending_requests: Counter[PeerConnection] = Counter()
+        self._tasks: set[asyncio.Task[Any]] = set()
+        self._is_stopped = False
+        self.verified_addresses: list[tuple[str, bytes]] = []
+
+    # Connections
+
+    async def run_connection(
+        self,
+        socket: PeerSocket,
+        role: SessionRole,
+        url: str | None,
+        *,
+        visit: bool = False,
+        on_admitted: Callable[[], None] = lambda: None,
+    ) -> PeerConnection:
+        """Run a connection until it closes. With *visit*, it closes as soon as both sides have caught up.
+
+        *on_admitted* is called when the peer is confirmed as a member.
+        """
+        membership = self._context.require_membership()
+        keys, get_recorded_id = (
+            self._context.keys,
+            lambda member_id: get_recorded_identity_id(self._context.require_membership().roster, member_id),
+        )
+        local_peer = LocalPeer(
+            membership.coop_id, keys.identity, keys.signing_seed, self._context.publisher.instance, get_recorded_id
+        )
+        connection = PeerConnection(
+            socket,
+            open_session(local_peer, role, self._context.env),
+            self._context.env,
+            url=url,
+            visit=visit,
+            on_event=self._on_event,
+            next_message=self.broadcaster.next_message,
+            pace=self._host.throttle.pace_connection,
+            on_admitted=on_admitted,
+        )
+        self.connections.add(connection)
+        try:
+            await connection.run()
+        finally:
+            self.connections.discard(connection)
+            self.closed_traffic.update(received=connection.bytes_in, sent=connection.bytes_out)
+            self.broadcaster.remove(connection)
+            self._pending_requests.pop(connection, None)
+            connection.admitted.set()  # release request handlers that wait for admission
+        return connection
+
+    def get_connections(self) -> dict[bytes, PeerConnection]:
+        """Return the open connections by member ID."""
+        return {
+            connection.peer: connection
+            for connection in self.connections
+            if connection.peer is not None and connection.is_open
+        }
+
+    async def sync_with_peer(self, connection: PeerConnection) -> bool:
+        """Catch up with a peer; return whether the exchange completed."""
+        try:
+            await self._catch_up(connection)
+        except (NoResponseError, InternalError) as error:
+            log.debug("Catch-up with %r failed: %s", connection, error)
+            return False
+        if connection.is_open and connection.peer is not None:
+            await self._host.record_peer_synced(connection.peer)
+        return connection.is_open
+
+    async def broadcast_status(self) -> None:
+        """Tell all peers our latest governance block, after a new one was finalized."""
+        for peer, connection in self.get_connections().items():
+            if connection in self.broadcaster:
+                connection.send(await self._host.read(build_status, self._context, peer))
+
+    async def stop(self) -> None:
+        """Close all connections and cancel their tasks."""
+        self._is_stopped = True
+        for connection in list(self.connections):
+            connection.close()
+        for task in list(self._tasks):
+            task.cancel()
+        await asyncio.gather(*self._tasks, return_exceptions=True)
+
+    def get_neighbors(self) -> dict[bytes, OverlayConnection]:
+        """Return each long-lived connection's state for peer selection, by member ID."""
+        return {
+            peer: OverlayConnection(
+                is_outbound=connection.url is not None, is_unresponsive=connection.session.is_unresponsive
+            )
+            for peer, connection in self.get_connections().items()
+            if not connection.is_visit
+        }
+
+    def schedule_catch_up(self, connection: PeerConnection) -> None:
+        """Catch up with a peer in the background."""
+        self._spawn(self.sync_with_peer(connection), "anti-entropy")
+
+    # Connection events
+
+    async def _on_event(
+        self, connection: PeerConnection, event: SessionOpened | MessageReceived | PeerUnresponsive | SessionClosed
+    ) -> None:
+        match event:
+            case SessionOpened():
+                self._spawn(self._on_opened(connection, event), "open")
+            case MessageReceived():
+                await self._on_message(connection, event.message)
+            case PeerUnresponsive():
+                self._on_peer_silent(connection)
+            case SessionClosed():
+                if event.reason is not None:
+                    log.info("%r closed: %s", connection, event.detail)
+                    recording = self._rejection_log.record(event.reason, event.detail, self._context.env.now_ms())
+                    self._spawn(recording, "record rejection")
+
+    def _on_peer_silent(self, connection: PeerConnection) -> None:
+        """Mark a silent peer as suspect and probe all others, since failures are often correlated."""
+        self.broadcaster.mark_suspect(connection)
+        for other in self.connections - {connection}:
+            other.probe()
+
+    async def _on_opened(self, connection: PeerConnection, opened: SessionOpened) -> None:
+        """Send our status to an authenticated peer and wait until it is confirmed as a member."""
+        try:
+            self._check_identity(opened.identity)
+            self._host.peer_bans.require_not_banned(opened.identity.member_id)
+        except ProtocolError as rejection:
+            connection.close(rejection.reason, rejection.detail)
+            return
+        connection.peer, connection.instance = opened.identity.member_id, opened.instance
+        connection.opened_ms = self._context.env.now_ms()
+        if connection.peer == self._context.member_id:
+            await self._host.halt_publishing(
+                "another node of this member answered a connection from this one", connection.instance
+            )
+            return
+        if connection.url is not None:
+            self.verified_addresses.append((connection.url, connection.peer))
+        connection.send(await self._host.read(build_status, self._context, connection.peer))
+        try:
+            async with asyncio.timeout(ADMISSION_TIMEOUT_S):
+                await connection.admitted.wait()
+        except TimeoutError:
+            connection.close(RejectionReason.TIMED_OUT, "the peer did not send its status")
+
+    async def _on_message(self, connection: PeerConnection, message: messages.WireMessage) -> None:
+        match message:
+            case StatusMessage():
+                self._spawn(self._on_status(connection, message), "status")
+            case PushMessage():
+                await self._ingest_received(
+                    connection, ReceivedItems(message.identities, message.statements, message.heads), pushed=True
+                )
+            case HaveMessage() | GraftMessage() | PruneMessage():
+                self.broadcaster.handle_control_message(connection, message)
+            case _ if isinstance(message, messages.PeerRequest):
+                self._start_request(connection, message)
+            case PongMessage():
+                self.duplicate_detector.handle_pong(message)
+            case DuplicateNodeMessage():
+                await self.duplicate_detector.handle_report(connection, message)
+            case _:
+                log.debug("%r: ignoring %s", connection, type(message).__name__)
+
+    async def _on_status(self, connection: PeerConnection, status: StatusMessage) -> None:
+        """Handle a peer's status: fetch the blocks that we lack, check its membership, then sync gossip."""
+        try:
+            assert connection.peer is not None
+            connection.store_nonce, connection.replica = status.store_nonce, parse_replica_mode(status.replica)
+            if status.slot > self._context.require_membership().roster.slot:
+                await self._fetch_blocks(connection)
+            if connection.admitted.is_set():
+                return  # not the initial status, only the announcement of a block
+            if not self._context.require_membership().roster.is_member(connection.peer):
+                if self._context.require_membership().roster.slot < status.slot:
+                    connection.close(None, "could not catch up with the chain")
+                else:
+                    connection.close(RejectionReason.NOT_MEMBER, "this member is not on the local roster")
+                return
+            if not await self.duplicate_detector.resolve_duplicates(
+                connection, [other for other in self.connections if other in self.broadcaster]
+            ):
+                return
+            if connection.url is None and not self._has_capacity():
+                connection.close(None, "connection limit reached; try another member")
+                return
+            if connection.is_visit:
+                connection.send(PruneMessage())
+            else:
+                self.broadcaster.add(connection)
+            connection.admitted.set()
+            connection.on_admitted()
+            await self._ingest_received(connection, ReceivedItems(heads=status.your_heads))
+            # Catch-up also returns our own earlier statements, which a restored teller must know before it signs again.
+            await self._catch_up(connection)
+            await self._host.record_peer_synced(connection.peer)
+            if connection.is_visit:
+                await self._finish_visit(connection)
+        except NoResponseError:
+            log.debug("%r closed during setup", connection)
+        except ProtocolError as rejection:
+            connection.close(rejection.reason, rejection.detail)
+
+    def _has_capacity(self) -> bool:
+        member_count = len(self._context.require_membership().roster.current)
+        return can_accept_connection(
+            member_count, sum(connection in self.broadcaster for connection in self.connections)
+        )
+
+    async def _finish_visit(self, connection: PeerConnection) -> None:
+        """Close a connection that was opened for a single exchange, once the peer has caught up too."""
+        idle_s = 0.0
+        while connection.is_open and idle_s < VISIT_IDLE_TIMEOUT_S:
+            await asyncio.sleep(VISIT_IDLE_TIMEOUT_S - idle_s)
+            idle_s = 0.0 if self._pending_requests[connection] else connection.get_idle_seconds()
+        connection.close(None, "visit complete")
+
+    async def _fetch_blocks(self, connection: PeerConnection) -> None:
+        while True:
+            slot = self._context.require_membership().roster.slot
+            response = await connection.request_with_retry(BlocksRequest(0, slot), BlocksResponse)
+            await self._host.import_blocks(response.certificates, response.identities)
+            if not response.has_more or self._context.require_membership().roster.slot == slot:
+                return
+
+    async def _catch_up(self, connection: PeerConnection) -> None:
+        """Fetch all gossip that the peer has received since the last catch-up."""
+        try:
+            await catch_up_with_peer(
+                self._host, connection, self._context.env.random_bytes(16), partial(self._ingest_received, connection)
+            )
+        except ProtocolError as rejection:
+            connection.close(rejection.reason, rejection.detail)
+            return
+        await self._sync_lagging_streams(connection)
+
+    async def _sync_lagging_streams(self, connection: PeerConnection) -> None:
+        """Schedule a sync for every catalog whose latest known version is ahead of the local copy."""
+        lagging_heads = await self._host.read(find_lagging_heads, self._context.scope)
+        if self._context.publisher.phase is PublisherPhase.BEHIND:
+            lagging_heads.extend(self._context.publisher.recovery_targets.values())
+        for signed_head in lagging_heads:
+            self._host.sync_scheduler.schedule(signed_head, connection)
+
+    def _start_request(self, connection: PeerConnection, request: messages.PeerRequest) -> None:
+        """Serve a request in its own task. Disconnects a peer that exceeds the in-flight limit."""
+        if self._pending_requests[connection] >= 2 * MAX_REQUESTS_IN_FLIGHT:
+            connection.close(RejectionReason.TOO_MANY, "too many requests in flight")
+            return
+        self._pending_requests[connection] += 1
+        connection.last_request_ms = self._context.env.monotonic_ms()
+        self._spawn(self._serve_request(connection, request), "serve request")
+
+    async def _serve_request(self, connection: PeerConnection, request: messages.PeerRequest) -> None:
+        try:
+            # The peer has timed out by then, so the request must stop counting against its in-flight limit.
+            async with asyncio.timeout(REQUEST_TIMEOUT_MS / 1000):
+                await self._send_response(connection, request)
+        except TimeoutError:
+            log.debug("%r: request timed out", connection)
+        finally:
+            if connection in self._pending_requests:
+                self._pending_requests[connection] -= 1
+
+    async def _send_response(self, connection: PeerConnection, request: messages.PeerRequest) -> None:
+        if not isinstance(request, BlocksRequest):
+            # Wait until the peer is admitted and receives broadcasts; otherwise it would miss items that arrive between
+            # this response and the first broadcast. A peer that fails admission is disconnected.
+            await connection.admitted.wait()
+        await connection.drain()
+        if not connection.is_open:
+            return
+        if isinstance(request, BlocksRequest):  # always served, since membership is determined from the blocks
+            connection.send(await self._host.read(handle_request, request))
+            return
+        try:
+            async with self.request_limiter.acquire(connection):
+                connection.send(await self._host.read(handle_request, request))
+        except QueueFullError as error:
+            connection.send(BusyMessage(request.request, error.retry_ms))
+            return
+        if not isinstance(request, messages.ChangesRequest) or connection.peer is None:
+            return
+        if await self._host.read(indicates_rollback, request):
+            await self._host.write(self._context.publisher.report_data_loss, connection.peer, request.store_nonce)
+
+    # Items
+
+    async def _ingest_received(
+        self, connection: PeerConnection, received: ReceivedItems, *, pushed: bool = False
+    ) -> None:
+        """Validate and store new gossip in dependency order: key changes, other signed statements, catalog versions."""
+        received = await self._host.throttle.admit(connection, received, pushed=pushed)
+        incoming: list[IncomingItem] = []
+        for kind, batch in (
+            (ItemKind.IDENTITY, received.identities),
+            (ItemKind.STATEMENT, received.statements),
+            (ItemKind.HEAD, received.heads),
+        ):
+            pushed_by = connection if pushed else None
+            incoming.extend((kind, data) for data in batch if not self.broadcaster.has_seen(data, pushed_by))
+        if not incoming:
+            return
+        results = await self._host.ingest_items(incoming, connection, pushed=pushed)
+        for (kind, data), result in zip(incoming, results, strict=True):
+            if result.status in (IngestStatus.ACCEPTED, IngestStatus.KNOWN):
+                self.broadcaster.record_result(get_object_id(data), result, connection if pushed else None)
+            if result.newer_head is not None and kind is ItemKind.HEAD:
+                self._send_newer_head(connection, result.newer_head)
+        unknown_author_reasons = {RejectionReason.UNKNOWN_AUTHOR, RejectionReason.NOT_MEMBER}
+        if any(
+            result.status is IngestStatus.DEFERRED and result.reason in unknown_author_reasons for result in results
+        ):
+            self._spawn(self._try_fetch_blocks(connection), "blocks")
+
+    def _send_newer_head(self, connection: PeerConnection, newer: bytes) -> None:
+        """Send a peer our newer version of its own catalog, so that it can recover after restoring a backup."""
+        if head.decode_head(newer).stream.member_id == connection.peer:
+            connection.send(PushMessage([newer], [], []))
+
+    async def _try_fetch_blocks(self, connection: PeerConnection) -> None:
+        try:
+            await self._fetch_blocks(connection)
+        except (NoResponseError, ProtocolError) as error:
+            log.debug("Cannot fetch blocks from %r to resolve an unknown author: %s", connection, error)
+
+    def _check_identity(self, peer_identity: MemberIdentity) -> None:
+        """Reject a peer that authenticates with a key that its member has replaced, since it may be stolen."""
+        known_identity = self._context.require_membership().get_identity(peer_identity.member_id)
+        if known_identity is None:
+            return
+        recorded_id = get_recorded_identity_id(self._context.require_membership().roster, peer_identity.member_id)
+        if (
+            identity.resolve_identity(
+                {*known_identity.log, *peer_identity.log}, peer_identity.member_id, recorded_id
+            ).current.key
+            != peer_identity.current.key
+        ):
+            raise ProtocolError(RejectionReason.BAD_SIGNATURE, "the session key is not the member's latest key")
+
+    def _spawn(self, coroutine: Coroutine[Any, Any, Any], name: str) -> None:
+        if self._is_stopped:  # connections emit buffered events until they close, when the database may be closed
+            coroutine.close()
+            return
+        task = asyncio.create_task(_run_logging_errors(coroutine), name=name)
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+
+
+async def _run_logging_errors(coroutine: Coroutine[Any, Any, Any]) -> None:
+    """Run a connection task and log its errors, so that they cannot stop the node."""
+    try:
+        await coroutine
+    except (NoResponseError, InternalError, StorageUnavailableError) as error:
+        log.debug("Connection task aborted: %s", error)
+    except Exception:
+        log.exception("Connection task failed")

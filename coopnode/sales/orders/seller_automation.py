@@ -1,0 +1,171 @@
+"""Automatic seller-side order handling: send quotes and accept orders.
+
+Quotes follow the seller's published terms and never exceed stock. Actions depend on the order's state, not on the
+incoming message, so they are safe to repeat after a crash.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.core.context import NodeContext
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.catalog.discounts import DiscountBuyer
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.governance import parameters
+from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.protocol.orders import events
+from coopnode.protocol.orders import reducer as order_reducer
+from coopnode.protocol.orders.group_buys import GROUP_BUY
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.protocol.treasury import statements
+from coopnode.sales.cart.pricing_inputs import SellerTerms
+from coopnode.sales.group_buys import queries as group_buy_queries
+from coopnode.sales.group_buys import service as group_buy_service
+from coopnode.sales.invoices import service as invoice_service
+from coopnode.sales.orders import commissions, loading, reservations, tax_exemptions
+from coopnode.sales.orders.numbering import ORDER_SERIES, advance_counters, allocate_number
+from coopnode.sales.orders.quotes import SOLD_OUT, AvailabilityLookup, QuoteDraft, compute_quote
+from coopnode.sales.shipping import pickup_routes
+
+QUOTE_TTL_MS = 24 * 3600 * 1000
+UNAVAILABLE_MESSAGE = "None of these items are currently available."
+RESERVED_MESSAGE = "These items are reserved for another customer. Try again in 20 minutes."
+AUTOMATIC_MESSAGES = frozenset({UNAVAILABLE_MESSAGE, RESERVED_MESSAGE})
+"""Automatic rejection messages. `get_event_text` translates them by exact match."""
+
+
+def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
+    """Take any automatic seller-side action that the order's state requires."""
+    context = mailbox.context
+    advance_counters(mailbox.tx, order)
+    if GROUP_BUY in group_buy_queries.get_initial_request(order) and group_buy_service.handle_share(
+        mailbox, thread_id, order
+    ):
+        return
+    if order.status is OrderStatus.REQUESTED:
+        _send_quote(mailbox, thread_id, order)
+        return  # sending the quote triggers this handler again
+    if order.status is OrderStatus.ORDERED:
+        reservations.clear_cooldown(mailbox, order)
+        if not _can_honor_quote(mailbox, thread_id, order):
+            _send_quote(mailbox, thread_id, order)
+            return
+        if context.config.auto_accept_orders and "tax_exemption" not in (
+            order.quote or {}
+        ):  # a person must verify the buyer's VAT ID
+            number = allocate_number(mailbox.tx, ORDER_SERIES, context.env.now_ms())
+            _send_event(mailbox, thread_id, order, {"event": events.OrderEventKind.ACCEPT.value, "number": number})
+            return
+    reservations.sync_order_stock(mailbox, thread_id, order)
+    invoice_service.issue_automatic_invoice(mailbox, thread_id, order)
+    commissions.report_commission(mailbox, thread_id, order)
+
+
+def _send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
+    tx, context = mailbox.tx, mailbox.context
+    assert order.request is not None, "an order always starts with a request"
+    terms, now_ms = SellerTerms(tx, context, context.member_id), context.env.now_ms()
+    if "stops" in order.request:
+        draft = pickup_routes.quote_pickup_route(tx, context, order.request)
+    else:
+        draft = _price_order(
+            mailbox, terms, order, lambda sku: reservations.get_available_quantity(tx, context, terms, sku, thread_id)
+        )
+    if not draft.lines or not context.require_membership().roster.can_sell(context.member_id):
+        is_reserved = reservations.has_quote_reservations(
+            mailbox, (sku for sku, reason in draft.unavailable if reason == SOLD_OUT)
+        )
+        _send_event(
+            mailbox,
+            thread_id,
+            order,
+            {
+                "event": events.OrderEventKind.REJECT.value,
+                "reason": RESERVED_MESSAGE if is_reserved else UNAVAILABLE_MESSAGE,
+            },
+        )
+        return
+    roster = context.require_membership().roster
+    body = draft.to_body(now_ms + QUOTE_TTL_MS, reservations.reserve_for_quote(mailbox, thread_id, order, draft.lines))
+    body |= {"fee_bp": parameters.get_int_parameter(roster.policy, "fee_bp"), "block": roster.slot}
+    if not order.buyer[-1] and statements.is_central_billing_enabled(roster.policy):
+        body["on_statement"] = True
+    if draft.commission is not None and statements.is_central_billing_enabled(
+        roster.policy
+    ):  # commissions are between members, even if the buyer is a guest
+        body["commission"] = {**draft.commission, "on_statement": True}
+    try:
+        order_reducer.validate_event(order, OrderSide.SELLER, body)
+    except ProtocolError as error:  # an invalid quote would be resent forever
+        body = {"event": events.OrderEventKind.REJECT.value, "reason": f"Cannot create a quote: {error.detail}."}
+    _send_event(mailbox, thread_id, order, body)
+
+
+def check_can_accept(mailbox: MessageBox, thread_id: bytes, order: OrderState, quantities: Mapping[int, int]) -> None:
+    """Raise InvalidInputError if accepting the order would exceed the stock.
+
+    *quantities* gives the quantity to accept for each order line; {} accepts everything.
+    """
+    require_synced(mailbox.context)
+    requested = quantities or {number: line.ordered for number, line in enumerate(order.lines)}
+    terms = SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id)
+    for number, line in enumerate(order.lines):
+        available = reservations.get_available_quantity(
+            mailbox.tx, mailbox.context, terms, line.quoted["sku"], thread_id
+        )
+        if available is not None and available < requested.get(number, 0):
+            raise InvalidInputError(
+                "Only {available} of '{title}' left in stock. Accept a lower quantity or update your stock first.",
+                available=available,
+                title=line.quoted["title"],
+                code=RejectionReason.LIMIT_EXCEEDED.value,
+            )
+
+
+def require_synced(context: NodeContext) -> None:
+    """Raise NodeError if this node's data may be out of date, which could cause overselling or reused order numbers."""
+    if not context.publisher.is_up_to_date:
+        raise NodeError(
+            "This node must sync with other members first, to avoid selling the same stock twice. If it is "
+            "running, try again shortly; otherwise start it with `coopnode run`."
+        )
+
+
+def _can_honor_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
+    """Return whether the goods are in stock, and the quote has not expired or its terms still apply."""
+    tx, context = mailbox.tx, mailbox.context
+    assert order.quote is not None, "an order can be placed only after a quote"
+    terms = SellerTerms(tx, context, context.member_id)
+    for line in order.lines:
+        available = reservations.get_available_quantity(tx, context, terms, line.quoted["sku"], thread_id)
+        if available is not None and available < line.ordered:
+            return False
+    if context.env.now_ms() <= int(order.quote["until_ms"]):
+        return True
+    current = _price_order(mailbox, terms, order, lambda _: None)
+    return (list(current.lines), list(current.shipping_methods)) == (
+        order.quote["lines"],
+        order.quote["shipping_methods"],
+    )
+
+
+def _price_order(
+    mailbox: MessageBox, terms: SellerTerms, order: OrderState, get_available: AvailabilityLookup
+) -> QuoteDraft:
+    assert order.request is not None, "an order always starts with a request"
+    draft = compute_quote(terms, order.request, get_available, _get_discount_buyer(terms, order))
+    return tax_exemptions.apply_tax_exemption(
+        mailbox.tx, terms, order.request, loading.get_buyer_vat_id(mailbox, order), draft
+    )
+
+
+def _get_discount_buyer(terms: SellerTerms, order: OrderState) -> DiscountBuyer | None:
+    """Return the buyer data that member discount rules are matched against, or None for a guest."""
+    return None if order.buyer[-1] else terms.get_discount_buyer(get_party_member_id(order.buyer))
+
+
+def _send_event(mailbox: MessageBox, thread_id: bytes, order: OrderState, body: dict[str, object]) -> None:
+    mailbox.send(events.ORDER_MESSAGE_KIND, body, thread_id=thread_id, to=[order.buyer], seat=order.seller[-1])

@@ -1,0 +1,101 @@
+"""Record this member's sales and purchases and publish their monthly totals for the treasury.
+
+Both parties derive sales from order messages automatically. Totals are published at most hourly, so that individual
+sales cannot be observed in real time.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from coopnode.core import own_records
+from coopnode.core.context import NodeContext
+from coopnode.governance import parameter_history
+from coopnode.p2p.messaging.send_receive import MessageBox, MessageThread
+from coopnode.protocol.governance import parameters
+from coopnode.protocol.messaging import messages as messages_module
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.treasury import sales
+from coopnode.protocol.treasury.sales import FULFILLED_STATUSES, RecognizedSale
+from coopnode.protocol.treasury.sales_reports import ACCOUNT_COLLECTION, AccountKey, build_account_entry
+from coopnode.storage import Transaction
+from coopnode.storage.tables.own_trades import TreasurySaleRow
+
+PUBLISH_INTERVAL_MS = 3_600_000
+FEE_PARAMETER = "fee_bp"
+"""The policy parameter for the sales fee."""
+LAST_PUBLISHED_KEY = "accounts_published_at_ms"
+"""`meta` key for the time of the last publication."""
+
+
+def record_order_sales(mailbox: MessageBox, thread_id: bytes, order: OrderState, thread: MessageThread) -> None:
+    """Record the sales and returns that result from an order's current state."""
+    if order.status not in FULFILLED_STATUSES and not any(line.returned for line in order.lines):
+        return
+    messages = messages_module.merge_messages(
+        thread.by_author.get(order.seller, ()), thread.by_author.get(order.buyer, ())
+    )
+    order_sales = sales.derive_order_sales(
+        thread_id, messages, lambda at_ms: _get_lowest_fee_bp(mailbox.tx, mailbox.context, at_ms)
+    )
+    save_sales(mailbox, thread_id, order_sales)
+
+
+def save_sales(mailbox: MessageBox, thread_id: bytes, thread_sales: Iterable[RecognizedSale]) -> None:
+    """Store the sales derived from one order's or commission's messages, from this member's point of view."""
+    mailbox.tx.treasury_sales.set_order_sales(
+        thread_id, [_to_sale_row(sale, thread_id, mailbox.context.member_id) for sale in thread_sales]
+    )
+
+
+def publish_accounts(mailbox: MessageBox) -> None:
+    """Publish this member's monthly sales and purchase totals if they changed, at most hourly."""
+    tx, now_ms = mailbox.tx, mailbox.context.env.now_ms()
+    if abs(now_ms - tx.meta.get_int(LAST_PUBLISHED_KEY)) < PUBLISH_INTERVAL_MS:
+        return
+    rows = []
+    for month, currency, counterparty in tx.treasury_sales.list_unpublished_accounts():
+        account_key, sale_rows = (
+            AccountKey(month, currency, counterparty),
+            tx.treasury_sales.list_by_account(month, currency, counterparty),
+        )
+        sold, bought = ([row for row in sale_rows if row.is_sold == is_sold] for is_sold in (True, False))
+        rows.append((ACCOUNT_COLLECTION, account_key.to_key(), build_account_entry(sold, bought).to_value()))
+        tx.treasury_sales.mark_published(month, currency, counterparty)
+    if rows:
+        tx.meta.set_int(LAST_PUBLISHED_KEY, now_ms)
+        mailbox.post_commit.merge(own_records.publish_records(tx, mailbox.context, rows))
+
+
+def _to_sale_row(sale: RecognizedSale, thread_id: bytes, own_member_id: bytes) -> TreasurySaleRow:
+    """Convert a sale to a database row. For a sale to this node's own guest, the counterparty is this member."""
+    is_sold = sale.seller == own_member_id
+    return TreasurySaleRow(
+        sale.sale_id,
+        thread_id,
+        sales.to_month(sale.at_ms),
+        sale.currency,
+        sale.buyer if is_sold else sale.seller,
+        is_sold,
+        sale.net_minor,
+        sale.fee_minor,
+        sale.at_ms,
+        sale.statement_minor,
+        sale.share_fee_minor,
+        sale.group_buy_fee_minor,
+    )
+
+
+def _get_lowest_fee_bp(tx: Transaction, context: NodeContext, at_ms: int) -> int:
+    """Return the co-op's lowest sales fee, in basis points, during the 24 hours before *at_ms*."""
+    membership, window_start_ms = context.require_membership(), at_ms - sales.DAY_MS
+    current = membership.roster.policy_entries.get(FEE_PARAMETER)
+    if current is None or current.since_ms <= window_start_ms:
+        return parameters.get_int_parameter(membership.roster.policy, FEE_PARAMETER)
+    values = parameter_history.get_parameter_history(tx, membership, FEE_PARAMETER)
+    initial = [change for change in values if change.since_ms <= window_start_ms][-1:]
+    in_force = [*initial, *(change for change in values if window_start_ms < change.since_ms <= at_ms)]
+    return min(
+        (parameters.get_int_parameter({FEE_PARAMETER: change.value}, FEE_PARAMETER) for change in in_force),
+        default=0,
+    )

@@ -1,0 +1,155 @@
+"""Image proxy: fetches, resizes and caches the images shown on pages.
+
+Browsers never load images from sellers, who could otherwise track visitors. A request names a listing rather than an
+image URL, so clients cannot make the node fetch URLs that no member has signed.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections.abc import Iterator
+from functools import cache
+from hashlib import sha256
+
+from aiohttp import web
+
+from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.common.image_processing import (
+    LARGE_SIZE_PX,
+    MAX_IMAGE_BYTES,
+    THUMBNAIL_SIZE_PX,
+    get_image_source,
+    get_image_version,
+    resize_image,
+)
+from coopnode.core.rpc import parse_member_id
+from coopnode.governance import brands, guide_pages
+from coopnode.node.runtime import NodeRuntime
+from coopnode.p2p.image_fetcher import ImageFetcher
+from coopnode.sales.storefronts import views as storefront_views
+from coopnode.storage.image_store import MB, ImageStore
+from coopnode.web.api import catalog
+
+SIZES = {"small": THUMBNAIL_SIZE_PX, "large": LARGE_SIZE_PX}
+YEAR_S, HOUR_S = 365 * 86_400, 3_600
+IMAGE_CONTENT_TYPE = "image/webp"
+MAX_CONCURRENT_RESIZES = 2
+"""Decoding takes tens of milliseconds of CPU time, and large images use a lot of memory."""
+NOT_FOUND_MESSAGE = "Image not found."
+_HASH = re.compile(r"[0-9a-f]{64}")
+
+
+def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[web.RouteDef]:
+    """Return the image routes."""
+    resize_slots = asyncio.Semaphore(MAX_CONCURRENT_RESIZES)
+    in_flight: dict[str, asyncio.Task[bytes | None]] = {}
+    """Running fetch-and-resize tasks by cache key."""
+
+    @cache
+    def get_image_store() -> ImageStore:
+        return ImageStore(node.context.data_dir.images, node.context.config.max_images_mb * MB)
+
+    @cache
+    def get_fetcher() -> ImageFetcher:
+        return ImageFetcher(node, node.forwarder)
+
+    async def get_original(request: web.Request) -> web.Response:
+        """Return one of this member's images by SHA-256. Used by other nodes."""
+        data = await asyncio.to_thread(get_image_store().get_own_image, request.match_info["hash"])
+        if data is None:
+            raise NotFoundError(NOT_FOUND_MESSAGE)
+        return _image_response(data, YEAR_S)
+
+    async def get_listing_image(request: web.Request) -> web.Response:
+        """Return a listing's first image in size `small` or `large`."""
+        member_id, sku = catalog.parse_listing_path(request)
+        size_px = SIZES.get(request.query.get("size", ""), THUMBNAIL_SIZE_PX)
+        listing = await node.read(lambda tx: CatalogReader(tx, node.context, catalog_cache).get_listing(member_id, sku))
+        source = None if listing is None or not node.context.config.images else get_image_source(listing)
+        if source is None:
+            raise NotFoundError(NOT_FOUND_MESSAGE)
+        max_age_s = YEAR_S if request.query.get("v") == get_image_version(listing or {}) else HOUR_S
+        return _image_response(await get_resized(member_id, source, size_px), max_age_s)
+
+    async def get_storefront_logo(request: web.Request) -> web.Response:
+        """Return a storefront's logo."""
+        member_id, storefront_key = parse_member_id(request.match_info["member"]), request.match_info["name"]
+        storefront = await node.read(
+            lambda tx: storefront_views.get_storefront(tx, node.context, member_id, storefront_key)
+        )
+        if storefront.logo is None:
+            raise NotFoundError(NOT_FOUND_MESSAGE)
+        max_age_s = YEAR_S if request.query.get("v") == storefront.logo[:12] else HOUR_S
+        return _image_response(await get_resized(member_id, storefront.logo, THUMBNAIL_SIZE_PX), max_age_s)
+
+    async def get_guide_image(request: web.Request) -> web.Response:
+        """Return an image in a guide, by the name the guide uses for it."""
+        image_name, images_enabled = request.match_info["image"], node.context.config.images
+        source = (
+            await node.read(guide_pages.find_guide_image_url, node.context, request.match_info["name"], image_name)
+            if images_enabled
+            else None
+        )
+        if source is None:
+            raise NotFoundError(NOT_FOUND_MESSAGE)
+        return _image_response(await get_resized(b"", source, LARGE_SIZE_PX), YEAR_S)
+
+    async def get_brand_logo(request: web.Request) -> web.Response:
+        """Return the logo of a co-op brand."""
+        all_brands = await node.read(brands.load_brands, node.context)
+        brand = all_brands.get(request.match_info["name"])
+        if brand is None or not brand.logo_url or not node.context.config.images:
+            raise NotFoundError(NOT_FOUND_MESSAGE)
+        max_age_s = YEAR_S if request.query.get("v") == brand.logo_version else HOUR_S
+        return _image_response(await get_resized(b"", brand.logo_url, THUMBNAIL_SIZE_PX), max_age_s)
+
+    async def get_resized(member_id: bytes, source: str, size_px: int) -> bytes:
+        """Return a resized image, from the cache if possible. Raises NotFoundError."""
+        cache_key = f"{sha256(source.encode()).hexdigest()}-{size_px}"
+        data = await asyncio.to_thread(get_image_store().get_cached_image, cache_key)
+        if data is None:
+            if cache_key not in in_flight:
+                in_flight[cache_key] = asyncio.create_task(fetch_and_resize(member_id, source, size_px, cache_key))
+                in_flight[cache_key].add_done_callback(lambda _: in_flight.pop(cache_key))
+            data = await asyncio.shield(
+                in_flight[cache_key]
+            )  # one client disconnecting must not cancel the shared task
+        if data is None:
+            raise NotFoundError(NOT_FOUND_MESSAGE)
+        return data
+
+    async def fetch_and_resize(member_id: bytes, source: str, size_px: int, cache_key: str) -> bytes | None:
+        """Fetch, resize and cache an image. Returns None if it is unavailable or invalid."""
+        original_data = await fetch_original(member_id, source)
+        if original_data is None:
+            return None
+        try:
+            async with resize_slots:
+                data = await asyncio.to_thread(resize_image, original_data, size_px)
+        except InvalidInputError:
+            get_fetcher().record_failure(member_id, source)  # otherwise every page view would fetch it again
+            return None
+        await asyncio.to_thread(get_image_store().cache_image, cache_key, data)
+        return data
+
+    async def fetch_original(member_id: bytes, source: str) -> bytes | None:
+        if "://" in source:
+            return await get_fetcher().fetch_from_url(member_id, source, MAX_IMAGE_BYTES)
+        if not _HASH.fullmatch(source):
+            return None
+        local = await asyncio.to_thread(get_image_store().get_own_image, source)
+        return local or await get_fetcher().fetch_from_member(member_id, source)
+
+    yield web.get("/images/{hash}", get_original)
+    yield web.get("/image/{member}/{sku:.*}", get_listing_image)
+    yield web.get("/shop/{member}/{name}/logo", get_storefront_logo)
+    yield web.get("/guides/{name}/image/{image}", get_guide_image)
+    yield web.get("/brands/{name}/logo", get_brand_logo)
+
+
+def _image_response(data: bytes, max_age_s: int) -> web.Response:
+    cache_control = f"public, max-age={max_age_s}" + (", immutable" if max_age_s == YEAR_S else "")
+    headers = {"Cache-Control": cache_control, "Content-Security-Policy": "default-src 'none'; sandbox"}
+    return web.Response(body=data, content_type=IMAGE_CONTENT_TYPE, headers=headers)

@@ -1,0 +1,64 @@
+"""Sales to report to external systems are recorded once, sent in order and retained afterward."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from coopnode.storage import Database, Transaction, open_database
+from coopnode.storage.tables.sales_writeback import RETENTION_MS, FeedSaleStatus
+
+
+@pytest.fixture
+def database(tmp_path: Path) -> Database:
+    database = open_database(tmp_path / "node.db")
+
+    def fill(tx: Transaction) -> None:
+        tx.pending_edits.add_to_draft([("listing", b"bread", b"x"), ("listing", b"salt", b"x")])
+        tx.feeds.claim_draft("shop")
+        tx.feeds.set_remote_ids("shop", {"bread": "1/2", "salt": "3"})
+
+    database.write(fill)
+    return database
+
+
+def test_sale_is_recorded_once(database: Database) -> None:
+    def sell(tx: Transaction) -> list[bool]:
+        results = [tx.feed_sales.add("order 1", "bread", "", -change, 5) for change in (2, 2, 9)]
+        return [*results, tx.feed_sales.add("order 2", "mine", "", -1, 5)]
+
+    assert database.write(sell) == [True, True, True, False]
+    (sale,) = database.read(lambda tx: tx.feed_sales.list_recent("shop", 9))
+    assert (sale.remote_id, sale.quantity_change, sale.status) == ("1/2", -2, FeedSaleStatus.PENDING)
+
+
+def test_oldest_sale_is_due_first_and_feed_can_be_postponed(database: Database) -> None:
+    def sell(tx: Transaction) -> None:
+        tx.feed_sales.add("late", "bread", "", -1, 7)
+        tx.feed_sales.add("early", "salt", "", -1, 5)
+        first = tx.feed_sales.get_next_due("shop", 9)
+        assert first is not None
+        assert first.reference == "early"
+        tx.feed_sales.postpone("shop", 100)
+        assert tx.feed_sales.get_next_due("shop", 99) is None
+        assert tx.feed_sales.get_next_attempts() == {"shop": 100}
+
+    database.write(sell)
+
+
+def test_reported_sale_is_deleted_after_retention_period(database: Database) -> None:
+    def sell(tx: Transaction) -> None:
+        tx.feed_sales.add("old", "bread", "", -1, 5)
+        sale = tx.feed_sales.get("old")
+        assert sale is not None
+        tx.feed_sales.update(replace(sale, status=FeedSaleStatus.REPORTED, settled_ms=6))
+        assert tx.feed_sales.list_unreported("shop", 5)
+        assert not tx.feed_sales.list_unreported("shop", 6)
+        tx.feed_sales.add("next", "bread", "", -1, RETENTION_MS)
+        assert tx.feed_sales.get("old") is not None
+        tx.feed_sales.add("last", "bread", "", -1, RETENTION_MS + 7)
+        assert tx.feed_sales.get("old") is None
+
+    database.write(sell)

@@ -1,0 +1,189 @@
+"""The liveness, readiness and metrics endpoints."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import AsyncIterator
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+from aiohttp import HttpVersion10, HttpVersion11, web
+from aiohttp.test_utils import make_mocked_request
+
+from coopnode.common.config import parse_networks
+from coopnode.core.publisher import PublisherPhase
+from coopnode.governance.operator_alerts import get_alerts
+from coopnode.storage import StorageUnavailableError
+from coopnode.web.middleware.rate_limit import TRUSTED_PROXIES_KEY, detect_untrusted_proxy
+from coopnode.web.monitoring import readiness
+from coopnode.web.monitoring.endpoints import can_read_metrics
+from coopnode.web.monitoring.metrics import MetricsCollector
+from coopnode.web.monitoring.readiness import ReadinessChecker
+from coopnode.web.monitoring.request_metrics import RequestMetrics
+from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, running_node
+
+
+@pytest.fixture
+async def node(tmp_path: Path) -> AsyncIterator[RunningNode]:
+    """A shop with three listings in a two-member co-op."""
+    coop = LocalCoop(tmp_path)
+    shop, _ = coop.create("Anna", "Ben")
+    shop.publish_records([listing_record(f"s{number}", f"Nail {number} mm") for number in range(3)])
+    async with running_node(shop) as server:
+        yield server
+    coop.close()
+
+
+async def read_metrics(node: RunningNode) -> dict[str, float]:
+    """Return metric values keyed by name and labels."""
+    response = await node.get("/metrics")
+    assert response.status == 200, response.text
+    lines = (line.rpartition(" ") for line in response.text.splitlines() if not line.startswith("#"))
+    return {name: float(value) for name, _, value in lines}
+
+
+async def test_healthy_node_is_live_and_ready(node: RunningNode) -> None:
+    for path, expected in (("/healthz", "ok\n"), ("/readyz", "ready\n")):
+        response = await node.get(path)
+        assert (response.status, response.text) == (200, expected)
+
+
+async def test_readiness_lists_failure_reasons(node: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(node.node.context.publisher, "phase", PublisherPhase.HALTED)
+    monkeypatch.setattr(node.node.context.database, "write_error", "The disk is full: free some space for /home/anna.")
+    monkeypatch.setattr(node.node.indexer, "_is_broken", True)
+    response = await node.get("/readyz")
+    assert response.status == 503
+    for text in ("is not writable", "search index", "stopped publishing"):
+        assert text in response.text
+    assert "anna" not in response.text
+    assert (await read_metrics(node))["coopnode_ready"] == 0
+
+
+async def test_write_failure_names_disk_or_database(node: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
+    """With PostgreSQL, the node's own disk is not the cause."""
+    context = node.node.context
+    monkeypatch.setattr(context.database, "write_error", "The PostgreSQL database of this node does not answer.")
+    for database, named, other in (("", "disk", "database"), ("postgresql://coopnode@/hub", "database", "disk")):
+        context.config = replace(context.config, database_url=database)
+        (alert,) = await node.node.read(get_alerts, context)
+        (reason,) = await ReadinessChecker(node.node).get_unready_reasons()
+        for text in (alert.text, reason):
+            assert named in text
+            assert other not in text
+
+
+async def test_node_with_failed_task_is_not_live(node: RunningNode) -> None:
+    assert node.node.failed is not None
+    node.node.failed.set_exception(RuntimeError("the task 'look' ended"))
+    assert node.node.failed.exception() is not None
+    assert (await node.get("/healthz")).status == 503
+    assert "stopping" in (await node.get("/readyz")).text
+    node.node.failed = None
+    assert "starting" in (await node.get("/readyz")).text
+
+
+async def test_stopping_node_is_live_but_not_ready(node: RunningNode) -> None:
+    probe = ReadinessChecker(node.node)
+    probe.is_shutting_down = True
+    assert probe.is_alive
+    assert await probe.get_unready_reasons() == ["This node is stopping."]
+
+
+async def test_idle_node_probes_its_disk(node: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
+    probe = ReadinessChecker(node.node)
+    assert await probe.get_unready_reasons() == []
+    monkeypatch.setattr(readiness, "PROBE_INTERVAL_MS", 0)
+    before = node.node.context.database.version
+    assert await probe.get_unready_reasons() == []
+    assert node.node.context.database.version > before
+
+    async def fail(*_: Any) -> None:
+        raise StorageUnavailableError("full")
+
+    await probe.get_unready_reasons()
+    monkeypatch.setattr(node.node, "write", fail)
+    assert len(await probe.get_unready_reasons()) == 1
+    assert len(await probe.get_unready_reasons()) == 1, "the probe is not repeated immediately"
+
+
+async def test_metrics_reflect_node_state(node: RunningNode) -> None:
+    await node.get("/api/v1/listings?q=nail")
+    await node.get("/no/such/page")
+    metrics = await read_metrics(node)
+    assert metrics["coopnode_listings"] == 3
+    assert metrics["coopnode_members"] == 2
+    assert metrics["coopnode_search_index_lag_seconds"] == 0
+    assert metrics["coopnode_outbox_messages"] == metrics["coopnode_orders_awaiting_action"] == 0
+    assert metrics['coopnode_http_requests_total{kind="search",status="200"}'] == 1
+    assert metrics['coopnode_http_requests_total{kind="unmatched",status="404"}'] == 1
+    assert metrics['coopnode_http_request_duration_seconds_count{kind="search"}'] == 1
+    for name in ("coopnode_database_size_bytes", "coopnode_disk_free_bytes", "process_resident_memory_bytes"):
+        assert metrics[name] > 0
+
+
+async def test_metric_labels_contain_no_identifying_data(node: RunningNode) -> None:
+    for path in ("/members", "/api/v1/listings?q=nail", "/listing/x/s1", "/order/s3cr3t", "/room/s3cr3t", "/Anna"):
+        await node.get(path)
+    text = (await node.get("/metrics")).text
+    values = set(re.findall(r'="([^"]*)"', text))
+    assert values
+    for name in ("Anna", "Ben", "Nail", "s1", "s3cr3t", node.node.context.member_id.hex()):
+        assert name not in text
+
+
+def request_from(remote: str, *, version: Any = HttpVersion11, **headers: str) -> Any:
+    """Return a mock request from a remote address."""
+    headers.setdefault("Host", "127.0.0.1:8420")
+    return make_mocked_request("GET", "/metrics", headers, version=version, app=web.Application()).clone(remote=remote)
+
+
+def test_metrics_require_a_direct_allowed_connection() -> None:
+    assert can_read_metrics(request_from("127.0.0.1"), ())
+    assert can_read_metrics(request_from("::ffff:127.0.0.1"), ())
+    assert can_read_metrics(request_from("10.1.2.3"), ("192.0.2.7", "10.0.0.0/8"))
+    assert not can_read_metrics(request_from("10.1.2.3"), ("192.0.2.7",))
+    assert not can_read_metrics(request_from("2001:db8::1"), ("10.0.0.0/8",))
+    assert not can_read_metrics(request_from(""), ("10.0.0.0/8",))
+    assert can_read_metrics(request_from("10.1.2.3", Host="mill:8420"), ("10.0.0.0/8",))
+    assert not can_read_metrics(request_from("127.0.0.1", version=HttpVersion10), ())
+    assert not can_read_metrics(request_from("127.0.0.1", Host="mill.example"), ())
+    for name in ("X-Forwarded-For", "Forwarded", "Via", "X-Real-IP"):
+        assert not can_read_metrics(request_from("127.0.0.1", **{name: "127.0.0.1"}), ("127.0.0.1",))
+
+
+async def test_untrusted_proxy_is_detected() -> None:
+    """Otherwise all buyers behind it share one rate limit, and a single client can lock out the rest."""
+    forwarded = {"X-Forwarded-For": "198.51.100.7"}
+    assert detect_untrusted_proxy(request_from("10.88.0.1", **forwarded)) == "10.88.0.1"
+    for remote, headers in {"10.88.0.1": {}, "127.0.0.1": forwarded, "1.1.1.1": forwarded, "": forwarded}.items():
+        assert detect_untrusted_proxy(request_from(remote, **headers)) == ""
+    named = request_from("10.88.0.1", **forwarded)
+    named.app[TRUSTED_PROXIES_KEY] = parse_networks(("10.88.0.0/16",))
+    assert detect_untrusted_proxy(named) == ""
+
+
+async def test_untrusted_proxy_is_reported_to_the_operator(node: RunningNode) -> None:
+    traffic, probe = RequestMetrics(), ReadinessChecker(node.node)
+    traffic.untrusted_proxy = "10.88.0.1"
+    (reason,) = await MetricsCollector(node.node, traffic, probe).list_warnings()
+    assert "proxy at 10.88.0.1" in reason
+    assert await probe.get_unready_reasons() == [], "the public readiness check does not mention it"
+
+
+async def test_metrics_are_forbidden_to_other_clients(node: RunningNode) -> None:
+    response = await node.get("/metrics", headers={"X-Forwarded-For": "127.0.0.1"})
+    assert response.status == 403
+    assert "metrics_allowed_networks" in response.text
+    assert "coopnode_" not in response.text
+    node.node.context.config = replace(node.node.context.config, metrics_allowed_networks=("10.0.0.0/8",))
+    assert (await node.get("/metrics")).status == 200, "localhost is always allowed"
+
+
+async def test_event_loop_lag_is_measured(node: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("coopnode.web.monitoring.request_metrics.LAG_SAMPLE_INTERVAL_S", 0.001)
+    while not (await read_metrics(node))["coopnode_event_loop_lag_seconds_count"]:
+        pass  # each request yields to the event loop
+    assert (await read_metrics(node))["coopnode_event_loop_lag_seconds_sum"] >= 0
