@@ -75,7 +75,7 @@ def test_members_only_collections_are_stored_in_any_scope() -> None:
     wants = make_scope(members=frozenset()).get_collection_filter(ANNA, 10**9, {})
     assert all(
         wants(name, SubtreeSummary(9_000, 1, b""))
-        for name in ("account", "journal", "cost", "discount", "guide", "label")
+        for name in ("account", "journal", "cost", "discount", "guide", "brand-license")
     )
     assert not wants("account", SubtreeSummary(10**6, 1, b"")), "the size limit protects small nodes"
     assert not wants("guide", SubtreeSummary(1, 10**7, b""))
