@@ -111,7 +111,7 @@ def _build_insert_sql(name: str, table: TableLayout) -> str:
 
 
 def _strip_keys(table: TableLayout, rows: list[Any]) -> Iterator[Any]:
-    """Remove the leading sort key columns from selected rows. A rowid is kept because the copy must preserve it."""
+    """Remove the leading columns that were selected only for sorting. A rowid is kept, as it must be copied."""
     return (row if table.order_key == (ROWID,) else row[len(table.order_key) :] for row in rows)
 
 
@@ -187,6 +187,6 @@ def _finish_transfer(target: Transaction, last_seq: int) -> None:
 
 
 def _set_item_seq(target: Any, last_seq: int) -> None:
-    """Make the target database continue numbering gossip items after *last_seq*, so peers' cursors stay valid."""
+    """Set the target database's sequence counter to *last_seq*, so peers can resume syncing where they stopped."""
     target.execute("DELETE FROM sqlite_sequence WHERE name = ?", (GAPLESS_SEQ_TABLE,))
     target.execute("INSERT INTO sqlite_sequence (name, seq) VALUES (?, ?)", (GAPLESS_SEQ_TABLE, last_seq))

@@ -117,7 +117,7 @@ def _build_statement_views(run: StatementRun, catalog: CatalogReader) -> list[Me
 def _list_counterparties(
     run: StatementRun, member_id: bytes, currency: str, catalog: CatalogReader
 ) -> list[CounterpartyTotalsView]:
-    """Return a member's billed sales and purchases with each other member, net of credits."""
+    """Return the sales and purchases on a member's billing statement, totaled per trading partner, less credits."""
     totals: defaultdict[bytes, list[int]] = defaultdict(lambda: [0, 0])
     for line in run.lines:
         if line.currency == currency and member_id in (line.seller, line.buyer):

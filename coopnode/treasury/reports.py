@@ -55,7 +55,7 @@ class ApprovedSpending:
 
 @dataclass(frozen=True, slots=True)
 class TreasuryReport:
-    """The treasury report for a period."""
+    """The co-op's fees, income, expenses and per-member totals for a period."""
 
     reconciliation: AccountReconciliation
     summaries: Mapping[str, JournalSummary]

@@ -31,7 +31,7 @@ class ApprovedSpendingView(Struct):
 
 
 class JournalEntryView(Struct):
-    """An entry in the treasury journal."""
+    """A payment to or from the co-op in its accounting journal, prepared for display."""
 
     kind: str
     at_ms: int
@@ -71,7 +71,7 @@ class NodeCostsView(Struct):
 
 
 class CurrencyReportView(Struct):
-    """The treasury report in one currency."""
+    """The co-op's finances for a period in one currency, prepared for display."""
 
     currency: str
     balance: PriceSchema
@@ -104,7 +104,7 @@ class TradeDiscrepancyView(Struct):
 
 
 class TreasuryReportView(Struct):
-    """The treasury report for a period."""
+    """The co-op's finances for a period, prepared for display."""
 
     first_month: int
     last_month: int
@@ -119,7 +119,7 @@ class TreasuryReportView(Struct):
 
 
 class CounterpartyTotalsView(Struct):
-    """A member's sales to and purchases from one other member that the co-op bills, net of credits."""
+    """The totals on a member's billing statement for one trading partner: sold and bought, less credits."""
 
     member: str
     member_name: str

@@ -1,8 +1,8 @@
 """Incrementally maintained totals of all members' sales, purchases and fees.
 
-A member's account is their published sales and purchase totals per month, currency and trading partner. A trade is
-everything that one member sold to another in one month and currency, and appears in both accounts. An update from one
-member therefore recomputes only that member's trades.
+Each member publishes an "account": their sales and purchases per month, currency and trading partner. A "trade" is one
+seller's sales to one buyer in one month and currency; both of them report it. When an account changes, only that
+member's trades are recomputed.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ class LedgerSnapshot:
     """All members' current sales and fee totals: the stored totals plus the changes published since they were saved."""
 
     def __init__(self, tx: Transaction, membership: CoopMembership, max_members: int | None = None) -> None:
-        """Load the sales reports that changed since the last save, for up to *max_members* members (None: all)."""
+        """Load the stored totals and apply newer sales reports from up to *max_members* members (None: all)."""
         self._tx = tx
         self._current: dict[bytes, MemberAccount] = {}
         self._deltas: defaultdict[int, defaultdict[tuple[bytes, str], MemberTotals]] = defaultdict(
@@ -78,7 +78,7 @@ class LedgerSnapshot:
             self._replace_account(member_id, {} if root is None else _load_account(tx, member_id))
 
     def reconcile(self, period: AccountingPeriod) -> AccountReconciliation:
-        """Match sellers' reports with buyers' for a period; return each member's totals and the discrepancies."""
+        """Compare sellers' and buyers' reports of their trade in a period; return member totals and mismatches."""
         totals: defaultdict[tuple[bytes, str], MemberTotals] = defaultdict(MemberTotals)
         fees: defaultdict[tuple[int, str], int] = defaultdict(int)
         for month, member_id, currency, member_totals in self._iter_totals(period):
@@ -172,9 +172,9 @@ class LedgerSnapshot:
                     yield month, member_id, currency, totals
 
     def _iter_group_buy_totals(self, last: int) -> Iterator[GroupBuyTotalsRow]:
-        """Yield the monthly totals of members in group buys (joint bulk orders), from the first month through *last*.
+        """Yield the monthly totals of members who take part in group buys, for all months up to and including *last*.
 
-        Earlier months are needed because a group buy's purchase and its resale can fall in different months.
+        Earlier months matter because an organizer may buy the goods in one month and resell them in another.
         """
         merged: defaultdict[tuple[int, bytes, str], MemberTotals] = defaultdict(MemberTotals)
         delta_rows = [(month, *key, totals) for month, deltas in self._deltas.items() for key, totals in deltas.items()]
@@ -228,7 +228,7 @@ def _diff_keys(
 def _load_account(tx: Transaction, member_id: bytes) -> MemberAccount:
     """Load a member's reported sales and purchases, skipping invalid records.
 
-    Returns nothing if the amounts add up to more than `MAX_ACCOUNT_MINOR`.
+    The result is empty if the amounts add up to more than `MAX_ACCOUNT_MINOR`.
     """
     entries = {}
     for key, value in tx.catalogs.iter_records(StreamId(member_id, STREAM_MEMBERS), ACCOUNT_COLLECTION):

@@ -40,7 +40,7 @@ _EMPTY_SUMMARY = JournalSummary(0, {}, {}, {}, (), {})
 
 
 def build_report_view(tx: Transaction, context: NodeContext, period: AccountingPeriod) -> TreasuryReportView:
-    """Return the treasury report for a period."""
+    """Return the co-op's finances for a period, prepared for display."""
     report, catalog = reports.build_treasury_report(tx, context, period), CatalogReader(tx, context)
     roster = context.require_membership().roster
     return TreasuryReportView(
@@ -76,7 +76,7 @@ def build_discrepancy_view(
     bought_minor: int | None,
     catalog: CatalogReader,
 ) -> TradeDiscrepancyView:
-    """Return the view of a mismatch between a seller's and a buyer's monthly totals. A missing total is None."""
+    """Format a mismatch between a seller's and a buyer's monthly totals. Pass None for an unreported total."""
     return TradeDiscrepancyView(
         month=trade.month,
         seller=trade.seller.hex(),

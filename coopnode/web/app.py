@@ -1,8 +1,8 @@
 """The node's aiohttp application and process lifecycle.
 
-The routes here need no Host or cookie checks because they are public and read-only. The exception,
-`/coop/v1/applications`, requires signed MessagePack with a content type that neither forms nor cross-site scripts can
-send. The `/gossip/v1` WebSocket ignores Origin because its handshake requires a member's key.
+The routes defined here skip Host, Origin and cookie checks. Most are public and read-only. `/coop/v1/applications`
+accepts only signed MessagePack, which browsers cannot send cross-site. The `/gossip/v1` WebSocket authenticates peers
+by their keys.
 """
 
 from __future__ import annotations
@@ -71,10 +71,10 @@ Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 def create_app(
     node: NodeRuntime, worker_pool: WorkerPool | None = None, supervisor: TenantSupervisor | None = None
 ) -> web.Application:
-    """Create the public application: gossip, co-op files, API and pages.
+    """Create the public aiohttp application, which serves peers, the API and the web pages.
 
-    `worker_pool` handles some of the requests. The application also proxies to the hosted sellers that `supervisor`
-    runs.
+    Expensive reads are passed to `worker_pool`. Requests for hosted sellers are proxied to their nodes, which
+    `supervisor` runs.
     """
     cache = CatalogCache()
     shopping, checkout = ShoppingService(node, cache), CheckoutService(node, cache)

@@ -88,8 +88,8 @@ class PublicListener:
     async def open_from_config(self, context: NodeContext) -> str:
         """Listen on the configured address and return the URL.
 
-        With port 0, reuse the previous port if it is free. Otherwise peers that restart at the same time would lose
-        each other's addresses.
+        If the configured port is 0, the port from the last run is reused when free, so that peers can still find this
+        node.
         """
         last_port = context.database.read(lambda tx: tx.meta.get_int(LAST_PORT_META_KEY))
         url = await self.open(context.config.host, context.config.port, preferred=last_port)
@@ -163,7 +163,7 @@ class PublicListener:
 def _get_inherited_sockets(host: str, port: int) -> list[socket.socket]:
     """Return the listening sockets inherited from systemd or from this node's previous process.
 
-    Sockets from the previous process are closed instead if the configured address has changed.
+    If the configured address has changed, the previous process's sockets are closed and none are returned.
     """
     listen_env = {name: os.environ.pop(name, "") for name in ("LISTEN_PID", "LISTEN_FDS", "LISTEN_FDNAMES")}
     if listen_env["LISTEN_PID"] != str(os.getpid()) or not listen_env["LISTEN_FDS"].isdecimal():

@@ -73,7 +73,7 @@ class ChunkCache:
                 self._size_bytes -= evicted_size
 
     def discard(self, chunk_id: int) -> None:
-        """Evict a deleted chunk. Without this, edits to even a small catalog would eventually fill the cache."""
+        """Evict a chunk that was deleted from the database, so that it no longer takes up cache space."""
         with self._lock:
             self._size_bytes -= self._bodies.pop(chunk_id, (None, 0))[1]
 

@@ -44,8 +44,8 @@ def filter_effective_edits(
 ) -> tuple[list[HashedEdit], dict[bytes, bytes | None]]:
     """Drop the edits that would leave a chunk unchanged. Return the remaining edits and their new trie entries.
 
-    *entries* holds the chunk's packed record hashes. If it is empty, only deletions are dropped and no new entries are
-    computed.
+    *entries* holds the hashes of the chunk's current records. For an empty chunk, all edits except deletions are
+    returned, without trie entries.
     """
     if not entries:
         return [edit for edit in edits if edit[2] is not None], {}

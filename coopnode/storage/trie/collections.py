@@ -1,10 +1,11 @@
-"""On-disk storage of collections (a catalog's records of one type), as immutable chunks plus small changes.
+"""On-disk storage of collections (a catalog's records of one type) in compressed batches called chunks.
 
-A chunk's body, its compressed records, never changes under its ID. A single edit adds a row to the overlay
-(`recent_records`) and updates the chunk's entries (record hashes); once a quarter of a chunk has changed, the body is
-rewritten. Replication can thus copy whole chunks, which is much faster than one row per record, while small edits stay
-cheap. Chunks are staged while a sync runs and live afterward. Callers must verify the resulting root hashes against the
-signed ones.
+A chunk's compressed records are immutable, so replication can copy them in one piece. Edits go to the `recent_records`
+table and update the chunk's record hashes. Once a quarter of its records have changed, the chunk is rewritten under a
+new ID.
+
+Chunks downloaded from a peer stay hidden ("staged") until the sync ends. Callers must check the resulting root hashes
+against those that the catalog's owner signed.
 """
 
 from __future__ import annotations
@@ -136,7 +137,7 @@ class CollectionStore:
         return [(key, value) for _, key, value in self._load_rows(collection_id, prefix, *row)]
 
     def get_chunk_records(self, chunk_id: int) -> dict[bytes, bytes] | None:
-        """Return the records that a chunk was written with, ignoring later edits, or None if it has been replaced."""
+        """Return a chunk's records as first written, without later edits, or None if the chunk no longer exists."""
         row = self._db.execute("SELECT 1 FROM chunks WHERE id = ?", (chunk_id,)).fetchone()
         return None if row is None else self._load_body(chunk_id)
 
@@ -169,16 +170,13 @@ class CollectionStore:
         return self._read_with_outline(collection_id, root, lambda outline: self._collect_entries(outline, prefix))
 
     def get_encoded_chunk(self, collection_id: int, root: bytes, prefix: str) -> bytes:
-        """Return the records under *prefix* as an encoded chunk, reusing the stored body if possible."""
+        """Return the records whose key hash starts with *prefix*, encoded as one chunk."""
         return self._read_with_outline(
             collection_id, root, lambda outline: self._encode_subtree(collection_id, outline, prefix)
         )
 
     def _read_with_outline(self, collection_id: int, root: bytes, read: Callable[[TrieOutline], T]) -> T:
-        """Call *read* with the cached trie structure, and retry with a fresh one if the cached one is stale.
-
-        The root hash alone cannot reveal staleness: reverting an edit restores the hash, but may rewrite the chunks.
-        """
+        """Call *read* with the cached trie structure. On StaleOutlineError, reload it and retry."""
         try:
             return read(self.get_outline(collection_id, root))
         except StaleOutlineError:
@@ -229,7 +227,7 @@ class CollectionStore:
     def stage_subtree(
         self, collection_id: int, prefix: str, summary: SubtreeSummary, entries: bytes, body: bytes
     ) -> int:
-        """Store a verified subtree from a sync, hidden from readers until the sync ends. Return its chunk ID."""
+        """Store a verified subtree downloaded from a peer, hidden until the sync ends. Return its chunk ID."""
         self._delete_staged(collection_id, prefix)
         return self._insert_chunk(collection_id, prefix, summary, entries, body, staged=1)
 
@@ -354,7 +352,7 @@ class CollectionStore:
         return [chunk_id]
 
     def _update_ancestors(self, collection_id: int, outline: TrieOutline, dirty: set[str]) -> SubtreeSummary:
-        """Recompute the nodes above the *dirty* chunks, merging subtrees that have become small."""
+        """Recompute the trie nodes above the changed (*dirty*) chunks, merging subtrees that have become small."""
         for prefix in TrieOutline.list_ancestors(dirty):
             if prefix in outline.chunks:
                 continue  # Already merged with its siblings.
@@ -377,7 +375,7 @@ class CollectionStore:
         self._write_chunks(collection_id, outline, prefix, rows, set())
 
     def _split_covering_chunk(self, collection_id: int, outline: TrieOutline, prefix: str, dirty: set[str]) -> None:
-        """Split the chunk that contains the subtree at *prefix* until that subtree can be replaced on its own."""
+        """Split the chunk that covers *prefix* until the records under *prefix* share no chunk with other records."""
         ancestor = outline.locate_chunk(prefix)
         while len(ancestor) < len(prefix) and ancestor in outline.chunks:
             rows = self._get_chunk_rows(collection_id, outline, ancestor)

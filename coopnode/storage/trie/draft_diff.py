@@ -32,9 +32,9 @@ class RecordDiff(NamedTuple):
 def diff_draft(
     tx: Transaction, stream: StreamId, collection: str, *, include_untouched: bool = False
 ) -> Iterator[RecordDiff]:
-    """Yield the published and the drafted value of each record of *collection* in the import draft.
+    """Yield the published value and the new value of each *collection* record in a pending import (the draft).
 
-    With *include_untouched*, also yield the published records that the draft does not mention.
+    With *include_untouched*, also yield the published records that the import does not mention.
     """
     draft_rows = _deduplicate(tx.pending_edits.iter_draft(collection))
     draft_row = next(draft_rows, None)

@@ -37,7 +37,7 @@ class TrieOutline:
 
     @staticmethod
     def list_ancestors(prefixes: Iterable[str]) -> list[str]:
-        """Return all proper prefixes of *prefixes*, deepest first."""
+        """Return the prefixes of all trie nodes above the nodes at *prefixes*, deepest first."""
         ancestors = {prefix[:length] for prefix in prefixes for length in range(len(prefix))}
         return sorted(ancestors, key=len, reverse=True)
 
@@ -68,7 +68,7 @@ class TrieOutline:
         return result
 
     def compute_inner_summary(self, prefix: str) -> SubtreeSummary:
-        """Compute an inner trie node's hash, record count and size from its children. Requires over 16 records."""
+        """Compute the hash, record count and size of a subtree with more than 16 records from its children."""
         return trie.join_summaries(self.get_children(prefix))
 
     def list_chunks_under(self, prefix: str) -> list[str]:

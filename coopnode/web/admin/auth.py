@@ -25,7 +25,7 @@ FormHandler = Callable[[web.Request, Form], Awaitable[web.StreamResponse]]
 
 
 class AdminAuth:
-    """Guards admin routes, renders their pages and runs operations for them."""
+    """Requires a login for admin routes and renders their pages."""
 
     def __init__(self, node: NodeRuntime, cache: CatalogCache) -> None:
         self.node = node
@@ -58,7 +58,7 @@ class AdminAuth:
         return web.post(path, handle)
 
     async def require_login(self, request: web.Request) -> None:
-        """Check host, origin and session. The caller must still check the form's CSRF token."""
+        """Raise NodeError unless the request has a valid Host, Origin and session. Does not check the CSRF token."""
         csrf.check_host(request, self.node.context.config.public_url)
         csrf.check_origin(request, self.node.context.config.public_url)
         if not await self.is_logged_in(request):

@@ -66,7 +66,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await admin.render_page(request, "admin/feed.html", lambda *_: values)
 
     async def handle_feed_action(request: web.Request, form: Form) -> web.StreamResponse:
-        """Dry-run, run, accept, pause, resume or remove a feed, according to the `action` field."""
+        """Apply the form's `action` to an inventory feed: preview, run, accept, pause, resume or remove.
+
+        "accept" runs the feed and approves the changes that a safety check held back.
+        """
         name, action = request.match_info["name"], form.get("action", "")
         if action == "preview":
             return await render_feed(request, await node.feeds.run(name, FeedTrigger.MANUAL, dry_run=True))

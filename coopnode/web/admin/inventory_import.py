@@ -134,7 +134,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await render(request, values)
 
     async def run_import(file: Path, report: ImportReport, options: UploadOptions) -> tuple[bool, ImportPreview | None]:
-        """Import a file. Returns whether it was applied and, for a preview, what would change."""
+        """Import an inventory file. Return whether it was applied and, for a preview, what would change."""
         with import_pipeline.acquire_import_lock(node.context.data_dir):
             await node.execute(BeginImport())
             try:
@@ -176,7 +176,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
 
 def _get_column_mapping(admin: AdminAuth, file: Path) -> Json:
-    """Return template context that suggests a listing field for each column of an uploaded file, if needed."""
+    """Return the template context for mapping an uploaded file's columns to listing fields, with suggestions."""
     saved_mappings = import_pipeline.load_column_mappings(admin.node.context.data_dir)
     try:
         table = open_table(file, saved_mappings)

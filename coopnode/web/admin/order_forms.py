@@ -1,7 +1,7 @@
 """Parse the admin order forms into order event data.
 
-A form lists the quantity of each line it displayed, so concurrent changes to the order are never shipped, returned or
-canceled by accident.
+Each form submits explicit quantities for the order lines that it showed. Items added to the order in the meantime are
+therefore never shipped, returned or canceled by accident.
 """
 
 from __future__ import annotations

@@ -63,7 +63,7 @@ class ProposalField:
 
 @dataclass(frozen=True, slots=True)
 class ProposalQuestion:
-    """The fields of `CreateProposal` that depend on the kind of proposal."""
+    """The part of a new proposal that depends on its kind: effect, options, voting method and number of winners."""
 
     effect: ProposalEffect
     options: tuple[str, ...] = ()
@@ -97,7 +97,7 @@ class ProposalForms:
     can_appeal: bool
 
     def list_available(self) -> list[ProposalForm]:
-        """Return the forms in which every select field has at least one option."""
+        """Return the proposal forms that can be used now, omitting those with an empty drop-down list."""
         forms = [
             *(
                 self._question_form(),

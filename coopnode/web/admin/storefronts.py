@@ -111,7 +111,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return see_other(PATH, done="response_sent")
 
     async def mark_commission_paid(_: web.Request, form: Form) -> web.StreamResponse:
-        """Mark all commission that `member` owes this member as paid. With `owed`, mark what this member owes them."""
+        """Mark as paid all commission due from the form's `member`, or due to them if the field `owed` is present."""
         await node.execute(MarkCommissionsPaid(form.get("member", ""), owed="owed" in form))
         return see_other(PATH, done="commission_paid")
 

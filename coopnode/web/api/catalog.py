@@ -206,11 +206,10 @@ async def respond_from_snapshot(
     to_json_ld: JsonLdConverter | None = None,
     cacheable: bool = False,
 ) -> web.Response:
-    """Respond with the payload that `build` reads from one snapshot, or 304 if the client's ETag matches.
+    """Respond with the payload that `build` reads from a database snapshot, or 304 if the ETag matches.
 
-    With `varies_by_polls` the ETag also changes when a poll opens or closes, which causes no database write.
-    `to_json_ld` is applied for clients that prefer JSON-LD. Set `cacheable` if the payload depends only on the
-    database.
+    Set `varies_by_polls` if the payload changes when a poll opens or closes. Set `cacheable` if it depends only on the
+    database. `to_json_ld` converts the payload for clients that prefer JSON-LD.
     """
     content_type = endpoints.JSON_LD if to_json_ld is not None and prefers_json_ld(request) else ""
 
@@ -288,21 +287,21 @@ def parse_search_text(request: web.Request) -> str:
 
 
 def parse_listing_path(request: web.Request) -> tuple[bytes, str]:
-    """Return the member ID and SKU from the URL.
+    """Return the member ID and SKU from a listing's URL.
 
-    The SKU is the rest of the path, including slashes. "." and ".." are special in a path, so an empty rest falls back
-    to the query: `?sku=..`.
+    The SKU is the rest of the path and may contain slashes. If that is empty, the `sku` query parameter is used,
+    because the SKUs "." and ".." cannot appear in a path.
     """
     return parse_member_id(request.match_info["member"]), request.match_info["sku"] or request.query.get("sku", "")
 
 
 def is_local_only(request: web.Request) -> bool:
-    """Return whether the client wants only local data. Nodes set this when they forward a query."""
+    """Return whether the `local_only` parameter forbids forwarding this request to another node."""
     return parse_int_param(request, "local_only", 0, 0, 1) == 1
 
 
 def uncached_response(request: web.Request, value: Json, to_json_ld: JsonLdConverter | None = None) -> web.Response:
-    """Respond with data forwarded from another node, which no local ETag describes."""
+    """Return an uncacheable JSON or JSON-LD response, for data fetched from another node."""
     headers = {"Cache-Control": "no-store"}
     if to_json_ld is not None and prefers_json_ld(request):
         return web.Response(text=to_json(to_json_ld(value)), content_type=endpoints.JSON_LD, headers=headers)
@@ -324,9 +323,9 @@ def get_site_url(node: NodeRuntime) -> str:
 def get_rfq_page(
     node: NodeRuntime, tx: Transaction, catalog: CatalogReader, limit: int, offset: int, *, help_last: bool = False
 ) -> Json:
-    """Return one page of requests for quotation.
+    """Return one page of the members' requests for quotation.
 
-    With `help_last`, posts that ask for or offer help are sorted after the ordinary requests.
+    Members can also post requests for help and offers of help. `help_last` sorts those to the end.
     """
     rfqs, now_ms = shopping_rfqs.list_rfqs(tx, node.context, catalog), node.context.env.now_ms()
     if help_last:

@@ -50,7 +50,7 @@ def _read_ballots(tx: Transaction, poll_id: bytes, after: bytes) -> list[Any]:
 
 
 def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
-    """Return the peer bootstrap routes."""
+    """Return the routes through which other nodes download governance data and apply for membership."""
 
     async def get_genesis(request: web.Request) -> web.Response:
         """Return the co-op's signed founding data (the genesis), from which its ID is derived."""

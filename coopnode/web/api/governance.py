@@ -152,9 +152,9 @@ def parse_proposal_id(text: str) -> bytes:
 
 
 def build_state_key(kind: str, name: str) -> bytes:
-    """Return the governance state key of a member, poll outcome, policy, office or charter rule.
+    """Return the key under which the governance state stores the entry with this `kind` and `name`.
 
-    Raises NotFoundError for any other `kind`.
+    Raises NotFoundError unless `kind` is "member", "outcome", "policy", "office" or "charter".
     """
     prefix = kind.encode() + b"/"
     if kind == "member":

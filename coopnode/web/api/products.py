@@ -211,5 +211,5 @@ def _format_product(product: ProductHit, currency: str) -> Json:
 
 
 def _get_hourly_etag_suffix(node: NodeRuntime) -> str:
-    """Return an ETag suffix that changes hourly, since ranking depends on age and a daily tie-break."""
+    """Return an ETag suffix that changes hourly, because search ranking changes over time even if no data does."""
     return f"h{node.context.env.now_ms() // 3_600_000}"

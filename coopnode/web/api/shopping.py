@@ -56,7 +56,8 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
 class ShoppingApi:
     """Shopping list matching and trip planning for the public API and the CLI. Methods raise NodeError.
 
-    Requests from the node's own member use their saved preferences, may name towns and exclude their own products.
+    For the node's own member, saved preferences apply, their own products are excluded, and a location may be a town
+    name.
     """
 
     def __init__(self, node: NodeRuntime, cache: CatalogCache, shopping: ShoppingService) -> None:

@@ -184,9 +184,9 @@ def _parse_event_id(node: NodeRuntime, event_id: str) -> int:
 
 
 async def _encode_change(node: NodeRuntime, event: CatalogChangeEvent) -> bytes:
-    """Encode a catalog change or a new governance block as server-sent events.
+    """Encode a catalog change or a new governance block as one or more server-sent events.
 
-    A block is preceded by one event for each poll that it opens. Only the last event has an ID.
+    A block yields one event for each poll that it opens, then one for itself. Only that last event has an ID.
     """
     if event.kind is not CatalogChangeKind.BLOCK:
         payload: Json = {"kind": event.kind.value, "member": event.member_id.hex()}

@@ -1,4 +1,4 @@
-"""Inbound webhooks from external shops. A webhook only triggers an early feed run."""
+"""Inbound webhooks from external shop systems. A webhook only makes the shop's inventory feed run early."""
 
 from __future__ import annotations
 

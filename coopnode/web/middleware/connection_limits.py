@@ -1,11 +1,9 @@
-"""Per-client connection limits and timeouts for stalled connections.
+"""Per-client connection limits and timeouts for stalled connections, which aiohttp lacks.
 
-aiohttp accepts any number of connections and waits indefinitely for request bodies and slow readers. Nothing is
-measured on the data path. Instead, a sweep once a second aborts stalled connections and those over the limit, starting
-with the idle ones of the client that holds the most.
+Once a second, stalled connections and connections over the limit are aborted. The idle connections of the client with
+the most connections go first.
 
-Clients that connect too fast are rejected before anything is read, at about 1% of the cost of a response. If they keep
-trying, they are blocked temporarily.
+Clients that connect too often are rejected before anything is read. If they keep trying, they are blocked temporarily.
 """
 
 from __future__ import annotations
@@ -65,7 +63,7 @@ class ConnectionProgress:
 
 @dataclass(slots=True)
 class ClientConnectionRate:
-    """Connection rate state of one client."""
+    """Tracks how often one client opens connections and how many of them were rejected."""
 
     bucket: TokenBucket
     """Token bucket for new connections."""
@@ -146,7 +144,7 @@ class ConnectionLimiter:
         return track_request
 
     async def run_sweeper(self, get_server: Callable[[], web.Server | None]) -> None:
-        """Sweep the server's connections once a second until cancelled."""
+        """Abort the server's stalled and excess connections once a second until cancelled."""
         while True:
             await asyncio.sleep(SWEEP_INTERVAL_S)
             self.expire_blocks()

@@ -1,8 +1,8 @@
-"""Per-client pacing of connections that arrive through a trusted proxy.
+"""Delays the connections of clients that connect too often through a trusted proxy.
 
-Behind a proxy all clients share one listen backlog, and setting up a connection costs far more than peeking at its
-first bytes. So the backlog is drained by peeking at X-Forwarded-For, and a flooding client's connections wait here
-instead of ahead of others. No data is consumed, and connections whose client is unknown are never delayed.
+Behind a proxy all clients share one listen backlog, so one client's flood would delay everyone. The client of each new
+connection is identified by peeking at its X-Forwarded-For header, which is cheap and consumes no data. A flooding
+client's connections then wait in a separate queue. Unidentified clients are never delayed.
 """
 
 from __future__ import annotations

@@ -47,7 +47,7 @@ def is_ip_or_localhost(request: web.Request) -> bool:
 
 
 def check_origin(request: web.Request, public_url: str) -> None:
-    """Reject requests from another site or port. Allows for a proxy that rewrites the Host header."""
+    """Reject a request whose Origin is neither the requested host nor `public_url`, or that is cross-site."""
     site = request.headers.get("Sec-Fetch-Site", "same-origin")
     origin = request.headers.get("Origin")
     # Compare only host and port: behind a proxy the scheme differs from what the browser sees.

@@ -1,8 +1,8 @@
 """Per-client fair queuing, so that a burst of requests delays only the client that sent it.
 
-Each client has a few concurrent request slots. When many of its requests are queued they start a few milliseconds
-apart, since even rejections cost event loop time. Searches also pass a shared concurrency limiter with one queue per
-client. Nothing is rejected under light load.
+Each client may run a few requests at once, and the rest are queued. If its queue is long, its requests start a few
+milliseconds apart. Searches also share a global concurrency limit, which is divided fairly among clients. Nothing is
+rejected under light load.
 """
 
 from __future__ import annotations
@@ -51,9 +51,9 @@ The forwarded limit applies to partial replicas.
 
 @dataclass(frozen=True, slots=True)
 class SearchClient:
-    """An HTTP client as seen by the limiter for concurrent searches.
+    """Adapts an HTTP client to the interface that the limiter for concurrent searches expects.
 
-    It sends one request per connection at a time, so it never needs backpressure.
+    The interface's backpressure members, `is_full` and `drain`, do nothing here.
     """
 
     name: str | None
@@ -94,7 +94,7 @@ class ClientSlots:
         return client in self._queues and self._queues[client].pending >= self._slots_per_client + MAX_QUEUED_PER_CLIENT
 
     async def acquire(self, client: str, slot: ExitStack) -> None:
-        """Wait until the client may run another request. Closing the exit stack `slot` ends the request's turn."""
+        """Wait for one of the client's request slots and take it. Closing the exit stack `slot` frees it."""
         queue = self._queues.setdefault(client, ClientQueue(asyncio.Semaphore(self._slots_per_client)))
         queue.pending += 1
         slot.callback(self._remove_request, client, queue)

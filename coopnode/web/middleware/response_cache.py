@@ -149,7 +149,7 @@ def get_data_version(node: NodeRuntime) -> Hashable:
 
 
 def create_cache_entry(response: web.Response, now_ms: int) -> CachedResponse:
-    """Convert a cacheable response to a cache entry."""
+    """Convert a cacheable HTTP response to the form in which the response cache stores it."""
     body = response.body
     assert isinstance(body, bytes)
     etag = responses.compute_etag(body) if response.etag is None else response.etag.value

@@ -249,7 +249,7 @@ def gzip_body(body: bytes) -> bytes:
 
 
 def matches_etag(request: web.Request, etag: str, *, allow_wildcard: bool = True) -> bool:
-    """Return whether If-None-Match contains `etag`, or "*" if `allow_wildcard` is set."""
+    """Return whether the If-None-Match header lists `etag`. With `allow_wildcard`, "*" also matches."""
     tags = (etag, "*") if allow_wildcard else (etag,)
     return any(candidate.value in tags for candidate in request.if_none_match or ())
 
@@ -284,7 +284,7 @@ def prefers_type(request: web.Request, content_type: str, other: str) -> bool:
 
 
 def _get_quality(header: str, *names: str) -> float:
-    """Return the q-value of the first of `names` present in the header, or 0."""
+    """Return the q-value that an Accept-style header gives the first of `names` that it lists, or 0."""
     qualities = {}
     for part in header.lower().split(","):
         name, *params = (piece.strip() for piece in part.split(";"))

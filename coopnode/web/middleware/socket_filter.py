@@ -37,10 +37,10 @@ class BpfInstruction(NamedTuple):
 
 
 def set_blocked_clients(sock: socket.socket, clients: Iterable[str]) -> None:
-    """Replace the socket's filter with one that drops packets from `clients` (rate limit keys).
+    """Make the kernel drop packets from `clients` (IPv4 addresses or IPv6 /64 prefixes) on this socket.
 
-    Does nothing if the kernel lacks socket filters. The old filter is detached first because there may not be room for
-    both, and it must not stay in effect if the new one is rejected.
+    Replaces the previous filter, which is removed even if the kernel rejects the new one. Does nothing if the kernel
+    lacks socket filters.
     """
     addresses = [_to_words(client) for client in islice(clients, MAX_BLOCKED_CLIENTS)]
     with contextlib.suppress(OSError):

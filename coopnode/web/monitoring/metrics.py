@@ -29,7 +29,7 @@ from coopnode.web.monitoring.request_metrics import RequestMetrics
 
 
 class MetricsCollector:
-    """Collects a node's metrics. The search index's lag is measured between successive collections."""
+    """Collects a node's metrics, such as readiness, peer traffic, disk usage and search index lag."""
 
     def __init__(self, node: NodeRuntime, request_metrics: RequestMetrics, readiness: ReadinessChecker) -> None:
         self._node, self._request_metrics, self._readiness = node, request_metrics, readiness
@@ -65,7 +65,7 @@ class MetricsCollector:
         return NodeMetrics(database, process, http.requests.total(), http.server_errors, round(http.max_loop_lag_s, 3))
 
     async def list_warnings(self) -> list[str]:
-        """Return why the node is not ready, and any problem with its reverse proxy."""
+        """Return warnings for the operator: reasons why the node is not ready, and reverse proxy problems."""
         return [*await self._readiness.get_unready_reasons(), *self._get_proxy_warnings()]
 
     async def get_series(self) -> list[MetricFamily]:

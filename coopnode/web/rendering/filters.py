@@ -43,12 +43,12 @@ MINUTE, HOUR, DAY = 60, 3_600, 86_400
 
 
 def sanitize_text(text: str) -> str:
-    """Remove characters that could garble the surrounding page."""
+    """Remove control and bidirectional override characters from user text, and normalize line endings."""
     return _UNSAFE_CHARS.sub("", _LINE_ENDS.sub("\n", text))
 
 
 def escape_unsafe_json(json: str) -> str:
-    """Replace unsafe characters in JSON text with escapes, which preserves its value."""
+    """Replace control and bidirectional override characters in JSON text with equivalent Unicode escapes."""
     return _UNSAFE_CHARS.sub(lambda match: f"\\u{ord(match[0]):04x}", json)
 
 

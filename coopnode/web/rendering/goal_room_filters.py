@@ -121,7 +121,7 @@ def format_range(row: ScenarioRowSchema) -> str:
 
 
 def build_progress_chart(metric: TrackedMetricSchema, created_at_ms: int) -> Json:
-    """Return a goal metric's progress in percent (or None) and SVG paths for its planned and measured values."""
+    """Return a goal room metric's progress in percent (or None) and SVG paths for its planned and actual values."""
     points = [(reading.date_ms or reading.at_ms, float(reading.value)) for reading in metric.readings]
     target = float(metric.target)
     baseline = float(metric.baseline) if metric.baseline is not None else points[0][1] if points else target

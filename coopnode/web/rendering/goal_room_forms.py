@@ -152,7 +152,7 @@ def list_member_choices(catalog: CatalogReader, context: NodeContext, *excluded:
 def perform_form_action(
     tx: Transaction, context: NodeContext, room: str, form: Form, seat: int = MEMBER_SEAT
 ) -> tuple[object, PostCommit]:
-    """Perform the action of a goal room form, including testimonials and setting a guest's email address."""
+    """Perform the `action` of a submitted goal room form on behalf of the member or a guest."""
     action, key = form.get("action", ""), form.get("key", "")
     if action == "write_testimonial":
         request = WriteTestimonial(room, key, form.get("text", ""), form.get("hours", ""), seat)
@@ -204,8 +204,8 @@ def build_room_context(
 ) -> Json:
     """Return the context for `goal_room.html`.
 
-    Forms post to `base_path`. `form` holds rejected input to show again. `seat` is the viewer's guest ID if they are a
-    guest, and `link_seat` is the ID of a guest whose private link should be displayed.
+    Forms post to `base_path`. `form` holds rejected input to show again. If the viewer is a guest, `seat` is their ID.
+    `link_seat` is the ID of a guest whose private link should be displayed.
     """
     loaded, viewer = room_service.resolve_room(tx, context, room, seat), messages.make_party_id(context.member_id, seat)
     full_view = room_operations.build_room_response(tx, context, loaded, seat)
@@ -262,9 +262,9 @@ def _count_items(room: RoomResponse) -> int:
 
 
 def _limit_items(items: Sequence[ItemT]) -> tuple[ItemT, ...]:
-    """Choose at most `MAX_ITEMS_SHOWN` goal room items, such as tasks, to display in their original order.
+    """Return at most `MAX_ITEMS_SHOWN` goal room items, such as tasks, in their original order.
 
-    The viewer's own items have priority, then chosen scenarios, then the newest items.
+    The viewer's own items are kept first, then what-if scenarios marked as chosen, then the newest items.
     """
 
     def rank(item: RoomItemView) -> tuple[bool, bool, int]:

@@ -68,7 +68,7 @@ def get_cart_cookie_name(member_id: bytes) -> str:
 
 
 def get_visitor(request: web.Request, node: NodeRuntime) -> PageVisitor:
-    """Return the visitor who sent the request."""
+    """Return the request's URL and session token, which pages need for rendering."""
     path = request.rel_url.raw_path_qs if request.method in ("GET", "HEAD") else "/"
     return PageVisitor(path, request.cookies.get(admin_sessions.get_session_cookie_name(node.context.member_id), ""))
 

@@ -113,7 +113,7 @@ class CheckoutService:
             await self._wait_for_sellers(access_token)
 
     async def check_room_limit(self, request: web.Request) -> None:
-        """Apply the guest checkout limits to opening a goal room or inviting a member."""
+        """Count a guest's new goal room or invitation against the hourly checkout limits. Raises NodeError."""
         await self._check_guest_limits(
             request,
             Message("Guests cannot open goal rooms on this site. Try another member's site."),
@@ -121,7 +121,7 @@ class CheckoutService:
         )
 
     def check_action_limit(self, guest: RoomGuestRow) -> None:
-        """Rate limit a guest's goal room actions, across web pages and API."""
+        """Count a guest's goal room action. Raises NodeError if the guest has exceeded the per-minute limit."""
         now_ms = self._node.context.env.monotonic_ms()
         if self._action_limiter.acquire(f"{guest.room_id.hex()} {guest.seat}", now_ms).wait_ms:
             raise NodeError("Too many actions. Wait a minute and try again.", status=429, code="slow")
@@ -173,7 +173,7 @@ def _is_response_expected(tx: Transaction, access_token: str) -> bool:
 
 
 def build_destination(country: str, location: SearchLocation | None) -> dict[str, Any]:
-    """Return the approximate delivery destination that sellers see before an order is placed."""
+    """Return the buyer's country and location rounded to about 1 km, from which sellers price shipping."""
     destination: dict[str, Any] = {"country": country} if country else {}
     if location is not None:
         # 0.01 degrees is about 1 km: enough to price shipping without revealing the address.

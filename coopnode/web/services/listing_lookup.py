@@ -138,7 +138,7 @@ def search_local(node: NodeRuntime, catalog: CatalogReader, text: str, limit: in
 
 
 def get_partial_replica_note(node: NodeRuntime, catalog: CatalogReader) -> str:
-    """Return a notice if only some catalogs are stored here, otherwise ""."""
+    """Return a notice for buyers if this node stores only some members' catalogs, otherwise ""."""
     if not catalog.get_coverage()["not_replicated"]:
         return ""
     return f"{_describe_replica(node).translate()} {_('Showing only the products stored on this site.')}"
@@ -192,7 +192,7 @@ def _unreachable_error(node: NodeRuntime) -> NodeError:
 
 
 def _describe_replica(node: NodeRuntime) -> Message:
-    """Describe which catalogs this node stores."""
+    """Return a message for buyers that says which members' catalogs this node stores."""
     name = node.context.config.name
     if node.context.scope.replica is ReplicaMode.LIGHT:
         return Message("The site of {name} does not store other sellers' catalogs.", name=name)

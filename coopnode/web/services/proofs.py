@@ -31,7 +31,7 @@ class ProofService:
         """Cached proofs by block number, state key and the ID of the member's current key record."""
 
     async def get_committed_membership(self) -> CoopMembership:
-        """Return the node's co-op membership state. It is read on the writer thread to exclude uncommitted changes."""
+        """Return the node's view of the co-op and its members, without changes from uncommitted transactions."""
         return await self._node.write(lambda _: self._node.context.require_membership())
 
     async def get_state_proof(self, membership: CoopMembership, key: bytes) -> bytes:

@@ -1,8 +1,7 @@
 """Product search forwarded to another node, for nodes that store only some catalogs.
 
-The remote node returns the first offers of each product, in its own order, as a proof bundle (records with Merkle
-proofs). Grouping, seller counts and lowest prices are recomputed here from the verified offers. Completeness cannot be
-verified.
+The other node returns a few offers per product, with Merkle proofs. This node verifies them, groups them by product,
+and computes seller counts and lowest prices. It cannot tell whether offers were left out.
 """
 
 from __future__ import annotations
@@ -41,9 +40,10 @@ MAX_OFFERS_PER_PRODUCT = 6
 
 
 def build_products_bundle(tx: Transaction, search_service: SearchService, query: SearchQuery) -> tuple[str, bytes]:
-    """Search for products; return the next page's cursor and each product's first offers with Merkle proofs.
+    """Search for products on behalf of another node; return the next page's cursor and the encoded results.
 
-    The page is shortened if its proofs would exceed the size limit.
+    The results hold a few offers per product, with Merkle proofs. Fewer products are returned if the proofs get too
+    large.
     """
     results = search_service.search(tx, query)
     max_offers = min(

@@ -84,10 +84,10 @@ class ShoppingService:
     async def plan_trip(
         self, matches: Sequence[LineMatch], trip: TripOptions, mode: PlanningMode, solver_time_s: int = 0
     ) -> Mapping[PlanningMode, ShoppingTrip]:
-        """Return a shopping trip plan for each optimization goal, spending the most time on the goal `mode`.
+        """Return one shopping trip plan per optimization goal. The goal `mode` gets the most computing time.
 
-        With `solver_time_s`, also run the exact solver for that long and report the optimality gap. Raises NodeError if
-        too many solvers are running.
+        With `solver_time_s`, an exact solver also works on `mode` for that long and reports how far from optimal the
+        plan may be. Raises NodeError if too many solvers are running.
         """
         trip_problem = await self._node.read(self._build_trip_problem, matches, trip)
         if server := self._node.context.config.routing_server_url:

@@ -120,7 +120,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
         )
 
     async def update_cart(request: web.Request) -> web.Response:
-        """Update the cart and optionally continue to checkout."""
+        """Save the cart form's quantities and shipping choices, then redirect to the cart or to checkout."""
         csrf.check_origin(request, node.context.config.public_url)
         form, before = await request.post(), load_cart(request)
         removed = str(form.get("remove", ""))
@@ -299,7 +299,7 @@ def _parse_customer(form: Mapping[str, str], country: str) -> dict[str, Any]:
 
 
 def _is_delivered(part: SellerCartSchema) -> bool:
-    """Return whether this part of the cart is delivered to the buyer rather than picked up."""
+    """Return whether one seller's part of the cart is delivered to the buyer rather than picked up."""
     methods = part.shipping_methods
     return bool(part.collector or (methods and methods[part.selected_method].kind != "pickup"))
 
@@ -311,7 +311,8 @@ def _build_orders(
 ) -> list[SellerOrderInput]:
     """Build one order per seller at the prices that the buyer saw.
 
-    If a member collects the goods from the sellers and delivers them together (`route`), a final order pays for that.
+    `route` is an optional service in which one member collects all the goods and delivers them together. It adds one
+    more order, for that member's delivery fee.
     """
     orders = [_build_order(part, referrals.get(bytes.fromhex(part.member))) for part in parts]
     if route is not None:

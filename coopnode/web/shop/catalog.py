@@ -194,7 +194,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
     def _get_seller_details(
         tx: Transaction, catalog: CatalogReader, offers: list[Json], distances: Mapping[str, int | None]
     ) -> Json:
-        """Return each seller's shipping methods, distance and the criteria that other members attest they meet."""
+        """Return each seller's shipping methods, distance and qualifications confirmed by other members."""
         if not offers:
             return {}
         criteria = {entry.member: entry.criteria for entry in GovernanceView(tx, node.context, catalog).list_roster()}
@@ -255,9 +255,9 @@ def get_category_counts(results: SearchResults) -> Sequence[FacetCount]:
 
 
 def format_products(catalog: CatalogReader, results: SearchResults, near: str = "") -> list[Json]:
-    """Return each product's representative listing with its offer count and lowest price.
+    """Return the data for each product card in search results: one listing, the offer count and lowest price.
 
-    `near` is passed on to the product page links.
+    `near`, the buyer's location, is added to each card's link.
     """
     query_string = f"?{urlencode({'near': near})}" if near else ""
     cards = []

@@ -163,7 +163,7 @@ def _get_product_numbers(form: MultiForm, name: str) -> frozenset[int]:
 def _get_cheapest_total(matches: Sequence[LineMatch]) -> Json | None:
     """Return the cost of a shopping list at the cheapest offers, or None if nothing has a price.
 
-    If the offers use several currencies, only the largest subtotal is returned.
+    If the offers use several currencies, only the currency with the largest sum is counted.
     """
     sums: Counter[str] = Counter()
     for product in filter(None, (match.cheapest_product for match in matches)):

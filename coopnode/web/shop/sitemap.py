@@ -1,7 +1,7 @@
 """robots.txt, sitemaps and the OpenSearch description.
 
-Only public pages are listed. A sitemap holds at most 50,000 URLs, so each member's listings are sharded by hash prefix,
-independently of other members.
+Only public pages are listed. Each member's listings have their own sitemap, which is split into several files if needed
+to stay within the limit of 50,000 URLs.
 """
 
 from __future__ import annotations

@@ -148,7 +148,7 @@ def _get_related_sections(sections: Sequence[_Section]) -> dict[tuple[str, str],
 
 
 def _search_curated(sections: Sequence[_Section], text: str, storefront_member: str) -> list[_Item]:
-    """Search the items that a storefront offers from other sellers. The search index covers the owner's items."""
+    """Search the items that a storefront offers from sellers other than its owner."""
     search_terms = text.casefold().split()
     matches: dict[tuple[str, str], _Item] = {}
     for section in sections:

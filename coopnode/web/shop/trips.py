@@ -48,7 +48,7 @@ START_ANCHOR, END_ANCHOR = "#start", "#end"
 
 @dataclass(frozen=True, slots=True)
 class TripForm:
-    """The submitted values of the trip form."""
+    """The unvalidated values submitted in the form for planning a shopping trip."""
 
     fields: Mapping[str, str]
     criteria: tuple[str, ...]

@@ -63,7 +63,7 @@ MAX_BACKLOG_BYTES = 64 * 1024 * 1024
 def publish_worker_info(tx: Transaction, node: NodeRuntime) -> None:
     """Store the node's identity, URL and settings in the database for remote workers to read.
 
-    Clears them if the node stores only some catalogs, because workers need all of them.
+    Workers need every member's catalog, so a node that stores only some catalogs deletes this information instead.
     """
     context = node.context
     info = {
@@ -137,7 +137,7 @@ class WorkerPool:
         return sum(worker.is_ready for worker in self.workers.values())
 
     def create_middleware(self) -> Middleware:
-        """Return middleware that dispatches a request to the least busy process."""
+        """Return middleware that dispatches an expensive read request to the least busy process."""
 
         @web.middleware
         async def dispatch(request: web.Request, handler: Handler) -> web.StreamResponse:
@@ -190,9 +190,9 @@ class WorkerPool:
         return self._apply_age_headers(response, upstream.headers)
 
     def _apply_age_headers(self, response: web.Response, headers: Mapping[str, str]) -> web.Response:
-        """Mark a worker's response as cacheable if the worker's data was up to date.
+        """Leave a worker's response cacheable only if the worker's data was as recent as the main process's.
 
-        Otherwise fill in the response's `age_s` (data age) placeholders now and leave it uncached.
+        A response built from older data is not cached, so its `age_s` (data age) placeholders are filled in now.
         """
         if ipc.AGES_HEADER not in headers:
             return response

@@ -212,7 +212,7 @@ async def serve(data_dir: DataDirectory, config: NodeConfig, node_url: str, on_r
 
 
 def _create_fallback_middleware(worker: RemoteWorker) -> Middleware:
-    """Return middleware that proxies to the node whatever this worker cannot serve."""
+    """Return middleware that forwards a request to the main node if this worker cannot serve it."""
 
     @web.middleware
     async def serve_or_proxy(request: web.Request, handler: Handler) -> web.StreamResponse:
