@@ -124,7 +124,7 @@ class FacetCountSchema(ApiResponse, frozen=True, kw_only=True):
 
 
 class FacetSchema(ApiResponse, frozen=True, kw_only=True):
-    """A search facet."""
+    """The number of matching offers for each value of one search filter, such as brand or category."""
 
     name: Literal["category", "brand", "seller", "price", "stock", "criterion"]
     counts: tuple[FacetCountSchema, ...]

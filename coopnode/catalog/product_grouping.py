@@ -1,8 +1,8 @@
 """Merge search results that are the same product, where only some offers have a GTIN (barcode number).
 
-The index assigns each listing a product ID from that listing alone. Merging depends on what other sellers offer, so it
-is applied only among the results on one page; an offer may therefore appear separately on another page. Does no I/O:
-the caller supplies the fingerprints (see `product_identity`).
+The index gives such offers different product IDs. They are merged only within one page of results, so an offer may
+still appear separately on another page. Does no I/O: the caller supplies each offer's product identifiers (see
+`product_identity`).
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ FingerprintLookup = Callable[[OfferHit], Fingerprints]
 def merge_products(
     results: SearchResults, grouping: ProductGrouping, get_fingerprints: FingerprintLookup
 ) -> SearchResults:
-    """Return a page of search results with equivalent products merged, as far as *grouping* allows."""
+    """Return a page of search results with duplicate products merged. *grouping* sets how strictly they must match."""
     kinds = {product.match_kind for product in results.products} - {None}
     if (
         grouping is ProductGrouping.NONE or len(kinds) < 2
@@ -57,7 +57,7 @@ def find_equivalent_products(
 
 
 def select_fingerprints(fingerprints: Fingerprints, grouping: ProductGrouping) -> Fingerprints:
-    """Return a listing's product fingerprints, with the title's set to 0 unless *grouping* matches by title."""
+    """Return a listing's (GTIN, MPN, title) fingerprints. The last is 0 if *grouping* does not match by title."""
     return fingerprints if grouping is ProductGrouping.SIMILAR else (*fingerprints[:2], 0)
 
 

@@ -3,8 +3,8 @@
 A fingerprint depends only on the listing, so it is the same on every node. Listings without a GTIN are matched to those
 with one at query time (`find_merge_targets`).
 
-A false match shows the buyer a wrong price, whereas a missed match only adds a result. Fingerprints therefore include
-the package contents and all numbers, and ignore only stop words.
+Fingerprints are strict, because merging two different products would show the buyer a wrong price. They include the
+package contents and all numbers, and ignore only stop words.
 """
 
 from __future__ import annotations
@@ -119,10 +119,11 @@ def is_same_product(first: Fingerprints, second: Fingerprints) -> bool:
 
 
 def find_merge_targets(products: Mapping[int, Fingerprints]) -> dict[int, int]:
-    """Find duplicate products. Map each duplicate's ID to the ID that is based on a more reliable identifier.
+    """Find duplicate products, and map each duplicate's ID to the ID of the product to merge it into.
 
-    *products* maps each product ID to the fingerprints (GTIN, MPN, title) of one of its offers. A product whose title
-    matches two different GTINs is ambiguous and stays unmerged.
+    *products* maps each product ID to its fingerprints: GTIN, MPN and title, from most to least reliable. Duplicates
+    merge into the product with the more reliable fingerprint. A product that matches two different GTINs stays
+    unmerged.
     """
     kinds = {product_id: _get_strongest_kind(fingerprints) for product_id, fingerprints in products.items()}
     targets = {}
@@ -149,9 +150,9 @@ def extract_gtin(product_id: int) -> str | None:
 
 
 def _resolve_amount(title: str, amount: BaseAmount | None, unit: str) -> BaseAmount | None:
-    """Return how much one package contains.
+    """Return how much one package contains, normally *amount*.
 
-    If *amount* is missing or just one piece or pair, return the weight or volume in the title instead, or None.
+    If *amount* is missing or is a single piece or pair, return the weight or volume stated in the title, if any.
     """
     if amount is None or amount == _ONE_PIECE or (unit == "PR" and amount == _PAIR):
         # Many listings have "500 g" in the title but are sold by the piece.
@@ -204,7 +205,7 @@ def _hash_fingerprint(text: str, kind: ProductMatchKind) -> int:
 def _normalize_title(title: str, brand: str, attributes: Mapping[str, str]) -> list[str]:
     """Return the sorted terms of a title: singular words, and numbers with normalized units.
 
-    Brand and attributes are included because other sellers put them in the title.
+    Words from *brand* and *attributes* are added, because other sellers may put those in the title.
     """
     tokens = _TOKEN_PATTERN.findall(title)
     if brand or attributes:

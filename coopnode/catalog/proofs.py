@@ -1,7 +1,7 @@
 """Merkle proofs for catalog records, for clients that do not trust this node.
 
-Reads from one database snapshot. Most sibling hashes on a proof path lie within a single chunk (a small subtree that is
-stored as a unit), so that chunk's entries are read once and the hashes are computed from them.
+Reads from one database snapshot. The Merkle trie is stored in small subtrees (chunks), and most hashes of a proof are
+computed from a single chunk.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Read-only catalog queries: members, and listings with price, stock and age (time since the last update).
 
-Results are JSON-ready dicts. Search hits that are no longer in the database are omitted. Only allow-listed record
-fields are returned, so a record cannot spoof fields computed by this node, and a stock timestamp is never later than
-that of the seller's signed head (the catalog's latest version and root hash).
+Results are JSON-ready dicts. Search hits that are no longer in the database are omitted. Sellers' records are
+untrusted: only allow-listed fields are returned, and stock timestamps are capped at the time the seller signed its
+catalog.
 """
 
 from __future__ import annotations
@@ -349,7 +349,7 @@ class CatalogReader:
         return self._format_listing(head, sku, listing, self._get_record(stream, STOCK, records.make_stock_key(sku)))
 
     def _format_listing(self, head: SignedHead, sku: str, listing: Json, stock: Json | None) -> Json:
-        """Combine a listing and its stock at the seller's default location. The caller adds the `age_s` fields."""
+        """Return a listing and its stock as a JSON-ready dict, without the time-dependent `age_s` fields."""
         return {
             "member": head.stream.member_id.hex(),
             "member_name": self.get_member_name(head.stream.member_id),

@@ -87,7 +87,7 @@ class StockSchema(ApiResponse, frozen=True, kw_only=True):
 
 
 class UpstreamSchema(ApiResponse, frozen=True, kw_only=True):
-    """The other node from which this node fetched the results. This node has verified the records."""
+    """The node that supplied the results. The responding node has verified the records that it received."""
 
     member: MemberId
     name: str
@@ -200,7 +200,7 @@ class MemberSchema(ApiResponse, frozen=True, kw_only=True):
 
 
 class TestimonialMetricSchema(ApiResponse, frozen=True, kw_only=True):
-    """A measure of the buyer's goal in a testimonial. Values are decimal strings such as 12.5."""
+    """A metric for the goal that a buyer's testimonial reports on. Values are decimal strings such as 12.5."""
 
     name: str
     unit: str

@@ -62,8 +62,8 @@ class SearchService:
     ) -> tuple[OfferHit, ...]:
         """Return all offers of one product, filtered and sorted according to *query*.
 
-        With *merge_equivalent*, append offers of the same product that are identified differently, for example without
-        a GTIN. This takes about ten times as long.
+        With *merge_equivalent*, also include offers of the product that have another product ID, for example because
+        they lack a GTIN. That is about ten times slower.
         """
         query, index = query or SearchQuery(), self._indexer.index
         ranking_context = self._build_ranking_context(tx, query)

@@ -18,13 +18,13 @@ _TITLE_AMOUNT_PATTERN = re.compile(r"(\d+)(?:[.,](\d{1,3}))? ?(kg|gr?|[cm]?l|lit
 
 @lru_cache(maxsize=4_096)  # These values repeat within a catalog.
 def get_pack_amount(unit: str, pack_milli: int) -> BaseAmount | None:
-    """Return the contents of a package of *pack_milli* thousandths of a unit, or None if the unit code is unknown."""
+    """Convert a package size, given in thousandths of *unit*, to its base unit. Return None for an unknown unit."""
     definition = UNITS_BY_CODE.get(unit)
     return None if definition is None else definition.to_base_amount(pack_milli)
 
 
 def get_listing_amount(listing: Mapping[str, Any]) -> BaseAmount | None:
-    """Return the package contents given by a listing's fields."""
+    """Return how much one package of a listing contains, such as 500 g, or None if its unit is unknown."""
     return get_pack_amount(listing.get("unit", ""), listing.get("pack_milli", 1_000))
 
 

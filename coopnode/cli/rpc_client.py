@@ -1,7 +1,6 @@
-"""RPC client for the local node: the control socket if it runs, otherwise the data directory.
+"""RPC client for the local node. Uses the control socket if the node is running, or else opens its data directory.
 
-The data directory lock guarantees that the two are never used together. A runtime file left by a crash is detected
-because its socket refuses connections.
+A lock on the data directory prevents opening it while the node is running.
 """
 
 from __future__ import annotations

@@ -87,7 +87,7 @@ class HttpTransport:
                 yield from lines
 
     def _fetch_cached(self, url: str) -> tuple[bytes, str]:
-        """Return the response body and Link header, from the cache if not modified."""
+        """GET a URL and return its body and Link header. Uses the cached response if the ETag is unchanged."""
         etag, body, link = self._cache.pop(url, ("", b"", ""))
         with closing(self._open(url, {"If-None-Match": etag} if etag else {})) as response:
             if response.status != http.client.NOT_MODIFIED:

@@ -131,7 +131,7 @@ class NodeConfig:
     def hosting_url(self) -> str:
         """URL of the node that hosts this one and proxies its requests, or "" if this node is reached directly.
 
-        Peers connect by host and port only, so a path in `public_url` implies a hosting node.
+        Taken from `hosted_by`. Otherwise, if `public_url` has a path, its origin is assumed to be the hosting node.
         """
         if self.hosted_by:
             return self.hosted_by
@@ -311,7 +311,7 @@ def _get_syntax_hint(value: str) -> str:
 
 
 def _is_dialable_url(url: str) -> bool:
-    """Return whether peers would connect to this URL. It may have a path, as the URL of a hosted node does."""
+    """Return whether peers accept this URL as a node's address. It may have a path, but no query or credentials."""
     try:
         parts = urlsplit(url)
         port = parts.port

@@ -125,10 +125,9 @@ class DataDirectory:
         return (self.incoming / _RESTORE_PLAN_FILE).exists()
 
     def commit_restore(self, previous_name: str) -> None:
-        """Replace the node's data with the backup unpacked in `incoming`, moving the old data to `previous_name`.
+        """Replace the node's data with the backup unpacked in the `incoming` directory. The caller must hold the lock.
 
-        The caller must hold the lock. A plan of the moves is written first; after a crash, `check_exists` uses it to
-        complete the restore.
+        The old data moves to the directory `previous_name`. After a crash, `check_exists` completes the restore.
         """
         fsync_tree(self.incoming)
         old = [
@@ -231,7 +230,7 @@ class DirectoryLock:
 
 
 def _check_owner(path: Path) -> None:
-    """Raise NodeError if root would create files that the directory's owner could not open."""
+    """Raise NodeError if running as root in another user's directory, since that user could not open new files."""
     if os.geteuid() != 0 or not path.exists() or (owner := path.stat().st_uid) == 0:
         return
     try:

@@ -1,9 +1,9 @@
 """Replication scope: which parts of other members' catalogs this node stores.
 
-A full replica stores everything and a light replica nothing. In a scoped replica, `members` and `regions` select
-members (their union, or everyone if neither is set), `collections` selects record types, and `max_records` excludes
-large catalogs. A scoped replica also stores everyone's profile, guides and brands, and the members-only records that
-the treasury needs. The node's own catalog is always stored in full.
+A node is a full replica (stores everything), a light replica (nothing) or a scoped replica. A scoped replica stores the
+members selected by either the `members` or the `regions` setting, or all if neither is set. `collections` selects
+record types, and `max_records` excludes large catalogs. It always stores all profiles, guides, brands and the records
+that the treasury needs. Every node stores its own catalog in full.
 """
 
 from __future__ import annotations

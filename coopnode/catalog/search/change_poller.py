@@ -99,7 +99,7 @@ def _diff_chunks(
 ) -> Mapping[str, CollectionChanges]:
     """Find a catalog's changes by comparing the IDs of its storage chunks with the earlier IDs in *before*.
 
-    The new IDs are stored in *current*.
+    Writes the current chunk IDs to *current*, for the next comparison.
     """
     changed, stream_state = _full_rescan_changes(), tx.catalogs.get_stream(stream)
     if stream_state is None:

@@ -60,7 +60,7 @@ def build_schema() -> tantivy.Schema:
 def build_analyzer() -> tantivy.TextAnalyzer:
     """Return a query analyzer equivalent to Tantivy's "default" tokenizer, which splits on non-alphanumerics.
 
-    A custom analyzer for documents would add a fifth to indexing time, so folding is done in `tokenizer` instead.
+    It does not remove diacritics. The `tokenizer` module does that, because a custom analyzer slows indexing by 20%.
     """
     builder = tantivy.TextAnalyzerBuilder(tantivy.Tokenizer.simple())
     return builder.filter(tantivy.Filter.remove_long(MAX_TOKEN_BYTES)).filter(tantivy.Filter.lowercase()).build()
@@ -238,7 +238,7 @@ def language_term(language: str) -> str:
 
 
 def currency_terms(currency: str, measure: BaseUnit | None = None) -> tuple[str, ...]:
-    """Return the filter terms for listings priced in *currency* and, if given, sold by *measure*."""
+    """Return the index terms that filter listings by *currency* and, optionally, by unit of *measure*."""
     return tuple(
         f"u{tokenizer.normalize_code(currency)}/{suffix}"
         for suffix in ((*BaseUnit, "") if measure is None else (measure,))

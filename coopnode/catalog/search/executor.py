@@ -1,8 +1,8 @@
 """Search execution: match, group by product, sort and paginate.
 
-Does not read the database; seller and stock data come from the `RankingContext`. A product takes the position of its
-best offer whether or not that offer is in stock. Out-of-stock results are skipped afterwards, so stock changes never
-reorder pages.
+Does not read the database; seller and stock data come from the `RankingContext`. Each product is ranked by its best
+offer, even if that offer is out of stock. The stock filter is applied after ranking, so stock changes never reorder
+pages.
 """
 
 from __future__ import annotations
@@ -166,9 +166,9 @@ class SearchExecutor:
         )
 
     def _get_text_query(self, variant: int) -> Query:
-        """Return the Tantivy query for the search text in one variant, such as literal or with synonyms.
+        """Return the Tantivy query for one variant of the search text, such as literal or with synonyms.
 
-        The caller must know that the variant applies to this search.
+        Returns a query that matches everything if this search has no such variant.
         """
         text_query = self._variants.build_query(variant)
         return self._builder.match_all() if text_query is None else text_query
@@ -225,10 +225,10 @@ class SearchExecutor:
         )
 
     def _choose_first_step(self, total: int) -> tuple[int, int]:
-        """Choose how many hits to fetch first. Return (index into `top_k.FETCH_LIMITS`, expected tied matches).
+        """Choose how many hits to fetch first. Return (index into `top_k.FETCH_LIMITS`, expected number of tied
+        matches).
 
-        A single very common search word produces many equal scores, which need random tie-breaking from the first
-        fetch.
+        A search for one common word starts with a larger fetch, because many of its matches have equal scores.
         """
         terms = [term for group in self.compiled.groups for term in group.terms]
         if self._search.sort is not SearchSort.RELEVANCE or len(terms) > 1 or (terms and self.compiled.filters):
@@ -262,7 +262,7 @@ class SearchExecutor:
     def _partition_by_seller_score(
         self, text_query: Query, match_counts: MatchCounts, skipped_max_score: int | None = None
     ) -> list[QueryPartition]:
-        """Return one query per group of sellers with the same bonus for distance, freshness and attested criteria."""
+        """Split a search into one query per group of sellers that have the same ranking bonus."""
         if self._search.sort is not SearchSort.RELEVANCE:
             return [QueryPartition(self.build_query(text_query), match_counts.total)]
         seller_counts = match_counts.sellers
@@ -302,7 +302,7 @@ class SearchExecutor:
         return [*partitions, QueryPartition(query, remaining_count, groups[-1][1], all_tied, skipped_max_score)]
 
     def _get_allowed_sellers(self, skip_facet: str) -> list[str] | None:
-        """Return the sellers that pass the filters for distance and attested criteria, or None if neither is set."""
+        """Return the sellers that pass the distance and seller criteria filters, or None if the search uses neither."""
         location = self._search.near
         within_m = None if location is None else location.within_m
         criteria = frozenset() if skip_facet == "criterion" else frozenset(self._search.criteria)
@@ -317,7 +317,7 @@ class SearchExecutor:
         ]
 
     def _get_seller_features(self, signals: SellerSignals) -> tuple[int, int | None, int | None, int]:
-        """Return a seller's ranking inputs: number of attested criteria, catalog age, distance and search radius."""
+        """Return a seller's ranking inputs: (number of seller criteria met, catalog age, distance, search radius)."""
         location = self._search.near
         if location is None:
             return len(signals.criteria), signals.age_ms, None, 0
@@ -325,7 +325,7 @@ class SearchExecutor:
 
     @cached_property
     def _sellers_by_score(self) -> Mapping[int, Sequence[str]]:
-        """Sellers grouped by their score bonus for distance, catalog freshness and attested criteria."""
+        """Sellers grouped by their ranking bonus, as computed by `ranking.score_seller`."""
         if self._search.near is None and self._ranking_context.sellers_by_score is not None:
             return self._ranking_context.sellers_by_score
         return group_sellers_by_score(
@@ -349,7 +349,7 @@ class SearchExecutor:
         )
 
     def _rank_by_seller(self, query: Query, match_counts: MatchCounts, shuffle: TieBreakShuffle, step: int) -> TopHits:
-        """Rank matches by their seller's distance or catalog freshness, querying only as many sellers as are needed."""
+        """Sort matches by seller distance or by how recent the seller's catalog is. Queries only the top sellers."""
         counts = match_counts.sellers
         sellers_by_value: dict[int, list[str]] = defaultdict(list)
         for seller in counts:
@@ -468,9 +468,9 @@ class SearchExecutor:
         return row.listing_hash
 
     def _fetch_product_offers(self, rows: Sequence[RankedHit]) -> dict[int, list[tuple[int, int | None]]]:
-        """Return (listing hash, price) for every offer of the products in the search hits *rows*, by product ID.
+        """Map the ID of each product in the search hits *rows* to the (listing hash, price) of all its offers.
 
-        The search's filters apply, but its text does not.
+        Offers must pass the search's filters, but need not match its text.
         """
         product_ids = [
             row.product_id

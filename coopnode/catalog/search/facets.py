@@ -66,7 +66,9 @@ class FacetCounter:
     """Counts matches in one index snapshot. Recent counts are cached because pagination repeats the query."""
 
     def __init__(self, searcher: tantivy.Searcher, sample_query: Callable[[Query, int], Query]) -> None:
-        """Create a counter. *sample_query(query, n)* must restrict a query to *n* hash buckets of listings."""
+        """Create a facet counter. *sample_query(query, n)* must limit a query to a sample: *n* hash buckets of
+        listings.
+        """
         self._searcher = searcher
         self._sample_query = sample_query
         self._cache: dict[Hashable, MatchCounts] = {}
@@ -110,8 +112,8 @@ class FacetCounter:
     ) -> tuple[SearchFacet, ...]:
         """Return the match counts for every search facet except "in stock".
 
-        *query_without* returns the query without the filter of the named facet. Categories are counted one level below
-        the category *path*. *criteria* maps each seller to the co-op's seller criteria that it meets.
+        *query_without(facet)* must return the query without that facet's filter. *path* is the selected category, whose
+        direct subcategories are counted. *criteria* maps each seller to the seller criteria that it meets.
         """
         selected_facets = frozenset(selected)
         sellers, brands = (

@@ -63,7 +63,7 @@ class QueryTerm:
 
 @dataclass(frozen=True, slots=True)
 class TermGroup:
-    """One token of a search query, read both as words and as possible product codes."""
+    """One token of a search query, with the index terms and product codes (such as SKUs) that it can match."""
 
     terms: tuple[QueryTerm, ...]
     codes: tuple[str, ...] = ()

@@ -96,10 +96,10 @@ class SearchIndex:
         return int(self._index.searcher().num_segments)
 
     def add_listings(self, member_id: bytes, records: Iterable[tuple[bytes, bytes]], *, is_new: bool) -> int:
-        """Add a member's listings, given as (key, encoded value), and return the number of malformed ones.
+        """Index a member's listings, given as (key, encoded value), and return the number of malformed ones.
 
-        Values need not be validated, because listings are validated when shown. Existing documents are replaced unless
-        *is_new* guarantees that none of the keys is indexed; skipping the deletes speeds up the initial sync.
+        The caller need not validate the listings. Set *is_new* only if none of them is in the index yet; it saves time
+        by not deleting their old versions.
         """
         if len(member_id) != MEMBER_ID_BYTES:
             raise ValueError(f"a member ID must be {MEMBER_ID_BYTES} bytes long")
@@ -266,7 +266,7 @@ def _is_corruption_error(error: BaseException) -> bool:
 def _read_checkpoint(searcher: tantivy.Searcher, schema: tantivy.Schema) -> int:
     """Return the sequence number of the last indexed database change, as stored in the index.
 
-    Also reads a listing, so that most corruption is detected at startup.
+    Also reads a listing from the index as a check, so that most corruption is detected at startup.
     """
     for _, address in searcher.search(Query.all_query(), 2).hits:
         searcher.doc(address)

@@ -1,11 +1,11 @@
 """Keeps the search index in sync with the database.
 
-Changes are indexed after their transaction commits. After a crash, every stream (one member's catalog) that changed
-since the index checkpoint is reindexed. Listings that are still being replicated are indexed early, chunk by chunk;
-this is safe because every hit is looked up in the database before it is shown.
+Changes are indexed after their transaction commits. After a crash, every member's catalog that changed since the last
+index commit is reindexed. A catalog is indexed while it is still being downloaded. That is safe because every hit is
+looked up in the database before it is shown.
 
-All Python indexing work runs on the writer thread. Tantivy releases the GIL for every document, so a second busy Python
-thread would contend for it constantly. Tantivy's own Rust threads use the other cores.
+All Python indexing work runs on one writer thread, to avoid contention for the GIL. Tantivy's own Rust threads use the
+other cores.
 """
 
 from __future__ import annotations
@@ -253,9 +253,9 @@ class SearchIndexer:
             preindexed_chunks.add(chunk_id)
 
     def _get_preindexed_chunks(self, stream: StreamId) -> set[int]:
-        """Return the IDs of the catalog chunks that were already indexed while the catalog is being downloaded.
+        """Return the IDs of the chunks indexed so far from a catalog that is still being downloaded.
 
-        The first call removes any documents left by a download that a crash interrupted.
+        The first call for a catalog clears it from the index, in case a crash interrupted an earlier download.
         """
         if stream not in self._preindexed:
             self.index.remove_member(stream.member_id)
@@ -323,7 +323,7 @@ class SearchIndexer:
         return True
 
     def _index_rewritten_chunks(self, stream: StreamId, prefixes: Iterable[str]) -> bool:
-        """Reindex the listings in a catalog's storage chunks at these trie prefixes, and drop deleted listings.
+        """Reindex the listings in the storage chunks with these key hash *prefixes*, and remove deleted listings.
 
         Returns False if one of the chunks no longer exists.
         """

@@ -76,7 +76,9 @@ class SearchQueryBuilder:
         currency: str,
         measure: BaseUnit | None,
     ) -> CompiledQuery:
-        """Compile a search's text and filters into Tantivy queries, except filters on seller distance and criteria."""
+        """Compile a search's text and filters into Tantivy queries. Filters on distance and seller criteria are
+        omitted.
+        """
         filters = self._build_filters(search, currency, measure)
         tokens = []
         for index, token in enumerate(parsed.tokens):
@@ -206,7 +208,7 @@ class SearchQueryBuilder:
     def _build_interpretation_query(
         self, groups: Sequence[TermGroup], required: Sequence[TermGroup], weights: RankingWeights
     ) -> Query:
-        """Return the query for one way of splitting the search words into thesaurus concepts (*groups*).
+        """Return the query for search words that have been split into *groups*, one per thesaurus concept.
 
         Groups in *required* must match. The others only add to the score.
         """

@@ -33,7 +33,7 @@ class QueryInterpretation:
 def interpret_query(
     dictionary: TermDictionary, terms: Sequence[QueryTerm], thesaurus: ProductThesaurus
 ) -> tuple[QueryInterpretation, ...]:
-    """Return the ways of reading the query terms as thesaurus concepts, or none if no term has a synonym."""
+    """Return the possible ways to split the query into thesaurus concepts. Empty if no word is in the thesaurus."""
     query_words = [term.word for term in terms]
     terms_by_word = {term.word: term for term in terms}
     longest_phrases = thesaurus.segment(query_words)

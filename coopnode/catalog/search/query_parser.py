@@ -30,7 +30,7 @@ class QueryToken:
 
 @dataclass(frozen=True, slots=True)
 class ParsedQuery:
-    """A parsed search text: its tokens, and the product codes that the text as a whole could be."""
+    """A parsed search text: its tokens, and the whole text normalized as a possible product code such as a GTIN."""
 
     codes: tuple[str, ...]
     tokens: tuple[QueryToken, ...]

@@ -73,7 +73,7 @@ def score_term(weight: int, percent: int, term_count: int) -> int:
 
 
 def score_subject(weights: RankingWeights, percent: int, term_count: int, length: int) -> int:
-    """Return the score of a title of *length* words whose main noun is a query term, with the short-title bonus."""
+    """Return the score for a query word that matches a title's main noun. Titles with fewer words score higher."""
     return weights.subject * percent + score_brevity(weights, percent, term_count, length)
 
 
@@ -97,7 +97,7 @@ def score_seller(
     distance_m: int | None = None,
     within_m: int = 0,
 ) -> tuple[int, int, int]:
-    """Return a seller's score bonuses for being near, meeting attested criteria and having a fresh catalog."""
+    """Return a seller's ranking bonuses for (being nearby, meeting the co-op's seller criteria, a recent catalog)."""
     return (
         0 if distance_m is None else score_distance(weights.proximity, distance_m, within_m),
         weights.criterion * SCORE_SCALE * criteria_count,
@@ -132,7 +132,7 @@ def explain_score(
 ) -> tuple[ScoreComponent, ...]:
     """Return the components of a listing's text relevance score.
 
-    *query_codes* are the product codes, such as a GTIN, that the whole query text could be.
+    *query_codes* is the whole query text normalized as a product code, such as a GTIN, in each possible spelling.
     """
     analyzed = _AnalyzedListing.from_listing(listing)
     codes = _get_product_codes(listing, sku)
@@ -184,7 +184,7 @@ def explain_score(
 def matches_all_terms(
     groups: Sequence[TermGroup], query_codes: Sequence[str], listing: Mapping[str, Any], sku: str
 ) -> bool:
-    """Return whether a listing matches every query term, as words or as product codes."""
+    """Return whether a listing matches the whole query, either by its text or by a product code such as its SKU."""
     analyzed, codes = _AnalyzedListing.from_listing(listing), _get_product_codes(listing, sku)
     return not codes.isdisjoint(query_codes) or all(
         not codes.isdisjoint(group.codes) or all(map(analyzed.contains, group.terms)) for group in groups
@@ -244,8 +244,8 @@ def score_proximity(weight: int, terms: Sequence[QueryTerm], title: Sequence[str
 def _get_match_percent(term: QueryTerm, field_words: Set[str], language: str, *, is_full_field: bool = True) -> int:
     """Return how closely a listing field matches a query word, in percent, or 0 if it does not match.
 
-    *field_words* are the field's words. If not *is_full_field*, they are a single word, and multi-word synonyms and
-    typos are not considered.
+    Pass `is_full_field=False` if *field_words* is just one word of the field. Typos and multi-word synonyms then do not
+    match.
     """
     for form in sorted(term.forms, key=lambda form: -form.percent):
         if form.language not in ("", language):
@@ -297,12 +297,12 @@ def derive_query_seed(day_seed: int, text: str) -> int:
 def get_hash_parameters(seed: int) -> tuple[int, int, int]:
     """Return (a, b, p) for the hash `(number * a + b) % p`, which orders tied search results.
 
-    Over random seeds, each of two numbers is equally likely to come first.
+    The order is fair: with a random seed, any two results are equally likely to appear in either order.
     """
     return seed % _PRIME or 1, seed // _PRIME % _PRIME, _PRIME
 
 
 def compute_tie_break_key(number: int, seed: int) -> int:
-    """Return the seeded pseudorandom sort key that orders *number* among tied results."""
+    """Return a pseudorandom sort key for *number*, determined by *seed*. Used to order tied search results."""
     multiplier, offset, prime = get_hash_parameters(seed)
     return (number * multiplier + offset) % prime

@@ -1,7 +1,6 @@
 """Ranking inputs from outside the index: the members' voted weights, the daily tie-break seed and seller data.
 
-Seller data is each seller's distance, catalog age and attested criteria. These are plain values, filled in by
-`seller_signals` and `search_service`.
+These are plain values, filled in by `seller_ranking_factors` and `search_service`.
 """
 
 from __future__ import annotations
@@ -17,7 +16,7 @@ from coopnode.catalog.search.ranking import RankingWeights
 
 @dataclass(frozen=True, slots=True)
 class SellerSignals:
-    """A seller's distance, catalog age and attested criteria, which affect ranking and filtering in one search."""
+    """The seller data that ranks and filters one search: distance, catalog age and the seller criteria it meets."""
 
     distance_m: int | None = None
     age_ms: int | None = None
@@ -45,7 +44,7 @@ class RankingContext:
 def group_sellers_by_score(
     weights: RankingWeights, sellers: Mapping[str, tuple[int, int | None, int | None, int]]
 ) -> Mapping[int, Sequence[str]]:
-    """Group sellers by their total score bonus, given each seller's arguments to `ranking.score_seller`."""
+    """Group sellers by their total ranking bonus. *sellers* maps each to its arguments for `ranking.score_seller`."""
     groups: dict[int, list[str]] = defaultdict(list)
     for seller, features in sellers.items():
         groups[sum(ranking.score_seller(weights, *features))].append(seller)

@@ -1,8 +1,8 @@
 """Bounds on match counts and scores, estimated from document frequencies without running the query.
 
-A title's *subject* is its main noun, such as "knife" in "bread knife". Titles whose subject is a query term are rare
-and outscore almost all other matches, so they are fetched first. `max_other_score` is the most that any other match can
-score.
+A title's *subject* is its main noun, such as "knife" in "bread knife". A search first fetches the few titles whose
+subject is a query word, because they usually score highest. The bounds show whether any other match could outscore
+them.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ UNBOUNDED = 2**63
 
 @dataclass(frozen=True, slots=True)
 class MatchBounds:
-    """Estimates for the matches of a query. Recently deleted listings may still be counted."""
+    """Estimates of a query's match count and scores. They may include recently deleted listings."""
 
     max_other_score: int = 0
     """Highest possible score of a match whose title's main noun is not a query term."""
@@ -32,7 +32,7 @@ class MatchBounds:
 
 
 def count_subject_terms(dictionary: TermDictionary, form: TermForm, length: int) -> dict[str, int]:
-    """Return the number of listings per index term for titles of *length* words with a main noun in `form.words`."""
+    """Count the listings whose title has *length* words and a main noun in `form.words`, keyed by index term."""
     terms = (subject_term(word, length) for word in form.words)
     return {term: count for term in terms if (count := dictionary.get_doc_frequency(FILTER_TERMS, term))}
 
@@ -62,9 +62,9 @@ def estimate_bounds(dictionary: TermDictionary, groups: Sequence[TermGroup], wei
 
 
 def _get_field_stats(dictionary: TermDictionary, term: QueryTerm, field: str) -> tuple[int, int]:
-    """Return (best match weight in percent, total document frequency) for a query word in an index *field*.
+    """Return (closest match in percent, total document frequency) for a query word in an index *field*.
 
-    Covers all index terms that the word matches, such as its inflections.
+    Considers every index term that the word matches, such as its inflections.
     """
     best = total = 0
     for form in term.forms:

@@ -1,7 +1,7 @@
-"""Per-seller inputs to search ranking ("signals"): distance, catalog freshness and attested criteria.
+"""Per-seller inputs to search ranking ("signals"): distance, catalog age and seller criteria.
 
-A criterion is a property of a seller that the co-op has defined. A seller meets it once it has been attested. Locations
-come from the indexer. Catalog ages and criteria are cached briefly, so most searches need no database reads for them.
+Catalog age is the time since the seller last confirmed its catalog. A criterion is a property that the co-op defines
+for sellers; it counts once it is attested for the seller. Both are cached briefly to avoid database reads.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ _EARTH_RADIUS_M = 6_371_009
 
 @dataclass(slots=True)
 class _SignalsSnapshot:
-    """The sellers' catalog ages and attested criteria as last loaded from the database."""
+    """Cached ranking data for all sellers, such as the time since each seller last confirmed its catalog."""
 
     loaded_at_ms: int
     block_id: bytes
@@ -41,7 +41,7 @@ class _SignalsSnapshot:
 
 
 class SellerSignalsCache:
-    """Caches the seller data that search ranking uses, such as catalog age and attested criteria."""
+    """Caches the seller data that search ranking uses, such as when each seller last confirmed its catalog."""
 
     def __init__(self) -> None:
         self._snapshot: _SignalsSnapshot | None = None

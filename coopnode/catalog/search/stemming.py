@@ -19,7 +19,7 @@ def stem_words(words: tuple[str, ...], language: str) -> tuple[str, ...]:
 
 @lru_cache(maxsize=65_536)
 def stem_word(word: str, language: str) -> str:
-    """Return one stem for singular and plural. The French stemmer alone treats "petit" and "petits" differently."""
+    """Return the stem of a word. French plural endings are removed first, so "petit" and "petits" share a stem."""
     singular = word.rstrip("sx") if language == "fr" and len(word) > _SHORT_WORD_LENGTH else word
     return "".join(_get_stemmer(language).analyze(singular))
 

@@ -1,11 +1,11 @@
 """In-memory set of the listings that are in stock, used by the search filter.
 
-Stock changes thousands of times a minute and an index commit takes 20 ms, so it is not indexed. Displayed quantities
-always come from the database.
+Stock changes too often to be stored in the search index, where each commit takes 20 ms. Displayed quantities always
+come from the database.
 
-Each member has a sorted array of 64-bit listing hashes plus a small dict of recent changes. Arrays are never converted
-to Python integers in bulk, which would hold the GIL for a second at millions of entries. One thread writes and any
-number read.
+Each member has a sorted array of 64-bit listing hashes and a small dict of recent changes. Do not convert a whole array
+to Python integers: with millions of entries, that holds the GIL for a second. There is one writer thread and any number
+of reader threads.
 """
 
 from __future__ import annotations

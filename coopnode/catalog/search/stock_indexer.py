@@ -182,7 +182,7 @@ class StockIndexer:
 
 
 def run_steps(steps: WorkSteps) -> None:
-    """Run a generator that does its work in steps to completion, without pausing between the steps."""
+    """Run a step-by-step job (a generator) to completion without pausing."""
     for _ in steps:
         pass
 
@@ -207,7 +207,7 @@ def _read_snapshot_file(path: Path) -> StockSnapshot | None:
 
 
 def _compute_checksum(path: Path, payload: bytes) -> bytes:
-    """Return a stock snapshot's checksum. It also covers the member, the index format and the byte order."""
+    """Return the checksum of a saved stock file. It covers the payload, file name, index format and byte order."""
     return sha256(f"{INDEX_FORMAT} {sys.byteorder} {path.name} ".encode() + payload).digest()
 
 

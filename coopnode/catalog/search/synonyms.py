@@ -98,8 +98,8 @@ class ProductThesaurus:
     def segment(self, tokens: Sequence[str], language: str | None = None) -> tuple[ConceptPhrase, ...]:
         """Split normalized words into phrases, each with the thesaurus concepts that it may refer to.
 
-        *language* is a listing's language, "" if that is unknown, or None for a user's query. Queries match names in
-        any language. Listings in an unknown language match only unambiguous names.
+        For a listing, pass its *language*, or "" if unknown; "" skips thesaurus entries that are valid in only one
+        language. For a search query, pass None to match entries in any language.
         """
         positions = [position for position, word in enumerate(tokens) if word not in STOP_WORDS]
         languages = (language,) if language in LANGUAGES else tuple(LANGUAGES)
@@ -158,7 +158,9 @@ class ProductThesaurus:
             )
 
     def _build_hierarchy(self, rows: Sequence[Sequence[str]]) -> None:
-        """Compute all descendants of each thesaurus concept. The last column of its row lists its direct children."""
+        """Compute each thesaurus concept's descendants. *rows* has one row per concept, ending with its direct
+        children.
+        """
         ids_by_name = {self._names[concept][0].text: concept for concept in range(len(rows))}
         children: dict[int, tuple[int, ...]] = {}
         for concept, columns in enumerate(rows):

@@ -55,7 +55,7 @@ def fold_title(text: str) -> str:
 
 
 def split_words(text: str) -> list[str]:
-    """Split normalized text into words. The search index splits the same way, except at some combining marks."""
+    """Split normalized text into words. Matches the index's tokenizer, except for some Unicode combining marks."""
     return _WORD_PATTERN.findall(text)
 
 
@@ -88,7 +88,7 @@ def strip_details(title: str) -> str:
 def extract_subject(title: str) -> str:
     """Return the main noun of a normalized title: the last word before details such as sizes.
 
-    This suits English and German. French often puts it first, which only lowers the score slightly.
+    The rule suits English and German. French titles often start with the noun, so they may score slightly lower.
     """
     parts = strip_details(title).rsplit(None, 1)  # Split on any whitespace, since the result must be a single token.
     return parts[-1].strip(".'&%-") if parts else ""
@@ -115,7 +115,7 @@ def normalize_gtin(gtin: str) -> str:
 
 
 def get_candidate_codes(text: str) -> tuple[str, ...]:
-    """Return the normalized product codes that *text* could be."""
+    """Interpret *text* as a product code (SKU, MPN or GTIN) and return the normalized spellings to look up."""
     code = normalize_code(text)
     if len(code) in _GTIN_LENGTHS and code.isascii() and code.isdigit():
         return tuple(dict.fromkeys(filter(None, (code, normalize_gtin(code)))))

@@ -1,8 +1,8 @@
 """Top-k retrieval with fair, seeded tie-breaking. Stock is ignored, so positions stay stable during pagination.
 
-The index can return only some of a very large set of tied matches, so ties are broken in two stages. Listings are
-divided into buckets by hash. The seed first shuffles the buckets into *rounds*, groups of a few hundred matches, and
-the query boosts the first rounds. Matches are then shuffled within each round.
+There may be too many tied matches to fetch and shuffle them all. Listings are therefore hashed into buckets, and the
+seed assigns the buckets to ordered groups (*rounds*) of a few hundred matches. The query boosts the first rounds so
+that they are fetched first. Matches are then shuffled within each round.
 """
 
 from __future__ import annotations
@@ -76,23 +76,24 @@ class TieBreakShuffle:
     """Match count at the time of the first page, or 0 if not known yet."""
 
     def get_rounds(self) -> Sequence[int]:
-        """Return the round of each hash bucket of listings, or an empty sequence if all matches fit in one round.
+        """Return a group number ("round") for each hash bucket of listings. Among tied matches, lower rounds rank
+        first.
 
-        A round is a group of tied matches that are shuffled together. Earlier rounds rank first.
+        Returns an empty sequence if there are few enough matches to shuffle them all at once.
         """
         if self.total <= FETCH_LIMITS[0]:
             return ()
         return _assign_rounds(self.seed, max(_ROUND_SIZE * BUCKET_COUNT // self.total, 1))
 
     def count_fetchable_rounds(self, max_hits: int) -> int:
-        """Return how many rounds fit into *max_hits* hits. A round is a group of tied matches shuffled together."""
+        """Return how many groups of tied matches ("rounds") a fetch of *max_hits* hits can cover, at least 1."""
         return max(max_hits * 9 // (10 * max(_ROUND_SIZE, self.total // BUCKET_COUNT)), 1)
 
 
 def choose_first_step(expected: int, *, all_tied: bool) -> int:
-    """Choose how many hits to fetch first, as an index into `FETCH_LIMITS`.
+    """Choose how many search hits to fetch first, as an index into `FETCH_LIMITS`.
 
-    *expected* is the number of matches that may have equal scores. *all_tied* means that they certainly do.
+    *expected* is the number of matches that may have equal scores. Set *all_tied* if all scores are known to be equal.
     """
     if all_tied and expected // BUCKET_COUNT * 10 > FETCH_LIMITS[FIRST_SHUFFLED_STEP] * 9:
         return FIRST_SHUFFLED_STEP + 1 + (expected // BUCKET_COUNT * 10 > FETCH_LIMITS[FIRST_SHUFFLED_STEP + 1] * 9)
@@ -112,7 +113,7 @@ def _assign_rounds(seed: int, buckets_per_round: int) -> Sequence[int]:
 
 @dataclass(frozen=True, slots=True)
 class QueryPartition:
-    """The matches of a group of sellers who share a score `bonus` for distance, freshness and attested criteria.
+    """A search query restricted to a group of sellers that have the same ranking `bonus`, such as for being nearby.
 
     One query per group is faster than having the index add each seller's bonus to every match.
     """
@@ -152,11 +153,11 @@ def fetch_top_hits(
     max_hits: int = 0,
     all_rows: bool = False,
 ) -> TopHits:
-    """Return the top-ranked matches; a higher *step* (index into `FETCH_LIMITS`) fetches more.
+    """Return the top-ranked matches, sorted by score or else ascending by the index field *column*.
 
-    Sorts by score, or ascending by a *column* that every match has. Tied matches are shuffled in groups, and *rounds*
-    is how many of those groups to boost. *max_hits* raises the step's fetch limit. With *all_rows*, ranks every match
-    whose position is certain, not just enough for a first page.
+    Fetches `FETCH_LIMITS[step]` hits, or *max_hits* if that is larger. Tied matches are fetched in random groups, and
+    *rounds* sets how many groups are fetched first. By default only enough hits for one page are ranked; *all_rows*
+    ranks as many as the fetch allows.
     """
     max_hits = max(max_hits, FETCH_LIMITS[step])
     candidates: list[tuple[float, tantivy.DocAddress]] = []
@@ -205,9 +206,9 @@ def _get_hit_value(hit: tuple[float, tantivy.DocAddress]) -> float:
 def _search_partition(
     searcher: tantivy.Searcher, partition: QueryPartition, round_query: Query | None, max_hits: int, column: str
 ) -> tuple[list[tuple[float, tantivy.DocAddress]], float | None]:
-    """Search one group of sellers. Return the top hits, each with its score or sort value, and a cutoff.
+    """Search the listings of one group of sellers. Return (top hits with their scores or sort values, cutoff).
 
-    No match that was left out ranks above the cutoff. It is None if no match was left out.
+    The cutoff is the best score or sort value that an omitted match could have, or None if none was omitted.
     """
     query = partition.query
     if round_query is not None:

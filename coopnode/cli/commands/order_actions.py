@@ -424,7 +424,7 @@ def _submit_action(
     lines: _LineSelection | None = None,
     amount: str | None = None,
 ) -> None:
-    """Send an order event whose fields are the options that were given, and print the result."""
+    """Submit an action, such as shipping, on an order and print the result. *options* become the action's fields."""
     data = {field: value for field, value in options.items() if value is not None}
     if lines is not None and (lines.items or lines.is_required):
         data["lines"] = list(lines.resolve(state.execute(GetOrder(name, side)).lines))

@@ -133,7 +133,7 @@ def decline_proposal(state: CliContext, /, room: str, *, as_json: bool, **fields
 
 
 def _format_signature_status(response: RoomActionResponse) -> str:
-    """Describe who has not yet signed the proposed goal."""
+    """Describe which participants of a goal room have yet to sign its proposed goal."""
     if not response.proposals:
         return "Everyone has signed. The goal and metrics are in effect."
     return f"Signed. Still waiting for: {', '.join(response.proposals[0].pending_signers)}."

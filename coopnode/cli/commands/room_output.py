@@ -1,7 +1,7 @@
 """Terminal rendering of a goal room.
 
-An item is an entry in the room's plan, such as a task or scenario. Item keys are shortened to the shortest length that
-is unique within the room; the node accepts prefixes.
+The IDs of the room's items, such as tasks and scenarios, are shown as the shortest prefix that is unique in the room.
+Commands accept these prefixes.
 """
 
 from __future__ import annotations
@@ -402,7 +402,7 @@ def _get_field_label(field: str) -> str:
 
 
 def _print_terms(terms: RoomTermsSchema) -> None:
-    """Print the goal of a goal room with its problem, constraints and budget."""
+    """Print a goal room's goal, problem statement, constraints and budget."""
     _print_text("Goal", terms.goal)
     for label, text in (("Problem", terms.problem), ("Constraints", terms.constraints)):
         if text:

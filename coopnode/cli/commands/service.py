@@ -253,7 +253,10 @@ def _get_passwd_entry(account: str) -> pwd.struct_passwd:
 
 
 def _prepare_account(account: str, data_dir: DataDirectory) -> None:
-    """Create the service's default Unix account and the data directory if missing, and check who owns it."""
+    """Ensure that the service's Unix account and data directory exist. Only the default account is created.
+
+    Raises NodeError if the account does not own the directory.
+    """
     try:
         entry = _get_passwd_entry(account)
     except NodeError:

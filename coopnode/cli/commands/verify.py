@@ -218,7 +218,7 @@ def _describe_testimonial(testimonial: SignedTestimonial, state_proof: VerifiedS
 
 
 def _describe_state_entry(state_proof: VerifiedState, key: bytes) -> VerifiedClaim | None:
-    """Describe the member, policy value or poll result that a verified proof shows. Return None for other kinds."""
+    """Describe the member, policy value or poll result in a verified proof. Return None if it proves something else."""
     kind, _, name = key.partition(b"/")
     if kind == b"member":
         return _describe_member(state_proof, name)

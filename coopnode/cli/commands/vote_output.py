@@ -20,7 +20,7 @@ def print_effect(proposal: ProposalView) -> None:
 
 
 def print_poll_status(proposal: ProposalView) -> None:
-    """Print a proposal's stage, rule, and final or provisional tally."""
+    """Print a proposal's stage, the rule for passing it, and its final or provisional tally."""
     output.print_line(describe_stage(proposal))
     if proposal.rule and proposal.state in ("proposed", "notice", "open"):
         output.print_line(f"Decision class '{proposal.decision}': {proposal.rule.text}.")

@@ -201,7 +201,7 @@ class DemoScenario:
         print_plan(plan)
 
     def _order_as_guest(self) -> None:
-        """Order the demo's whole shopping list as a guest, through a shop that sells only some of the items."""
+        """Order the demo's shopping list from several sellers in one guest checkout on a single shop's site."""
         entry_node = next(node for node in self.nodes if node.shop.dir_name == ENTRY_SHOP)
         with self._timed_step("everything on the list ordered as a guest, in one checkout"):
             client = ApiClient(entry_node.url)
@@ -316,7 +316,7 @@ def _pick_cheapest(offers: Iterable[ListOfferSchema]) -> ListOfferSchema:
 
 
 def _build_order(part: SellerCartSchema) -> SellerOrderInput:
-    """Build the order that accepts one seller's part of a cart estimate."""
+    """Build the order for one seller's items in a cart estimate, with the estimated total as the price limit."""
     require_condition(part.total is not None, f"{part.member_name} has none of its listed products available")
     assert part.total is not None
     items = tuple(OrderItemInput(sku=line.sku, quantity=line.quantity) for line in part.lines if line.quantity)
