@@ -116,7 +116,7 @@ ListingChangeKind = Literal["new", "changed", "missing"]
 
 
 class ListingChange(Struct, omit_defaults=True):
-    """A listing that an import would change. Quantities are decimal numbers, "in" or "out"."""
+    """A listing that an import would change. Stock quantities are decimal numbers, or "in" or "out" (of stock)."""
 
     sku: str
     kind: ListingChangeKind

@@ -85,7 +85,7 @@ def _list_membership_warnings(context: NodeContext) -> list[str]:
 
 
 def force_publish(tx: Transaction, context: NodeContext, request: ForcePublish) -> tuple[PublishResult, PostCommit]:
-    """Publish pending catalog changes now, skipping the check with peers that our own catalog is not outdated."""
+    """Publish pending catalog changes now, without first asking peers whether they hold a newer version."""
     context.publisher.force_ready(tx, context.require_membership())
     post_commit = context.process_pending(tx)
     return PublishResult(publication_status.get_publication_status(tx, context)), post_commit

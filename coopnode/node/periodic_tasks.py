@@ -38,7 +38,10 @@ class PeriodicTaskHost(Protocol):
 
 
 async def run_periodic_tasks(host: PeriodicTaskHost, sleep: Callable[[float], Awaitable[None]] = asyncio.sleep) -> None:
-    """Periodically update the treasury totals and attest the records of former elected officers. Runs forever."""
+    """Periodically update the treasury totals and countersign what officers published before their terms ended.
+
+    Runs forever.
+    """
     context, since_countersign_s = host.context, COUNTERSIGN_INTERVAL_S
     while True:
         delay_s = IDLE_INTERVAL_S

@@ -58,7 +58,7 @@ class TransferReport(Struct):
 
 
 class StartSyncResult(Struct):
-    """The number of peers that an on-demand sync contacted, and the number of other members."""
+    """How many peers a user-requested sync contacted, and how many other members the co-op has."""
 
     peers_contacted: int
     other_members: int
@@ -69,7 +69,7 @@ class StartSync(RpcRequest[StartSyncResult], tag="sync.start"):
 
 
 class SyncReport(Struct):
-    """Progress of the most recently started on-demand sync with peers."""
+    """Progress of the latest sync with peers that a user requested."""
 
     peers_contacted: int
     peers_synced: int
@@ -85,7 +85,7 @@ class SyncReport(Struct):
 
 
 class GetSyncReport(RpcRequest[SyncReport], tag="sync.show"):
-    """Return the progress of the most recently started on-demand sync with peers."""
+    """Return the progress of the latest sync with peers that a user requested."""
 
 
 # Peers
@@ -195,7 +195,7 @@ class GetStatus(RpcRequest[NodeStatus], tag="status"):
 
 
 class ForcePublish(RpcRequest[PublishResult], tag="publish"):
-    """Publish pending catalog changes now, skipping the check with peers that our own catalog is not outdated."""
+    """Publish pending catalog changes now, without first asking peers whether they hold a newer version."""
 
 
 class TakeOverPublishing(RpcRequest[PublishResult], tag="takeover"):
@@ -227,7 +227,7 @@ class SetProfile(RpcRequest[PublishResult], tag="profile.set"):
 
 
 class LoginLink(Struct):
-    """A one-time admin login link. `urls` holds it with the node's local address, then with its public one."""
+    """A one-time admin login link. `urls` lists the local URL first, then the public one."""
 
     urls: list[str]
     expires_in_minutes: int
@@ -291,7 +291,7 @@ class TenantInvitation(Struct):
 
 
 class InviteTenant(RpcRequest[TenantInvitation], tag="host.invite"):
-    """Create a co-op invitation for a seller to be hosted here. Its URLs keep working if the seller moves away."""
+    """Create a co-op invitation for a seller to be hosted here. Its URLs stay valid if the seller changes hosts."""
 
 
 class StartTenant(RpcRequest[Acknowledgment], tag="host.start"):

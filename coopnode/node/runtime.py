@@ -355,9 +355,9 @@ class NodeRuntime:
     def rank_sync_peers(self, author: bytes, providers: list[PeerConnection]) -> list[PeerConnection]:
         """Return the peer connections in the order in which to request `author`'s catalog from them.
 
-        In a small co-op the author comes first. In a large one, `providers` come first, then the other peers in random
-        order, then the author, who would otherwise be overloaded. Full replicas precede partial ones, peers that store
-        no other catalogs are asked only for their own, and unresponsive peers come last.
+        `providers`, the peers that announced the catalog, precede other peers, and full replicas precede partial ones.
+        The author comes first in a small co-op and last in a large one, to avoid overloading it. Unresponsive peers go
+        to the end, and peers that store only their own catalog are omitted.
         """
         connections = self.gossiper.get_connections()
         own = [connections[author]] if author in connections else []
@@ -443,7 +443,9 @@ class NodeRuntime:
         return min([TICK_INTERVAL_S, *(max(0.01, (deadline_ms - now_ms) / 1000) for deadline_ms in due_ms)])
 
     async def _update_scope(self) -> None:
-        """Update which members' catalogs to replicate after one joins or is renamed, then sync or drop data."""
+        """Re-resolve the `replica_members` setting after a member joins or is renamed, and sync or drop catalogs to
+        match.
+        """
         if not self.context.config.replica_members:
             return
         if await self.write(self.context.resolve_scope):

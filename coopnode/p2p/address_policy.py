@@ -141,7 +141,7 @@ def unwrap_ip(ip: IpAddress) -> tuple[IpAddress, ...]:
 
 
 def classify_ip(ip: IpAddress) -> AddressKind:
-    """Classify *ip* after unwrapping it. A Teredo address is public only if server and client both are."""
+    """Classify *ip*, for example as public or private. If it embeds IPv4 addresses, classify those instead."""
     kinds = [_classify_unwrapped_ip(address) for address in unwrap_ip(ip)]
     return next((kind for kind in kinds if kind is not AddressKind.PUBLIC), AddressKind.PUBLIC)
 

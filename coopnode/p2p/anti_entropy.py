@@ -17,7 +17,7 @@ VisitCallback = Callable[[bytes], bool]
 
 
 class AntiEntropy:
-    """Periodic anti-entropy and peer rotation for one node."""
+    """Periodically syncs gossip with a random member and replaces connections that relay nothing."""
 
     def __init__(self, context: NodeContext, gossip: GossipService, visit: VisitCallback) -> None:
         self._context = context

@@ -103,7 +103,7 @@ class PeerDialer:
                 continue
 
     async def stop(self) -> None:
-        """Cancel all attempts and start no new ones."""
+        """Cancel all connection attempts and start no new ones."""
         self._has_stopped = True
         tasks = [attempt.task for attempt in self._dialing.values()]
         for task in tasks:
@@ -159,7 +159,7 @@ class PeerDialer:
                 target_peers.discard(member_id)
 
     def visit(self, member_id: bytes) -> bool:
-        """Dial a member for a single catch-up exchange; return whether an attempt was started."""
+        """Connect to a member just long enough to exchange missed gossip; return whether dialing started."""
         if self._has_stopped or member_id in set(self.get_banned_peers()):
             return False
         now_ms = self._context.env.monotonic_ms()
@@ -192,7 +192,7 @@ class PeerDialer:
         return False
 
     def _get_dial_priority(self, address: PeerAddressRow) -> tuple[int, int]:
-        """Sort by fewest attempts, then oldest attempt, so that all of a member's addresses get tried."""
+        """Return an address's sort key for dialing: fewest attempts first, then the least recently tried."""
         backoff = self._backoffs.get(address.url) or DialBackoff()
         return backoff.wait_ms, backoff.next_ms
 
@@ -259,7 +259,7 @@ class PeerDialer:
 
 
 def _get_claim(address: PeerAddressRow) -> tuple[AddressSource, bytes | None]:
-    """Return who supplied an address and whose it is said to be. Only one dial runs at a time for each such pair."""
+    """Return an address's source and the member it supposedly belongs to. Only one dial at a time runs per pair."""
     return parse_address_source(address.source), address.member_id
 
 

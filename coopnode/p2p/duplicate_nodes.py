@@ -1,7 +1,8 @@
-"""Detect two live nodes of the same member, for example after a disk was cloned.
+"""Detect two running nodes with the same member's keys, for example after a disk was cloned.
 
-A second instance may just be a restart, so the older connection is pinged first. A node halts only on a proof signed by
-the duplicate; otherwise one malicious peer could stop every shop. See protocol/spec/gossip.md.
+A second connection from a member may just mean a restart, so the older connection is pinged first. A node stops
+publishing only when shown a signature made by its duplicate, so that a malicious peer cannot stop it with a false
+report. See protocol/spec/gossip.md.
 """
 
 from __future__ import annotations

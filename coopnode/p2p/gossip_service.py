@@ -104,7 +104,7 @@ class GossipHost(Protocol):
         """Run *function* on a reader thread."""
 
     async def write(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
-        """Run *function* in the writer's transaction."""
+        """Run *function* in a write transaction."""
 
     async def record_peer_synced(self, member_id: bytes) -> None:
         """Record that a peer has told us which version of our own catalog it has."""
@@ -209,7 +209,7 @@ class GossipService:
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
     def get_neighbors(self) -> dict[bytes, OverlayConnection]:
-        """Return each long-lived connection's state for peer selection, by member ID."""
+        """Return, by member ID, whether each long-lived connection is outbound and whether it is unresponsive."""
         return {
             peer: OverlayConnection(
                 is_outbound=connection.url is not None, is_unresponsive=connection.session.is_unresponsive

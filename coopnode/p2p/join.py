@@ -81,8 +81,8 @@ async def fetch_chain(context: NodeContext, text: str) -> dict[bytes, str]:
 async def restore_chain(context: NodeContext, urls: Sequence[str]) -> bool:
     """Download the co-op's governance blocks again from any of *urls* after data loss.
 
-    Returns whether the node has a co-op afterwards. The URLs are untrusted, so a co-op is accepted only if our stored
-    co-op ID or one of our own stored signatures matches it.
+    Returns whether the node has a co-op afterwards. The URLs are untrusted, so the co-op must match our stored co-op ID
+    or be one for which we have signed data.
     """
     async with aiohttp.ClientSession(timeout=TIMEOUT) as client:
         for url in urls:

@@ -152,7 +152,7 @@ class QueryForwarder:
         return await self._forward(path, member_id, partial(verify_listing_response, requested=(member_id, sku)))
 
     async def search_products(self, params: Mapping[str, str | int], limit: int) -> ForwardedResult | None:
-        """Search products on a node that stores all catalogs. Return the first offer of at most *limit* products."""
+        """Search on a node that stores all catalogs. Return up to *limit* products, each with only its first offer."""
         return await self._forward(
             f"{PRODUCTS_PATH}?{urlencode(params)}", None, partial(verify_search_response, limit=limit)
         )

@@ -1,12 +1,12 @@
 """Enforce publishing quotas by delaying the relay and sync of excess gossip items.
 
-Items are heads (signed versions of a stream, the public or members-only part of a catalog) and signed statements.
-Nothing is rejected: items are still validated, stored and displayed. Authors are charged only for verified items, so
-forgeries cannot use up their quota; the connection that delivers an item is always charged.
+Items are signed catalog versions (heads) and signed statements, such as ballots. Only verified items count against an
+author's quota, so forgeries cannot use it up. Every item counts against the rate limit of the connection that delivered
+it.
 
-An author over quota enters a cooldown. Meanwhile their heads wait unvalidated, with only the newest kept per stream and
-connection. When the cooldown ends, the newest head of each stream is released. The cooldown repeats while the arrival
-rate exceeds the quota. See protocol/spec/gossip.md.
+An author who exceeds the quota enters a cooldown, during which their new catalog versions are queued. When it ends,
+only the newest version of each catalog is processed. The cooldown repeats while the author keeps publishing too fast.
+See protocol/spec/gossip.md.
 """
 
 from __future__ import annotations
@@ -82,7 +82,7 @@ class DelayedItem:
 
 @dataclass(frozen=True, slots=True)
 class ThrottleBacklog:
-    """How much of one author's gossip is held back by the quota, for display. An empty author means all non-members."""
+    """How much of one author's gossip is delayed by their quota, for display. `author` is empty for non-members."""
 
     author: bytes
     kind: str
@@ -110,7 +110,9 @@ class AuthorThrottleState:
     """Validated statements that wait to be relayed, by storage key."""
 
     def get_next_release_ms(self, now_ms: int) -> int | None:
-        """Return when the next of the author's held-back gossip items may be released, or None."""
+        """Return the earliest time at which one of the author's delayed gossip items is due, or None if none is
+        delayed.
+        """
         due = [] if self.cooldown_until_ms is None else [self.cooldown_until_ms]
         if self.delayed_statements:
             first = next(iter(self.delayed_statements.values()))
@@ -137,9 +139,10 @@ class QuotaThrottle:
     # Incoming items
 
     async def admit(self, connection: PeerConnection, received: ReceivedItems, *, pushed: bool) -> ReceivedItems:
-        """Rate-limit a connection and return which of its gossip items to validate now.
+        """Rate-limit a connection and return which of the gossip items that it delivered to validate now.
 
-        If the peer *pushed* them unrequested, outdated catalog versions are dropped and those over quota are queued.
+        With *pushed* (not requested by us), outdated catalog versions are dropped, and those of authors who are over
+        their quota are queued.
         """
         count = len(received.heads) + len(received.statements) + len(received.identities)
         await self.pace_connection(connection, count if pushed else count // REQUESTED_COST_DIVISOR)
@@ -148,8 +151,8 @@ class QuotaThrottle:
     async def pace_connection(self, connection: PeerConnection, items: int = 1) -> None:
         """Count *items* against a connection's rate limit and sleep if it is exceeded, which applies backpressure.
 
-        A peer is also slowed while its own signed statements, such as ballots, are over quota. Each of them must be
-        kept, so they would otherwise pile up.
+        Also sleeps while the peer's own signed statements, such as ballots, are delayed by its quota, so that they do
+        not pile up.
         """
         now_ms = self._now_ms()
         bucket = self._connection_buckets.get(connection)
@@ -172,10 +175,9 @@ class QuotaThrottle:
             await asyncio.sleep(min(wait_ms, MAX_READ_PAUSE_MS) / 1000)
 
     def filter_heads(self, connection: PeerConnection, new_heads: Sequence[bytes]) -> list[bytes]:
-        """Return the pushed catalog versions (heads) to validate now: only the newest of each catalog.
+        """Return which of the catalog versions (heads) that a peer pushed to validate now: the newest of each catalog.
 
-        Those of authors over quota are queued. Older ones are dropped, since no honest node sends two versions of a
-        catalog in one message.
+        Older versions are dropped. Versions from authors who are over their quota are queued for later.
         """
         malformed: list[bytes] = []
         latest: dict[StreamId, list[SignedHead]] = {}
@@ -252,7 +254,7 @@ class QuotaThrottle:
                 continue
 
     def get_backlog(self) -> list[ThrottleBacklog]:
-        """Return, for each throttled author, how much gossip is held back and for how long at least."""
+        """Return how much gossip is held back for each author who is over quota, and the minimum remaining wait."""
         now_ms = self._now_ms()
         backlog = []
         for author, state in self._authors.items():
@@ -367,7 +369,7 @@ class QuotaThrottle:
             state.cooldown_until_ms = None
 
     async def _ingest_newest_head(self, heads_by_connection: dict[PeerConnection, SignedHead]) -> None:
-        """Store the newest valid one of the held-back catalog versions, so that a forgery blocks nothing."""
+        """Validate the catalog versions that a quota delayed, newest first, and store the first valid one."""
         for connection, head in sorted(heads_by_connection.items(), key=lambda entry: entry[1].version, reverse=True):
             try:
                 [result] = await self._host.ingest_items(

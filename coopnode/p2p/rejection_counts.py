@@ -1,7 +1,6 @@
 """Count rejected connections by reason, without recording who was rejected.
 
-Anyone can trigger rejections, and each write competes with publishing for the disk. The first rejection is written
-immediately and later ones are batched once per second.
+Counts are written at most once per second, so that a flood of connections cannot overload the disk.
 """
 
 from __future__ import annotations

@@ -166,7 +166,7 @@ def _handle_get_blocks(tx: Transaction, request: BlocksRequest) -> BlocksRespons
 
 
 def build_status(tx: Transaction, context: NodeContext, peer: bytes) -> StatusMessage:
-    """Build the status message for *peer*: our latest governance block and the versions we have of its catalogs."""
+    """Build the status message for *peer*: our latest governance block and our versions of the peer's catalogs."""
     roster = context.require_membership().roster
     peer_heads = [item.data for item in tx.gossip_items.list_by_kind(ItemKind.HEAD, peer)]
     nonce = tx.meta.get("store_nonce") or bytes(8)

@@ -101,9 +101,9 @@ class PeerRequestLimiter(Generic[ReceiverT]):
             raise
 
     def _shed_load(self, connection: ReceiverT) -> None:
-        """Make room in the full request queue by rejecting the newest request of the connection with the most waiting.
+        """Make room in the full request queue by rejecting the newest request of the busiest connection.
 
-        If *connection* has about as many waiting, its own new request is rejected instead with QueueFullError.
+        Raises QueueFullError instead if *connection* itself has about as many requests waiting.
         """
         longest = max(self._queues, key=lambda queued: len(self._queues[queued]), default=connection)
         if len(self._queues.get(longest, ())) <= len(self._queues.get(connection, ())) + 1:
@@ -133,8 +133,7 @@ class PeerRequestLimiter(Generic[ReceiverT]):
     def _compute_retry_ms(self, connection: ReceiverT) -> int:
         """Estimate how long a rejected peer should wait before retrying, from the length of the queue.
 
-        Peers that were already told to retry count as queued, each only once, so that none can inflate the delay for
-        others.
+        Each peer that is already waiting to retry counts as one queued request, however often it was rejected.
         """
         now_ms = self._env.monotonic_ms()
         self._retry_deadlines = {

@@ -143,7 +143,7 @@ class ImportDiff:
             self._add_example(pair.key, "changed", pair)
 
     def add_stock(self, pair: RecordDiff) -> None:
-        """Record the change to a stock level. Stock of a new listing counts as part of that listing."""
+        """Record a change to a stock level. For a new listing, it is not counted as a separate change."""
         sku = pair.key.partition(b"\0")[0]
         if not self._listing_count:
             self._stock_skus.add(sku)

@@ -32,9 +32,8 @@ def build_pricing(
 ) -> dict[str, Any]:
     """Return a listing's `price_minor`, `currency`, `price_tiers`, `pack_milli` and `min_quantity`, where known.
 
-    `prices` are (minimum quantity, price per `basis_quantity`) pairs, with prices in major currency units. Quantities
-    count the unit in which the supplier takes orders, such as a box, which holds `content_quantity` of the listing's
-    unit. Raises ParseError.
+    `prices` are (minimum quantity, price per `basis_quantity`) pairs, in major currency units. Quantities are in the
+    supplier's order unit, such as boxes; `content_quantity` is how much one box holds. Raises ParseError.
     """
     if not basis_quantity:
         raise ParseError("the price has a base quantity of 0")
@@ -78,9 +77,9 @@ def build_pricing(
 
 
 def recover_gross_price(amount: Decimal, currency: str, tax_bp: int) -> int | None:
-    """Return the gross price in minor units from which the net `amount` was derived, or None.
+    """Return the tax-inclusive price in minor units from which the net `amount` was calculated, or None.
 
-    A shop with tax-inclusive prices writes 2.3364 on an invoice for 2.50 including 7 % tax.
+    For example, a net amount of 2.3364 at 7 % tax comes from a price of 2.50.
     """
     minor = Fraction(amount.scaleb(currency_exponent(currency)))
     gross = minor * (_BP_SCALE + tax_bp) / _BP_SCALE

@@ -1,7 +1,7 @@
-"""Prevent data loss when a member re-imports their own export from a lossy format.
+"""Prevent data loss when a member exports their catalog in a lossy format and imports it again.
 
-A product feed, for example, has no quantities or tags. The current catalog is exported in the same format and read
-back. Where the import equals that result, nothing was edited, so the published record replaces the imported one.
+A product feed, for example, has no quantities or tags. To find what the member edited, the import is compared with a
+fresh export in the same format. Unedited records keep their published values.
 """
 
 from __future__ import annotations

@@ -26,7 +26,7 @@ class CompactIndex:
         return self._numbers[slot] if exists else None
 
     def add(self, name: str, number: int) -> int | None:
-        """Store `number` under `name` and return None, or return the existing value unchanged."""
+        """Store `number` under `name` and return None. If `name` is already stored, keep its value and return that."""
         digest = hash(name) or 1
         slot, exists = self._find_slot(digest)
         if exists:

@@ -38,7 +38,7 @@ class WorkerExitCode(IntEnum):
 
 
 def extract_sheets(path: Path, directory: Path, remaining_bytes: int) -> WorkerExitCode:
-    """Write the sheets to `directory`, using at most `remaining_bytes`."""
+    """Write each sheet of a workbook to a file in `directory`, using at most `remaining_bytes` in total."""
     from python_calamine import PasswordError, load_workbook
 
     try:

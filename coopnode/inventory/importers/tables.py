@@ -157,7 +157,7 @@ class TableSource(ABC):
 
 
 def find_header(rows: Sequence[tuple[int, list[str]]], is_known_header: HeaderPredicate) -> TableHeader | None:
-    """Return the first recognized header among `rows`, or else the first row wide enough to be one."""
+    """Return the first recognized header in `rows`, or else the first row over half as wide as the widest."""
     non_empty_rows = [(number, cells) for number, cells in rows if any(cell.strip() for cell in cells)]
     for number, cells in non_empty_rows:
         header = _build_header(number, cells)

@@ -79,7 +79,7 @@ def _is_signed_by_member(
 
 
 def verify_chain(tx: Transaction) -> tuple[CoopMembership | None, int | None]:
-    """Verify the governance blocks. Return the membership state and the block number at the last valid block.
+    """Verify the governance blocks. Return the membership state after the last valid block, and that block's number.
 
     The number is None if all blocks are valid, and -1 if the genesis block is unreadable.
     """

@@ -1,9 +1,9 @@
 """Streaming authenticated encryption for archives, in the age format (https://age-encryption.org/v1).
 
-The secret is a random code, so an X25519 identity is derived from it directly instead of with age's slow passphrase
-mode. The public key is never stored: only someone who knows the code can create an archive that it decrypts.
+The secret is a random code, so the X25519 key is derived from it directly, without age's slow passphrase hashing. The
+public key is never stored, so forging an archive also requires the code.
 
-pyrage processes a whole stream in one call, so it runs in a thread behind a pipe. It is imported on first use.
+The pyrage library processes a whole stream in one call, so it runs in a thread and is fed through a pipe.
 """
 
 from __future__ import annotations
@@ -108,7 +108,7 @@ class ArchiveDecryptor:
 
 
 class _FileAdapter:
-    """A file for pyrage that remembers I/O errors, which pyrage converts or drops, and replays bytes already read."""
+    """A file wrapper that saves I/O errors, which the pyrage library would hide. Reads return `prefix` first."""
 
     def __init__(self, file: BinaryIO, prefix: bytes = b"") -> None:
         self._file, self._prefix = file, prefix

@@ -120,9 +120,10 @@ class TenantSupervisor:
 
     @asynccontextmanager
     async def export_tenant(self, name: str, code: bytes) -> AsyncIterator[Path]:
-        """Yield a temporary archive of a tenant, stopping it while the archive is written.
+        """Yield a temporary archive of a hosted seller's node, which is stopped while the archive is written.
 
-        The tenant then keeps running here until `mark_moved`. The copy recovers later changes from its peers.
+        The node then runs here again until `mark_moved` is called. A node restored from the archive fetches later
+        changes from its peers.
         """
         supervised = self._processes.get(name)
         if supervised is None:
@@ -167,7 +168,7 @@ class TenantSupervisor:
     # Process management
 
     def _supervise_if_enabled(self, tenant: HostedTenant, passphrase: str | None) -> None:
-        """Start supervising a tenant, unless it was started, stopped or moved in the meantime."""
+        """Start and monitor a hosted seller's node, unless it is already running, is disabled or has moved away."""
         if self._stopping or tenant.name in self._processes:
             return
         if self.tenants.get(tenant.name).status is TenantStatus.ACTIVE:

@@ -130,7 +130,7 @@ def _build_license_notification(context: NodeContext, notice: NotificationRow, u
 def _build_opt_in_request(
     context: NodeContext, notice: NotificationRow, order_row: OrderRow, recipient: str, language: str, url: str
 ) -> OutgoingNotification | None:
-    """Build the email that asks a guest to confirm order updates. It contains no user-supplied text."""
+    """Build the email that asks a guest buyer to opt in to order updates. It contains no user-supplied text."""
     if order_row.cart_id is None:
         return None
     membership = context.require_membership()

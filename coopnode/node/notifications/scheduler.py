@@ -91,7 +91,7 @@ def get_due_reminders(
 
 
 def _build_alerts(tx: Transaction, context: NodeContext, url: str) -> Iterator[OutgoingNotification]:
-    """Yield alerts for key recovery requests against this member and for the end of the tellers' term."""
+    """Yield alerts that someone has asked to replace this member's key, or that the tellers' term is ending."""
     membership = context.require_membership()
     state = membership.roster
     common = {"coop": state.name, "coop_id": membership.coop_id.hex(), "member": context.member_id.hex()}
@@ -110,14 +110,14 @@ def _build_alerts(tx: Transaction, context: NodeContext, url: str) -> Iterator[O
 def mark_reminder_sent(
     tx: Transaction, context: NodeContext, notification_id: str, channel: DeliveryChannel = DeliveryChannel.WEBHOOK
 ) -> None:
-    """Record that a vote reminder or alert was sent, and forget those about finished polls."""
+    """Record that a vote reminder or alert was sent, and delete such records for polls that have ended."""
     state = context.require_membership().roster
     current = {sent_id for sent_id in _get_sent_ids(tx, channel) if _is_current(tx, state, sent_id)}
     tx.meta.set(SENT_META_KEYS[channel], " ".join(sorted(current | {notification_id})).encode())
 
 
 def _is_current(tx: Transaction, state: CoopState, notification_id: str) -> bool:
-    """Return whether the poll or alert behind a reminder is still relevant."""
+    """Return whether the poll or alert that a notification was about is still active."""
     subject, _dot, kind = notification_id.partition(".")
     if kind == "tellers":
         return subject == str(state.elected_until_ms)

@@ -36,7 +36,10 @@ def get_member_addresses(tx: Transaction, member_id: bytes) -> list[PeerAddressR
 
 
 def build_messaging_fields(tx: Transaction, context: NodeContext) -> dict[str, Any]:
-    """Return the messaging fields for this node's published contact details."""
+    """Return the contact details that others need to message this node: its encryption key and relay nodes.
+
+    After a restore from backup, they also include the time from which lost messages should be resent.
+    """
     fields: dict[str, Any] = {
         "encryption_key": keys.ensure_current_key(tx, context),
         "relays": select_relays(tx, context),

@@ -309,7 +309,7 @@ class MessageDeliveryService:
 def run_message_maintenance(
     tx: Transaction, context: NodeContext, *, check_recovery_requests: bool = False
 ) -> PostCommit:
-    """Run the message handlers' periodic work and, if requested, resend messages to restored members."""
+    """Run the message handlers' periodic work and, optionally, resend messages to members who restored a backup."""
     if context.membership is None:
         return PostCommit()
     recovery.advance_cursor_for_messages(tx)

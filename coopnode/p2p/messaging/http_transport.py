@@ -34,7 +34,7 @@ class PeerUnreachableError(Exception):
 
 
 class MessageTransport:
-    """Posts messages to other nodes. *own_url* and `invitation_urls` determine which addresses may be dialed."""
+    """Posts direct messages to other nodes over HTTP, using only addresses that the address policy allows."""
 
     def __init__(self, own_url: str, lookup: HostLookup = resolve_host) -> None:
         self.own_url = own_url

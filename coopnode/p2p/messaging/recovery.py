@@ -1,7 +1,7 @@
-"""Recover direct messages lost in a database restore from the other participants' copies.
+"""Recover direct messages that were lost by restoring a backup, from the other participants' copies.
 
-A node cannot tell by itself that its database is old. The catalog versions that it published reveal it, or else its
-peers' sync cursors do, which is why messages also advance the cursor. See protocol/spec/messaging.md.
+A node detects the restore when its last published catalog version, or the position up to which a peer has synced with
+it, is ahead of its own database. See protocol/spec/messaging.md.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ def _get_request_key(member_id: bytes) -> str:
 
 
 def load_recovery_requests(tx: Transaction) -> list[tuple[bytes, int]]:
-    """Return (member ID, start time) for every member who asks, in their contact details, for messages to be resent."""
+    """Return (member ID, time to resend from) for each member who asks for lost direct messages to be resent."""
     contacts = (
         statements.decode_statement(item.data) for item in tx.gossip_items.list_by_topic(statements.CONTACT.encode())
     )

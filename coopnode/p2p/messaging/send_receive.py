@@ -172,8 +172,8 @@ class MessageBox:
     def receive(self, envelopes: Iterable[bytes], *, from_relay: bool = False) -> list[DeliveryResult]:
         """Decrypt and process incoming direct messages, and return a result for each.
 
-        With *from_relay*, the sender is not connected, so delivery receipts are queued in the outbox. Handlers run
-        after all messages are stored, so a node that recovers ten messages of a conversation answers only the last.
+        With *from_relay*, the sender is not connected, so delivery receipts are queued in the outbox. Message handlers
+        run only after the whole batch is stored.
         """
         results = []
         self._is_processing = True
@@ -288,11 +288,11 @@ class MessageBox:
     def _get_first_received_ms(
         self, envelope: MessagePacket, message: DirectMessage, membership: CoopMembership
     ) -> int | None:
-        """Return when this node originally sent or received a message that it lost in a restore, or None if it is new.
+        """Return the original send or receive time of a message that we lost by restoring a backup, or None if it is
+        new.
 
-        Our own messages carry their send time. For other messages, the time comes from the receipt that we signed back
-        then. Without that proof, a buyer could pass off a new order and its cancellation as old ones and so inflate our
-        stock. Raises ProtocolError (proof_mismatch) for a wrong receipt.
+        A receive time is taken only from the receipt that we signed then, so that a sender cannot pass off a new
+        message as an old one. Raises ProtocolError (proof_mismatch) for an invalid receipt.
         """
         own_id, other, data = self.context.member_id, envelope.member_id, envelope.fields["receipt"]
         is_own = message.member_id == own_id
@@ -305,10 +305,10 @@ class MessageBox:
         return message.sent_at_ms if is_own else int(receipt.fields["at_ms"])
 
     def _displace_message(self, own_message_id: bytes, sender_id: bytes) -> None:
-        """Delete one of our messages whose sequence number belongs to an older message recovered from a peer.
+        """Delete a message of ours that reused the sequence number of an older one, lost when we restored a backup.
 
-        After restoring a backup, this node may have reused numbers. The deleted message is queued for resending if its
-        handler wants that. Raises ProtocolError (equivocation) if the peer has already acknowledged it.
+        The deleted message is queued for resending if its handler wants that. Raises ProtocolError (equivocation) if
+        the peer has already acknowledged it.
         """
         stored = self.tx.messages.get(own_message_id)
         assert stored is not None, "the message occupies this position, so it is stored"
@@ -322,7 +322,7 @@ class MessageBox:
             self._displaced.append((message, messages.decode_private_part(message, stored.private)))
 
     def _resend_displaced(self) -> None:
-        """Resend our messages whose sequence numbers went to older messages recovered after a restore."""
+        """Resend, under new sequence numbers, the messages that reused an old number after we restored a backup."""
         displaced, self._displaced = self._displaced, []
         for message, private in displaced:
             self.send(
@@ -378,7 +378,7 @@ _read_short = lru_cache(maxsize=2_000)(messages.decode_direct_message)
 
 
 def require_can_send(context: NodeContext) -> None:
-    """Raise NodeError if this node must not sign anything new for its member."""
+    """Raise NodeError if this node may not sign messages now, for example while its new key awaits approval."""
     if context.publisher.phase is PublisherPhase.HALTED:
         context.require_member()
     if context.publisher.is_awaiting_key_vote(context.require_membership()):

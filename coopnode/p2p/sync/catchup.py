@@ -26,15 +26,15 @@ class CatchUpHost(Protocol):
         """Run *function* on a reader thread."""
 
     async def write(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
-        """Run *function* in the writer's transaction."""
+        """Run *function* in a write transaction."""
 
 
 async def catch_up_with_peer(
     host: CatchUpHost, connection: PeerConnection, salt: bytes, on_received: ReceiveCallback
 ) -> None:
-    """Fetch all gossip items that we lack from the peer; after a full comparison, also send what it lacks.
+    """Fetch all gossip items that we lack from the peer, and send it any that it is found to lack.
 
-    Our sync cursor advances only after the received items are stored. Raises ProtocolError (unsolicited) for
+    Our position in the peer's gossip is saved only after the items are stored. Raises ProtocolError (unsolicited) for
     unrequested items and NoResponseError if the connection closes.
     """
     peer = connection.peer

@@ -26,18 +26,18 @@ MAX_INFLATED_BYTES = 8 * MIB
 
 
 def start_partial_sync(tx: Transaction, head: SignedHead, scope: ReplicaScope) -> tuple[TrieSync, TrieRequest]:
-    """Start a sync of only a catalog's list of collections (record types). Return it and its first request."""
+    """Return a state machine for syncing a partial copy of a catalog, and its request for the list of record types."""
     walk = TrieSync(head, {}, lambda _collection, _prefix: EMPTY_SUMMARY, get_wanted_collections(tx, scope, head))
     (request,) = walk.next_requests()
     return walk, request
 
 
 def apply_partial_deltas(tx: Transaction, walk: TrieSync, current: SignedHead, segments: DeltaSegments) -> DeltaResult:
-    """Apply changes (deltas) to a partially replicated catalog, from version *current* to the target of *walk*.
+    """Apply changes (deltas) to a partial copy of a catalog, bringing it from version *current* to `walk.head`.
 
-    Both versions must have the same epoch (major version), and the sync state *walk* must already hold the catalog's
-    list of collections. ProtocolError with root_mismatch is nobody's fault and means that the Merkle tries must be
-    compared instead. Any other reason means that the peer sent invalid deltas.
+    Both versions must have the same epoch (major version), and *walk* must already have fetched the catalog's list of
+    record types. Raises ProtocolError: root_mismatch means that the caller should compare Merkle tries instead; any
+    other reason means that the peer sent invalid deltas.
     """
     stream_state = tx.catalogs.get_or_create_stream(walk.head.stream)
     if (

@@ -31,7 +31,7 @@ MAX_PROFILE_LAG_MS = 3_600_000
 
 @dataclass(frozen=True, slots=True)
 class TrimmedStream:
-    """The records dropped from our copy of a catalog, so that the search index and other derived data can follow."""
+    """The records dropped from our copy of a catalog, for updating the search index and other derived data."""
 
     stream: StreamId
     changed: Mapping[str, CollectionChanges]
@@ -39,7 +39,7 @@ class TrimmedStream:
 
 
 def get_wanted_collections(tx: Transaction, scope: ReplicaScope, head: SignedHead) -> CollectionFilter:
-    """Return which collections (record types) to replicate of the catalog version *head*."""
+    """Return a filter that selects which record types (collections) of a member's catalog this node stores."""
     profile = {} if scope.regions is None else _load_profile(tx, head.stream)
     return scope.get_collection_filter(head.stream.member_id, head.record_count, profile)
 
@@ -64,8 +64,8 @@ def is_in_sync(tx: Transaction, scope: ReplicaScope, head: SignedHead) -> bool:
 def _can_lag(scope: ReplicaScope, stream_state: StreamState, head: SignedHead) -> bool:
     """Return whether syncing another member's catalog update can be put off.
 
-    It can if we replicate only that member's shop profile, our copy is recent, and no region filter depends on the
-    profile's location.
+    It can if we store only the shop profile from that catalog, our copy is recent, and this node does not select
+    catalogs by region.
     """
     if (
         stream_state.head is None

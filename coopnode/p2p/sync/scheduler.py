@@ -289,7 +289,7 @@ class SyncScheduler:
     async def _sync_partial(
         self, head: SignedHead, current: SignedHead, connections: Sequence[PeerConnection]
     ) -> tuple[DeltaSyncOutcome, list[PeerConnection]]:
-        """Update a partial copy of a catalog to version *head*: fetch a hash per record type, then any changes."""
+        """Update a partial copy of a catalog to version *head*, fetching changes only if they affect that copy."""
         walk, request = await self._host.write(partial_deltas.start_partial_sync, head, self._host.scope)
 
         async def handle_state(connection: PeerConnection, response: TrieResponse) -> DeltaSyncOutcome:
@@ -376,7 +376,7 @@ class SyncScheduler:
     async def _sync_by_trie(self, head: SignedHead, connections: Sequence[PeerConnection]) -> tuple[bool, int, bool]:
         """Sync a catalog by comparing Merkle tries, repeating until all wanted record types are stored.
 
-        Returns the same as `_run_round`.
+        Returns (is synced, retry delay in ms that busy peers asked for, whether any data arrived).
         """
         made_progress = False
         for _ in range(MAX_TRIE_SYNCS_PER_HEAD):
@@ -390,7 +390,10 @@ class SyncScheduler:
         return False, 0, made_progress
 
     async def _run_trie_sync(self, head: SignedHead, connections: Sequence[PeerConnection]) -> tuple[bool, int, bool]:
-        """Try once to sync a catalog to version *head* by comparing Merkle tries. Returns the same as `_run_round`."""
+        """Try once to sync a catalog to version *head* by comparing Merkle tries.
+
+        Returns (is synced, retry delay in ms that busy peers asked for, whether any data arrived).
+        """
         if not connections:
             return False, 0, False
         trie_sync = await sync_trie_sync.start_trie_sync(

@@ -51,7 +51,7 @@ class TrieSyncHost(Protocol):
         """Which parts of other members' catalogs this node replicates."""
 
     async def write(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
-        """Run *function* in the writer's transaction."""
+        """Run *function* in a write transaction."""
 
     async def on_stream_synced(self, result: StreamSyncResult) -> None:
         """Update read models, such as the search index, after a synced catalog was committed."""
@@ -60,7 +60,7 @@ class TrieSyncHost(Protocol):
         """Prepare to add listings to the search index while a catalog is downloaded for the first time."""
 
     async def stage_chunks(self, stream: StreamId, function: Callable[[Transaction], list[StagedListingChunk]]) -> None:
-        """Run *function* in a write transaction. The listings that it returns may be indexed before the sync ends."""
+        """Run *function* in a write transaction to store downloaded records. Its listings may be indexed early."""
 
     async def ingest_head(self, data: bytes, connection: PeerConnection) -> SignedHead | None:
         """Validate and store a signed catalog version that a peer sent during sync; return it if it is valid."""
@@ -161,7 +161,7 @@ class TrieSyncDriver:
     # Internals
 
     def _activate_peers(self) -> None:
-        """Start using standby peers, in order, up to the limit of parallel peers."""
+        """Add waiting peers to this download, in order, until the limit on parallel peers is reached."""
         now_ms = self.env.monotonic_ms()
         for connection in list(self._standby):
             # Stalled peers do not count, so that they cannot crowd out the others.
@@ -300,7 +300,7 @@ def _discard_staged(tx: Transaction, stream: StreamId) -> None:
 
 
 def _create_walk(tx: Transaction, head: SignedHead, scope: ReplicaScope) -> tuple[TrieSync, bool]:
-    """Create the state machine that syncs our copy of a catalog. Also return whether that copy has no listings yet."""
+    """Return a state machine for syncing a catalog, and whether our copy of that catalog has no listings yet."""
     stream_state = tx.catalogs.get_or_create_stream(head.stream)
 
     def get_summary(collection: str, prefix: str) -> SubtreeSummary:
@@ -313,7 +313,7 @@ def _create_walk(tx: Transaction, head: SignedHead, scope: ReplicaScope) -> tupl
 def _verify_and_stage(
     tx: Transaction, walk: TrieSync, request: TrieRequest, response: TrieResponse
 ) -> tuple[list[StagedListingChunk], int]:
-    """Verify and store a peer's sync response. Return its chunks (batches) of listings and its total record count."""
+    """Verify and store a peer's sync response. Return the batches of listings in it and its total record count."""
     changes = walk.receive(request, response)
     stream_state = tx.catalogs.get_or_create_stream(walk.head.stream)
     staged = []

@@ -63,10 +63,10 @@ def encode_chunk(records: Sequence[tuple[bytes, bytes]]) -> bytes:
 
 
 def read_chunk_value(packed: bytes, key: bytes, value_hash: bytes, position: float) -> bytes | None:
-    """Read one record's value from a compressed chunk of records, or return None if the whole chunk must be decoded.
+    """Read one record's value from a compressed batch of records (a chunk) by decompressing only part of it.
 
-    `position` is the record's relative position, from 0 to 1. The value is checked against `value_hash` because a
-    malicious chunk's parts may decode differently from the whole.
+    `position` estimates where the record is in the chunk, from 0 to 1. Returns None if no value matching `value_hash`
+    is found there; the caller must then decode the whole chunk.
     """
     offsets, end = list[int](), packed.find(_FLUSH_MARKER)
     while end >= 0:
@@ -159,8 +159,8 @@ def encode_delta(delta: CatalogDelta) -> dict[str, bytes]:
 def summarize_delta(bodies: Mapping[str, bytes]) -> DeltaSummary:
     """Return the hash, operation count and size of the changes between two catalog versions.
 
-    The hash is the SHA-256 of the byte 0x05 followed by `[[collection, n, SHA-256(body)], ...]`. Safe to call on
-    received bodies before `decode_delta`. Raises ProtocolError if they are malformed.
+    `bodies` maps record types to their encoded changes and may be untrusted. Raises ProtocolError if it is malformed.
+    The hash is the SHA-256 of the byte 0x05 followed by `[[record type, count, SHA-256(body)], ...]`.
     """
     rows: list[list[object]] = []
     total = 0

@@ -1,8 +1,8 @@
-"""Countersignatures that fix what an elected officer, such as a treasurer, had published when their term ended.
+"""Countersignatures: attestations of what an elected officer had published when their term ended.
 
-Records state their own time, so a former officer could backdate or delete one. Other members, the *witnesses*,
-therefore list the records that existed at the end of the term, and some keep copies. Witnesses are chosen by a
-verifiable pseudorandom order, and no single witness can add or remove a record. See protocol/spec/catalog.md.
+Authors timestamp their own records, so a former officer could backdate or delete one. Other members, the *witnesses*,
+therefore list the records that existed at the end of the term, and some keep copies. Witnesses are chosen
+pseudorandomly, and no single one can add or remove a record. See protocol/spec/catalog.md.
 """
 
 from __future__ import annotations
@@ -71,9 +71,9 @@ def compute_record_digest(collection: str, key: bytes, value: bytes) -> bytes:
 def build_witness_list(
     office: str, author_id: bytes, digests: Sequence[bytes], at_ms: int
 ) -> list[tuple[bytes, dict[str, Any]]]:
-    """Return the (key, value) catalog records in which a member lists the digests of a former officer's records.
+    """Return (key, value) catalog records that attest which records an officer had published when leaving office.
 
-    A long list is split into several records. An empty list still yields one.
+    A long list of `digests` is split over several records. An empty list still yields one.
     """
     parts = [digests[offset : offset + _MAX_DIGESTS] for offset in range(0, max(1, len(digests)), _MAX_DIGESTS)]
     return [
@@ -158,7 +158,10 @@ def order_witnesses(author_id: bytes, members: Iterable[bytes]) -> list[bytes]:
 def merge_witness_lists(
     parts_by_witness: Mapping[bytes, Iterable[WitnessList]], office: str, author_id: bytes, since_ms: int
 ) -> dict[bytes, frozenset[bytes]]:
-    """Return, for each witnessing member, the digests of a former officer's records that it listed since `since_ms`."""
+    """Return, by member ID, the digests of the records that each member attests a former officer had published.
+
+    Attestations made before `since_ms` are ignored.
+    """
     by_witness: defaultdict[bytes, set[bytes]] = defaultdict(set)
     for member_id, parts in parts_by_witness.items():
         for part in parts:
@@ -174,10 +177,11 @@ def merge_witness_lists(
 def get_confirmed_digests(
     lists: Mapping[bytes, frozenset[bytes]], author_id: bytes, *, is_deleted: bool = False
 ) -> frozenset[bytes] | None:
-    """Return the digests of a former officer's records that at least half of the witnessing members have listed.
+    """Return the digests of the records that a former officer is confirmed to have published while in office.
 
-    Returns None if there are too few witnesses. With `is_deleted`, a strict majority is required, because a deleted
-    record no longer has its author's signature.
+    `lists` maps members to the digests that they attest. A sample of these members is consulted, and at least half must
+    agree, or more than half with `is_deleted` (the officer has deleted the record). Returns None if too few members
+    have attested.
     """
     witnesses = order_witnesses(author_id, lists)[:MAX_WITNESSES]
     if len(witnesses) < MIN_WITNESSES:

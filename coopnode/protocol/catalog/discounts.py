@@ -47,9 +47,8 @@ def get_storewide_discount_bp(
 ) -> int:
     """Return the store-wide discount that a seller's rules grant a member, in basis points.
 
-    Mutual (reciprocal) discounts count in full, whatever the member grants in return. Rules limited to some listings or
-    to a minimum quantity are ignored; otherwise discounting one unsold item would earn a reciprocal discount on
-    everything.
+    The result caps the reciprocal discount that the seller can get from that member. Rules limited to some listings or
+    to a minimum quantity are ignored. The seller's own reciprocal rules count at their full rate.
     """
     buyer = DiscountBuyer(member_id, meets_criterion, BASIS_POINTS)
     return max(
@@ -66,9 +65,9 @@ def calculate_price(
     quantity: int,
     now_ms: int,
 ) -> DiscountedPrice:
-    """Return a member's unit price for the given quantity. The listing must have a price.
+    """Return the unit price that a member pays for `quantity` after the best discount. The listing must have a price.
 
-    Percentages apply to the list price, or to the price tier if the rule sets `applies_to_tiers`.
+    A percentage is taken off the list price, or off the volume price if the rule sets `applies_to_tiers`.
     """
     list_price_minor = tier_price_minor = listing["price_minor"]
     for min_quantity, price_minor in listing.get("price_tiers", ()):

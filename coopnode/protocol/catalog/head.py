@@ -112,7 +112,7 @@ def encode_head_body(
 ) -> bytes:
     """Encode the signed part of a catalog head (version, root hash and a summary of the latest changes).
 
-    With `since_rev` 0 there is no delta, and replicas sync by comparing Merkle tries.
+    `since_rev` is the revision that those changes start from, or 0 if no changes are included.
     """
     return encode(
         [

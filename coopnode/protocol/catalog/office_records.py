@@ -1,8 +1,7 @@
-"""Office records: shared content, such as guides and brands, published by the holders of an elected office.
+"""Office records: shared documents, such as guides and brands, published by elected officers.
 
-Records are never edited by others. An office holder publishes a newer version of the same subject in their own catalog.
-A record is valid if its author held the office at the time that it states, so it outlasts their term. See
-protocol/spec/catalog.md.
+To edit a document, an officer publishes a newer version in their own catalog. A version is valid if its author was in
+office at its timestamp, so it stays valid after their term. See protocol/spec/catalog.md.
 """
 
 from __future__ import annotations

@@ -129,7 +129,7 @@ def verify_record_proof(proof: bytes, head: SignedHead, collection: str, key: by
 
 
 def compute_root(levels: list[list[Any]], leaf: bytes, key: bytes) -> tuple[trie.SubtreeSummary, ProofResult]:
-    """Return the root computed from a Merkle path, and whether and with which digest its leaf contains `key`.
+    """Compute the root of a Merkle path. Also return the digest that its leaf holds for `key`, if any.
 
     The caller must compare the root with a trusted one. Raises ProtocolError (proof_mismatch).
     """

@@ -90,10 +90,9 @@ def get_quota(policy: Mapping[str, int | str], tier: QuotaTier) -> AuthorQuota:
 
 
 class TokenBucket:
-    """Token bucket that refills at `rate_per_minute` up to `burst`.
+    """Token bucket that refills at `rate_per_minute` and holds at most `burst` tokens.
 
-    A cost above `burst` waits for a full bucket and leaves a debt, so nothing waits forever. Usage in any period is at
-    most rate * time plus the larger of `burst` and the largest single cost.
+    A request for more than `burst` tokens is granted once the bucket is full, and leaves the balance negative.
     """
 
     def __init__(self, rate_per_minute: int, burst: int, now_ms: int) -> None:
@@ -203,8 +202,7 @@ class AuthorRateLimiter:
 def make_connection_bucket(member_count: int, quota: AuthorQuota, now_ms: int) -> TokenBucket:
     """Return the token bucket that rate-limits a connection. Each message and each signed object costs one token.
 
-    The rate is enough to relay the combined quotas of all members with one object per message. It is at least what
-    catching up needs, and at most what a node can validate.
+    The rate grows with the number of members and their publishing quota, between a fixed minimum and maximum.
     """
     rate_per_minute = 2 * member_count * (quota.heads_per_minute + quota.statements_per_minute)
     rate_per_minute = min(max(rate_per_minute, MIN_CONNECTION_RATE_PER_MINUTE), MAX_CONNECTION_RATE_PER_MINUTE)

@@ -1,8 +1,7 @@
 """Replica modes: a node stores all, some or none of the other members' catalog records.
 
-Every node stores all catalogs' signed root hashes, all signed statements and all identities. Records are replicated by
-whole collection. A partial replica keeps the hashes of skipped collections, so its root still equals the signed root
-and it can serve proofs. See protocol/spec/gossip.md.
+Every node stores each catalog's signed root hash. A partial replica stores some record types in full and only the
+hashes of the others, so it can still verify the root hash and serve Merkle proofs. See protocol/spec/gossip.md.
 """
 
 from __future__ import annotations
@@ -32,10 +31,7 @@ def accept_all_collections(_collection: str, _summary: SubtreeSummary) -> bool:
 
 
 def parse_replica_mode(value: Any) -> ReplicaMode:
-    """Parse how much catalog data a peer says it replicates. A missing value means full, an unknown one light.
-
-    Underestimating a peer only costs a request to another peer, while overestimating it causes failures.
-    """
+    """Parse how much catalog data a peer says it stores. None means `FULL`; an unknown value means `LIGHT`."""
     if value is None:
         return ReplicaMode.FULL
     return ReplicaMode(value) if value in set(ReplicaMode) else ReplicaMode.LIGHT

@@ -1,13 +1,12 @@
 """Member identities, defined by a log of signed key changes (*identity statements*).
 
 Each statement starts an *epoch*, a per-member counter that increases with every key change or restore from backup.
-Signed data names its epoch, which selects the key that verifies it. The result depends only on the set of statements,
-not on their arrival order or time.
+Signed data names its epoch, which selects the key that verifies it. The order in which statements arrive does not
+matter.
 
-The log can fork, for example after key theft or a restore. The successor signed by the higher-priority key wins. On a
-tie the identity is frozen until a finalized block resolves the fork by *recording* one statement. The pre-rotated key
-(committed to by hash in `next` and kept offline) has priority 0, followed by the rotation keys in order. See
-protocol/spec/identity.md.
+The log can fork, for example after key theft. The branch signed by the higher-priority key wins: first the offline key
+whose hash the previous statement announced, then the rotation keys that it lists, in order. On a tie, the identity is
+frozen until a finalized block *records* (picks) one statement. See protocol/spec/identity.md.
 """
 
 from __future__ import annotations
@@ -99,7 +98,9 @@ class MemberIdentity:
         return replace(self, accepts_any_branch=True)
 
     def with_recorded_epoch(self, epoch: int) -> MemberIdentity:
-        """Return a copy of this identity whose latest key confirmed by consensus is the one from `epoch`."""
+        """Return a copy of this identity that treats the key of `epoch` as the latest one recorded in a finalized
+        block.
+        """
         return replace(self, recorded_epoch=epoch)
 
     def verify(self, signed: SignedObject, domain: str, coop_id: bytes, epoch: int) -> None:
@@ -119,7 +120,7 @@ class MemberIdentity:
         signing.verify_object(signed, domain, coop_id, self.get_key_for_epoch(epoch))
 
     def _verify_with_any_branch(self, signed: SignedObject, domain: str, coop_id: bytes, epoch: int) -> None:
-        """Verify a signature against every key that the member had from `recorded_epoch` to `epoch`.
+        """Verify that a signature was made by any key that the member had from `self.recorded_epoch` to `epoch`.
 
         Keys on abandoned forks of the member's key history count too, because other nodes may once have accepted them.
         """
@@ -195,10 +196,10 @@ def decode_identity_statement(data: bytes) -> IdentityStatement:
 
 
 def get_signer_priority(statement: IdentityStatement, previous: IdentityStatement) -> int:
-    """Return the priority of the key that signed a key change; 0 is the highest. `previous` is the preceding change.
+    """Return the priority of the key that signed a member's key change; 0 is the highest.
 
-    Raises ProtocolError: not_successor, epoch_not_fenced, or needs_vote for a wrong sequence number or an unauthorized
-    key. The co-op can still approve a needs_vote change by vote.
+    Raises ProtocolError if the change does not follow `previous` (not_successor, epoch_not_fenced), or if its sequence
+    number or signer is invalid, so that only a members' vote can approve it (needs_vote).
     """
     if statement.prev != previous.statement_id:
         raise ProtocolError(RejectionReason.NOT_SUCCESSOR, "the statement names a different predecessor")
@@ -233,9 +234,9 @@ def resolve_identity(
 ) -> MemberIdentity:
     """Build a member's identity from their signed key changes (identity statements), given in any order.
 
-    `member_id` selects the first statement; without it there must be only one. `recorded_id` is a statement recorded by
-    a finalized block, whose branch always wins. Statements with a missing predecessor are ignored. Raises ProtocolError
-    (not_successor) unless there is exactly one first statement.
+    If the history forks, the branch with the statement `recorded_id`, confirmed by a finalized block, wins. Statements
+    with a missing predecessor are ignored. Raises ProtocolError (not_successor) unless exactly one statement starts the
+    history (of `member_id`, if given).
     """
     by_id = {statement.statement_id: statement for statement in statements}
     roots = [

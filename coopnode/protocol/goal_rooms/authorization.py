@@ -1,8 +1,7 @@
 """Write authorization for goal rooms: rejects log entries by non-participants or signed with a replaced key.
 
-A departed participant or the thief of an old key could keep branching off old history, as if unaware of the change. A
-departure (leaving or removal) or key rotation therefore also excludes the entries concurrent with it. These events are
-indexed as bitmasks before any entry is checked, because one member can write thousands. See
+A former participant, or someone who stole an old key, could attach new entries to an earlier point in the log, when
+they still had access. Entries concurrent with a participant's departure or key rotation are therefore rejected too. See
 protocol/spec/goal-rooms.md.
 """
 
@@ -21,7 +20,7 @@ from coopnode.protocol.messaging.messages import get_party_member_id
 
 
 class EntryAuthorizer:
-    """Checks that the author of a room entry had not left the room or replaced the key that signed it."""
+    """Rejects goal room log entries whose author had left the room or had replaced the signing key."""
 
     def __init__(self, room: GoalRoom, causal_order: CausalOrder, entries: Sequence[RoomEntry]) -> None:
         """Prepare to check *entries*: either the goal room's whole log in causal order, or a suffix of it."""
@@ -32,10 +31,10 @@ class EntryAuthorizer:
         self._descendants: list[int] | None = None
 
     def index_events(self, payloads: Mapping[bytes, Any]) -> bool:
-        """Record which new log entries remove a participant or rotate a key.
+        """Record which new entries in a goal room's log remove a participant or rotate a key.
 
-        Returns False if any of them is concurrent with an earlier entry. It may then invalidate entries that were
-        already applied, and the room's state must be rebuilt.
+        Returns False if such an entry is concurrent with an earlier one, which it may invalidate. The caller must then
+        rebuild the room's state.
         """
         is_sequential = self._index_keys(payloads)
         departures = [entry for entry in self._entries if self._index_departures(entry, payloads[entry.entry_id])]
@@ -83,9 +82,9 @@ class EntryAuthorizer:
         return True
 
     def _filter_excluded(self, member_id: bytes, key_number: int, mask: int) -> int:
-        """Return *mask*, a bitmask of log entries signed with one of a member's keys, without the invalid entries.
+        """Filter *mask*, a bitmask of log entries signed with one key, to the entries that are still valid.
 
-        An entry is invalid if the member replaced that key without having seen the entry.
+        If the member has replaced the key, only ancestors of the entry that announced the new key are valid.
         """
         remaining = 0
         while mask:
@@ -97,7 +96,7 @@ class EntryAuthorizer:
     def _is_excluded(self, member_id: bytes, key_number: int, position: int) -> bool:
         """Return whether the log entry at *position* is invalid because its signing key was replaced.
 
-        An entry stays valid only if the member had seen it when announcing each newer key.
+        It stays valid only if, for each newer key of the member, it is an ancestor of an entry that announces that key.
         """
         rotations = self._room.key_rotations.get(member_id, {})
         return any(

@@ -104,7 +104,7 @@ def _read_catalog_header(source: XmlSource, currency: str) -> _CatalogHeader:
 
 
 def _assign_group(catalog: _CatalogHeader, sku: str, group: str) -> None:
-    """Record that a product belongs to the category `group`. Consecutive products share one stored category ID."""
+    """Record that a product belongs to the category `group`."""
     if not catalog.group_ids or catalog.group_ids[-1] != group:
         catalog.group_ids.append(group)
     catalog.group_index.add(sku, len(catalog.group_ids) - 1)

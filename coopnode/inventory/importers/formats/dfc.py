@@ -189,7 +189,7 @@ def _local_name(value: Any) -> str:
 
 
 def _as_text(value: Any) -> str:
-    """Return a value as text, using the first of several languages."""
+    """Return a JSON-LD value as text. If it is given in several languages, use the first."""
     entry = next(iter(_as_list(value)), None)
     if isinstance(entry, dict):
         entry = entry.get("@value")

@@ -65,7 +65,7 @@ def _fields_from_row(row: TableRow) -> FeedItemFields:
 def _fields_from_element(element: Element) -> FeedItemFields:
     """Collect a product's fields from its XML element, preferring Google's tags to RSS and Atom ones.
 
-    Nested groups are dropped.
+    Tags that contain other tags are ignored.
     """
     general: FeedItemFields = {}
     google: FeedItemFields = {}

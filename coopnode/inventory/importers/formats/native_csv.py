@@ -167,10 +167,7 @@ def read_listings(table: TableSource, currency: str) -> Iterator[RowResult]:
 
 
 def is_stock_only(columns: frozenset[str]) -> bool:
-    """Return whether the table only updates stock: it has SKU and stock columns but no titles or prices.
-
-    A table with prices is a product list with an unrecognized title column; its prices must not be silently ignored.
-    """
+    """Return whether the table only updates stock: it has SKU and stock columns but no titles or prices."""
     field_names = {_FIELD_BY_ALIAS.get(column) for column in columns}
     return (
         "sku" in field_names

@@ -190,7 +190,7 @@ class _ProductRow:
         )
 
     def _parse_options(self) -> dict[str, str]:
-        """Pair "Size:select:0,Color:color:1" with "M:1,Blue:3". A value may contain either separator."""
+        """Return a variant's options by name, from cells such as "Size:select:0,Color:color:1" and "M:1,Blue:3"."""
         groups = [group.strip() for group in _ATTRIBUTE_GROUPS.findall(self.get("attribute"))]
         raw_values = self.get("value")
         if not groups or not raw_values:
@@ -227,7 +227,7 @@ class _ProductRow:
         return listing | self._parse_minimum() | self._parse_barcode()
 
     def _parse_variant_overrides(self) -> dict[str, Any]:
-        """Return the fields that a row of the variant table overrides."""
+        """Return the product fields that this variant overrides: MPN, images, minimum quantity and GTIN."""
         overrides = fields.drop_empty({"mpn": self.get("mpn"), "image_urls": self._parse_image_urls()})
         return (
             overrides

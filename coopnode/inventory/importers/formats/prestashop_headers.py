@@ -1,7 +1,7 @@
 """French and German column names of PrestaShop's back office.
 
-To add a language, append its name to each line. Price columns are separate because their names state whether tax is
-included.
+To add a language, append its translation to each column's line. Price columns are listed separately, because their
+names also state whether tax is included.
 """
 
 from __future__ import annotations

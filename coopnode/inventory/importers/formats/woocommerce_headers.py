@@ -1,7 +1,7 @@
 """Translate the localized header of a WooCommerce export to English.
 
-Known names are looked up first. The rest are identified by position: a full export has the same column order in every
-language, and the weight column serves as the anchor.
+Columns with unknown names are identified by their distance from the weight column, because a full export has the same
+column order in every language.
 """
 
 from __future__ import annotations
@@ -125,7 +125,7 @@ def translate_table(table: TableSource) -> TableSource:
 def _name_by_position(names: list[str], weight_index: int) -> None:
     """Infer the English names of unrecognized columns from their position relative to the weight column.
 
-    Newer WooCommerce versions add a barcode column and a low-stock column.
+    Allows for the barcode and low-stock columns that only newer WooCommerce versions export.
     """
     before = list(_BEFORE_WEIGHT)
     if any(name.startswith("gtin") for name in names[:weight_index]):
