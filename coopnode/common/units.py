@@ -38,7 +38,7 @@ class MeasurementUnit:
 
     @property
     def is_package(self) -> bool:
-        """Whether the unit is a container, such as a bottle, set or ream. A sheet is not."""
+        """Whether the unit is a kind of package, such as a bottle, set or ream. Sheets and hours are not."""
         return self.base_unit is None and self.code not in ("XST", "HUR")
 
     def to_base_amount(self, quantity_milli: int) -> BaseAmount | None:
@@ -48,7 +48,7 @@ class MeasurementUnit:
 
 @dataclass(frozen=True, slots=True)
 class UnitAlias:
-    """The meaning of a unit name such as "kg" or "tablespoon": a unit and a multiplier."""
+    """The meaning of a unit name as a unit and a multiplier: "tablespoon" is 15 milliliters."""
 
     unit: MeasurementUnit
     multiplier: int = 1

@@ -223,8 +223,8 @@ class NodeContext:
     def _import_certificate(self, tx: Transaction, certificate: bytes, post_commit: PostCommit) -> bool:
         """Import one batch of finalized blocks; return whether it was new.
 
-        On failure, retries deferred gossip and then the import: a signer's key change may have been waiting for the
-        block that admitted them.
+        If it is rejected, retry the gossip that was waiting for missing data and import once more. That gossip may hold
+        a key change needed to verify the signatures.
         """
         try:
             return self.consensus.import_certificate(tx, certificate)
@@ -428,7 +428,7 @@ class NodeContext:
     def publish_contact(
         self, tx: Transaction, endpoints: Sequence[str], messaging_fields: Mapping[str, Any] = NO_MESSAGING_FIELDS
     ) -> PostCommit:
-        """Publish this node's endpoints and messaging settings if they have changed."""
+        """Publish this node's name, URLs and settings for receiving direct messages, if any of them has changed."""
         if not self.is_member or self.publisher.phase is PublisherPhase.HALTED:
             return PostCommit()
         fields = {"name": self.config.name, "endpoints": list(endpoints), **messaging_fields}

@@ -1,8 +1,8 @@
-"""Peers' reports that this database was rolled back, and when to trust them.
+"""Peers' reports that this database was rolled back to a backup, and when to trust them.
 
-A restored database cannot detect the rollback, but its peers can. Because a false report causes work, each member's
-unproven report is trusted once per interval, and again after a loss is confirmed. Evidence with our own signature is
-always trusted. `CatalogPublisher` performs the recovery.
+Only peers may notice a rollback, but a false report causes a needless resync. A report without proof is therefore
+trusted only once per member and interval, unless a data loss has been confirmed since. Lost data that bears our own
+signature is proof and is always trusted. `CatalogPublisher` performs the recovery.
 """
 
 from __future__ import annotations
@@ -44,9 +44,9 @@ def get_reporters(meta: MetaTable) -> set[bytes]:
 
 
 def accept_reports(meta: MetaTable, now_ms: int) -> None:
-    """Mark peers' pending reports of a database rollback as acted on.
+    """Mark peers' pending reports that our database was rolled back as handled.
 
-    The database IDs that they cite are remembered as former IDs of this node's database.
+    Any database ID named in a report is saved as a former ID of our database.
     """
     for row in _load_rows(meta):
         if any(row[MEMBER_ID_BYTES:]):
@@ -56,7 +56,7 @@ def accept_reports(meta: MetaTable, now_ms: int) -> None:
 
 
 def confirm_loss(meta: MetaTable, now_ms: int) -> None:
-    """Record that our database really lost data, so that peers who reported a loss are trusted again."""
+    """Record that our database really lost data, which makes us trust peers' next rollback reports."""
     meta.set_int(LOSS_CONFIRMED_KEY, now_ms)
 
 

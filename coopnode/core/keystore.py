@@ -1,10 +1,11 @@
 """The member's private keys, stored in one file and optionally encrypted with a passphrase.
 
 There are three keys. The signing key signs catalog versions, statements and sessions. The rotation key can replace the
-signing key. The recovery key is pre-rotated: it is printed once at `init` and never stored, so stealing the machine
-does not reveal it. Key changes are signed identity statements, which form the identity log. A member who loses all
-three keys creates new ones in a *claim*, which takes effect after a vote. Keys never leave the data directory and are
-never logged.
+signing key. The recovery key can replace both; it is printed once at `init` and never stored, so stealing the machine
+does not reveal it.
+
+Each key change is signed and appended to the member's identity log. A member who loses all three keys creates new ones
+in a *claim*, which takes effect after a vote. Keys never leave the data directory and are never logged.
 """
 
 from __future__ import annotations
@@ -95,8 +96,8 @@ def rotate_keys(
 ) -> MemberKeys:
     """Return the member's keys with a new signing key, valid from *epoch* (the major version number) onward.
 
-    The change is signed with the rotation key, or with *recovery_seed* if given. In that case the rotation key is
-    replaced too, because it may be compromised. A recovery key works once; *next_seed* is its successor.
+    The change is signed with the rotation key. If *recovery_seed* is given, it signs instead, and the rotation key is
+    replaced too. A recovery key works only once, so pass the seed of the next one as *next_seed*.
     """
     last = current.identity.current
     new_signing = random_bytes(32)
@@ -327,7 +328,8 @@ class SecretDecryptionError(NodeError):
 def encrypt_secret(member_keys: MemberKeys, secret: bytes, label: str, random_bytes: RandomBytes) -> bytes:
     """Encrypt a secret, such as a shop password, for storage in the database.
 
-    Decryption needs the same *label* and the same rotation key, so it survives a change of the signing key.
+    Decryption needs the same *label*. The key is derived from the member's long-term rotation key, so the secret stays
+    readable when the signing key changes.
     """
     nonce = random_bytes(12)
     return nonce + ChaCha20Poly1305(_derive_vault_key(member_keys)).encrypt(nonce, secret, label.encode())

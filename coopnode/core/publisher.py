@@ -3,10 +3,11 @@
 A catalog has a public and a members-only part, called streams. A head is a stream's signed root hash and version; the
 epoch is the major part of that version.
 
-Edits are queued durably and applied once enough peers (if there are any) have reported our latest head. A node restored
-from backup finds a newer own head at a peer, recovers those records, applies the queued edits on top and continues in
-the next epoch. If a duplicate node is live, both halt. Runs in a write transaction; the caller announces the results
-after `mark_announced`. See protocol/spec/catalog.md.
+Edits are queued durably. They are published only after enough peers have told us the newest head that they have from
+us. If that is newer than our own, this node was restored from backup: it fetches the lost records, applies the queued
+edits and starts a new epoch. If two nodes run with the same key, both stop publishing.
+
+Runs in a write transaction. Call `mark_announced` before sending new heads. See protocol/spec/catalog.md.
 """
 
 from __future__ import annotations
@@ -59,7 +60,7 @@ class HaltReason(Enum):
 
     @property
     def label(self) -> Message:
-        """The reason as a clause for the operator."""
+        """The reason for the halt, as a phrase to include in messages to the operator."""
         if self is HaltReason.DUPLICATE_NODE:
             return Message("another node is running with this member's keys")
         return Message("the co-op has a different key on record for this member; install the key file that contains it")
@@ -229,10 +230,9 @@ class CatalogPublisher:
 
     @property
     def is_up_to_date(self) -> bool:
-        """Whether this node may sell its stock: it has no sign that peers hold newer data of this member.
+        """Whether this node's stock data is current enough to sell from: no peer is known to hold a newer version.
 
-        One synced peer is enough, unlike for publishing, so that a shop can keep selling while most members are
-        offline.
+        Syncing with one peer is enough, so that a shop can keep selling while most members are offline.
         """
         if self.phase is PublisherPhase.WAITING:
             return bool(self._synced_peers) and not (self._restored or self._rollback_reporters)
@@ -241,7 +241,7 @@ class CatalogPublisher:
     def has_synced_with_tellers(self, tx: Transaction, tellers: Collection[bytes]) -> bool:
         """Return whether every reachable teller has synced with this node since startup.
 
-        Only checked if the operator forced publishing; otherwise always true.
+        Always true unless the operator has forced this node to publish.
         """
         return not self._overridden or self._get_reachable_members(tx, tellers) <= self._synced_peers
 
@@ -269,7 +269,7 @@ class CatalogPublisher:
         )
 
     def can_sign(self, tx: Transaction, membership: CoopMembership) -> bool:
-        """Return whether peers accept this node's signatures. Halts publishing if the co-op records another key."""
+        """Return whether peers accept this node's signatures. Halts publishing if our key has been replaced."""
         identity = membership.get_identity(self.stream.member_id)
         if identity is None or self.is_awaiting_key_vote(membership):
             return False
@@ -300,8 +300,8 @@ class CatalogPublisher:
     def report_data_loss(self, tx: Transaction, reporter_id: bytes, store_generation: bytes = b"") -> None:
         """Handle a peer's report that this database has lost data, starting recovery if it is credible.
 
-        *reporter_id* is our own ID if our signature proves the loss. *store_generation* is the random ID by which the
-        peer knows this database.
+        Pass our own ID as *reporter_id* if the peer showed data that we signed but no longer have. *store_generation*
+        is the random ID by which the peer knows this database.
         """
         now_ms = self._env.now_ms()
         if reporter_id == self.stream.member_id:
@@ -318,14 +318,14 @@ class CatalogPublisher:
     def _should_trust_reports(self, tx: Transaction) -> bool:
         """Return whether to believe peers' reports that our database was rolled back.
 
-        True if one report is trusted, or if more than a third of the peers report it.
+        True if any one reporting peer is trusted, or if more than a third of all peers report it.
         """
         return bool(database_rollback_reports.get_reporters(tx.meta)) or 3 * len(self._rollback_reporters) > len(
             self._rollback_reporters | self._synced_peers
         )
 
     def handle_own_head(self, tx: Transaction, head: SignedHead) -> None:
-        """Handle a catalog version that we signed but this database lacks: a sign of a restore or a duplicate node."""
+        """Handle a catalog version that we signed but do not have, which indicates a restore or a duplicate node."""
         number = head.stream.number
         own_head, marked = self.get_own_head(tx, number), self._marked_versions.get(number)
         if own_head is not None and head.version < own_head.version:
@@ -349,7 +349,7 @@ class CatalogPublisher:
         tx.meta.set("halted", reason.value.encode())
 
     def take_over(self, tx: Transaction, membership: CoopMembership | None) -> None:
-        """Resume publishing as the member's only node, for example after a duplicate node caused a halt.
+        """Resume publishing after a halt, for example one caused by a second node that ran with this member's key.
 
         Any newer catalog versions are first recovered from peers.
         """
@@ -364,7 +364,7 @@ class CatalogPublisher:
         self.update_phase(tx, membership)
 
     def on_own_stream_synced(self, tx: Transaction, membership: CoopMembership | None) -> None:
-        """After a restore, allow publishing again once our whole catalog has been fetched back from peers."""
+        """After a restore from backup, allow publishing again once peers have sent our whole catalog back."""
         if self.phase is not PublisherPhase.BEHIND or not self.recovery_targets:
             return
         for target in self.recovery_targets.values():
@@ -389,7 +389,7 @@ class CatalogPublisher:
     def publish(self, tx: Transaction, coop_id: bytes) -> list[PublishedHead]:
         """Apply all queued edits and sign a new version (head) of each part of the catalog that changed.
 
-        The caller must check that the phase is READY, announce the heads after `mark_announced`, and update the read
+        Call only when `phase` is READY. Afterward, call `mark_announced`, send the heads to peers and update the read
         models.
         """
         current_epoch = tx.meta.get_int("own_epoch")
@@ -497,7 +497,10 @@ class CatalogPublisher:
         tx.peers.clear_cursors()
 
     def _start_recovery(self, tx: Transaction) -> None:
-        """Recover from a restore: raise the major version (epoch), resync and request direct messages again."""
+        """Start recovery after a restore from backup.
+
+        Raises the catalog's major version (epoch), resyncs with peers and asks them to resend recent direct messages.
+        """
         self._advance_epoch(tx)
         self._start_store_generation(tx)
         now_ms, since_ms = self._env.now_ms(), self._last_known_ms - RECOVERY_MARGIN_MS

@@ -1,7 +1,7 @@
 """Work out from the settings which members' catalogs, or parts of them, this node replicates.
 
-A member name in the settings may only match later, so resolve again after each block or change of contact details.
-Fetching and dropping records is done by `p2p.sync`.
+The settings may select members by name, and members can join or be renamed. The result must therefore be recomputed
+after each block or change of contact details. `p2p.sync` fetches and drops the records.
 """
 
 from __future__ import annotations

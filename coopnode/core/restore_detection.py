@@ -1,8 +1,8 @@
 """Detect a database restored from backup.
 
-Stored gossip is numbered in order of arrival, and a peer's cursor is the last number that it fetched. A restored
-database would soon reuse those numbers. So each start skips a random range of them; a peer whose cursor lies in a
-skipped range must have synced with a copy that has since been lost. The publisher decides how to react.
+Stored gossip is numbered in order of arrival, and a peer's cursor is the last number that it fetched. At each start,
+the node skips a random range of numbers. A peer whose cursor lies in a skipped range must have synced with a newer copy
+of the database, which has since been lost. `CatalogPublisher` decides how to react.
 """
 
 from __future__ import annotations
@@ -37,9 +37,9 @@ def add_sequence_gap(tx: Transaction, instance: bytes) -> None:
 
 
 def get_latest_cursor(tx: Transaction) -> int:
-    """Return the cursor of a fully synced peer: the sequence number of the newest stored gossip, or 0.
+    """Return the sequence number of the newest stored gossip item, or 0. A fully synced peer has this cursor.
 
-    Numbers skipped at later startups do not count, because skipping them stored nothing that a restore could lose.
+    Sequence numbers that were skipped at startup after that item are ignored.
     """
     numbers, last = _load_gap_bounds(tx), tx.gossip_items.get_last_seq()
     return numbers[-2] if numbers and numbers[-1] == last else last

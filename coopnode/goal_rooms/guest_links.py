@@ -68,10 +68,7 @@ def decrypt_guest_token(context: NodeContext, guest: RoomGuestRow) -> str:
 
 
 def get_shareable_token(tx: Transaction, context: NodeContext, room: GoalRoom, viewer: bytes, seat: int) -> str:
-    """Return the token of a guest's private link, or "" if *viewer* may not see it.
-
-    Only this node's member and the room's buyer may see it.
-    """
+    """Return the token of a guest's private link, or "" unless *viewer* is this node's member or the room's buyer."""
     party = messages.make_party_id(context.member_id, seat)
     if (
         room.get_active_participant(party) is None

@@ -1,7 +1,7 @@
-"""Guests hosted by this node in goal rooms, and recovery of their links.
+"""Guests hosted by this node in goal rooms, and recovery of their private links.
 
-A guest who loses their link cannot prove their identity. Only the hosting member, whose node already writes for them,
-can issue a new one. This revokes the old link and emails the guest if possible, so a takeover is noticed.
+A guest who loses their link cannot prove their identity, so only the member who hosts them can issue a new one. Doing
+so revokes the old link and emails the guest if possible, so that they notice any misuse.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Replication of a goal room's signed log entries to its participants by direct message.
 
-A node derives from the room's state which entries it must send to each peer, so replication tolerates duplicate
+A node works out from the room's state which entries each peer should have. Replication therefore tolerates duplicate
 messages, long outages and data loss. See protocol/spec/goal-rooms.md.
 """
 
@@ -44,7 +44,7 @@ _IDS = validation.array(validation.binary(32), 1, MAX_BATCH_ENTRIES)
 
 
 def derive_thread_id(room_id: bytes, sender: bytes, recipient: bytes, now_ms: int) -> bytes:
-    """Return the ID of the message thread that currently carries a room's entries from one node to another."""
+    """Return the ID of the direct message thread for sending a room's log to one peer. It changes periodically."""
     period = (now_ms // THREAD_PERIOD_MS).to_bytes(4, "big")
     preimage = b"coopnode/room/v1\0" + room_id + sender + recipient + period
     return hashlib.sha256(preimage).digest()[: messages.THREAD_ID_BYTES]
@@ -114,7 +114,7 @@ def _get_recipients(loaded: LoadedRoom) -> frozenset[bytes]:
 
 
 def _get_newly_applied(causal_order: CausalOrder, new: Iterable[bytes]) -> frozenset[bytes]:
-    """Return the IDs of the goal room log entries that the arrival of *new* has made applicable.
+    """Return the IDs of the goal room log entries that can be applied now that the *new* entries have arrived.
 
     These are the *new* entries and their descendants, except those that still lack an ancestor.
     """
@@ -126,7 +126,7 @@ def _get_newly_applied(causal_order: CausalOrder, new: Iterable[bytes]) -> froze
 
 
 def _send_entries(mailbox: MessageBox, loaded: LoadedRoom, member_id: bytes, owed: Sequence[RoomEntry]) -> None:
-    """Send a member the goal room log entries it lacks, starting with its invitation and our own."""
+    """Send a member the goal room log entries it lacks, starting with those that invited it and this member."""
     rooms = mailbox.tx.goal_rooms
     invitations = [*_get_invitations(loaded, member_id), *_get_invitations(loaded, mailbox.context.member_id)]
     missing_ids = rooms.filter_undelivered(
@@ -156,7 +156,7 @@ def _send_entries(mailbox: MessageBox, loaded: LoadedRoom, member_id: bytes, owe
 
 
 def _get_invitations(loaded: LoadedRoom, member_id: bytes) -> list[RoomEntry]:
-    """Return the log entries that added a member and its guests to the room."""
+    """Return the goal room log entries that invited a member and the guests that it hosts."""
     return [
         loaded.entries[participant.join_entry_id].entry
         for participant in loaded.room.participants.values()
@@ -165,7 +165,7 @@ def _get_invitations(loaded: LoadedRoom, member_id: bytes) -> list[RoomEntry]:
 
 
 def _cancel_deliveries(mailbox: MessageBox, room_id: bytes) -> None:
-    """Cancel our pending messages for a room we were removed from, since no peer would accept them."""
+    """Cancel our unsent messages about a goal room that we were removed from; no peer would accept them."""
     for pending in mailbox.tx.messages.list_unacknowledged():
         stored = mailbox.tx.messages.get(pending.message_id)
         message = None if stored is None else messages.decode_direct_message(stored.data)

@@ -1,10 +1,8 @@
 """Admission control and quotas for the goal room log entries that other nodes send.
 
-Runs before a message is accepted and does not write to the database. Earlier entries that stored ones depend on are
-accepted from anyone, or the room could not progress. All other entries must come from current participants; invitations
-and removals count at once, even while earlier entries are missing. An entry that branches off old history is cheap to
-write but forces a rebuild of the room's state, so each member has an hourly work budget. See
-protocol/spec/goal-rooms.md.
+Runs before a message is accepted and does not write to the database. Entries must come from current participants,
+unless an already stored entry depends on them. Each member also has an hourly work budget, because a small entry that
+builds on old history forces a costly rebuild of the room's state. See protocol/spec/goal-rooms.md.
 """
 
 from __future__ import annotations
@@ -44,7 +42,7 @@ _pending_changes: WeakKeyDictionary[MessageBox, Counter[tuple[bytes, bytes]]] = 
 
 
 class RoomMembership(IntEnum):
-    """A member's status in a goal room. If the member and its guests differ, the lowest value applies."""
+    """A member's status in a goal room, combined with that of the guests it hosts: the lowest value applies."""
 
     ACTIVE = 0
     REMOVED = 1
@@ -57,8 +55,8 @@ def get_room_membership(
 ) -> RoomMembership:
     """Return a member's status in a goal room, counting invitations and removals that are not applied yet.
 
-    These come from the buyer's log entries that still lack earlier entries, or that are in *offered* (received but not
-    stored). They matter because a removed member receives the removal without the entries before it.
+    A log entry is not applied while earlier entries are missing, and a removed member never receives those. *offered*
+    adds entries that were received but are not stored yet.
     """
     room, statuses = loaded.room, dict[bytes, RoomMembership]()
     for participant in room.participants.values():
@@ -94,7 +92,7 @@ def _decode_changes(decoded: DecodedRoomEntry) -> Sequence[Mapping[str, Any]]:
 
 @contextmanager
 def charge_work_to(mailbox: MessageBox, member_id: bytes) -> Iterator[None]:
-    """Charge the room changes processed inside the `with` block to a member's hourly work budget."""
+    """Count the goal room changes processed inside the `with` block toward a member's hourly rate limit."""
     before = REDUCER_WORK.changes
     try:
         yield

@@ -1,8 +1,8 @@
 """Announcement of this member's new signing key in its goal rooms.
 
-The announcement invalidates every room log entry signed with the old key that does not causally precede it. It is
-therefore made once per room, and only when no entries are missing, so that our own lost entries can be recovered from
-peers first. See protocol/spec/goal-rooms.md.
+After the announcement, room log entries signed with the old key are valid only if they are its ancestors. The node
+therefore waits until it has all of a room's entries, so that it does not invalidate any of its own. See
+protocol/spec/goal-rooms.md.
 """
 
 from __future__ import annotations

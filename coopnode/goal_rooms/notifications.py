@@ -1,6 +1,6 @@
-"""Pending actions, summaries and notifications for local participants of goal rooms.
+"""Pending actions, summaries and notifications for the goal room participants on this node.
 
-Notifications are only queued here. Pages, webhooks and email each deliver them once.
+Notifications are only queued here. Other modules deliver them on web pages, by webhook and by email.
 """
 
 from __future__ import annotations
@@ -60,7 +60,7 @@ class RoomNotificationKind(StrEnum):
 
 
 def get_notification_scope(seat: int) -> str:
-    """Return the key that separates a goal room guest's notifications from the member's (seat 0)."""
+    """Return the key under which a goal room participant's notifications are stored. `seat` is 0 for the member."""
     return NOTIFICATION_SCOPE if seat == MEMBER_SEAT else f"{NOTIFICATION_SCOPE}{seat}"
 
 
@@ -69,8 +69,7 @@ def update_summaries(
 ) -> None:
     """Update each local participant's summary of a goal room, and notify them of the *new* log entries.
 
-    *was_removed* means that all local participants were just removed. The room's state may not show that, because
-    removed members do not receive the entries that precede the removal.
+    Pass *was_removed* if all local participants were just removed from the room, since `loaded` may not show that yet.
     """
     room, context = loaded.room, mailbox.context
     changed_ms = min(
@@ -100,7 +99,10 @@ def update_summaries(
 
 
 def get_pending_actions(room: GoalRoom, participant: RoomParticipant, now_ms: int) -> list[PendingRoomAction]:
-    """Return what a goal room is waiting for from a participant. In a closed room, only renewals can be pending."""
+    """Return what a participant still has to do in a goal room: sign a goal, accept a commitment or decide a renewal.
+
+    In a closed room, only contract renewals can be pending.
+    """
     pending = []
     if room.outcome is None:
         if participant.party in room.signers and any(
@@ -126,7 +128,7 @@ def needs_renewal_decision(renewal: RoomItem) -> bool:
 
 
 def get_notice_time_ms(renewal: RoomItem) -> int:
-    """Return when the buyer is first asked whether to renew an expiring contract."""
+    """Return the time at which the buyer is first asked whether to renew an expiring contract."""
     return int(renewal.get("expires_ms") - renewal.get("notice_days", DEFAULT_NOTICE_DAYS) * DAY_MS)
 
 

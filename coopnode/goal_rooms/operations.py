@@ -97,7 +97,7 @@ def perform_room_action(
 def invite_participant(
     tx: Transaction, context: NodeContext, request: InviteToRoom
 ) -> tuple[RoomInvitation, PostCommit]:
-    """Invite a member or guest to a goal room. For a guest, also return their token and guest number."""
+    """Invite a member or guest to a goal room. For a guest, also return their access token and number in the room."""
     seat, guest_name = request.seat, " ".join(request.guest.split())
     mailbox, loaded = MessageBox(tx, context), service.resolve_room(tx, context, request.room, seat)
     if request.role not in (RoomRole.SELLER, RoomRole.EXPERT, RoomRole.PARTNER):

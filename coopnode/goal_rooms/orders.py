@@ -183,7 +183,7 @@ def post_order_updates(mailbox: MessageBox) -> None:
 
 
 def _resolve_orders(actor: RoomActor, query: str) -> Sequence[OrderRow]:
-    """Return the orders matching a number, ID or cart link, if the participant may share them in the room.
+    """Return the orders that match a number, ID or cart link and that the participant may attach to a goal room.
 
     Raises NotFoundError or InvalidInputError.
     """

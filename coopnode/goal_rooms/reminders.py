@@ -1,6 +1,6 @@
 """Reminders of due dates and expiring contracts in goal rooms.
 
-Only the next reminder time is stored; what is due is then derived from the room. Reminders are queued like other
+Only the time of the next reminder is stored. At that time, the due items are read from the room and queued as
 notifications.
 """
 

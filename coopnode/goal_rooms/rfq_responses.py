@@ -167,7 +167,7 @@ def accept_rfq_responses(
 ) -> tuple[RoomResponse, PostCommit]:
     """Invite the authors of the chosen responses to an RFQ into its goal room, and return the room.
 
-    An RFQ has one open room, which is created if necessary. A new room proposes the RFQ's purpose as its goal.
+    If the RFQ has no open room, one is created, with the RFQ's purpose as the proposed goal.
     """
     chosen = list(dict.fromkeys(_resolve_response(tx, context, text) for text in request.responses))
     if not chosen:

@@ -1,7 +1,7 @@
 """Requests and results of the RPC operations on goal rooms, requests for quotation (RFQs) and testimonials.
 
-`room` is a prefix of a room's ID or title. `seat` selects a participant hosted on this node: 0 is the member, and
-higher numbers are its guests.
+In requests, `room` is a prefix of a room's ID or title. `seat` selects who acts: 0 is this node's member, and higher
+numbers are the guests that it hosts.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ ActionFields = Mapping[str, ActionValue]
 
 
 class RoomSummary(Struct, kw_only=True):
-    """One row of the room list."""
+    """The summary of one goal room in a list of rooms."""
 
     room: str
     title: str
@@ -94,7 +94,7 @@ class PerformRoomAction(RpcRequest[RoomActionResponse], tag="room.perform_action
 
 
 class RoomInvitation(RoomResponse, frozen=True, kw_only=True):
-    """A room after an invitation."""
+    """The result of inviting someone to a goal room: the updated room and, for a guest, their access token."""
 
     access_token: str
     """The token of an invited guest's private link; empty for a member."""
@@ -359,7 +359,7 @@ class PublishedTestimonial(PublishResult):
 
 
 class PublishTestimonial(RpcRequest[PublishedTestimonial], tag="testimonial.publish"):
-    """Publish a testimonial, chosen by a prefix of its `key` or as the latest one received in `room`."""
+    """Publish a received testimonial: the one whose key starts with `key`, or the latest one from `room`."""
 
     key: str = ""
     room: str = ""

@@ -82,7 +82,7 @@ class LoadedRoom:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class _CachedRoom:
-    """A cached goal room. `ids` maps the ID of each log entry used to whether its payload was present."""
+    """A cached goal room. `ids` maps each log entry's ID to whether its payload was available at the time."""
 
     ids: Mapping[bytes, bool]
     entries: Mapping[bytes, DecodedRoomEntry]

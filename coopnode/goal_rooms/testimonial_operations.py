@@ -60,7 +60,7 @@ def write_testimonial(
 ) -> tuple[WrittenTestimonial, PostCommit]:
     """Sign a testimonial as the buyer and give it to the participant it is about.
 
-    Goal, result, metrics and hours come from the last closed goal.
+    It includes the text, result, metrics and logged hours of the room's most recently closed goal.
     """
     seat, hours = request.seat, request.hours
     mailbox, loaded = MessageBox(tx, context), service.resolve_room(tx, context, request.room, seat)
@@ -116,7 +116,7 @@ def list_testimonial_candidates(
 ) -> list[TestimonialCandidate]:
     """Return the participants the buyer can write a testimonial for, each with a preview.
 
-    The list is empty for other viewers and until a goal is closed.
+    The list is empty unless the viewer is the buyer and one of the room's goals has been closed.
     """
     room = loaded.room
     if own_party != room.buyer or not (room.outcome or room.past_outcomes):

@@ -88,7 +88,7 @@ def serialize_published_testimonials(
 
 
 def sum_help_minutes(testimonials: Iterable[TestimonialSchema]) -> int:
-    """Return the total minutes of help that the buyers have confirmed."""
+    """Return the total minutes of help that buyers have confirmed in these testimonials."""
     return sum(entry.minutes for entry in testimonials)
 
 

@@ -84,7 +84,7 @@ MAX_REJECTED_CHANGES = 200
 
 
 def serialize_room_summary(summary: RoomSummaryRow, unread: Iterable[str] = ()) -> RoomSummary:
-    """Return a room's row for the room list."""
+    """Return the summary of one goal room for a list of rooms."""
     return RoomSummary(
         room=summary.room_id.hex(),
         title=summary.title,
@@ -301,7 +301,7 @@ class _RoomSerializer:
         )
 
     def serialize_scenarios(self) -> Iterator[RoomScenarioSchema]:
-        """Yield the room's what-if scenarios with their formulas evaluated, up to a size limit per room."""
+        """Yield the room's what-if scenarios with formula results, or errors once a size limit is exceeded."""
         total_chars = 0
         for item in self._room.iter_items(SCENARIO):
             total_chars += sum(map(len, item.rows.values()))

@@ -1,8 +1,8 @@
 """Evaluation of a goal room's what-if tables: low, likely and high estimates, and formulas over them.
 
-User input is never executed: simpleeval evaluates formulas with only numbers, arithmetic and four functions. Columns
-are independent, so a formula's low value uses the low value of every input. An error in one row does not affect
-unrelated rows.
+User input is never executed: simpleeval evaluates formulas with only numbers, arithmetic and four functions. Each
+formula is computed three times: from the low, the likely and the high values of its inputs. An error in one row does
+not affect unrelated rows.
 """
 
 from __future__ import annotations
@@ -153,7 +153,7 @@ class _TableEvaluator:
 
 
 def _parse_formula(text: str) -> ast.expr:
-    """Parse a formula. Raises SyntaxError, also where Python would log a warning that quotes it."""
+    """Parse a formula. Raises SyntaxError if it is invalid or would make Python emit a SyntaxWarning."""
     if _SYNTAX_WARNING_TRIGGERS.search(text):
         raise SyntaxError
     return ast.parse(text.strip(), mode="eval").body

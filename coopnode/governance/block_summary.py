@@ -104,7 +104,7 @@ def _describe_result(poll: PollState, count: CountResult, get_name: NameResolver
 
 
 def _describe_consequence(poll: PollState, after: CoopState) -> Phrase:
-    """Describe what happened to a poll after a tally."""
+    """Describe the outcome of counting a poll, for example that it passed, was extended or stays open."""
     outcome, current = after.outcomes.get(poll.poll_id), after.polls.get(poll.poll_id)
     if outcome is not None:
         return _describe_poll_result(outcome.result)
@@ -131,7 +131,7 @@ def _describe_poll_result(result: PollResult) -> Phrase:
 
 
 def _iter_ended_polls(before: CoopState, after: CoopState) -> Iterator[BlockChange]:
-    """Yield the passed decisions that took effect or became void in a block. Rejected ones are left out."""
+    """Yield the passed polls whose decision took effect or became void in a block."""
     for poll_id, outcome in after.outcomes.items():
         if poll_id in before.outcomes or outcome.result in (PollResult.REJECTED, PollResult.NO_QUORUM):
             continue

@@ -1,7 +1,7 @@
 """Brands that the co-op owns and licenses to its members, maintained by members elected as brand stewards.
 
-Sellers name a brand in their listings as usual. The license is checked at display time, so a revocation takes effect on
-all nodes without changing any listing.
+Sellers enter a brand name in their listings as usual. Whether they hold a license for it is checked each time a listing
+is displayed, so revoking a license needs no change to any listing.
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ class CoopBrand:
 
     @property
     def logo_version(self) -> str:
-        """A value that changes with the logo's URL, so that logos can be cached forever."""
+        """A cache-busting value for the brand's logo, which changes whenever the logo's URL does."""
         return get_image_name(self.logo_url) if self.logo_url else ""
 
 

@@ -1,8 +1,8 @@
 """Freeze what an elected officeholder published (guides, brands, treasury entries) when their term ends.
 
-A few randomly ranked members, the witnesses, automatically countersign: each publishes a list of the hashes of the
-holder's records, and some also archive copies. From then on only those records count, so neither the author nor a
-successor can backdate, change or remove them.
+A few randomly chosen members, the witnesses, each publish a signed list of the hashes of the officeholder's records.
+Some also keep copies. From then on only the listed records count, so neither the author nor a successor can backdate,
+change or remove them.
 """
 
 from __future__ import annotations
@@ -58,9 +58,10 @@ class OfficeRecords:
         self._lists: dict[bytes, WitnessLists] = {}
 
     def get_valid_records(self, author: bytes) -> dict[bytes, RawRecord]:
-        """Return an officeholder's valid records by hash. After their term, only countersigned ones count.
+        """Return the records (guides, brands, ...) of an officeholder that are still valid, by hash.
 
-        Until enough witnesses have countersigned, all of the records count.
+        Once their term has ended and enough members have countersigned their records, only the countersigned ones
+        count.
         """
         published, is_member = self._get_author_records(author), self._roster.is_member(author)
         if offices.is_office_holder(self._terms, author, self._now_ms) and is_member:
@@ -76,9 +77,9 @@ class OfficeRecords:
         )
 
     def build_countersignatures(self, author: bytes) -> Iterator[RecordChange]:
-        """Yield the catalog records with which this node freezes what a former officeholder published.
+        """Yield the catalog records that countersign what a former officeholder published, to prevent later changes.
 
-        They are a list of the hashes of the officeholder's records and, on some nodes, copies of those records.
+        They hold the hashes of the officeholder's records and, on some nodes, full copies.
         """
         own_id, lists = self._context.member_id, self._get_witness_lists(author)
         overdue_ms = self._now_ms - max(last_ms for _, last_ms in self._terms[author]) - GRACE_MS
@@ -127,7 +128,7 @@ class OfficeRecords:
     def _iter_archived_records(
         self, author: bytes, missing: Iterable[bytes] | None = None
     ) -> Iterator[tuple[bytes, RawRecord]]:
-        """Yield (hash, record) for the copies that witnesses archived of a former officeholder's records.
+        """Yield (hash, record) for a former officeholder's records, read from the copies that other members keep.
 
         With `missing`, yield only the records with those hashes.
         """
@@ -156,9 +157,9 @@ class OfficeRecords:
                 yield countersignatures.compute_record_digest(*row), row
 
     def _get_witness_lists(self, author: bytes) -> WitnessLists:
-        """Return, by witness, the hashes of a former officeholder's records that the witness countersigned.
+        """Return the hashes of a former officeholder's records, grouped by the member who countersigned them.
 
-        Only the `MAX_WITNESSES` highest-ranked witnesses are included.
+        At most `MAX_WITNESSES` members are included, chosen in the same order on every node.
         """
         if author not in self._lists:
             lists: dict[bytes, frozenset[bytes]] = {}
@@ -177,10 +178,7 @@ class OfficeRecords:
         return countersignatures.merge_witness_lists(parts, self._office, author, term_start_ms).get(member_id)
 
     def _iter_list_parts(self, member_id: bytes, author: bytes) -> Iterator[WitnessList]:
-        """Yield the parts of the list of record hashes that a witness countersigned for a former officeholder.
-
-        Parts are looked up by key, because a scan could run through any number of other lists.
-        """
+        """Yield, part by part, the list of a former officeholder's record hashes that `member_id` countersigned."""
         for number in range(countersignatures.MAX_LIST_PARTS):
             key = countersignatures.make_witness_list_key(self._office, author, number)
             value = self._get_record(member_id, COUNTERSIGNED, key)
@@ -204,8 +202,8 @@ class OfficeRecords:
     def _is_on_duty(self, author: bytes, list_count: int) -> bool:
         """Return whether it is this node's turn to countersign a former officeholder's records.
 
-        Members are ranked randomly and split into groups. The first group always signs; the others take turns while
-        there are too few signatures.
+        Members are split into random groups. The first group always signs; the other groups take turns until there are
+        enough signatures.
         """
         ranking = countersignatures.order_witnesses(author, self._roster.current)
         group, groups = (
@@ -217,10 +215,9 @@ class OfficeRecords:
         )
 
     def _has_complete_catalog(self, author: bytes, overdue_ms: int) -> bool:
-        """Return whether this node has a former officeholder's latest catalog in full, as needed to countersign.
+        """Return whether this node has a former officeholder's latest catalog in full, as needed to countersign it.
 
-        Records left out of the countersignature would be lost. After `CATALOG_WAIT_MS` an older version is accepted,
-        because the author may be withholding the latest.
+        After `CATALOG_WAIT_MS` an older version is enough, because the officeholder may be withholding the latest.
         """
         for item in self._tx.gossip_items.list_by_kind(ItemKind.HEAD, author):
             head = catalog_head.decode_head(item.data)
@@ -239,9 +236,9 @@ class OfficeRecords:
 
 
 def countersign_ended_terms(tx: Transaction, context: NodeContext) -> PostCommit:
-    """Countersign the records (guides, brands, ...) of officeholders whose term ended, to freeze them.
+    """Countersign the records (guides, brands, ...) of officeholders whose term ended, to prevent later changes.
 
-    Acts only where this member is one of the randomly chosen witnesses. Some witnesses also archive copies.
+    Does nothing unless this member is among those randomly chosen to countersign. Some of them also keep copies.
     """
     post_commit, now_ms = PostCommit(), context.env.now_ms()
     if context.membership is None or not context.is_member:

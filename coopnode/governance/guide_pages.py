@@ -1,7 +1,7 @@
 """Guides: the co-op's own web pages, written by elected editors and served by every node.
 
-A guide has a list of versions per language, and the newest is shown. An empty version deletes it. Members-only versions
-are in the non-public part of the editor's catalog; guests see the newest public version.
+A guide has a list of versions per language, and the newest is shown. An empty version deletes the guide. A version can
+be restricted to members; everyone else then sees the newest public one.
 """
 
 from __future__ import annotations

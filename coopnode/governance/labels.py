@@ -108,7 +108,7 @@ def format_percent(share_bp: int) -> str:
 
 
 def format_policy_value(name: str, value: PolicyValue) -> str:
-    """Format a policy parameter according to its unit suffix."""
+    """Format a policy parameter's value in the unit that its name ends with, such as `_bp` or `_ms`."""
     if isinstance(value, str):
         return value or _("nothing")
     if name.endswith("_bp"):
@@ -220,9 +220,9 @@ def get_applicant_name(application: bytes) -> str:
 
 
 def with_candidate_names(fields: Mapping[str, Any], get_name: NameResolver) -> Mapping[str, Any]:
-    """Return a proposal's fields with the candidates' real names as options.
+    """Return a proposal's fields. For an election, `options` is replaced with the candidates' real names.
 
-    The proposer's labels could name someone other than the member who would take office.
+    Otherwise the proposer could label an option with the name of someone other than the actual candidate.
     """
     if fields["effect"]["kind"] != "elect":
         return fields

@@ -100,7 +100,7 @@ def _iter_applicants(block: Block) -> Iterator[tuple[bytes, str]]:
 
 
 def find_last_tally(summaries: Sequence[BlockSummary], poll_id: bytes) -> tuple[BlockSummary, BlockChange] | None:
-    """Return the block and change holding the latest finalized tally of a poll."""
+    """Return the latest finalized tally of a poll as (block, change that records the tally), or None."""
     for summary in reversed(summaries):
         for change in summary.changes:
             if change.count is not None and change.poll is not None and change.poll.poll_id == poll_id:

@@ -1,6 +1,6 @@
 """Office records: content, such as guides and brands, that elected officeholders publish for the co-op.
 
-A record's subject names what it is a version of, for example one brand.
+Each record has a subject, such as one particular brand. Records with the same subject are versions of one item.
 """
 
 from __future__ import annotations

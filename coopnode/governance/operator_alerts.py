@@ -1,7 +1,7 @@
 """Urgent alerts for the operator: storage failures and threats to the member's identity.
 
-A vote can assign a new key to a member that lost its keys, and an attacker can request one too. The member is alerted
-as soon as such a proposal exists, so that it can void the vote by rotating its key.
+Members can vote to give a new key to a member who lost theirs, and an attacker could request such a vote. The member is
+therefore alerted to any such proposal, and can void it by rotating their key.
 """
 
 from __future__ import annotations

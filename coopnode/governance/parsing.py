@@ -63,7 +63,7 @@ def parse_rule_changes(values: Mapping[str, str | None]) -> dict[str, int]:
 
 
 def parse_policy_value(name: str, text: str) -> int | str:
-    """Parse a policy parameter according to its unit suffix (`_bp` or `_ms`)."""
+    """Parse a policy parameter's value in the unit that its name ends with (`_bp` or `_ms`)."""
     stripped = text.strip()
     if name.endswith("_bp"):
         match = re.fullmatch(r"([0-9]{1,9})\s*bp", stripped.lower())

@@ -213,7 +213,7 @@ def _parse_parameter_value(name: str, text: str) -> int | str:
 
 
 def _check_parameter_range(context: NodeContext, name: str, value: int | str) -> None:
-    """Raise a readable error for a change larger than the protocol allows in one decision."""
+    """Raise InvalidInputError if a policy parameter's new value is outside the range that one decision may set."""
     parameter = PARAMETERS.get(name)
     if parameter is None or not isinstance(parameter.default, int) or not isinstance(value, int):
         return

@@ -36,7 +36,7 @@ ProposalT = TypeVar("ProposalT", bound=ProposalSchema)
 
 
 class PublicGovernanceView:
-    """Governance queries for one request. `format_message` renders the entries of the minutes."""
+    """Public governance queries for one request. `format_message` turns entries of the minutes into text."""
 
     def __init__(
         self,
@@ -106,7 +106,7 @@ class PublicGovernanceView:
         return self._minutes.get_blocks(self._tx, self._context)
 
     def _with_final_tally(self, proposal: ProposalT, counts: dict[str, BlockChange]) -> ProposalT:
-        """Add the deciding tally to a proposal that has been decided."""
+        """Return a decided proposal with its final tally added."""
         change = counts.get(proposal.id)
         if change is None or proposal.state in ("open", "counting"):
             return proposal
@@ -123,7 +123,7 @@ class PublicGovernanceView:
 
 
 def _proposal_sort_key(proposal: ProposalSchema) -> tuple[int, int]:
-    """Sort active proposals by state and closing time. Finished ones keep their newest-first order."""
+    """Sort key that puts active proposals first, by state and closing time. Finished ones keep their order."""
     if proposal.state not in ACTIVE_STATES:
         return len(ACTIVE_STATES), 0
     return ACTIVE_STATES.index(proposal.state), proposal.closes_ms or -proposal.updated_at_ms

@@ -25,7 +25,7 @@ class BaseEffect(Struct, frozen=True, tag_field="kind", omit_defaults=True, forb
 
 
 class ResolveEffect(BaseEffect, frozen=True, tag="resolve"):
-    """Adopt a resolution, which has no automatic effect."""
+    """Proposal effect: adopt a resolution, which changes nothing automatically."""
 
 
 class SetPolicyEffect(BaseEffect, frozen=True, tag="set_parameter"):
@@ -75,7 +75,7 @@ class RecallEffect(BaseEffect, frozen=True, tag="recall"):
 
 
 class SpendEffect(BaseEffect, frozen=True, tag="spend"):
-    """Authorize an expense."""
+    """Proposal effect: authorize an expense."""
 
     amount_minor: int
     currency: str
@@ -83,21 +83,21 @@ class SpendEffect(BaseEffect, frozen=True, tag="spend"):
 
 
 class AdmitEffect(BaseEffect, frozen=True, tag="admit"):
-    """Admit an applicant."""
+    """Proposal effect: admit an applicant."""
 
     application: str
     """The applicant's name or ID."""
 
 
 class SuspendEffect(BaseEffect, frozen=True, tag="suspend"):
-    """Suspend a member."""
+    """Proposal effect: suspend a member."""
 
     member: str
     for_ms: int
 
 
 class ExpelEffect(BaseEffect, frozen=True, tag="expel"):
-    """Expel a member."""
+    """Proposal effect: expel a member."""
 
     member: str
 
@@ -115,7 +115,7 @@ class ReinstateEffect(BaseEffect, frozen=True, tag="reinstate"):
 
 
 class RekeyEffect(BaseEffect, frozen=True, tag="rekey"):
-    """Assign a new key to a member."""
+    """Proposal effect: assign a new key to a member."""
 
     statement: str
     """The member's key request from `keystore.format_claim` or, if `member` is given, the signed key change in hex."""
@@ -163,7 +163,7 @@ class RecordedTally(Struct):
 
 
 class ProposalView(ProposalDetailSchema, frozen=True, kw_only=True):
-    """A proposal as this node's operator sees it."""
+    """A proposal with the details that concern only this node's member, such as their ballot status."""
 
     own_ballot: BallotStatus
     can_appeal: bool
@@ -201,7 +201,7 @@ class SecondProposal(RpcRequest[ProposalView], tag="vote.second"):
 
 
 class CastBallotResult(ProposalView, frozen=True, kw_only=True):
-    """A proposal after this member has voted on it."""
+    """The result of casting a ballot: the updated proposal and the member's choice as text."""
 
     choice_text: str
 

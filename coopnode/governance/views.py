@@ -145,7 +145,7 @@ class GovernanceView:
         )
 
     def get_fields(self, proposal: SignedStatement) -> Mapping[str, Any]:
-        """Return a proposal's fields with the candidates' current names as options."""
+        """Return a proposal's fields. For an election, `options` holds the candidates' current names."""
         return labels.with_candidate_names(proposal.fields, self.get_member_name)
 
     def get_state(self, poll_id: bytes) -> ProposalStateName:
@@ -293,7 +293,8 @@ class GovernanceView:
     def _serialize_provisional_tally(self, poll: PollState) -> TallySchema:
         """Return this node's own tally of a poll, or only the turnout while the result is hidden.
 
-        A passed poll also shows only its final turnout if the stored ballots do not match the final count.
+        If the poll has ended and the ballots stored here do not match its official count, only the official turnout is
+        returned.
         """
         is_hidden = poll.proposal.fields["hidden"] and poll.due_ms is not None and self._now_ms < poll.closes_at_ms
         voted = len(self._get_voters(poll) & poll.electorate)

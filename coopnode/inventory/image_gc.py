@@ -1,8 +1,8 @@
 """Garbage collection of the member's images that have been unreferenced for a month.
 
-Images in use have their modification time refreshed, so an old time means that an image has long been unused. The grace
-period lets a database restored from a backup of the last month find all its images. Nothing is deleted until the node
-has confirmed that it has its own latest catalog.
+Each run updates the modification time of the images in use and deletes those with an old one. Waiting a month ensures
+that a recent database backup still finds its images. Nothing is deleted until peers have confirmed that this node's
+catalog is up to date.
 """
 
 from __future__ import annotations

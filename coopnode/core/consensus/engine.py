@@ -1,9 +1,9 @@
 """Consensus engine: proposes blocks as leader, votes as a teller (validator) and finalizes blocks.
 
-Block validity and the Simplex voting rules are defined in the protocol package. A slot is one consensus round, and
-proposals and votes are signed statements. The engine runs in a write transaction, so everything it signs is durable
-before the caller sends it. A node restored from backup may have lost votes that it already sent, so it abstains until a
-block records its return. See protocol/spec/consensus.md.
+Block validity and the Simplex BFT voting rules are defined in the protocol package. The engine runs in a write
+transaction, so everything it signs is durable before the caller sends it. A node restored from backup may have
+forgotten votes that it already sent, so it announces the restore and abstains until a block includes that announcement.
+See protocol/spec/consensus.md.
 """
 
 from __future__ import annotations
@@ -180,7 +180,7 @@ class ConsensusEngine:
         return self._vote_or_propose(ctx, rounds, output)
 
     def _get_active_rounds(self, ctx: ValidationContext) -> ConsensusRounds | None:
-        """Return the consensus state in which tellers vote now, or None during the handover to replacement tellers."""
+        """Return the consensus state to vote in, or None while unresponsive tellers are being replaced."""
         rounds = self._sync_rounds(ctx)
         chain = [
             rounds.base_state,
@@ -198,10 +198,7 @@ class ConsensusEngine:
     def _get_recovery_rounds(
         self, ctx: ValidationContext, rounds: ConsensusRounds, calls: ReconveneQuorum
     ) -> ConsensusRounds | None:
-        """Return the consensus state of the tellers who replace unresponsive ones, or None if they cannot start.
-
-        It is rebuilt when the parent block or the set of members calling for the replacement changes.
-        """
+        """Return the consensus state of the tellers who replace unresponsive ones, or None if they cannot start yet."""
         if self._recovery_rounds is None or (
             self._recovery_rounds.base_state.block_id,
             self._recovery_rounds.callers,
@@ -279,7 +276,7 @@ class ConsensusEngine:
         return self._rounds
 
     def _make_block_context(self, ctx: ValidationContext) -> BlockContext:
-        """Return the key and ballot lookups for validating block proposals. Keys can change, so none are cached."""
+        """Return the functions that look up member keys and ballots while a proposed block is validated."""
         return BlockContext(
             lambda member_id: self._get_membership().get_identity(member_id),
             self.ballot_counter.make_ballot_lookup(ctx),
@@ -310,7 +307,7 @@ class ConsensusEngine:
         )
 
     def _get_deadlines_ms(self, state: CoopState) -> tuple[int, int]:
-        """Return when the next scheduled change to the co-op state and the next ballot count are due (cached)."""
+        """Return the times of the next scheduled change to the co-op state and of the next ballot count."""
         if self._deadline_cache[0] is not state:
             self._deadline_cache = (
                 state,
@@ -351,15 +348,14 @@ class ConsensusEngine:
         return tx.meta.get(RECOVERY_NONCE_KEY) is not None and not self._has_called_since_restore(tx, rounds.calls)
 
     def _has_called_since_restore(self, tx: Transaction, calls: Iterable[SignedStatement]) -> bool:
-        """Return whether this node, since its restore from backup, signed one of the `calls` to replace the tellers."""
+        """Return whether this node signed one of the `calls` to replace the tellers after its last restore."""
         restore_revision = tx.meta.get_int(RECOVERY_REVISION_KEY)
         return any(call.member_id == self._member_id and call.revision > restore_revision for call in calls)
 
     def _announce_return(self, ctx: ValidationContext, rounds: ConsensusRounds, output: ConsensusOutput) -> bool:
         """Announce once that this teller was restored from backup, so that it can resume voting on blocks.
 
-        Skipped if there are so few tellers that every block needs all of them; it then gets its votes back from the
-        others.
+        Skipped if every block needs all tellers' votes. The teller then fetches its lost votes from the others instead.
         """
         if len(rounds.base_state.tellers) > MAX_UNANIMOUS_TELLERS:
             nonce = ctx.tx.meta.get(RECOVERY_NONCE_KEY)
@@ -400,7 +396,7 @@ class ConsensusEngine:
         statement_pruning.prune_statements(ctx, certificate, before.roster, self._member_id)
 
     def _confirms_return(self, tx: Transaction, certificate: FinalityCertificate) -> bool:
-        """Return whether these finalized blocks contain a message that this teller signed after its restore."""
+        """Return whether these finalized blocks show that this teller, restored from backup, may vote again."""
         actions = (
             action for block in certificate.blocks for action in block.actions if action["kind"] == statements.RETURN
         )

@@ -73,7 +73,7 @@ def iter_candidate_actions(
 def _iter_key_actions(ctx: ValidationContext) -> Iterator[Action]:
     """Yield block actions for the members' key changes that no block records yet.
 
-    A member's changes stop at the first conflict between two of them, which needs a vote.
+    Conflicting key changes by one member are left out, because a vote must decide between them.
     """
     for entry in ctx.roster.members.values():
         identity = ctx.membership.get_identity(entry.member_id)

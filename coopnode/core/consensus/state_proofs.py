@@ -1,9 +1,8 @@
 """Build proofs of the co-op's state (such as members and policy) for clients that know only the co-op ID.
 
-A proof must first establish which tellers may sign its block. A teller epoch is a period with one set of tellers, and a
-proof path is the series of steps that leads a verifier from the genesis to that set. To keep proofs small, the shortest
-known path is stored for each epoch: an earlier epoch whose tellers form a quorum on one of its blocks, plus that block.
-Each step is checked with the protocol's verifier before use. See protocol/spec/consensus.md.
+A block is trusted if the tellers signed it, but the tellers change over time. A proof therefore starts with a series of
+steps, called a path, that leads from the founding tellers to the current ones. To keep proofs small, the shortest known
+path is stored for each period with one set of tellers (a teller epoch). See protocol/spec/consensus.md.
 """
 
 from __future__ import annotations
@@ -129,7 +128,10 @@ def _find_shortest_path(
     certificate: FinalityCertificate,
     keys: Iterable[bytes],
 ) -> tuple[TellerTermRow, list[StateProofStep]]:
-    """Find the shortest proof of `keys` in `state`; return the teller set it starts from and its last step."""
+    """Find the shortest proof of `keys` in the co-op `state`.
+
+    Returns the already proven set of tellers that the proof builds on, and the one step to add to it.
+    """
     for anchor in _find_anchors(paths, certificate, state):
         verifier = _replay_path(membership, paths, anchor)
         step = _build_step(certificate, state, verifier, keys)
@@ -142,10 +144,7 @@ def _find_shortest_path(
 
 
 def _find_anchors(paths: EpochPaths, certificate: FinalityCertificate, state: CoopState) -> list[TellerTermRow]:
-    """Return the teller sets from which a proof of `certificate` can start, shortest proof first.
-
-    Such a set is already proven, and a quorum of it signed the certificate.
-    """
+    """Return the already proven sets of tellers of which a quorum signed `certificate`, shortest proof first."""
     signing_epoch, signers = certificate.blocks[-1].teller_epoch, {final.member_id for final in certificate.finals}
     anchors = []
     for path in paths.values():
@@ -159,7 +158,7 @@ def _find_anchors(paths: EpochPaths, certificate: FinalityCertificate, state: Co
 def _build_step(
     certificate: FinalityCertificate, state: CoopState, verifier: StateProofVerifier, keys: Iterable[bytes]
 ) -> StateProofStep:
-    """Return the step of a state proof that proves `keys` in `state`, plus teller data the verifier lacks."""
+    """Return a proof step for `keys` in the co-op `state`. It also proves any teller changes new to `verifier`."""
     proof_keys = [*keys]
     if verifier.teller_epoch != state.teller_epoch:
         proof_keys.append(TELLERS_KEY)
@@ -205,7 +204,7 @@ def _is_authorized_successor(later: IdentityStatement, earlier: IdentityStatemen
 
 
 def _load_epoch_paths(tx: Transaction, membership: CoopMembership) -> dict[int, TellerTermRow]:
-    """Return the stored proofs of who the tellers were, by epoch (0 for the founding tellers)."""
+    """Return the stored proof of each set of tellers that the co-op has had, by number (0 is the founding set)."""
     tellers = state.create_genesis_state(membership.genesis).tellers
     return {0: TellerTermRow(0, 0, 0, b"".join(tellers), _encode_steps([]))} | tx.blocks.get_terms()
 

@@ -1,7 +1,7 @@
 """Pruning of gossiped statements (ballots, proposals, votes) that finalized blocks have included or voided.
 
-Nodes with the same chain must prune the same statements, including those that a newly joined node would reject.
-Otherwise anti-entropy would never converge. Statements of lasting interest are archived first.
+All nodes with the same blocks must end up with the same statements, however recently they joined; otherwise
+anti-entropy would never converge. Proposals and counted ballots are archived first.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
-"""Official counting of polls from the tellers' ballot lists.
+"""Official counting of polls by the tellers.
 
-There is no shared clock, so each teller lists the IDs of the ballots it held when the poll closed by its own clock, and
-republishes ("exhibits") those that other tellers lack. A ballot counts if enough lists support it; that rule is in
-`ballot_lists`. The result enters a block as a count action. See protocol/spec/voting.md.
+There is no shared clock, so each teller publishes a ballot list: the IDs of the ballots that it received before the
+poll closed by its own clock. It also republishes the ballots that other tellers lack. A ballot counts if enough tellers
+list it, and the result is recorded in a block. See protocol/spec/voting.md.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ PublishStatement = Callable[[Transaction, str, dict[str, Any]], GossipItem]
 
 @dataclass(slots=True)
 class BallotBox:
-    """Ballots (including superseded ones) and ballot lists for one count of one poll."""
+    """The data for counting one poll: all ballots, even superseded ones, and the tellers' lists of on-time ballots."""
 
     seq: int = 0
     members: object = None
@@ -111,9 +111,8 @@ class BallotCounter:
     def iter_count_actions(self, ctx: ValidationContext) -> Iterator[Action]:
         """Yield the result to put in a block for each poll that is due to be counted.
 
-        Needs usable ballot lists from a quorum of tellers; a list is usable if all its ballots are available. Tellers
-        that changed their list are left out if a quorum remains; otherwise they could keep changing it and prevent
-        agreement.
+        A poll is skipped until this node has the lists of on-time ballots from a quorum of tellers, and every ballot on
+        them. Tellers that changed their list are ignored where possible, so that they cannot stall agreement.
         """
         needed = quorum_size(len(ctx.roster.tellers))
         for poll in self._get_due_polls(ctx):
@@ -222,9 +221,9 @@ class BallotCounter:
     def _publish_list(
         self, ctx: ValidationContext, poll: PollState, ballot_box: BallotBox, bases: Iterable[BallotList]
     ) -> Iterator[GossipItem]:
-        """Publish the IDs of the ballots that this teller received in time for a poll.
+        """Publish the IDs of the ballots that this teller received before a poll closed.
 
-        Ballots that arrive afterward are deferred with the reason `count_in_progress`.
+        Ballots that arrive after that are set aside while the count is in progress.
         """
         ids = ballot_timeliness.select_latest_ballot_ids(
             filter(None, map(ballot_box.ballot_refs.get, sorted(ballot_box.timely_ids)))

@@ -1,9 +1,8 @@
 """Replacement of unresponsive tellers, once a quorum of members has signed a "reconvene call" for it.
 
-Each node uses its own clock and its own copies of the calls. The old tellers stop after half of the waiting period and
-the new ones start after all of it, both from the same block. A call or an almost finalized block can therefore be
-delayed by a quarter of the period without forking the chain. Model-checked in `reconvene.pml`. See
-protocol/spec/consensus.md.
+A waiting period follows, which each node times with its own clock. The old tellers stop halfway through it, and the new
+ones start at its end. The gap prevents a fork as long as messages are delayed by at most a quarter of the period.
+Model-checked in `reconvene.pml`. See protocol/spec/consensus.md.
 """
 
 from __future__ import annotations

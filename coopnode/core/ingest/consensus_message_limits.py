@@ -1,8 +1,7 @@
 """Limit the block proposals and votes stored per teller since the latest finalized block.
 
-Tellers can advance through consensus rounds (slots) for days without finalizing a block, so the limit is relative to
-the rounds that other tellers have reached, not a fixed count. Votes are interpreted by the consensus protocol, not
-here. See protocol/spec/consensus.md.
+Consensus can run through many rounds without finalizing a block, so the limit is not fixed: it grows with the round
+that the other tellers have reached. See protocol/spec/consensus.md.
 """
 
 from __future__ import annotations

@@ -142,9 +142,10 @@ class IngestPipeline:
             return IngestResult(IngestStatus.REJECTED, reason=rejection.reason, detail=rejection.detail)
 
     def retry_deferred(self, tx: Transaction) -> list[IngestResult]:
-        """Retry gossip that was waiting for missing data, if that may have arrived or the retry interval passed.
+        """Retry the gossip items that were waiting for missing data.
 
-        Retrying on every call would let an attacker who fills the queue slow down all other gossip.
+        Does nothing until new data has arrived or the retry interval has passed, so that an attacker cannot slow the
+        node down by filling the queue.
         """
         now_ms = self._now_ms()
         interval_elapsed = abs(now_ms - self._last_retry_ms) >= DEFERRED_RETRY_INTERVAL_MS
@@ -178,9 +179,9 @@ class IngestPipeline:
         return len(self._deferred)
 
     def reverify_member(self, tx: Transaction, member_id: bytes) -> list[bytes]:
-        """Reverify a member's stored gossip items after a key change and remove the invalid ones.
+        """Verify a member's stored gossip again after a key change; delete the invalid items and return their IDs.
 
-        Returns the IDs of the removed items. A catalog whose signature is now invalid is no longer served.
+        A catalog whose signature is now invalid is no longer served.
         """
         membership = self._require_membership()
         identity = membership.get_identity(member_id)
@@ -367,7 +368,7 @@ class IngestPipeline:
     ) -> None:
         """Store two conflicting gossip items by one author: the one with the lower ID wins, the other is evidence.
 
-        Of three or more, the two lowest IDs are kept, so that all nodes converge and relaying terminates.
+        If more than two conflict, only the two with the lowest IDs are kept, so that all nodes store the same pair.
         """
         evidence = tx.gossip_items.get_by_slot(kind, get_evidence_slot(slot))
         conflicting = sorted({current, other, *([evidence] if evidence is not None else [])}, key=get_object_id)
@@ -383,9 +384,9 @@ class IngestPipeline:
         )
 
     def _clear_equivocation(self, tx: Transaction, kind: ItemKind, slot: bytes) -> None:
-        """Delete the second of two conflicting gossip items once a newer item supersedes both.
+        """Delete the losing one of two conflicting gossip items, once a newer item supersedes both.
 
-        A copy remains in the evidence table.
+        A copy is kept as evidence of the conflict.
         """
         other = tx.gossip_items.get_by_slot(kind, get_evidence_slot(slot))
         if other is not None:
@@ -416,8 +417,8 @@ class IngestPipeline:
 def _can_exceed_identity_limit(recovery: IdentityStatement, stored: Sequence[StoredItem]) -> bool:
     """Return whether to accept a key change signed with the recovery key although the key history is full.
 
-    A thief may have filled the history. To keep it bounded, only the first change by this key is accepted, and it must
-    follow a key change that is within the size limit.
+    A key thief may have filled the history to block recovery. Only one such change is accepted per recovery key and
+    predecessor, so that the history stays bounded.
     """
     if recovery.prev not in {item.item_id for item in stored[:MAX_IDENTITY_STATEMENTS]}:
         return False

@@ -58,7 +58,7 @@ class ValidationContext:
         return self.membership.roster
 
     def iter_statements(self, topic: bytes, kind: str) -> Iterable[SignedStatement]:
-        """Yield the signed statements of one kind stored under *topic* (a poll ID or a keyword)."""
+        """Yield the stored signed statements of one *kind* that are indexed under *topic*, such as a poll ID."""
         stored = (statements.decode_statement(item.data) for item in self.tx.gossip_items.list_by_topic(topic))
         return (statement for statement in stored if statement.kind == kind)
 
@@ -66,8 +66,8 @@ class ValidationContext:
 def validate_statement(statement: SignedStatement, validation: ValidationContext) -> bytes:
     """Check a signed statement against the rules for its kind; return the topic (index key) to store it under.
 
-    Raises ProtocolError: superseded if a block includes this statement or a newer one, unknown_proposal if it should be
-    retried later, or a reason specific to its kind.
+    Raises ProtocolError. The reason is `superseded` if a block already includes this statement or a newer one, and
+    `unknown_proposal` if the caller should retry later. Other reasons depend on the kind.
     """
     if statement.kind not in OFF_CHAIN_KINDS:
         validation.roster.check_key_epoch(statement)
@@ -153,7 +153,7 @@ def _validate_ballot(ballot: SignedStatement, validation: ValidationContext) -> 
 
 
 def get_ballot_list_time_ms(poll: PollState, state: CoopState) -> int:
-    """Return when tellers publish the ballots they received: just after a poll closes, to allow for transit."""
+    """Return the time at which tellers list the ballots that they received: the poll's end plus a grace period."""
     assert poll.due_ms is not None
     return poll.due_ms + parameters.get_int_parameter(state.policy, "ballot_grace_ms")
 

@@ -97,8 +97,8 @@ def _next_key_epoch(epoch: int) -> int:
 def _get_rotation_base(context: NodeContext, *, is_recovery: bool) -> keystore.MemberKeys:
     """Return our keys with the key history that the next key rotation must extend.
 
-    Uses the co-op's copy of the history if the key file is behind, as after a restore. If two rotations conflict, only
-    the recovery key can continue, from the point before the conflict.
+    Uses the co-op's copy of the history if the key file is outdated, as after a restore. If the history has two
+    conflicting rotations, raises NodeError unless `is_recovery` is set.
     """
     identity = _get_replicated_identity(context)
     if context.membership is not None and context.publisher.is_awaiting_key_vote(context.membership):
@@ -122,7 +122,7 @@ def _get_rotation_base(context: NodeContext, *, is_recovery: bool) -> keystore.M
 
 
 def get_key(tx: Transaction, context: NodeContext, request: GetKey) -> KeyStatus:
-    """Return whether the co-op accepts this node's key, and the request to put to a vote if one is needed."""
+    """Return whether the co-op accepts this node's key. If that needs a vote, include the request for one."""
     identity, current = _get_replicated_identity(context), context.keys.identity.current
     state: KeyState = "valid"
     claim = own_statement = None

@@ -1,7 +1,8 @@
 """Compare a feed's draft (its staged, unpublished records) with the catalog, run the safety checks and publish.
 
-A feed changes or removes only the records that it imported. If a file has bad rows, nothing is removed, because those
-rows may be existing listings. With a shop API, only the unparsable products are protected from removal.
+A feed changes or removes only the records that it imported. If a file has unreadable rows, no listing is removed,
+because it may be in one of those rows. If a shop's API returns unreadable products, only their listings are exempt from
+removal.
 """
 
 from __future__ import annotations
@@ -171,10 +172,10 @@ def _check_bad_rows(report: ImportReport) -> Message | None:
 def _compare_draft(
     tx: Transaction, context: NodeContext, removed: list[bytes], removed_locations: list[bytes]
 ) -> tuple[import_operations.ImportDiff, FeedImpact]:
-    """Compare a feed's imported, unpublished records with the catalog; return the differences and totals.
+    """Compare a feed's imported, unpublished records with the catalog.
 
-    The totals are for the safety checks. `removed_locations` has the keys of removed stock records whose listings still
-    exist.
+    Returns the differences, and the counts that the safety checks need. `removed_locations` has the keys of removed
+    stock records whose listings still exist.
     """
     stream = StreamId(context.member_id, STREAM_PUBLIC)
     diff, priced, price_drops, price_rises = import_operations.ImportDiff(MAX_LOGGED_DETAILS), 0, 0, 0

@@ -53,7 +53,7 @@ def parse_cursor(text: str) -> SyncCursor | None:
 
 
 def build_cursor(newest_s: int, count: int, response: FeedResponse) -> SyncCursor:
-    """Build a cursor for a shop's latest change time, `newest_s`, capped at the response's Date header."""
+    """Build a sync cursor from the time of a shop's latest change, `newest_s`, but no later than the Date header."""
     read_s = _response_time_s(response)
     cursor = SyncCursor(newest_s, count, read_s)
     return replace(cursor, newest_s=min(newest_s, read_s)) if read_s else cursor

@@ -53,7 +53,7 @@ class FullSyncRequiredError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class FeedRequest:
-    """An HTTP request. `secrets` are headers sent only to the original origin.
+    """An HTTP request. `secrets` holds headers that are dropped on a redirect to another origin.
 
     With `download_path`, the response body is streamed to that file.
     """

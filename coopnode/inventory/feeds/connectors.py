@@ -17,10 +17,10 @@ class ShopConnector(Protocol):
     """Connector for an external system that manages a member's stock."""
 
     def fetch_listings(self, default_currency: str, cursor: str = "") -> ConnectorSteps:
-        """Read all listings and return a cursor, or "" if the shop does not support incremental sync.
+        """Read all listings and return a sync cursor, or "" if the shop does not support incremental sync.
 
-        Given a `cursor`, read only the changed products, each in full, so that absent variants can be removed. Raises
-        FullSyncRequiredError if that is insufficient, for example after a deletion.
+        Given a `cursor`, read only the products changed since then, each with all of its variants. Raises
+        FullSyncRequiredError if an incremental sync is not enough, for example after a product was deleted.
         """
 
     def adjust_stock(self, remote_id: str, location: str, change: int, idempotency_key: str) -> ConnectorSteps:

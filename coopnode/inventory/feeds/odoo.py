@@ -88,8 +88,7 @@ class OdooConnector:
     def adjust_stock(self, remote_id: str, _location: str, change: int, idempotency_key: str) -> ConnectorSteps:
         """Adjust a product's stock and return the new quantity, or "" if it is not tracked.
 
-        Odoo records each change as a stock move whose name contains `idempotency_key`, possibly followed by a user
-        name.
+        `idempotency_key` is saved in the name of the Odoo stock move, so that a retry does not apply the change twice.
         """
         product_filter, name = ("product_id", "=", int(remote_id)), f"coopnode {idempotency_key}"
         domain = [product_filter, ("location_id.usage", "=", "internal"), ("lot_id", "=", False)]
@@ -131,9 +130,9 @@ class OdooConnector:
         self._taxes = {record["id"]: record for record in response.json()} if response.status == HTTPStatus.OK else {}
 
     def _fetch_cursor(self, *, has_stock: bool) -> Generator[ConnectorStep, FeedResponse | None, SyncCursor | None]:
-        """Return a cursor with the time of the latest product or stock change, or None if the API key may not read it.
+        """Return a sync cursor with the time of the latest product or stock change, or None if access is denied.
 
-        A stock change updates the dates of Odoo's `stock.quant` and `stock.move` records, not that of the product.
+        Stock records are queried separately, because a stock change does not update the product's modification time.
         """
         newest_s, response = 0, FeedResponse(200)
         for model in _TRACKED_MODELS if has_stock else _TRACKED_MODELS[:1]:
@@ -300,7 +299,7 @@ def _get_related_name(record: Json, name: str) -> str:
 
 
 def _parse_stock(record: Json) -> tuple[ImportedStockLevel, ...]:
-    """Return the unreserved quantity, or "available" if stock is not tracked."""
+    """Return a product's unreserved stock quantity, or "available" if its stock is not tracked."""
     if "free_qty" not in record or record.get("is_storable") is False:
         return (ImportedStockLevel(available=True),)
     milli = int(Decimal(_format_decimal(record["free_qty"])).scaleb(3))

@@ -1,7 +1,7 @@
 """Safety checks that block a feed's suspicious changes, such as mass deletions, until the seller confirms them.
 
-Real stock changes gradually, whereas a broken export changes everything at once. A confirmation covers changes up to
-the confirmed size, for the next run only.
+Real stock changes gradually, whereas a broken export changes everything at once. A confirmation is valid for the next
+sync only, and for no more changes than the seller was shown.
 """
 
 from __future__ import annotations

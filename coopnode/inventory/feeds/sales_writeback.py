@@ -166,10 +166,10 @@ def get_idempotency_key(reference: str) -> str:
 
 
 def deduct_pending_sales(tx: Transaction, name: str, since_ms: int) -> None:
-    """Subtract recent local sales from the stock that a feed has just imported, before it is published.
+    """Subtract recent local sales from the stock that a feed has just imported, to prevent overselling.
 
-    Covers the sales that the source may not have known of at `since_ms`, which prevents overselling. If the source did
-    know, stock is understated until the next sync.
+    Only sales that had not reached the feed's source by `since_ms` are subtracted. If the source had already counted
+    one of them, the stock is too low until the next sync.
     """
     sold: defaultdict[bytes, int] = defaultdict(int)
     for sale in tx.feed_sales.list_unreported(name, since_ms):

@@ -48,7 +48,7 @@ class ShopProductValidator:
                 yield result
 
     def finish(self) -> None:
-        """Report the previous sync's errors again for the products that this sync did not fetch."""
+        """Finish a sync by carrying over the previous sync's errors for products that were not fetched again."""
         for remote_id, cause in self._previous_errors.items():
             if get_product_id(remote_id) not in self.product_ids:
                 self._add_error(remote_id, cause)

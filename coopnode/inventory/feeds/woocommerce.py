@@ -86,8 +86,8 @@ class WooCommerceConnector:
     def adjust_stock(self, remote_id: str, _location: str, change: int, idempotency_key: str) -> ConnectorSteps:
         """Adjust a product's stock and return the new quantity, or "" if it is not tracked.
 
-        The stock and `idempotency_key` are saved in one request. The undocumented `inventory_delta` parameter makes the
-        change relative.
+        `idempotency_key` is saved with the change, so that a retry does not apply it twice. Uses WooCommerce's
+        undocumented `inventory_delta` parameter where it is supported.
         """
         product, _, variation = remote_id.partition("/")
         path = f"products/{product}/variations/{variation}" if variation else f"products/{product}"
@@ -114,11 +114,10 @@ class WooCommerceConnector:
     # Reading
 
     def _fetch_cursor(self) -> Generator[ConnectorStep, FeedResponse | None, SyncCursor | None]:
-        """Return the time of the shop's latest change, or None if it cannot be determined.
+        """Return a sync cursor with the time of the shop's latest change, or None if it cannot be determined.
 
-        Orders reduce stock without updating the product's date (WooCommerce issue 40060), so their dates and product
-        IDs are read too. Variation dates can be queried from WooCommerce 10.3; shops without variations do not need
-        them.
+        Orders are checked too, because they reduce stock without updating the product's date (WooCommerce issue 40060).
+        If the shop has product variations, WooCommerce 10.3 or later is required.
         """
         newest_s, count, first_response = 0, 0, None
         latest_query = {"orderby": "modified", "order": "desc", "per_page": 1, "_fields": "id,date_modified_gmt"}

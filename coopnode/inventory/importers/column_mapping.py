@@ -1,7 +1,7 @@
 """Suggest which listing field (title, price and so on) each column of an unrecognized table holds.
 
-Suggestions come with a reason and take effect only after the user confirms them. The header and the cell contents are
-scored independently; cells that contradict the header override it. Each field goes to the best-scoring column.
+Suggestions come with a reason and take effect only after the user confirms them. Columns are scored by header and by
+cell contents; if the two disagree, the contents win. Each field goes to the best-scoring column.
 """
 
 from __future__ import annotations
@@ -123,7 +123,10 @@ MappingLookup = Callable[[frozenset[str]], ColumnMapping | None]
 
 
 def suggest_mapping(table: TableSource, mapping: ColumnMapping | None = None) -> list[ColumnSuggestion]:
-    """Suggest a field for each column, or describe `mapping` if the user has chosen one."""
+    """Return the suggested listing field, the reason and sample values for each column of a table.
+
+    If the user has already chosen a `mapping`, its fields are returned instead of suggestions.
+    """
     rows = [row for row in islice(table.iter_rows(), _SAMPLE_ROWS) if isinstance(row, TableRow)]
     cells = [[row.get(column) for row in rows] for column in table.columns]
     assignments = _assign_fields(table, cells) if mapping is None else {}
