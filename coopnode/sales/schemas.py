@@ -161,7 +161,7 @@ class PickupStopInput(ApiRequest, frozen=True, kw_only=True):
 
 
 class StorefrontRefInput(ApiRequest, frozen=True, kw_only=True):
-    """A reference to a storefront."""
+    """Identifies a storefront by its owner and URL slug."""
 
     member: MemberId
     storefront: Annotated[str, Meta(min_length=1, max_length=96, description="The storefront's URL slug.")]

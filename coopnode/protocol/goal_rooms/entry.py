@@ -130,9 +130,8 @@ def decode_entry(data: bytes) -> RoomEntry:
 def verify_entry(entry: RoomEntry, coop_id: bytes, identity: MemberIdentity) -> None:
     """Verify that a room log entry was signed by its author or, for a guest, by the member who hosts them.
 
-    Raises ProtocolError: bad_signature, epoch_not_fenced or identity_frozen. The entry's epoch number selects the
-    signing key. An epoch reserved for the member's next key gives epoch_not_fenced, since only a key thief would use
-    it.
+    Raises ProtocolError: bad_signature, identity_frozen, or epoch_not_fenced (for example, if the entry claims a key
+    that the member has not introduced yet).
     """
     identity.verify(entry.signed, ROOM_ENTRY_KIND, coop_id, entry.epoch)
     if entry.key_number > identity.current.epoch // EPOCHS_PER_KEY:

@@ -86,12 +86,12 @@ class RoomItem:
         return default if register is None else register.current.value
 
     def get_list(self, name: str) -> tuple[Any, ...]:
-        """Return the values of a list in insertion order."""
+        """Return the values of the item's list field *name*, such as a task's dependencies, in insertion order."""
         return tuple(self.lists.get(name, ()))
 
     @property
     def rows(self) -> dict[str, str]:
-        """The item's non-empty table rows as name-to-text pairs, in the order first written."""
+        """The item's table of user-defined details, as row name to text. Oldest first; empty rows are omitted."""
         values = {
             name.removeprefix(ROW_PREFIX): register.current.value
             for name, register in self.fields.items()

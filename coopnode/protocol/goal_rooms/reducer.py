@@ -82,10 +82,10 @@ class _ReducerStep:
 
 
 def reduce_room(causal_order: CausalOrder, payloads: Mapping[bytes, bytes]) -> GoalRoom | None:
-    """Build a room's state from its log entries and their *payloads* by entry ID.
+    """Build a goal room's state from its log entries. Return None if the first entry is missing.
 
-    Return None if the room's first entry is missing. An entry without a payload is chat that this node may not read.
-    Invalid changes are recorded in the history, not raised.
+    *payloads* maps entry IDs to their encoded changes, and omits chat that this node may not read. Invalid changes are
+    recorded in the history, not raised.
     """
     if not causal_order.order:
         return None
@@ -157,7 +157,7 @@ def _apply_entries(
 
 
 def _decode_changes(room_entry: RoomEntry, payload: bytes | None) -> list[dict[str, Any]] | ProtocolError | None:
-    """Return a room log entry's changes, the error that invalidates them, or None if its payload is withheld."""
+    """Decode a room log entry's changes. Return the error if they are invalid, or None if there is no payload."""
     if payload is None:
         return None
     try:
@@ -401,7 +401,7 @@ def _check_permissions(step: _ReducerStep, item: RoomItem, fields: Mapping[str, 
 
 
 def _check_lists(step: _ReducerStep, item: RoomItem, change: RoomChange) -> None:
-    """Reject oversized lists and cyclic task dependencies."""
+    """Reject a change that makes a room item's list field too long or creates a cycle of task dependencies."""
     for name, values in change.get("add", {}).items():
         current = item.lists.get(name, {}).keys()
         updated = current | set(map(_to_hashable, values))

@@ -1,7 +1,7 @@
 """Visibility rules for a goal room's log entries, and which entries a node must forward.
 
-Authors send their entries to all participants, and an inviter also forwards the history that precedes the invitation.
-Each direct message has its own key, so former participants cannot decrypt later entries. See
+Authors send their entries to all current participants. Whoever invites someone also sends them the earlier history.
+Every message is encrypted with a fresh key, so former participants cannot read later entries. See
 protocol/spec/goal-rooms.md.
 """
 
@@ -34,7 +34,7 @@ def get_active_members(room: GoalRoom) -> frozenset[bytes]:
 
 
 def get_visibility(room: GoalRoom, causal_order: CausalOrder, member_id: bytes, entry: RoomEntry) -> EntryVisibility:
-    """Return how much of a room log entry a member's node may receive. Members always see their own entries."""
+    """Return whether a member's node may receive a room log entry in full, in part or not at all."""
     if get_party_member_id(entry.author) == member_id:
         return EntryVisibility.FULL
     participants = [

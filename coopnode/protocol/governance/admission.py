@@ -45,11 +45,11 @@ def verify_application(data: bytes, state: CoopState) -> tuple[MemberIdentity, S
 def check_invitation(
     data: bytes, application: SignedStatement, state: CoopState, get_identity: IdentityLookup
 ) -> SignedStatement:
-    """Verify that the signed invitation in `data` admits `application`, and return it decoded.
+    """Verify that the signed invitation in `data` is valid for a membership application, and return it decoded.
 
-    Newcomers may invite others before they have a vote. The application identifies the invitation independently of its
-    signature, so it stays valid if the inviter signs again with a new key. Raises ProtocolError (invitation_void) or
-    for an invalid signature.
+    The inviter may be a new member who cannot vote yet. An application stays valid if the inviter re-signs the
+    invitation with a new key. Raises ProtocolError if the invitation is unusable (invitation_void) or its signature is
+    invalid.
     """
     invitation = statements.decode_statement_as(data, INVITATION)
     inviter = state.members.get(invitation.member_id)
@@ -87,8 +87,8 @@ def apply_attestations(state: CoopState, data: Iterable[bytes], get_identity: Id
 def check_attestation(attestation: SignedStatement, state: CoopState) -> None:
     """Validate a member's attestation that someone meets a membership criterion, without checking its signature.
 
-    Applicants are not in the co-op state, so a member may attest for anyone. The number of non-members is capped to
-    prevent state bloat. Raises ProtocolError (not_entitled, unknown_criterion, bad_action).
+    The subject may be a non-member, such as an applicant, but each member can attest for only a limited number of
+    those. Raises ProtocolError (not_entitled, unknown_criterion, bad_action).
     """
     subject_id = attestation.fields["about"]
     if not state.is_active(attestation.member_id) or attestation.member_id == subject_id:

@@ -1,11 +1,10 @@
 """Ballot lists: deciding which ballots arrived in time without a shared clock.
 
-Each teller publishes the ballots it had received when the poll closed by its own clock. At most f tellers are faulty,
-so a ballot supported by f + 1 lists was timely.
+When a poll closes by its own clock, each teller publishes a list of the ballots it has received. At most f tellers are
+faulty, so a ballot on f + 1 lists arrived in time.
 
-A list holds only each voter's latest ballot, so ballots reference their predecessors and support carries over to those.
-Revision numbers alone would not work, since a late voter could choose a low one. Eligibility is checked in `polls`, and
-the block names the lists to use. See protocol/spec/voting.md.
+Voters can change their vote, and a list holds only each voter's latest ballot. Each ballot therefore names those it
+replaces, and listing it counts as listing them too. See protocol/spec/voting.md.
 """
 
 from __future__ import annotations
@@ -62,9 +61,10 @@ def make_ballot_ref(statement: SignedStatement) -> BallotRef:
 
 
 def build_earlier_field(current: SignedStatement | None) -> bytes:
-    """Return the IDs of a voter's previous ballots, concatenated, for the ballot that replaces `current`.
+    """Return the `earlier` field for a ballot that replaces `current`: the concatenated IDs of the voter's past
+    ballots.
 
-    They let the previous ballot count if the new one reaches only some tellers in time.
+    It lets the previous ballot still count if the new one reaches too few tellers in time.
     """
     if current is None:
         return b""
@@ -96,10 +96,10 @@ def make_ballot_list(ids: Iterable[bytes]) -> BallotList:
 def encode_list_parts(
     ids: Iterable[bytes], bases: Iterable[BallotList] = (), *, poll: bytes, count_index: int
 ) -> list[dict[str, Any]]:
-    """Return the fields of the signed statements in which a teller lists the ballots that it received.
+    """Split a teller's list of received ballots into parts, and return the fields of each part for signing.
 
-    Sign them in the order returned. A long list is sent as a diff against the most similar of `bases` (other tellers'
-    lists for the same count) if that fits in one statement.
+    Sign them in the order returned. `bases` are other tellers' lists for the same count. A long list is encoded as a
+    diff against the most similar one if the diff fits in one part.
     """
     ballot_list = make_ballot_list(ids)
     header = {
@@ -129,11 +129,11 @@ def encode_list_parts(
 
 
 def assemble_ballot_lists(statements: Iterable[SignedStatement], tellers: Collection[bytes]) -> dict[bytes, BallotList]:
-    """Return each teller's latest complete list of received ballots, assembled from its signed parts.
+    """Assemble each teller's latest list of received ballots from its signed parts.
 
-    `statements` are the parts for one count, in any order; those from non-tellers are ignored. A teller is omitted if
-    parts are missing, the hash does not match, or its list is a diff against an unavailable list. It must then publish
-    its list again in full.
+    `statements` are the parts for one ballot count, in any order. Parts from non-tellers are ignored. A list is left
+    out if it is incomplete, does not match its hash, or is a diff against a list that we lack. Its teller must then
+    republish it in full.
     """
     latest: dict[tuple[bytes, int], SignedStatement] = {}
     for statement in statements:
@@ -162,7 +162,7 @@ def assemble_ballot_lists(statements: Iterable[SignedStatement], tellers: Collec
 
 
 def _sort_key(statement: SignedStatement) -> tuple[tuple[int, int], bytes]:
-    """Return a key that sorts a teller's signed ballot list parts from oldest to newest, with ties broken by ID."""
+    """Return a key that sorts the signed parts of ballot lists from oldest to newest, then by ID."""
     return (statement.order, statement.statement_id)
 
 
@@ -188,8 +188,7 @@ def _split_ids(joined: bytes) -> tuple[bytes, ...]:
 def find_missing_ballots(ballot_list: BallotList, ballots: Mapping[bytes, BallotRef | None]) -> tuple[bytes, ...]:
     """Return the IDs in a teller's ballot list that are not in `ballots`, in order.
 
-    They must be fetched before `select_ballots`. The teller who proposes the block omits lists whose ballots are
-    unavailable.
+    Fetch these ballots before calling `select_ballots`, or leave the list out if they are unavailable.
     """
     return tuple(ballot_id for ballot_id in ballot_list.ids if ballot_id not in ballots)
 
@@ -230,9 +229,9 @@ def select_ballots(
 
 
 def _get_supporting_ballots(ballots: list[BallotRef]) -> dict[bytes, list[bytes]]:
-    """Map each of a voter's ballots to those that support it: itself and later ones that reference it.
+    """Map each of a voter's ballot IDs to a list of that ID and those of later ballots that name it as replaced.
 
-    Runs in linear time, because a Byzantine teller may list thousands of ballots from one voter.
+    Runs in linear time, because a malicious teller may list thousands of ballots from one voter.
     """
     supporters = {ballot.ballot_id: [ballot.ballot_id] for ballot in ballots}
     orders = {ballot.ballot_id: ballot.order for ballot in ballots}
@@ -244,7 +243,7 @@ def _get_supporting_ballots(ballots: list[BallotRef]) -> dict[bytes, list[bytes]
 
 
 def support_threshold(teller_count: int) -> int:
-    """Return how many tellers must list a ballot: one more than may be faulty, so that at least one is honest."""
+    """Return how many tellers must confirm that a ballot arrived in time, so that at least one of them is honest."""
     return (teller_count - 1) // 3 + 1
 
 

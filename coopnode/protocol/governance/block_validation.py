@@ -1,7 +1,7 @@
 """Validation of consensus blocks and finality certificates (blocks with the votes that make them irreversible).
 
-Only empty blocks may follow a block that changes the tellers until it is finalized; the new tellers then continue from
-it. If the tellers stop responding, members can replace them by signing *reconvene calls*. See
+After a block changes the tellers, only empty blocks are allowed until it is final. The new tellers then build on it. If
+the tellers stop responding, members can replace them by signing requests, known as *reconvene calls*. See
 protocol/spec/consensus.md.
 """
 
@@ -61,9 +61,10 @@ def execute_block(
     actions: Sequence[Action],
     block_context: BlockContext,
 ) -> CoopState:
-    """Apply scheduled effects and `actions`. The returned state still has the parent's block ID.
+    """Return the co-op state after a block's time-triggered changes and `actions`, without updating its block ID.
 
-    Raises ProtocolError for an invalid action, or (bad_action) for any action during a teller change.
+    Raises ProtocolError for an invalid action, or (bad_action) for any action while a change of tellers is not yet
+    final.
     """
     state = replace(before, slot=slot, time_ms=time_ms, new_identity_statements=())
     if has_teller_change(before, base_state):
@@ -107,8 +108,8 @@ def build_block(
 def verify_certificate(certificate: FinalityCertificate, before: CoopState, block_context: BlockContext) -> CoopState:
     """Verify a finality certificate (blocks and the votes that finalize them) and return the new co-op state.
 
-    Empty blocks after a teller change only serve to finalize it and do not affect the result. Raises ProtocolError
-    (not_enough_finals), or for an invalid block, vote or call to replace the tellers.
+    Empty blocks that follow a change of tellers do not affect the result. Raises ProtocolError if there are too few
+    votes (not_enough_finals), or if a block, a vote or a request to replace the tellers is invalid.
     """
     block_context = block_context.for_finalized_blocks()
     state = after = base_state = before
@@ -137,9 +138,10 @@ def verify_certificate(certificate: FinalityCertificate, before: CoopState, bloc
 
 
 def find_reconvene_index(certificate: FinalityCertificate) -> int | None:
-    """Return the index of the first block in a finality certificate that replacement tellers made, or None.
+    """Return the index of the first block in a finality certificate that was made by replacement tellers, or None.
 
-    Members replace unresponsive tellers by signing calls, which name the last block of the old tellers.
+    Members can replace unresponsive tellers. Their signed requests (`certificate.calls`) name the old tellers' last
+    block.
     """
     if not certificate.calls:
         return None
@@ -181,9 +183,9 @@ def apply_reconvene(
 ) -> CoopState:
     """Return the co-op state after more than two thirds of the active members replace unresponsive tellers.
 
-    `calls` are their signed requests, which must name the latest block of `before`. Members who sent none become
-    dormant (lose their vote). Raises ProtocolError (wrong_parent, not_entitled, not_enough_finals, wrong_time), or for
-    an invalid signature.
+    `calls` are the members' signed requests to do so. Each must name the latest block of `before`. Members who sent
+    none lose their vote. Raises ProtocolError (wrong_parent, not_entitled, not_enough_finals, wrong_time), or for an
+    invalid signature.
     """
     call_times_ms: dict[bytes, int] = {}
     for call in calls:

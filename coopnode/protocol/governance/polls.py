@@ -85,7 +85,7 @@ class PollState:
 
     @cached_property
     def question(self) -> PollQuestion:
-        """The parameters passed to the voting method."""
+        """The settings needed to count the ballots, such as the voting method and the number of options and seats."""
         fields = self.proposal.fields
         return PollQuestion(
             fields["method"],
@@ -109,7 +109,7 @@ class PollState:
 
     @property
     def is_interim_count(self) -> bool:
-        """Whether the next count is an interim one before closing, used to detect a late change of result."""
+        """Whether the next ballot count is held shortly before closing, to detect a late change of result."""
         is_allowed = self.count_index == 0 and self.extension_ms > 0 and not self.proposal.fields["hidden"]
         return is_allowed and self.closes_at_ms - self.extension_ms > self.opens_at_ms
 
@@ -171,9 +171,9 @@ class PollTally:
 
 
 def draw_tie_break_order(seed: bytes, option_count: int) -> tuple[int, ...]:
-    """Return the option indexes in tie-break order.
+    """Return a poll's option indexes in a pseudorandom order, used to break ties.
 
-    `seed` is the ID of the parent of the opening block, which is public and not chosen by any candidate.
+    `seed` is the ID of the block before the one that opened the poll. It is public and not chosen by any candidate.
     """
     return tuple(
         sorted(range(option_count), key=lambda option: hashlib.sha256(seed + option.to_bytes(4, "big")).digest())
@@ -231,9 +231,9 @@ def tally_ballots(poll: PollState, ballots: Iterable[SignedStatement]) -> PollTa
 
 
 def advance_poll(poll: PollState, tally: PollTally, now_ms: int) -> tuple[PollState, PollResult | None]:
-    """Return the poll after the tellers' official count, and its result if it has ended.
+    """Return the poll updated with the tellers' official count, and its result or None if it has not ended.
 
-    A poll that passed ends only at `enact_at_ms`, when it takes effect.
+    A poll that passes does not end here. It ends later, when it takes effect at `enact_at_ms`.
     """
     last_count = InterimResult(tally.has_quorum, tally.is_passed, tally.count.chosen, tally.count.voters)
     counted = replace(poll, count_index=poll.count_index + 1, last_count=last_count)

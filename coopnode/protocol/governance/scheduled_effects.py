@@ -62,7 +62,7 @@ def _restore_voting_rights(state: CoopState) -> CoopState:
 def _end_terms(state: CoopState) -> CoopState:
     """Remove elected officers whose term has ended or who are no longer members.
 
-    The most senior members replace elected tellers, so the teller set is never empty.
+    When the tellers' term ends, the longest-serving members take over, so there are always tellers.
     """
     if 0 < state.elected_until_ms <= state.time_ms:
         state = state.with_elected((), 0)
@@ -78,8 +78,7 @@ def _end_terms(state: CoopState) -> CoopState:
 def _remove_expired_attestations(state: CoopState) -> CoopState:
     """Remove expired attestations (confirmations that a member meets a membership criterion).
 
-    Expiry alone never triggers a new block. One call per block is enough, because the attestations that a block adds
-    have not expired.
+    Called once per block. No block is made just because an attestation has expired.
     """
     if all(attestation.until_ms > state.time_ms for entries in state.attested.values() for attestation in entries):
         return state

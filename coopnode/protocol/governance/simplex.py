@@ -35,18 +35,18 @@ def quorum_size(teller_count: int) -> int:
 def can_store_proposal(stored_count: int, accept_count: int, teller_count: int) -> bool:
     """Return whether to store another block proposal for a consensus round that already has `stored_count`.
 
-    The limit stops a Byzantine leader from flooding nodes. A proposal is exempt once more tellers have accepted it than
-    may be faulty, so one that a quorum accepted is always stored eventually. Each honest teller accepts only one
-    proposal, so at most `teller_count` are exempt.
+    The number per round is limited so that a malicious teller cannot flood nodes. The limit does not apply if
+    `accept_count` tellers are enough to include an honest one, so a proposal that a quorum accepted is always stored
+    eventually.
     """
     return stored_count < MAX_PROPOSALS_PER_SLOT or accept_count > max_faulty(teller_count)
 
 
 def can_store_vote(has_block: bool, stored_count: int) -> bool:
-    """Return whether to store a consensus vote. Votes for blocks that we do not have are limited.
+    """Return whether to store a consensus vote. Only a few votes for blocks that we lack are stored.
 
-    `stored_count` is the number of stored votes with the same teller, kind and round. Dropped votes are gossiped again,
-    so they count once the block has arrived.
+    `stored_count` is the number of stored votes with the same teller, kind and round. Peers send dropped votes again,
+    so they can be stored once the block has arrived.
     """
     return has_block or stored_count < MAX_PROPOSALS_PER_SLOT
 
@@ -84,10 +84,11 @@ class BlockProposal:
 
 @dataclass(frozen=True, slots=True)
 class FinalizedChain:
-    """Newly finalized blocks. `block_ids` are to be appended in order; the last one is in `slot`.
+    """Newly finalized blocks. Append `block_ids` in order; the last one is from consensus round `slot`.
 
-    `signers` voted final for the last block of `block_ids + trailing_ids`. `trailing_ids` are the empty blocks after a
-    teller change. They are discarded, and the new tellers start at `slot + 1`.
+    If the tellers changed, `trailing_ids` are empty blocks made only to finalize that change. Discard them; the new
+    tellers start at round `slot + 1`. `signers` are the tellers who voted to finalize the last of `block_ids +
+    trailing_ids`.
     """
 
     slot: int
@@ -224,7 +225,7 @@ class SimplexConsensus:
 
     @property
     def slot(self) -> int:
-        """The current consensus round: the first one after the latest finalized block that has not ended."""
+        """The number of the current consensus round, which is the earliest one that has not ended."""
         return self._slot
 
     @property
@@ -273,10 +274,10 @@ class SimplexConsensus:
     def next_vote(
         self, now_ms: int, *, is_pending: bool, can_accept: Callable[[bytes], bool] | None = None
     ) -> ConsensusVote | None:
-        """Return the next vote to sign, or None. Sign and persist it, call `add_vote`, send it and repeat.
+        """Return the next vote to cast, or None. Sign and persist it, call `add_vote`, send it and repeat.
 
-        Call after every input and at `next_deadline`. `now_ms` is monotonic. `is_pending` says that actions are waiting
-        for a block. `can_accept` can hold back valid blocks, for example those dated in the future.
+        Call after every input and at `next_deadline`. `now_ms` is monotonic. `is_pending` is true if there are changes
+        waiting to go into a block. `can_accept` may return False for a block ID to postpone accepting that block.
         """
         self._deadline_ms = None
         own_bit = self._own_bit
@@ -307,14 +308,14 @@ class SimplexConsensus:
         return None
 
     def next_deadline(self) -> int | None:
-        """Return when to call `next_vote` and `can_propose` again if no input arrives."""
+        """Return the time at which to call `next_vote` and `can_propose` again if no input arrives, or None."""
         return self._deadline_ms
 
     def can_propose(self, now_ms: int, *, is_pending: bool) -> bool:
         """Return whether to propose a block in the current round. Call after `next_vote` returns None.
 
-        The block is empty if no actions are waiting or the tellers are about to change. An empty block only serves to
-        finalize its ancestors, so it is delayed to give their own final votes time to arrive.
+        With nothing to record, or while the tellers are changing, only an empty block can be proposed. It serves only
+        to finalize earlier blocks, so it is delayed in case they become final without it.
         """
         slot_state = self._slots[self._slot]
         if not self._is_ready_to_lead(slot_state):
@@ -383,7 +384,7 @@ class SimplexConsensus:
         return slot_state.skip_voters.bit_count() >= self._quorum
 
     def _is_justified(self, proposal: BlockProposal) -> bool:
-        """Return whether a quorum has accepted or finalized a proposal's parent, and skipped every round in between."""
+        """Return whether a quorum has accepted a proposed block's parent and voted to skip every round since then."""
         slot = self._finalized_slot
         if proposal.parent != self._finalized_id:
             parent = self._proposals.get(proposal.parent)
@@ -413,7 +414,7 @@ class SimplexConsensus:
         )
 
     def _has_timed_out(self, slot_state: _SlotState, now_ms: int, is_pending: bool) -> bool:
-        """Run the current round's timer while there is work to do, and return whether it has expired."""
+        """Return whether the current consensus round has timed out. Its timer runs only while there is work to do."""
         # A notarized but unfinalized block counts as work: its final votes may never arrive, and the next block
         # finalizes it. Votes count only from more than f tellers, or one Byzantine teller could keep the rest busy
         # forever.

@@ -252,11 +252,11 @@ class CoopState:
         )
 
     def get_voting_start_ms(self, newcomer: MemberEntry) -> int:
-        """Return when a newcomer gains voting rights.
+        """Return the time at which a new member gains voting rights.
 
-        The waiting period stops a group from joining just to win a vote or control consensus. It is never longer than
-        the time between the second member's admission and the newcomer's. Otherwise a sole founder would decide alone
-        for the first month.
+        The waiting period stops a group from joining just to win a vote. It is capped at the co-op's age when the
+        member joined, counted from the second member's admission, so that a sole founder does not decide alone at
+        first.
         """
         coop_age_ms = newcomer.since_ms - self.members.second_member_since_ms
         return newcomer.since_ms + min(parameters.get_int_parameter(self.policy, "wait_ms"), coop_age_ms)
@@ -386,7 +386,10 @@ _TABLE_ENCODERS: dict[str, Callable[[Any, Any], tuple[bytes, bytes]]] = {
 
 
 def count_teller_seats(active_count: int, configured_seats: int) -> int:
-    """Return the number of tellers: all active members up to six, and otherwise 4, 7, 10 or 13."""
+    """Return the number of tellers. In a co-op with up to six active members, all of them are tellers.
+
+    Larger co-ops have 4, 7, 10 or 13, depending on their size and `configured_seats`.
+    """
     if active_count <= MAX_MEMBERS_ALL_TELLERS:
         return active_count
     return max(size for size in TELLER_SEATS if size <= max(TELLER_SEATS[0], min(active_count, configured_seats)))

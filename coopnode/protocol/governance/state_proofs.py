@@ -274,7 +274,7 @@ class StateProofVerifier:
             raise ProtocolError(RejectionReason.NOT_ENOUGH_FINALS, detail)
 
     def _is_valid_vote(self, final: SignedStatement) -> bool:
-        """Return whether a teller's vote is signed with the key last proved for that teller, or a later key."""
+        """Return whether a teller's vote is signed with their latest key verified so far, or with a newer one."""
         log = self._identity_logs.get(final.member_id, ())
         recorded = next(
             (statement for statement in log if statement.statement_id == self.recorded_identities.get(final.member_id)),

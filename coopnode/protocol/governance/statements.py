@@ -1,9 +1,8 @@
 """Statements: individually signed messages, such as proposals and ballots, that all nodes gossip and store.
 
-Every statement is a map with `v`, `kind`, `member`, `epoch` (the author's key and restore counter) and `revision`,
-signed with its kind as the domain. Each has a *slot*, a key for its subject that is unrelated to consensus slots. In a
-slot the highest (epoch, revision) wins, so authors can correct a statement without growing the set. See
-protocol/spec/gossip.md.
+Each statement has a *slot*, a key derived from its kind, author and subject (unrelated to consensus slots). Only the
+newest statement per slot is kept, so an author can correct one by replacing it. Versions are compared by `epoch`, which
+rises when the author changes keys or restores a backup, and then by `revision`. See protocol/spec/gossip.md.
 """
 
 from __future__ import annotations
@@ -91,7 +90,7 @@ SLOT_BY_ID = "id"
 
 @dataclass(frozen=True, slots=True)
 class StatementSchema:
-    """The fields of one kind of signed statement, and which of them identify the statement that it replaces."""
+    """The fields of one kind of signed statement. `slot_fields` identify its subject; the newest per subject wins."""
 
     required: Mapping[str, validation.FieldValidator]
     slot_fields: tuple[str, ...] = ()
@@ -256,7 +255,7 @@ class SignedStatement:
 
 
 def compute_slot(kind: str, member_id: bytes, *values: Any) -> bytes:
-    """Return the key (slot) under which a newer statement replaces an older one, from its kind, author and subject."""
+    """Hash a signed statement's kind, author and subject into its slot key. Only the newest per key is kept."""
     return hashlib.sha256(encode([kind, member_id, *values])).digest()
 
 
@@ -306,8 +305,8 @@ def verify_statement(statement: SignedStatement, coop_id: bytes, identity: Membe
 def check_statement_supersedes(new: SignedStatement, current: SignedStatement | None) -> None:
     """Raise ProtocolError unless the signed statement `new` is a newer version than `current`.
 
-    The reason is superseded for an older or identical statement, and equivocation for different content at the same
-    version (epoch and revision).
+    The error's reason is `superseded` if `new` is older or identical. It is `equivocation` if the two have the same
+    version but different content.
     """
     if current is None or new.order > current.order:
         return

@@ -125,9 +125,9 @@ def encrypt_envelope(
 ) -> MessagePacket:
     """Encrypt a message for `recipient_id`, whose encryption key is `public_key`.
 
-    `content_key` is 32 random bytes used only for this message. The sender `member_id` is the author, or a member
-    returning a message that its author lost. Pass `receipt` when resending an acknowledged message. Raises
-    ProtocolError (bad_key).
+    `content_key` is 32 random bytes used only for this message. `member_id` is the sender: normally the author, or else
+    a member sending the author a copy that they lost. If the message was already acknowledged, pass its `receipt`.
+    Raises ProtocolError (bad_key).
     """
     hpke_info = encryption.build_hpke_info(coop_id, member_id, recipient_id, message.message_id)
     return sign_packet(

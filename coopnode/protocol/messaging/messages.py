@@ -50,7 +50,7 @@ _CONTENT: tuple[tuple[str, validation.FieldValidator], ...] = (
 
 
 def make_party_id(member_id: bytes, seat: int = 0) -> bytes:
-    """Return the 21-byte ID of a sender or recipient: the member itself (`seat` 0) or one of its node's guests."""
+    """Return the 21-byte ID of a sender or recipient. `seat` is 0 for the member, or a guest's number on their node."""
     if len(member_id) != MEMBER_ID_BYTES:
         raise InternalError("a member ID must be 20 bytes long")
     return member_id + bytes([seat])
@@ -117,8 +117,8 @@ def sign_direct_message(
 ) -> DirectMessage:
     """Create and sign a direct message.
 
-    `read_counts` maps each recipient to the number of their messages read. `private` comes from `encode_private_part`.
-    Raises ProtocolError if the message is invalid or too large, since it may contain user input.
+    `read_counts` maps each recipient to how many of their messages the author has read. `private` is erasable personal
+    data from `encode_private_part`. Raises ProtocolError if the message is invalid or too large.
     """
     parties = sorted(read_counts)
     value = {
@@ -185,9 +185,9 @@ def verify_direct_message(message: DirectMessage, coop_id: bytes, identity: Memb
 
 
 def encode_private_part(private: Mapping[str, Any], salt: bytes) -> bytes:
-    """Encode personal data that can later be erased without invalidating the signature.
+    """Encode the personal data of a direct message so that it can be erased without invalidating the signature.
 
-    The message contains only its hash. `salt` is 16 random bytes that prevent guessing.
+    Only the data's hash is signed. `salt` is 16 random bytes that prevent guessing the data from the hash.
     """
     if len(salt) != SALT_BYTES:
         raise InternalError("the salt must be 16 bytes long")
@@ -227,8 +227,8 @@ def decode_plaintext(content: bytes) -> tuple[DirectMessage, bytes | None]:
 def merge_messages(leading: Sequence[DirectMessage], other: Sequence[DirectMessage]) -> list[DirectMessage]:
     """Merge two parties' direct messages into the order in which the `leading` party processed them.
 
-    Both sequences must be ordered by number, without gaps. Of two concurrent messages, the leading party's comes first,
-    so only the other party ever has to reorder. The result ends before the first message that depends on a missing one.
+    Each sequence must be sorted by message number, without gaps. If two messages crossed in transit, the leading
+    party's comes first. The result stops at the first message whose author had read one that we lack.
     """
     merged: list[DirectMessage] = []
     merged_count = 0

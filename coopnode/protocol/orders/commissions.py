@@ -60,9 +60,9 @@ def get_commission_bp(
 
 
 def calculate_commission_minor(order: OrderState) -> int:
-    """Return the commission on the goods that the buyer keeps, excluding tax and shipping.
+    """Return the storefront's commission on the goods that the buyer keeps, excluding tax and shipping.
 
-    Calculated once per rate and rounded half up.
+    Lines with the same commission rate are summed first, and each result is rounded half up.
     """
     by_rate: defaultdict[int, list[tuple[Mapping[str, Any], int]]] = defaultdict(list)
     for line in order.lines:

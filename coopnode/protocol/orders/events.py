@@ -33,7 +33,7 @@ ORDER_MESSAGE_KIND = "order"
 
 
 class OrderEventKind(StrEnum):
-    """Order events. The first seven are the buyer's, the next ten the seller's, the last two either's."""
+    """The kinds of order event. The buyer sends the first seven, the seller the next ten, and either the last two."""
 
     REQUEST_QUOTE = "request_quote"
     PLACE_ORDER = "place_order"

@@ -168,17 +168,17 @@ class OrderState:
 
     @property
     def exemption_category(self) -> str:
-        """The UNCL 5305 category if the order is wholly or partly tax-free; otherwise ""."""
+        """The tax category code (UNCL 5305) if the order is wholly or partly tax-free; otherwise ""."""
         quote = self.quote or {}
         return EXPORT if quote.get("export") else str(quote.get("tax_exemption", ""))
 
     def get_side(self, author: bytes) -> OrderSide:
-        """Return whether a participant's ID is that of the order's buyer or its seller."""
+        """Return the side, buyer or seller, that the participant `author` takes in this order."""
         return OrderSide.BUYER if author == self.buyer else OrderSide.SELLER
 
 
 def compute_quote_total(quote: EventBody, method_index: int) -> OrderTotal:
-    """Return a quote's total with one of its shipping methods. An order must state this total."""
+    """Return a quote's total with the chosen shipping method. The buyer must repeat this total when ordering."""
     return compute_total(((line, line["quantity"]) for line in quote["lines"]), quote["shipping_methods"][method_index])
 
 

@@ -30,7 +30,7 @@ from coopnode.protocol.orders.transitions import OrderSide, OrderStatus, StatusR
 
 
 def reduce_order(messages: Sequence[DirectMessage]) -> OrderState:
-    """Build an order from its messages, given in the order that both sides agree on. The first must be the buyer's.
+    """Build an order's state from its messages, in the sequence that both sides agree on. The buyer's comes first.
 
     Raises ProtocolError (not_a_party) if the first message has more than one recipient.
     """

@@ -87,8 +87,8 @@ def describe_head_mismatch(head: SignedHead, records: int, size: int) -> str | N
 class TrieSync:
     """Walks a catalog's Merkle trie from the signed root and fetches the subtrees that differ from the local copy.
 
-    Send `next_requests` and pass each response to `receive` until `is_done`. `local` summarizes the collections stored
-    here; `collection_filter` selects those to replicate.
+    Send `next_requests` and pass each response to `receive` until `is_done`. A catalog has one trie per collection
+    (record type). `local` summarizes our copy of each, and `collection_filter` selects those to download.
     """
 
     def __init__(
@@ -123,9 +123,9 @@ class TrieSync:
 
     @property
     def missing_count(self) -> int:
-        """Number of records under the outstanding prefixes, for progress display.
+        """Estimated number of catalog records still to be downloaded, for progress display.
 
-        This is an estimate until the end, because a malicious peer can shift counts between subtrees.
+        The counts come from peers, so a malicious peer can distort the estimate.
         """
         return self._missing_count
 

@@ -52,9 +52,9 @@ def should_reconcile(
 ) -> bool:
     """Return whether to sync with a peer by comparing whole ID sets instead of fetching its recent changes.
 
-    Comparing pays off if we hold many gossip items and the checkpoint, our saved position in the peer's changes, is
-    invalid or old. It is old if `arrived_count`, the number of items received since it was saved, is high: the peer's
-    changes would mostly repeat those. A node that was offline has a low count and so uses the checkpoint.
+    Comparing is cheaper if we hold many gossip items and `checkpoint`, our position in the peer's change log, is
+    invalid or stale. It is stale if we have received many items since saving it (`arrived_count`), because the peer's
+    changes would mostly repeat them.
     """
     is_stale = checkpoint is None or checkpoint[0] != peer_nonce or arrived_count > RECON_AFTER_ITEMS
     return is_stale and item_count > RECON_MIN_ITEMS
@@ -64,7 +64,7 @@ class CatchUpExchange:
     """Fetches the gossip items that one peer has and we lack.
 
     Send `next_requests` and pass each response to `receive` until `is_done`. `frontier` is the hash of our item IDs.
-    `ids` are all of those IDs if `should_reconcile`, else None. `salt` is 16 random bytes.
+    Pass the IDs themselves as `ids` if `should_reconcile` returned True, and otherwise None. `salt` is 16 random bytes.
     """
 
     def __init__(

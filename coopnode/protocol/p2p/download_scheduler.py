@@ -65,10 +65,10 @@ class _PeerWindow(Generic[ConnectionT]):
 
 
 class RequestScheduler(Generic[ConnectionT]):
-    """Assigns the requests of one trie sync to peers.
+    """Distributes the requests of one catalog download (a `TrieSync`) among peers.
 
-    Call `refill` while the sync is not in use, and send what `assign_requests` returns. Complete each assignment once,
-    with `on_response` (followed by `mark_processed`) or `remove_peer`.
+    Call `refill` to queue new requests, then send what `assign_requests` returns. Report each response with
+    `on_response` and then `mark_processed`, or call `remove_peer` if the peer is gone.
     """
 
     def __init__(self, sync: TrieSync) -> None:
@@ -98,7 +98,9 @@ class RequestScheduler(Generic[ConnectionT]):
             self.requeue(assignment.request)
 
     def requeue(self, request: TrieRequest) -> None:
-        """Put a failed request at the front of the queue, unless it is no longer needed or another peer also has it."""
+        """Put a failed request at the front of the queue, unless it is no longer needed or was also sent to another
+        peer.
+        """
         others = [assignment for assignment in self._get_assignments() if assignment.request is request]
         for assignment in others:
             assignment.is_hedged = False
@@ -106,13 +108,13 @@ class RequestScheduler(Generic[ConnectionT]):
             self._ready.appendleft(request)
 
     def refill(self) -> None:
-        """Queue the trie sync's new requests. Do not call while the sync is processing a response."""
+        """Queue new requests from the `TrieSync`. Do not call while it is processing a response."""
         self._ready.extend(self._sync.next_requests())
 
     def assign_requests(self, now_ms: int) -> list[RequestAssignment[ConnectionT]]:
         """Return the requests to send now, spread evenly over the peers.
 
-        Stalled peers get new requests only if all peers are stalled.
+        A peer with an overdue response gets new requests only if every peer has one.
         """
         assignments: list[RequestAssignment[ConnectionT]] = []
         responsive = {
@@ -151,12 +153,12 @@ class RequestScheduler(Generic[ConnectionT]):
         return sum(peer.is_stalled(now_ms) for peer in self._peers.values())
 
     def next_stall_ms(self, now_ms: int) -> int | None:
-        """Return when the next request becomes overdue, or None."""
+        """Return the next time at which an unanswered request becomes overdue, or None."""
         deadlines = [assignment.sent_at_ms + HEDGE_AFTER_MS for assignment in self._get_assignments()]
         return min((deadline for deadline in deadlines if deadline > now_ms), default=None)
 
     def next_deadline(self) -> int | None:
-        """Return when a slow request can next be sent to an idle peer as well, or None."""
+        """Return the earliest time at which to resend a slow request to a second, idle peer; None if there is none."""
         unhedged = self._get_unhedged()
         has_idle_peer = any(not peer.in_flight for peer in self._peers.values())
         return (

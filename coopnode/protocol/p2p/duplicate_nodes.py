@@ -1,7 +1,7 @@
 """Detection of duplicate nodes that use the same member identity.
 
-The evidence is a handshake signed with the member's own key, so the reporting peer need not be trusted. The caller must
-rule out earlier instances of the same node. See protocol/spec/gossip.md.
+A peer reports a duplicate by forwarding its handshake, which is signed with the member's own key and so cannot be
+forged. The caller must check that the handshake is not from an earlier run of this node. See protocol/spec/gossip.md.
 """
 
 from __future__ import annotations

@@ -72,7 +72,7 @@ def validate_trie_node(value: Any, name: str) -> None:
 def make_ranges_validator(*payloads: validation.FieldValidator) -> validation.FieldValidator:
     """Return a validator for the key ranges of set reconciliation: `[bound, mode, payload]` rows, ascending by bound.
 
-    `payloads` is indexed by mode.
+    `payloads[mode]` validates a row's payload.
     """
     rows = validation.array(
         validation.tuple_of(

@@ -82,9 +82,10 @@ class AuthMessage:
 
 @dataclass(frozen=True, slots=True)
 class StatusMessage:
-    """First message of an open session: the sender's latest block and its versions of the recipient's catalogs.
+    """First message after the handshake: the sender's latest block and which versions of the recipient's catalogs it
+    has.
 
-    `replica` says how much of others' catalogs the sender stores; nodes that store everything may omit it.
+    `replica` says how much of other members' catalogs the sender stores. It defaults to everything.
     """
 
     slot: int
@@ -168,10 +169,10 @@ class DeltaRequest:
 
 @dataclass(frozen=True, slots=True)
 class DeltaResponse:
-    """The responder's signed version (`head`) of a catalog, and the changes that lead to it.
+    """The responder's signed version (`head`) of a catalog, and the changes (`segments`) that lead to it.
 
-    Each segment is `[rev, [[collection, deflated body], ...]]`. Without segments the requester must sync by comparing
-    Merkle tries. Without a head the responder does not have the catalog.
+    Each segment is `[revision, [[collection, deflated body], ...]]`. If there are none, the requester must sync by
+    comparing Merkle tries. `head` is None if the responder does not have the catalog.
     """
 
     request: int
@@ -187,7 +188,10 @@ class DeltaResponse:
 
 @dataclass(frozen=True, slots=True)
 class TrieRequest:
-    """Request for a catalog's Merkle trie nodes at `prefixes`. An empty collection name lists the collections."""
+    """Request for the Merkle trie nodes at `prefixes` in one collection (record type) of a member's catalog.
+
+    An empty `collection` asks for the list of collections instead.
+    """
 
     request: int
     member_id: bytes
@@ -273,7 +277,10 @@ class PongMessage:
 
 @dataclass(frozen=True, slots=True)
 class DuplicateNodeMessage:
-    """Warning that another live node, `instance`, uses the recipient's identity. `proof` is its handshake."""
+    """Warning that another running node uses the recipient's identity.
+
+    `instance` is that node's random process ID, and `proof` is its signed handshake.
+    """
 
     instance: bytes
     proof: bytes = b""
@@ -308,10 +315,10 @@ class ReconcileRequest:
 
 @dataclass(frozen=True, slots=True)
 class ReconcileResponse:
-    """Response to a set reconciliation request: the key ranges or their subranges, and the responder's cursor.
+    """Response to a set reconciliation request, which compares two nodes' gossip item IDs range by range.
 
-    Each range is skipped, fingerprinted, listed by ID, or given as `[IDs the requester lacks, keys the responder
-    lacks]`.
+    For each key range it gives nothing, a fingerprint, a list of IDs, or `[IDs the requester lacks, keys the responder
+    lacks]`. `cursor` is the responder's current position in its change log.
     """
 
     request: int

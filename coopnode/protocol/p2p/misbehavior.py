@@ -62,11 +62,10 @@ def classify_bad_signature(
 ) -> PeerVerdict:
     """Decide whether a peer misbehaved by relaying an object whose signature we rejected.
 
-    `log` holds all known key changes of the object's author, including conflicting ones. `has_peer_log` says whether it
-    includes those known to the peer. `epoch` is the object's counter that selects the author's key.
-
-    The peer is excused if any key in `log` verifies the signature, since the peer may know different key changes. If
-    `epoch` selects the author's first key, no other key is possible, so a failure proves misbehavior.
+    `log` holds the author's key changes that we know, including conflicting ones. The peer is excused if any of those
+    keys verifies the signature. Otherwise it is at fault if it cannot know of another key: either `has_peer_log` says
+    that `log` includes all that it knows, or the object's `epoch` selects the author's first key. In any other case it
+    is only suspect.
     """
     log = list(log)
     for key in {statement.key for statement in log}:

@@ -73,10 +73,9 @@ def is_evaluation_complete(stats: LinkStats, now_ms: int) -> bool:
 def select_peer_to_rotate(
     stats_by_peer: Mapping[bytes, LinkStats], connections: Mapping[bytes, OverlayConnection], now_ms: int
 ) -> bytes | None:
-    """Return an outbound peer to replace because it relays nothing, or None.
+    """Return one outbound peer to replace because it has relayed no new gossip, or None.
 
-    Peers are replaced one at a time. This can also hit an honest peer that learns everything from us, which then simply
-    finds another connection.
+    An honest peer that gets all its gossip from us may be chosen too. It then simply connects elsewhere.
     """
     for peer, stats in sorted(stats_by_peer.items()):
         connection = connections.get(peer)

@@ -108,7 +108,7 @@ class PlumtreeBroadcast(Generic[ConnectionT]):
             self._start_fast_repair(now_ms)
 
     def mark_suspect(self, connection: ConnectionT, now_ms: int) -> None:
-        """Mark a connection as unresponsive, so that gossip is not awaited from it until it sends something again."""
+        """Mark a connection as unresponsive. Until it sends something again, we do not wait for gossip from it."""
         link_state = self._links.get(connection)
         if link_state is not None and not link_state.suspect:
             link_state.suspect = True
@@ -142,8 +142,8 @@ class PlumtreeBroadcast(Generic[ConnectionT]):
     ) -> list[ConnectionT]:
         """Forward a new, persisted gossip item and return the connections that now have something to send.
 
-        `sender` is None for our own items, which are pushed in full on all connections. Items that were not `pushed`
-        came from anti-entropy and are only announced, because other nodes are catching up too.
+        `sender` is None for our own items, which are sent in full to every peer. Pass `pushed=False` for an item
+        fetched while catching up with a peer; only its ID is then announced.
         """
         short_id = item.item_id[:SHORT_ID_BYTES]
         missing = self._missing.pop(short_id, None)

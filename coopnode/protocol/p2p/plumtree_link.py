@@ -72,7 +72,8 @@ class PlumtreeLink:
     def make_lazy(self) -> list[bytes]:
         """Switch to announcing gossip items instead of sending them in full.
 
-        Remove the queued items, except those that must be sent in full, and return their short IDs.
+        Dequeue the waiting items and return their short IDs for announcing. Items queued with `force_eager` stay
+        queued.
         """
         self.eager, self.score = False, 0
         slots = [slot for slot, (_, force_eager) in self.queue.items() if not force_eager]

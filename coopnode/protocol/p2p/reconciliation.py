@@ -95,9 +95,10 @@ def _shortest_separator(left: bytes, right: bytes) -> bytes:
 
 
 class SetReconciler:
-    """Initiator of a reconciliation. Send `next_requests` and pass responses to `receive` until `is_done`.
+    """The initiator's side of set reconciliation, which finds the IDs that only we or only the peer hold.
 
-    If it is not done and has no requests left or in flight, it has hit a limit that no honest peer reaches.
+    Send `next_requests` and pass responses to `receive` until `is_done`. If it runs out of requests before then, the
+    peer has misbehaved and exhausted the request limit.
     """
 
     def __init__(self, ids: Iterable[bytes], salt: bytes) -> None:
@@ -180,7 +181,7 @@ class SetReconciler:
     def _process_difference(
         self, difference: SetDifference, lower: bytes, upper: bytes, payload: RangeRow, local_keys: list[bytes]
     ) -> None:
-        """Record which IDs in a key range only one side holds, as the peer computed from the list that we sent."""
+        """Record the IDs in a key range that only one side holds, from the peer's reply to our list of IDs."""
         remote = self._parse_remote_ids(lower, upper, payload[0])
         needed = _split_fixed(payload[1], RECON_KEY_BYTES)
         if not set(needed) <= set(local_keys):

@@ -55,10 +55,10 @@ class RecognizedSale:
 def derive_order_sales(
     thread_id: bytes, messages: Sequence[DirectMessage], fee_at: Callable[[int], int]
 ) -> list[RecognizedSale]:
-    """Return the sales and returns that an order's messages give rise to. Pass the messages in their agreed order.
+    """Return the sales and returns that result from an order's messages, given in the sequence both sides agree on.
 
-    *fee_at* returns the co-op's lowest sales fee during the day before a timestamp; a seller cannot quote a lower fee.
-    It is called with the latest timestamp of any message up to the quote, so backdating only the quote has no effect.
+    *fee_at* returns the minimum co-op fee rate for a quote made at a given time. The time passed is the latest
+    timestamp of any message up to the quote, so a seller gains nothing by backdating the quote.
     """
     sales: list[RecognizedSale] = []
     order: OrderState | None = None
@@ -115,9 +115,9 @@ def derive_order_sales(
 
 
 def derive_commission_sales(thread_id: bytes, messages: Iterable[DirectMessage]) -> list[RecognizedSale]:
-    """Return the amounts for the monthly billing statement that result from an order's commission messages.
+    """Return what a seller owes a storefront for one order, as sales by the storefront to the seller.
 
-    A commission is a service sold by the storefront, so it has a billed amount but no goods and no fee.
+    These sales only add an amount to the monthly billing statement. They have no goods and incur no co-op fee.
     """
     sales: list[RecognizedSale] = []
     billed_minor = 0

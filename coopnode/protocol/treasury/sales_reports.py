@@ -1,9 +1,8 @@
-"""Members' monthly sales accounts and their reconciliation.
+"""Members' monthly sales reports, and cross-checking them against each other.
 
-A member publishes one record per month, currency and counterparty in its members-only catalog. A *trade* is all that
-one member sold to another in a month and currency. Both report it, so an omission is exposed by the counterparty, which
-holds the signed messages. A *share* is an order by which a member takes part of a group buy from its organizer. See
-protocol/spec/treasury.md.
+Each member publishes their totals per month, currency and counterparty, visible to members only. Seller and buyer both
+report every sale, so each exposes the other's omissions. Here, a *trade* is everything that one member sold to another
+in one month and currency. A *share* is a participant's order in a group buy. See protocol/spec/treasury.md.
 """
 
 from __future__ import annotations
@@ -91,7 +90,7 @@ NOT_BILLED = BilledAmounts()
 
 @dataclass(frozen=True, slots=True)
 class GroupBuyFees:
-    """The co-op's fees related to group buys between two members in one month."""
+    """The co-op's fees on one month's group buy orders between two members."""
 
     sold_minor: int = 0
     """The fee that the group buy shares sold would incur as ordinary sales."""
@@ -140,7 +139,10 @@ class AccountEntry:
 
 
 def parse_account_key(key: bytes) -> AccountKey:
-    """Parse an account record's key into month, currency and counterparty. Raises ProtocolError (record_key)."""
+    """Parse the key of a member's published sales totals into month, currency and counterparty.
+
+    Raises ProtocolError (record_key).
+    """
     month, _, rest = key.decode("ascii", "replace").partition("/")
     currency, _, counterparty = rest.partition("/")
     try:
@@ -192,7 +194,7 @@ def sum_billed_amounts(amounts_minor: Iterable[int]) -> BilledAmounts:
 
 
 def build_account_entry(sold: Sequence[SaleAmounts], bought: Sequence[SaleAmounts]) -> AccountEntry:
-    """Return a member's account record for one month's sales to and purchases from one other member."""
+    """Total a member's sales to and purchases from one other member in one month."""
     return AccountEntry(
         _sum_sales(sold),
         _sum_sales(bought),
@@ -304,13 +306,13 @@ def charge_uncovered_shares(
     first: int = 0,
     last: int = MAX_MONTH,
 ) -> AccountReconciliation:
-    """Charge group buy organizers any part of the co-op's fee on their resales that no supplier has covered.
+    """Charge group buy organizers the part of the co-op's sales fee that their suppliers have not covered.
 
-    Resales to participants (shares) are normally free of fees, because the supplier owes the fee on the bulk order.
-    Charging the difference stops ordinary sales from posing as shares. A later bulk purchase reverses the charge.
+    An organizer normally resells to participants free of fees, because the supplier owes the fee on the bulk order. If
+    resales exceed bulk purchases, the organizer pays the difference, so ordinary sales cannot be disguised as group
+    buys. A later bulk purchase reverses the charge.
 
-    *group_buy_rows* holds the monthly totals up to *last* of everyone involved in group buys. Months are accumulated
-    before comparing, so returns of other goods do not increase the charge.
+    *group_buy_rows* must hold the totals of everyone involved in group buys, for every month up to *last*.
     """
     totals, fees = dict(reconciliation.totals), dict(reconciliation.fees)
     cumulative: defaultdict[tuple[bytes, str], MemberTotals] = defaultdict(MemberTotals)
@@ -334,9 +336,9 @@ def _compute_uncovered_fee(totals: MemberTotals) -> int:
 def compare_accounts(accounts: Mapping[bytes, Mapping[AccountKey, AccountEntry]]) -> AccountReconciliation:
     """Compare sellers' and buyers' reports of their monthly sales, and return totals, fees and discrepancies.
 
-    On a mismatch the higher fee is due and the lower amount counts toward patronage refunds, so neither omitting nor
-    inventing a sale pays off. A discrepancy is reported only once both members have published records for that month.
-    Disjoint sets of reports can be compared separately and the results added.
+    If the two reports differ, the higher co-op fee is due, and the lower amount counts toward the members' share of the
+    surplus. Hiding or inventing a sale thus gains nothing. A discrepancy is reported only once both members have
+    reported that month. Disjoint sets of reports can be compared separately and the results added.
     """
     totals: defaultdict[tuple[bytes, str], MemberTotals] = defaultdict(MemberTotals)
     fees: defaultdict[tuple[int, str], int] = defaultdict(int)
@@ -387,7 +389,10 @@ def compare_accounts(accounts: Mapping[bytes, Mapping[AccountKey, AccountEntry]]
 
 
 def detect_mismatches(entry: AccountEntry | None, counterparty_entry: AccountEntry | None) -> tuple[bool, bool]:
-    """Compare two members' reports of their trade with each other; return (sales differ, purchases differ)."""
+    """Compare two members' reports of their trade with each other.
+
+    Return whether they disagree on the first member's sales, and whether they disagree on that member's purchases.
+    """
     mine, theirs = entry or AccountEntry(), counterparty_entry or AccountEntry()
     return (
         _normalize_report(mine.sold, mine.group_buy_fees.sold_minor)

@@ -69,7 +69,7 @@ class MemberStatement:
 
     @property
     def balance_minor(self) -> int:
-        """The amount owed to the member: sales less purchases, credits and the co-op's fee. Negative if they owe."""
+        """The amount owed to the member: sales less purchases and the co-op's fee, after credits. May be negative."""
         return (
             self.sold_minor
             - self.sales_credits_minor
@@ -84,9 +84,9 @@ class MemberStatement:
         return self.balance_minor + self.fee_paid_minor + self.net_paid_minor
 
     def get_settlement_entries(self) -> list[tuple[JournalEntryKind, int]]:
-        """Return the journal entries that settle this statement: the co-op's fee and the money due to or from members.
+        """Return the (kind, amount) treasury journal entries to record when this billing statement is paid.
 
-        A single transfer of `outstanding_minor` covers both.
+        They split the payment of `outstanding_minor` into the co-op's fee and money passed on between members.
         """
         fee_minor = max(0, self.fee_minor - self.fee_paid_minor)
         pass_through_minor = self.outstanding_minor + fee_minor

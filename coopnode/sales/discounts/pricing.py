@@ -1,7 +1,7 @@
 """Apply member discounts to the listings shown to this node's logged-in member.
 
-Guests, API clients and other nodes always see published prices: a CatalogReader applies member prices only if it was
-created with them.
+Guests, API clients and other nodes always see published prices, because their `CatalogReader` is created without
+`MemberPrices`.
 """
 
 from __future__ import annotations
@@ -72,7 +72,7 @@ class MemberPrices:
 
 
 def _build_price_tiers(prices: Sequence[tuple[int, DiscountedPrice]]) -> list[list[int]]:
-    """Return [minimum quantity, unit price] for each point where the price changes."""
+    """Return price tiers as [minimum quantity, unit price], one for each quantity at which the price changes."""
     tiers = []
     for (_, previous), (quantity, price) in pairwise(prices):
         if price.unit_price_minor != previous.unit_price_minor:

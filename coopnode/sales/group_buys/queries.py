@@ -1,7 +1,7 @@
 """Read group buys and find the orders that belong to them.
 
-Group buys have no table. Their state is a replicated record, and their orders share an ID derived from organizer and
-key, so both survive a restore from backup.
+A group buy is stored as a replicated catalog record, not in a database table. Its orders share an ID computed from its
+organizer and record key. Both can therefore be recovered after a restore from backup.
 """
 
 from __future__ import annotations
@@ -45,7 +45,8 @@ class GroupBuyEntry:
 def derive_checkout_id(organizer: bytes, key: str) -> bytes:
     """Return the ID that links a group buy's orders, stored where ordinary orders have their checkout ID.
 
-    Anyone can compute it, but it grants no access: it is shorter than the hash of an access token, so no token matches.
+    Ordinary checkout IDs are hashes of buyers' access tokens. The group buy's ID is shorter, so no token can unlock its
+    orders.
     """
     return hashlib.sha256(b"coopnode/group-buy/v1\0" + organizer + key.encode()).digest()[:16]
 
@@ -59,7 +60,7 @@ def derive_share_id(thread_id: bytes) -> bytes:
 
 
 def get_initial_request(order: OrderState) -> Mapping[str, Any]:
-    """Return the body of an order's first quote request, which names its group buy, if any; {} if it was rejected."""
+    """Return the body of the quote request that started an order, or {} if that request was invalid."""
     first = order.history[0]
     return first.message.body if first.reason is None else {}
 

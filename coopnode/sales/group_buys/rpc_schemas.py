@@ -65,7 +65,7 @@ class GroupBuyList(Struct):
 
 
 class CreatedGroupBuy(PublishResult):
-    """A new group buy."""
+    """The result of starting a group buy."""
 
     group_buy: GroupBuyView
 

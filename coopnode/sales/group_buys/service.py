@@ -74,7 +74,7 @@ class _Share:
 
 
 def handle_share(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
-    """As the organizer, process a participant's order for a share. Returns True if no further handling is needed."""
+    """As a group buy's organizer, process a participant's order. Return True if it needs no further handling."""
     key = queries.get_initial_request(order)[GROUP_BUY]
     group_buy, share_id = (
         queries.get_own_group_buy(mailbox.tx, mailbox.context, key),
@@ -333,7 +333,7 @@ def _build_share_quote(
 
 
 def _load_shares(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> list[_Share]:
-    """Return the participants' orders in a group buy, oldest first. Orders of former members are rejected."""
+    """Return the participants' open orders in a group buy, oldest first. Also rejects those of former members."""
     roster, shares = mailbox.context.require_membership().roster, []
     for row in mailbox.tx.orders.list_group_buy_shares(queries.derive_checkout_id(mailbox.context.member_id, key)):
         if row.status != OrderStatus.REQUESTED or queries.derive_share_id(row.thread_id) not in group_buy.shares:

@@ -114,9 +114,9 @@ class DocumentTotals:
 def compute_net_amounts(
     costs: Sequence[QuotedCost], agreed: Sequence[tuple[TaxCategory, int, int]]
 ) -> tuple[list[int], tuple[TaxSubtotal, ...], int]:
-    """Return the net amount of each cost, the tax subtotals and the rounding amount.
+    """Return the net amount of each quoted line or shipping charge, the tax subtotals and the rounding difference.
 
-    *agreed* holds (category, gross amount, tax amount) for each tax category.
+    *agreed* is the order's total as (category, gross amount, tax amount) for each tax category.
     """
     nets = [cost.amount_minor for cost in costs]
     taxes, rounding_minor = [], 0

@@ -45,7 +45,10 @@ def list_documents(order: OrderState) -> list[tuple[DocumentKind, str]]:
 def build_document(
     order: OrderState, thread_id: bytes, kind: DocumentKind, number: str, seller: DocumentParty, buyer: DocumentParty
 ) -> OrderDocument:
-    """Build one document. *number* is "" for the order and its confirmation. Raises NotFoundError."""
+    """Build one of an order's documents, such as an invoice. Raises NotFoundError.
+
+    *number* is "" for the two unnumbered kinds: the order itself and the order confirmation.
+    """
     if (kind, number) not in list_documents(order):
         label = f"{kind} {truncate_input(number)}".rstrip()
         raise NotFoundError("This order has no document '{name}'.", name=label)
@@ -163,7 +166,11 @@ def _build_invoice(order: OrderState, invoice: OrderInvoice, base: OrderDocument
 
 
 def _infer_exemption_category(order: OrderState, base: OrderDocument) -> str:
-    """Return the tax category for untaxed goods: "out of scope" if the seller has no tax ID, else "exempt" or ""."""
+    """Return the tax category code for an order's untaxed goods.
+
+    It is "out of scope" if the seller has no tax ID and charges no tax, "exempt" if a reason is given, and otherwise
+    "".
+    """
     rates = {*(line.quoted.get("tax_bp") for line in order.lines), (order.shipping_method or {}).get("tax_bp")}
     is_registered = bool(base.seller.vat_id or base.seller.tax_number)
     if not is_registered and (rates == {None} or (base.exemption_reason and rates <= {None, 0})):

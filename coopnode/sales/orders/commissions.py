@@ -1,7 +1,7 @@
-"""Storefront commissions, recorded by both the seller and the storefront.
+"""Commissions that a seller owes to the storefront that referred a buyer. Both members record them.
 
-The rate is part of the signed quote, and the amount follows from the order's state. If the storefront's node did not
-place the order, the seller sends it a message on each change.
+The rate is part of the signed quote, and the amount follows from the order's state. If the order was placed through
+another node than the storefront's, the seller reports each change to the storefront by message.
 """
 
 from __future__ import annotations
@@ -28,10 +28,10 @@ def record_commission(mailbox: MessageBox, thread_id: bytes, order: OrderState) 
 
 
 def report_commission(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
-    """As the seller, report an order's commission to the storefront's owner.
+    """As the seller, report an order's commission to the owner of the storefront that referred the buyer.
 
-    No report is needed if the owner's node placed the order, since it can compute the commission itself. The exception
-    is a commission settled through the co-op's monthly billing statement, whose totals are derived from these reports.
+    Nothing is sent if the owner's node placed the order and so knows the amount. Commissions paid through the co-op's
+    monthly billing are always reported, because billing relies on the reports.
     """
     commission = _get_commission(order, thread_id)
     if commission is None or (commission.curator == get_party_member_id(order.buyer) and not commission.on_statement):

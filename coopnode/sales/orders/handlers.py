@@ -54,7 +54,10 @@ def validate_order_message(message: DirectMessage, first: DirectMessage | None) 
 
 
 def handle_order_thread(mailbox: MessageBox, thread_id: bytes) -> None:
-    """Update the order index after new messages and take any automatic action, or defer that to a periodic task."""
+    """Process an order's new messages: update the order index and take any automatic action.
+
+    If the node is not ready to act, a periodic task retries later.
+    """
     tx, context, now_ms = mailbox.tx, mailbox.context, mailbox.context.env.now_ms()
     thread = mailbox.load_thread(thread_id)
     order = reduce_thread(thread)

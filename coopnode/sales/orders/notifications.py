@@ -1,6 +1,7 @@
 """Decide which order events trigger notifications, and on which channels.
 
-Notifications are only queued here. A count of the other party's processed events prevents duplicate notifications.
+Notifications are queued here and sent elsewhere. To avoid duplicates, each order tracks how many events were already
+handled.
 """
 
 from __future__ import annotations

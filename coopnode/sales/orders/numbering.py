@@ -1,8 +1,8 @@
-"""Gapless numbering for orders, and for invoices and credit notes together.
+"""Gapless order and invoice numbers. Credit notes share the invoices' sequence.
 
-A number is allocated within the transaction. A database restored from backup has a stale counter, so it starts a new
-series with an extra component that identifies the restore ("2027-3-00001"). Messages recovered from peers advance the
-counter of the original series.
+Numbers are allocated inside the caller's transaction. After a restore from backup the counter may be stale, so a new
+series starts whose numbers identify the restore, like the 3 in "2027-3-00001". Messages recovered from peers advance
+the old series' counter.
 """
 
 from __future__ import annotations

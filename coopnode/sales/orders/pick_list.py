@@ -15,7 +15,7 @@ from coopnode.storage.tables.orders import OrderFilter
 
 
 def get_pick_list(tx: Transaction, context: NodeContext, _: GetPickList) -> PickList:
-    """Return the unfulfilled quantities by product, each with its orders from oldest to newest."""
+    """Return the quantity of each product still to be shipped, with the orders that need it, oldest first."""
     mailbox, catalog = MessageBox(tx, context), CatalogReader(tx, context)
     order_filter = OrderFilter(OrderSide.SELLER, statuses=(OrderStatus.ACCEPTED.value,))
     rows = tx.orders.search(order_filter, MAX_ORDER_ROWS, oldest_first=True)

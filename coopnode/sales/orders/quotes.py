@@ -150,7 +150,7 @@ def _build_line(sku: str, listing: Mapping[str, Any], quantity: int) -> QuoteFie
 
 
 def _apply_discount(line: QuoteFields, price: discounts.DiscountedPrice, listing: Mapping[str, Any]) -> QuoteFields:
-    """Return the quote line with the buyer's member discount, if any, applied instead of its price tier."""
+    """Return the quote line priced with the buyer's member discount, if any, instead of a quantity discount."""
     if not price.rule_name:
         return line
     return {name: value for name, value in line.items() if name != "tier_quantity"} | {

@@ -203,7 +203,7 @@ def _get_sold_quantities(order: OrderState) -> Mapping[str, int]:
 
 
 def _get_reservation_expiry(order: OrderState) -> int:
-    """Return when an order's stock reservation expires; 0 if there is none or the goods are sold."""
+    """Return the expiry time of an order's stock reservation; 0 if there is none or the goods are sold."""
     if order.status is OrderStatus.ORDERED:
         return MAX_TIME_MS  # until the seller responds
     if order.status is not OrderStatus.QUOTED or order.quote is None:

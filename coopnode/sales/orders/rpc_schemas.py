@@ -76,7 +76,7 @@ class RequestedItem(Struct):
 
 
 class OrderLineView(OrderLineSchema, frozen=True, kw_only=True):
-    """An order line with its pricing details and the quantities that each action can apply to."""
+    """An order line with its pricing details and the quantities that can still be shipped, invoiced or returned."""
 
     discounts: list[str]
     tier_quantity: int | None

@@ -135,7 +135,7 @@ def require_synced(context: NodeContext) -> None:
 
 
 def _can_honor_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
-    """Return whether the goods are in stock, and the quote has not expired or its terms still apply."""
+    """Return whether the quoted goods are in stock and, if the quote has expired, its terms are unchanged."""
     tx, context = mailbox.tx, mailbox.context
     assert order.quote is not None, "an order can be placed only after a quote"
     terms = SellerTerms(tx, context, context.member_id)

@@ -67,7 +67,7 @@ def apply_attest(action: Action, state: CoopState, block_context: BlockContext) 
 
 
 def apply_key_change(action: Action, state: CoopState, block_context: BlockContext) -> CoopState:
-    """Record a key change, which then takes precedence over any conflicting fork.
+    """Record a member's new signing key in the co-op state, overriding any conflicting key change.
 
     Raises ProtocolError (not_member, unknown_author, not_successor, epoch_not_fenced).
     """
@@ -110,9 +110,9 @@ def apply_reactivate(action: Action, state: CoopState, block_context: BlockConte
 
 
 def apply_teller_return(action: Action, state: CoopState, block_context: BlockContext) -> CoopState:
-    """Record that a teller has returned after a restore from backup.
+    """Record that a teller is back after restoring their node from a backup.
 
-    The teller's signed statement contains a nonce, which shows the teller that this block was made after the restore.
+    The action carries a nonce that the teller signed, so they can tell that the block is newer than the restore.
     """
     statement = _verify_self_statement(action, RETURN, state, block_context)
     return state.with_member(replace(state.members[statement.member_id], since_slot=state.slot))
@@ -121,8 +121,8 @@ def apply_teller_return(action: Action, state: CoopState, block_context: BlockCo
 def _verify_self_statement(action: Action, kind: str, state: CoopState, block_context: BlockContext) -> SignedStatement:
     """Decode and verify a member's signed statement about their own status, such as a request to leave.
 
-    To prevent replay, it must name a past consensus slot (round) no earlier than the member's last status change.
-    Raises ProtocolError (not_member, bad_action).
+    To prevent replay, the statement names a past consensus round, which must not predate the member's last status
+    change. Raises ProtocolError (not_member, bad_action).
     """
     validation.check_fields(action, _SELF_STATEMENT_FIELDS[kind])
     statement = statements.decode_statement_as(action["statement"], kind)
@@ -137,10 +137,10 @@ def _verify_self_statement(action: Action, kind: str, state: CoopState, block_co
 
 
 def apply_evidence(action: Action, state: CoopState, block_context: BlockContext) -> CoopState:
-    """Record that a teller signed conflicting consensus messages. They lose their post and seniority until reelected.
+    """Record that a teller signed conflicting consensus messages. They lose their elected seat and their seniority.
 
     Raises ProtocolError for an invalid signature, or (bad_action) if the messages do not conflict or are not newer than
-    the recorded evidence.
+    the last recorded offense.
     """
     validation.check_fields(action, _EVIDENCE)
     first, second = (statements.decode_statement(action[name]) for name in ("first", "second"))

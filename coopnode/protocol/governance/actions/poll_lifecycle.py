@@ -1,8 +1,8 @@
-"""Actions that open and count polls.
+"""Block actions that open polls and record their ballot counts.
 
-A poll snapshots the electorate, rule, bounds and tie-break order when it opens. A count commits to its ballots by hash
-and to its voters by bitmap. Every node that has the ballots recounts them, so tellers can omit a ballot or be late but
-cannot miscount. See protocol/spec/voting.md.
+A poll's voters and rules are fixed when it opens. A count includes a hash of its ballots and a bitmap of who voted.
+Every node that has the ballots recounts them, so tellers can omit a ballot or be late but cannot miscount. See
+protocol/spec/voting.md.
 """
 
 from __future__ import annotations
@@ -99,9 +99,9 @@ def count_required_seconds(proposal: SignedStatement, state: CoopState) -> int:
 def create_poll(proposal: SignedStatement, state: CoopState) -> PollState:
     """Return the poll that would be opened for a proposal at the time of `state`.
 
-    Appeals against expulsion need no voting right and ignore the poll limits, because the appellant has no other
-    recourse. Raises ProtocolError (too_large; not_entitled; bad_action if already opened or over the limits), or if the
-    effect or method is invalid.
+    An appeal against expulsion is exempt from the limits on open polls, and its author needs no voting right. Raises
+    ProtocolError (too_large; not_entitled; bad_action if already opened or too many polls are open), or if the proposed
+    change or voting method is invalid.
     """
     if len(proposal.signed.body) > MAX_PROPOSAL_BYTES:
         raise ProtocolError(RejectionReason.TOO_LARGE, f"the proposal exceeds {MAX_PROPOSAL_BYTES} bytes")
@@ -132,7 +132,7 @@ def create_poll(proposal: SignedStatement, state: CoopState) -> PollState:
 
 
 def _check_can_propose(proposer: bytes, state: CoopState) -> None:
-    """Require an active proposer within the poll limits, so that one member cannot block all proposals."""
+    """Raise ProtocolError if the proposer is not an active member, or they or the co-op have too many open polls."""
     if not state.is_active(proposer):
         raise ProtocolError(RejectionReason.NOT_ENTITLED, "only an active member can propose")
     own_poll_count = sum(poll.proposal.member_id == proposer for poll in state.polls.values())
@@ -144,10 +144,10 @@ def _check_can_propose(proposer: bytes, state: CoopState) -> None:
 
 
 def apply_count(action: dict[str, Any], state: CoopState, block_context: BlockContext) -> CoopState:
-    """Record the tellers' count of a poll's ballots and apply its consequences.
+    """Record the tellers' count of a poll's ballots, and extend, reopen or decide the poll accordingly.
 
-    Raises ProtocolError (bad_action if this count is not due; wrong_count if the ballots disagree), or if a ballot is
-    invalid.
+    Raises ProtocolError if the count is not due (bad_action), does not match the ballots (wrong_count), or includes an
+    invalid ballot.
     """
     validation.check_fields(action, _COUNT)
     poll = state.polls.get(action["poll"])
@@ -254,10 +254,10 @@ def is_countable(ballot: SignedStatement, poll: PollState, state: CoopState) -> 
 
 
 def _record_participation(state: CoopState, poll: PollState, voters: frozenset[bytes]) -> CoopState:
-    """Track how long members have missed every poll and mark long absentees as dormant.
+    """Record who did not vote in a poll, and make members who have not voted for too long dormant (non-voting).
 
-    The limit is a duration, not a number of polls, so flooding the co-op with polls cannot make others dormant. At
-    least one member always stays active.
+    Absence is measured in time, not in polls, so flooding the co-op with polls cannot make others dormant. At least one
+    member always stays active.
     """
     now_ms, limit_ms = state.time_ms, parameters.get_int_parameter(state.policy, "dormant_ms")
     changed, dormant = [], []

@@ -30,7 +30,7 @@ class BlockContext:
     get_ballots: BallotLookup = no_ballots
 
     def get_updated_identities(self, state: CoopState) -> dict[bytes, MemberIdentity]:
-        """Return the updated identities of members whose keys the latest blocks introduced or changed."""
+        """Return the key history of each member who got a new signing key in the blocks just applied to `state`."""
         logs: dict[bytes, list[IdentityStatement]] = {}
         for member_id, statement in state.new_identity_statements:
             logs.setdefault(member_id, []).append(statement)
@@ -55,8 +55,8 @@ class BlockContext:
     def for_finalized_blocks(self) -> BlockContext:
         """Return a copy of this context for validating blocks that are already final.
 
-        If a member has published conflicting key changes, the copy accepts the keys from all of them, because the
-        tellers who signed the blocks may have known different ones.
+        If a member has published conflicting key changes, the copy accepts all of those keys. The tellers who signed
+        the blocks may have seen a different change than we did.
         """
 
         def get_identity(member_id: bytes) -> MemberIdentity | None:

@@ -1,7 +1,7 @@
-"""Yes/no motions.
+"""Counting yes/no votes.
 
-A threshold of 5000 basis points must be exceeded; a higher one only has to be reached. The quorum is checked elsewhere.
-See protocol/spec/voting.md.
+If the threshold is 50 % (5000 basis points), the share of yes votes must exceed it. A higher threshold only has to be
+reached. The quorum is checked elsewhere. See protocol/spec/voting.md.
 """
 
 from __future__ import annotations
