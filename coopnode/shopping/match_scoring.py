@@ -1,7 +1,7 @@
 """Re-ranking and confidence scoring of search hits for a shopping list line.
 
-Hits support each other by category: if most hits for "apples" are in "fresh fruit", apple juice ranks lower although
-its title matches too. This module does no I/O.
+The most common category among the hits is preferred: if most hits for "apples" are in "fresh fruit", apple juice ranks
+lower although its title matches too. This module does no I/O.
 """
 
 from __future__ import annotations
@@ -195,7 +195,7 @@ def _get_uncontradicted_attributes(parts: Sequence[ConceptPhrase], concepts: Lis
 
 
 def _extract_dimensions(text: str) -> set[str]:
-    """Return the dimensions in a text, so that an 8 x 40 bolt in a box of 50 does not match 8 x 50."""
+    """Return the dimensions mentioned in a text, such as "8 x 40", in normalized form."""
     return {
         dimension.replace(" ", "").replace(",", ".") for dimension in _DIMENSIONS.findall(tokenizer.fold_title(text))
     }

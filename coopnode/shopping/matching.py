@@ -1,7 +1,7 @@
-"""Matching of shopping list lines against the local catalog.
+"""Matching of shopping list lines against the local catalog, so that no other node learns what is on a list.
 
-No other node learns what is on a list. Search retrieves candidates by code or words, `match_scoring` re-ranks them,
-`packs` computes quantities, and the buyer's preference is applied last.
+Search finds candidates by product code or words. They are then re-ranked (`match_scoring`), the number of packs to buy
+is computed, and the buyer's product preferences are applied.
 """
 
 from __future__ import annotations
@@ -296,7 +296,7 @@ def _is_equivalent(candidate: _ScoredProduct, best: _ScoredProduct) -> bool:
 
 
 def _get_surplus_ratio(required: RequiredAmount, product: MatchedProduct) -> float:
-    """Return how many times the required amount the buyer would get from the product's best-fitting offer."""
+    """Return the amount bought divided by the amount required, for the product's offer with the least surplus."""
     return min(offer.quantity * offer.pack.size / required.amount for offer in product.offers)
 
 
@@ -305,7 +305,7 @@ def _apply_preference(
 ) -> tuple[list[MatchedProduct], bool]:
     """Mark the products that the buyer chose or excluded for a shopping list line.
 
-    Return the updated products, and whether all of the chosen ones are unavailable.
+    Return the updated products, and a flag that is True if the buyer chose products but none of them is available.
     """
     updated = [
         replace(product, is_acceptable=False, reasons=(*product.reasons, MatchReason.EXCLUDED))

@@ -1,6 +1,7 @@
 """Reports whether the exact solver proved a shopping plan optimal, and otherwise how far off it may be.
 
-The gap refers to the whole cost function, so it is an amount of money only in planning modes that minimize money.
+That gap is measured in the planner's cost function, which may include distance and time. It is an amount of money only
+in planning modes that minimize money.
 """
 
 from __future__ import annotations

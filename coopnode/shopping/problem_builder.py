@@ -183,7 +183,7 @@ def build_trip_problem(
 
 
 def find_departure_time(sellers_by_demand: Sequence[Sequence[TripSeller]], now: datetime) -> datetime:
-    """Return the earliest departure time, from *now* on, at which open shops cover the most shopping list items.
+    """Return the earliest time from *now* on at which the most shopping list items are available in open shops.
 
     *sellers_by_demand* lists the sellers of each item.
     """

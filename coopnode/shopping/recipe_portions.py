@@ -1,7 +1,7 @@
 """Mapping of recipe portions to products: garlic for "3 cloves garlic", lemons for "juice of 1 lemon".
 
-Cloves and slices are not sold singly, so their count is dropped. Heads, loaves and sticks keep theirs. Only the search
-changes, not the displayed line.
+The count is dropped for portions that are not sold singly (cloves, slices) and kept for those that are (heads, loaves,
+sticks). The mapping affects only the search; the buyer still sees the original line.
 """
 
 from __future__ import annotations

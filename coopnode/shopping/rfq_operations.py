@@ -1,4 +1,4 @@
-"""Operations on requests for quotation (RFQs) and on requests for and offers of help."""
+"""Operations on requests for quotation (RFQs), including posts that ask for help or offer help."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""Queries for members' requests for quotation (RFQs) and help, stored as `rfq` records.
+"""Queries for members' requests for quotation (RFQs), including posts that ask for help or offer help.
 
-Lists omit expired requests. See protocol/spec/catalog.md.
+They are stored as `rfq` catalog records. Lists omit expired requests. See protocol/spec/catalog.md.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ _MAX_RFQS_PER_MEMBER = 1_000
 
 @dataclass(frozen=True, slots=True)
 class PublishedRfq:
-    """A member's published request for quotation (RFQ), or a request for or offer of help."""
+    """A member's published request for quotation (RFQ). It may instead ask for help or offer help."""
 
     member: str
     """Member ID in hex."""

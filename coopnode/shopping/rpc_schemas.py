@@ -134,7 +134,7 @@ class PlanShoppingTrip(RpcRequest[TripPlanResponse], tag="shopping_list.plan"):
 
 
 class AddRfq(RpcRequest[PostedRfq], tag="rfq.add"):
-    """Publish a request for quotation (RFQ), or a request for or offer of help."""
+    """Publish a request for quotation (RFQ), or a post that asks for help or offers help."""
 
     item: str
     """Written as a shopping list line, such as "200 kg rye"."""

@@ -72,9 +72,10 @@ def extract_listing_concepts(listing: Mapping[str, Any]) -> ListingConcepts:
 
 
 def find_synonym(part: ConceptPhrase, concepts: ListingConcepts) -> tuple[Sequence[str], str] | None:
-    """Find a synonym of the phrase *part* in a listing. Return (words in the listing, synonym to display), or None.
+    """Find a synonym of the shopping list phrase *part* in a listing.
 
-    The synonym to display is empty if only a category or tag matches, not the title.
+    Return (matching words, synonym to display), or None. The synonym is "" if the match is in a category or tag rather
+    than the title.
     """
     concept_ids = load_thesaurus().get_narrower_concepts(part.concepts)
     for title_part, name in _iter_names(concepts.title):

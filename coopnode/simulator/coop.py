@@ -1,8 +1,8 @@
 """The simulated co-op: members with real keys and signed catalog versions (heads), sharing one member list.
 
-Signatures are real Ed25519 and are checked by the protocol code, but each result is cached for all nodes
-(`VerificationCache`). Forged data still goes through full verification and fails. The member list is built directly, so
-it is not limited to MAX_FOUNDERS members.
+Signatures are real Ed25519, and verification results are cached for all nodes (`VerificationCache`). Forged data still
+goes through full verification and fails. The member list is built directly, so the limit on the number of founding
+members (MAX_FOUNDERS) does not apply.
 """
 
 from __future__ import annotations

@@ -170,7 +170,7 @@ class SimulatedWriter:
     def _record_result(
         self, item_id: bytes, data: bytes, result: IngestResult, connection: SimulatedConnection, *, pushed: bool
     ) -> None:
-        """Mark a valid gossip item as seen. If a peer pushed it redundantly, report that to the Plumtree broadcast."""
+        """Mark a valid gossip item as seen. If a peer pushed a duplicate, report that to the Plumtree broadcast."""
         if result.reason is None:
             self._mark_seen(item_id)
             if pushed and result.status is IngestStatus.KNOWN:

@@ -100,7 +100,7 @@ class TrafficMeter:
 
 
 def collect_connection_metrics(cluster: SimulatedCluster) -> SimulationMetrics:
-    """Return statistics of total and outbound connections per node."""
+    """Return the mean, minimum and maximum number of peer connections per node, and the fewest outbound ones."""
     live_nodes = cluster.get_live_nodes()
     counts = [
         sum(not connection.is_visit and connection.is_admitted for connection in node.connections)

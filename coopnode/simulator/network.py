@@ -352,9 +352,9 @@ class SimulatedNetwork:
     # Fault injection
 
     def crash(self, host: NetworkHost, *, resets: bool) -> None:
-        """Drop the connections of a host that is already marked as down.
+        """Drop the connections of a simulated node that is already marked as down.
 
-        With *resets*, peers get a TCP reset, as after kill -9; otherwise the host just goes silent.
+        With *resets*, peers get a TCP reset, as after kill -9; otherwise the node just goes silent.
         """
         for endpoint in self._endpoints[host.number]:
             endpoint.closed = True

@@ -1,6 +1,6 @@
-"""Connection setup, request handling and catch-up of a simulated node.
+"""Connection setup, request handling and catch-up (fetching missed gossip) of a simulated node.
 
-The steps follow the daemon's gossip service and catch-up driver; the decisions are made by the protocol package.
+The steps mirror those of a real node, and both use the same protocol package for all decisions.
 """
 
 from __future__ import annotations

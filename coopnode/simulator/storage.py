@@ -1,9 +1,10 @@
 """In-memory storage for a simulated node: the database tables that gossip needs.
 
-A gossip *item* is a signed catalog head or signed statement. Its *slot* is the key under which a newer item replaces an
-older one. The classes mirror the real tables method for method, and a test checks that they behave alike. The identity
-statements that all nodes start with are stored once and shared. Only committed data is stored here, so it survives a
-simulated crash.
+The classes have the same methods as the real tables, and a test checks that they behave alike. They hold only committed
+data, which survives a simulated crash.
+
+A gossip *item* is a signed catalog version or signed statement. Its *slot* is its storage key; a newer item replaces an
+older one in the same slot. The members' public keys are stored once for all nodes.
 """
 
 from __future__ import annotations
@@ -173,7 +174,7 @@ class MemoryItemTable:
         return [pair for pairs in self._evidence.values() for pair in pairs]
 
     def _iter_heads(self, member_id: bytes) -> Iterator[StoredItem]:
-        """Yield a member's signed public catalog head and, if they signed two for one version, the conflicting one."""
+        """Yield a member's signed public catalog version (head), and a conflicting one if the member equivocated."""
         slot = member_id + bytes([STREAM_PUBLIC])
         for key in (slot, get_evidence_slot(slot)):
             item_id = self._by_slot.get((ItemKind.HEAD, key))

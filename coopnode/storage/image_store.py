@@ -163,9 +163,9 @@ class ImageStore:
                 self._eviction_lock.release()
 
     def _evict(self) -> None:
-        """Delete the least recently used cached images, leaving room for those added before the next eviction.
+        """Delete the least recently used cached images until the cache is somewhat below its size limit.
 
-        Sizes are summed per hour of last use, so memory use does not grow with the number of images.
+        Images are grouped by hour of last use, so memory use does not grow with their number.
         """
         bytes_by_hour: Counter[int] = Counter()
         for file in self.iter_cached_images():

@@ -1,7 +1,7 @@
 """History of the random IDs that this node has generated for its database and for each process start.
 
-If a peer reports an ID that is not recorded here, the ID comes from a second copy of this node, was lost when a backup
-was restored, or is made up.
+Peers remember these IDs. If a peer reports one that is not in the history, then a second copy of this node is running,
+this node was restored from a backup, or the peer is lying.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ MAX_HISTORY = 512
 
 
 def record_id(meta: MetaTable, key: str, identifier: bytes) -> None:
-    """Append a database ID or process ID of this node to the history under the metadata key *key*."""
+    """Append a random ID of this node's database or process to the history stored under the metadata key *key*."""
     meta.set(key, ((meta.get(key) or b"") + identifier)[-MAX_HISTORY * ID_BYTES :])
 
 

@@ -1,7 +1,7 @@
 """Read-only integrity checks for a database that may be corrupt or in use by another process.
 
-SQLite detects torn pages but not altered bytes. Structure is therefore checked by SQLite, and contents by their hashes
-and signatures.
+SQLite's own check finds damaged pages but not altered values, so contents are also checked against their hashes and
+signatures.
 """
 
 from __future__ import annotations

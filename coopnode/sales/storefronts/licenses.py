@@ -1,7 +1,7 @@
 """Licenses that let a storefront display a seller's listings.
 
-Requests and rejections are direct messages. A grant is a public record, and revoking it deletes the record, so neither
-needs a message.
+License requests and rejections are sent as direct messages. To grant a license, the seller publishes a record in their
+catalog; to revoke it, they delete the record.
 """
 
 from __future__ import annotations
@@ -163,7 +163,7 @@ def _list_outgoing_requests(tx: Transaction, context: NodeContext) -> list[Licen
 
 
 def _generate_name(tx: Transaction, context: NodeContext, catalog: CatalogReader, member_ids: list[bytes]) -> str:
-    """Name a storefront license after its licensees, adding a number if a license for others has that name."""
+    """Name a storefront license after the members it is granted to, adding a number if the name is taken."""
     names = (
         ", ".join(catalog.get_member_name(member_id) for member_id in member_ids[:_MAX_NAMED_MEMBERS]) or _DEFAULT_NAME
     )

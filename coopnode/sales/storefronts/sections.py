@@ -1,6 +1,6 @@
 """RPC operations for storefront sections and their items.
 
-Unlicensed listings cannot be added. Every node also hides them, so bypassing this check gains nothing.
+Another seller's listing can be added only with their license. Other nodes also hide unlicensed listings.
 """
 
 from __future__ import annotations

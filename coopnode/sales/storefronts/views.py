@@ -1,7 +1,7 @@
 """Read-only views of any member's storefront.
 
-Sections only reference listings. License, price and stock are read from the sellers' records each time, so a revocation
-takes effect everywhere with the seller's next update.
+A storefront stores only references to listings. Prices, stock and permission to show a listing are read from the
+seller's catalog each time, so a listing disappears once its seller revokes the license.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ class StorefrontSection:
 
     @property
     def items(self) -> list[list[Any]]:
-        """Rows of (member, SKU, quantity, note)."""
+        """The section's listings, as (seller, SKU, quantity, note) rows."""
         return list(self.record.get("items", ()))
 
 

@@ -240,7 +240,7 @@ def _iter_text_lines(lines: Sequence[str]) -> Iterator[_TextLine]:
 def _iter_item_lines(lines: Sequence[_TextLine], *, lenient: bool = False) -> Iterator[_TextLine]:
     """Yield the lines that name items to buy, skipping prose.
 
-    If *lenient*, a line counts as prose only if its first word is also in `SENTENCE_OPENERS`.
+    If *lenient*, only prose that starts with one of the `SENTENCE_OPENERS` is skipped.
     """
     headings = [_parse_heading(line.text) for line in lines]
     in_list = not any(
@@ -295,7 +295,9 @@ def _iter_requested_items(text: str) -> Iterator[str]:
 
 
 def _find_title_and_closing(lines: Sequence[_TextLine]) -> set[int]:
-    """Return the paragraph numbers of one-line titles and closings around a shopping list embedded in prose."""
+    """Return the paragraph numbers of one-line titles and sign-offs before and after a shopping list in an email or
+    note.
+    """
     sizes = Counter(line.paragraph for line in lines)
     if len(sizes) == 1 or min(sizes.values(), default=0) > 1:
         return set()
@@ -308,9 +310,9 @@ def _find_title_and_closing(lines: Sequence[_TextLine]) -> set[int]:
 
 
 def _parse_heading(text: str) -> tuple[frozenset[str] | None, str]:
-    """Return (`LIST_HEADINGS`, `INSTRUCTION_HEADINGS` or None, text after the colon) for a possible heading.
+    """Parse a heading such as "Ingredients: 3 eggs, salt" into (kind, text after the colon).
 
-    An example of such a line is "Zutaten (für 4): 3 Eier, Salz".
+    The kind is `LIST_HEADINGS`, `INSTRUCTION_HEADINGS`, or None if the line is not a known heading.
     """
     heading, _, rest = text.partition(":")
     plain = _strip_decoration(_FOR.split(_BRACKETS.sub("", heading))[0])

@@ -183,7 +183,7 @@ class LineScanner:
         )
 
     def match_multiplier(self) -> bool:
-        """Match a trailing multiplier such as "bolts x 50". "M8 x 40" and "28 x 1.75" are sizes."""
+        """Match a trailing count such as "bolts x 50", but not a size such as "M8 x 40" or "28 x 1.75"."""
         if self.keys[self.pos] not in MULTIPLIERS:
             return False
         number = quantities.parse_number_at(self.keys, self.pos + 1, allow_words=False)
@@ -214,7 +214,7 @@ class LineScanner:
         return is_last and not has_label and self.consume_quantity(number.end, QuantityFactor(number.value))
 
     def match_number(self) -> bool:
-        """Match a number with a unit, or a leading count. "230 V" is neither."""
+        """Match a number with a unit, or a count at the start of the line. Ratings such as "230 V" stay words."""
         is_first = not self.words and not self.factors
         after_connector = self.pos > 0 and self.keys[self.pos - 1] in CONNECTORS
         number = quantities.parse_number_at(self.keys, self.pos, allow_words=is_first or after_connector)
@@ -254,7 +254,7 @@ class LineScanner:
         return self.keep_words(number.end)
 
     def match_gtin(self) -> bool:
-        """Match a GTIN. Other product codes stay words."""
+        """Match a barcode number (GTIN). Other product codes are kept as product words."""
         digits = self.keys[self.pos]
         digits = digits.replace("-", "") if digits.startswith(("978", "979")) else digits
         if self.code or not is_valid_gtin(digits):
@@ -283,7 +283,7 @@ class LineScanner:
     def parse_measure(self, number: ParsedNumber, unit: tuple[UnitAlias, int], *before: QuantityFactor) -> bool:
         """Consume a number with its unit, such as "500 g".
 
-        If the line already has such an amount, the new one is read as the pack size or as part of the product name.
+        A second such amount in a line is read as the pack size or as part of the product name.
         """
         named_unit, end = unit
         half = quantities.skip_and_a_half(self.keys, end)
@@ -315,7 +315,10 @@ class LineScanner:
         return self.consume_quantity(end, *before, factor)
 
     def apply_pack_size(self, pack: QuantityFactor) -> bool:
-        """Read "1 kg pasta, 500 g" as two packs of 500 g. Return False unless *pack* divides the total exactly."""
+        """Apply a pack size to the line's total: "1 kg pasta, 500 g" becomes two packs of 500 g.
+
+        Return False if the total is not a whole number of packs.
+        """
         if len(self.factors) != 1 or self.factors[0].named_unit.unit.base_unit is not pack.named_unit.unit.base_unit:
             return False
         total = self.factors[0]
@@ -395,7 +398,7 @@ class LineScanner:
         return not self.factors[0].is_multiplier or number.value > _MAX_CRATE_SIZE
 
     def _is_container(self, pos: int) -> bool:
-        """Return whether the product is a container, so that the volume before *pos* is its size."""
+        """Return whether the product is a container, so that a volume is its size, as in "13 gallon kitchen bags"."""
         last = self.keys[-1]
         if len(self.keys) - pos > 1 and last in CONTAINERS and last.endswith("s"):  # "13 gallon kitchen bags"
             return True
@@ -417,7 +420,7 @@ class LineScanner:
         return other.end + 1 if other and side is not None and side.unit.base_unit is BaseUnit.METER else 0
 
     def _is_complete_size(self, number: ParsedNumber) -> bool:
-        """Return whether the words so far end in a full size ("M10 x 60", "50 mm"), so that *number* is a count."""
+        """Return whether the preceding words end in a full size ("M10 x 60", "50 mm"), making *number* a count."""
         if self.words[-1].key[0] == "m" and not FASTENERS_WITHOUT_LENGTH.isdisjoint(self.keys):
             return FASTENERS_WITH_LENGTH.isdisjoint(self.keys)  # "washers M8 x 100"
         if len(self.words) >= 3 and self.words[-2].key in MULTIPLIERS:
@@ -445,7 +448,7 @@ def skip_request_phrase(keys: Sequence[str]) -> int:
 
 @lru_cache(maxsize=4_096)
 def _lookup_unit(words: str) -> tuple[UnitAlias | None, bool]:
-    """Return the purchase unit named by *words*, and whether a longer unit name starts with them."""
+    """Return the unit (such as kg or box) named by *words*, and whether a longer unit name starts with them."""
     if len(words) > MAX_TOKEN_CHARS:
         return None, False
     named_unit = units.find_unit(words.replace(".", ""))

@@ -74,7 +74,7 @@ def _split_segments(text: str) -> list[str]:
 
 
 def _find_segment_spans(text: str) -> list[tuple[int, int]]:
-    """Return the spans between commas, treating the last "and" as a comma."""
+    """Return (start, end) of each comma-separated part of *text*. A final "and" also separates parts."""
     text = _BRACKETS.sub(lambda match: "x" * len(match[0]), text)  # Mask brackets, which never split.
     separators = list(_COMMA.finditer(text))
     last = _AND.search(text, separators[-1].end() if separators else 0)

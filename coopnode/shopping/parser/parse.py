@@ -1,8 +1,8 @@
 """Parser for shopping list lines: "2 kg flour", "M8x40 bolts x 50", "6er Pack Eier", "½ l de lait".
 
-Parsing a line never fails and does not use the catalog: anything that is not a quantity is a word. Quantities multiply,
-as in "2 x 500 g" or "3 boxes of 100 nails", and the innermost is the pack size. Sizes, models and ratings ("M8x40",
-"230 V", "A4") are not quantities.
+Parsing a line never fails and does not use the catalog: anything that is not a quantity is a product word. Quantities
+multiply: "2 x 500 g" means two packs with a pack size of 500 g. Sizes, models and ratings ("M8x40", "230 V", "A4") are
+not quantities.
 """
 
 from __future__ import annotations
@@ -137,9 +137,9 @@ def _build_line(text: str, scanner: LineScanner) -> ShoppingListLine:
 
 
 def _build_wordless_line(text: str, scanner: LineScanner) -> ShoppingListLine:
-    """Build a list line that has quantities but no product words.
+    """Build a shopping list line that has quantities but no product words.
 
-    "6 glasses" becomes six of the product "glasses". A bare amount such as "2 kg" stays as text.
+    In "6 glasses", the unit becomes the product. A bare amount such as "2 kg" stays as text.
     """
     if len(scanner.factors) == 1 and scanner.factors[0].is_package:
         factor = scanner.factors[0]

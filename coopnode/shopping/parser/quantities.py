@@ -251,9 +251,9 @@ def _extend_with_dozens(words: Sequence[str], number: ParsedNumber | None) -> Pa
 
 
 def _extend_with_thousands(words: Sequence[str], number: ParsedNumber) -> ParsedNumber:
-    """Extend a parsed number with a thousands group, as in "1 000".
+    """Extend a parsed number with a space-separated thousands group, as in "1 000".
 
-    Only zeros qualify, since "2 500 g" usually means two packs of 500 g.
+    Only "000" is accepted, since "2 500 g" usually means two packs of 500 g.
     """
     value, end = number.value, number.end
     while end < len(words) and words[end] == "000" and value.denominator == 1 and 0 < value < MAX_QUANTITY // 1_000:

@@ -85,7 +85,10 @@ def _classify_header(cell: str) -> str:
 
 
 def _infer_columns(cells: Sequence[str]) -> list[tuple[str, str]]:
-    """Infer column types. The first number is the quantity; later ones may be prices and are ignored."""
+    """Infer what each column of a pasted table holds. The first numeric column is the quantity.
+
+    Later numeric columns may be prices and are ignored.
+    """
     labeled: list[tuple[str, str]] = []
     for cell in cells:
         if cell.replace(",", "").replace(".", "").isdigit() and len(cell) < 7:

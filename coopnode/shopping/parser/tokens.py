@@ -1,7 +1,7 @@
 """Tokenizer for shopping list lines, which splits forms such as "2x500g" and "4,99€".
 
-Only purchase quantities are split: "500g" is, but "M8x40", "230V" and "3x1,5mm²" stay whole. Patterns run only on short
-words, so time is linear in the line's length.
+Quantities such as "500g" are split into number and unit, but sizes and ratings ("M8x40", "230V", "3x1,5mm²") stay
+whole. Regular expressions run only on short words, so time is linear in the line's length.
 """
 
 from __future__ import annotations
@@ -61,7 +61,7 @@ class ListToken:
 
     @property
     def has_length(self) -> bool:
-        """Whether the token ends in a length unit, so that a bare number after "x" is a count: "20 mm x 3"."""
+        """Whether the token ends in a length unit. If so, a number after "x" is a count, as in "20 mm x 3"."""
         return _LENGTH.search(self.key) is not None
 
 
@@ -144,7 +144,7 @@ def _split_quantity(stem: str) -> tuple[str, ...]:
 
 
 def _split_multiplication(stem: str, following: str) -> tuple[str, ...]:
-    """Split "2x10" if a unit follows, as in "2x10 l". Alone, it is a size."""
+    """Split "2x10" into tokens if a unit follows, as in "2x10 l". Without a unit it is a size and stays whole."""
     match, word = _TIMES.fullmatch(stem), following.rstrip(".,;:!?)")
     return match.groups() if match and word.casefold() not in BOXES and is_purchase_quantity(match[3], word) else ()
 

@@ -1,7 +1,7 @@
-"""Lagrangian relaxation of the budget constraint.
+"""Lagrangian relaxation of a shopping plan's budget constraint.
 
-Under a tight budget, the search adds a surcharge to money spent, chosen so that plans cost about the budget. Plans are
-still compared by their true cost.
+Under a tight budget, the search adds an artificial surcharge to all prices, chosen so that plans spend about the
+budget. Plans are still compared by their cost without the surcharge.
 """
 
 from __future__ import annotations
@@ -42,10 +42,10 @@ class BudgetRelaxation:
 def find_budget_relaxations(
     objective: PlanningObjective, penalties: Sequence[int], estimate_spending: Callable[[BudgetRelaxation], int]
 ) -> list[BudgetRelaxation]:
-    """Find by bisection the price surcharge that brings spending close to the budget.
+    """Find by bisection the artificial price surcharge at which a plan spends about its budget.
 
-    Return a `BudgetRelaxation` for each of several surcharges around that value. *estimate_spending* returns the minor
-    units that a greedy plan spends under one of them.
+    Return a `BudgetRelaxation` for each of several surcharges near that value. *estimate_spending* returns what a
+    greedy plan spends with a given surcharge, in minor units.
     """
     budget = objective.problem.limits.budget_minor
     assert budget is not None

@@ -1,8 +1,8 @@
-"""Optional exact solver (CP-SAT) that proves a plan optimal or bounds its optimality gap.
+"""Optional exact solver (CP-SAT) that proves a shopping plan optimal or bounds its optimality gap.
 
-Requires OR-Tools (`pip install 'coopnode[planner]'`). A single worker with the strongest linear relaxation is fastest
-on these problems. The model uses the same objective and plan builder as the local search, so their costs compare
-exactly.
+Requires OR-Tools (`pip install 'coopnode[planner]'`). It runs on one thread with the strongest linear relaxation, which
+is fastest on these problems. It uses the same cost function as the local search, so their results are directly
+comparable.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ class SolverUnavailableError(Exception):
 
 
 def is_solver_available() -> bool:
-    """Return whether OR-Tools is installed, without loading it."""
+    """Return whether OR-Tools is installed, without importing it."""
     return find_spec("ortools") is not None
 
 

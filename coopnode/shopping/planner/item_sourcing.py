@@ -1,10 +1,10 @@
 """Finds the cheapest way to buy one shopping list item from a given set of sellers.
 
-The item's required amount is a *demand*, the purchases that cover it are its *sourcing*, and a seller is *open* if it
-is visited or delivers. Sets of sellers are bitmasks, and results are memoized by mask. Each result includes every
-seller's marginal value, so the search can evaluate moves without trying them.
+The item's required amount is a *demand*, and the purchases that cover it are its *sourcing*. A seller is *open* if the
+plan uses it. Sets of sellers are bitmasks, and results are cached by mask. Each result also says how much adding or
+removing each seller would change the cost.
 
-The three solvers are exact, except that quantities are sampled above a dozen packs of mixed sizes.
+Results are optimal, except that only some quantities are tried above a dozen packs of mixed sizes.
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ class SourcingSolver(Protocol):
         """Return the cheapest purchases from the sellers in the bitmask *open_bits*."""
 
     def get_alternatives(self, open_bits: int, index: int) -> list[DemandSourcing]:
-        """Return the cheapest way to buy the item for each amount that the seller at *index* can supply."""
+        """Return the cheapest way to buy the list item for each amount taken from the seller at *index*."""
 
 
 class PurchaseOption(NamedTuple):
@@ -110,9 +110,9 @@ def build_sourcing_solvers(objective: PlanningObjective, penalties: Sequence[int
 def _enumerate_options(
     objective: PlanningObjective, seller: int, offer_index: int, offer: SupplyOffer, required: int
 ) -> list[PurchaseOption]:
-    """Return the numbers of packs worth considering for an offer, with their costs, in ascending order.
+    """Return the numbers of packs worth buying from an offer, with their costs, in ascending order.
 
-    They exceed the required amount only where a price tier makes more packs cheaper than fewer.
+    More packs than needed are included only if a price tier makes them cheaper in total.
     """
     full = max(-(-required // offer.pack_size), offer.min_quantity)
     last = full if offer.stock_quantity is None else min(full, offer.stock_quantity)
@@ -222,10 +222,7 @@ class GreedySourcingSolver:
         self._cache_by_prefix: dict[int, DemandSourcing] = {}
 
     def solve(self, open_bits: int) -> DemandSourcing:
-        """Return the cheapest purchases of the item from the sellers in the bitmask *open_bits*.
-
-        Sellers too expensive to affect the result are left out of the cache key.
-        """
+        """Return the cheapest purchases of the list item from the sellers in the bitmask *open_bits*."""
         sourcing = self._cache.get(open_bits)
         if sourcing is None:
             remaining, rest = self._required + self._max_stock, open_bits
@@ -274,9 +271,9 @@ class GreedySourcingSolver:
         return alternatives
 
     def _get_spare_supply(self, open_bits: int, taken: list[tuple[int, int, int]]) -> list[tuple[int, int, int]]:
-        """Return the cheapest stock not yet in *taken*, as (unit cost, quantity, seller index) tuples.
+        """Return the cheapest stock not yet bought in *taken*, as (unit cost, quantity, seller index) tuples.
 
-        The list holds enough to replace the purchases from any one seller.
+        Enough stock is returned to replace the purchases from any one seller.
         """
         if not taken:
             return []
@@ -293,7 +290,10 @@ class GreedySourcingSolver:
         return spare
 
     def _get_replacement_cost(self, cost: int, quantity: int, index: int, spare: list[tuple[int, int, int]]) -> int:
-        """Return the extra cost of losing one seller's packs, which are bought from *spare* stock or not at all."""
+        """Return the extra cost of replacing one seller's packs with other sellers' *spare* stock.
+
+        Packs that cannot be replaced incur the penalty for not buying them.
+        """
         extra_cost = -cost * quantity
         for unit_cost, available, other in spare:
             if other != index:
@@ -359,9 +359,10 @@ class _ParetoFront:
 
 
 class KnapsackSourcingSolver:
-    """General solver for mixed pack sizes, price tiers and minimum quantities.
+    """Solver for a list item sold in mixed pack sizes, with price tiers or minimum quantities.
 
-    Uses dynamic programming: the Pareto front for a set of sellers extends the memoized front without the last one.
+    Uses dynamic programming: it adds one seller at a time and caches the Pareto-optimal purchases for each set of
+    sellers.
     """
 
     def __init__(self, options: list[list[PurchaseOption]], required: int, penalty: int) -> None:
@@ -393,7 +394,7 @@ class KnapsackSourcingSolver:
         return sourcing
 
     def get_alternatives(self, open_bits: int, index: int) -> list[DemandSourcing]:
-        """Return one way to buy the item for each pack combination of the seller at *index*.
+        """Return one way to buy the list item for each combination of packs that the seller at *index* can supply.
 
         The rest of the required amount is bought as cheaply as possible from the other sellers in *open_bits*.
         """
@@ -413,7 +414,7 @@ class KnapsackSourcingSolver:
     def _extend_front(self, parts: list[_PartialSourcing], supplies: list[_PartialSourcing]) -> list[_PartialSourcing]:
         """Extend each partial purchase in *parts* by at most one of *supplies*, and return the Pareto-optimal results.
 
-        The first field of a part is the amount still missing; that of a supply is the amount it provides.
+        In *parts*, the first field is the amount still missing. In *supplies*, it is the amount provided.
         """
         candidates = parts + [
             _PartialSourcing(remaining - amount if remaining > amount else 0, cost + extra_cost, lots + lot)

@@ -1,8 +1,8 @@
-"""Ruin-and-recreate local search with simulated annealing.
+"""Ruin-and-recreate local search for a shopping plan, with simulated annealing.
 
-Each iteration closes (removes from the plan) a few sellers, greedily opens (adds) those that save more than their
-travel or delivery cost, and improves the tour. Annealing restarts in rounds of doubling length, so progress does not
-depend on the iteration budget and a time limit only decides when to stop.
+Each iteration removes a few sellers from the plan, greedily adds those that save more than their travel or delivery
+cost, and improves the tour. Annealing restarts in rounds of doubling length, so the search need not know in advance how
+long it may run.
 """
 
 from __future__ import annotations
@@ -62,7 +62,10 @@ class _SearchSnapshot(NamedTuple):
 
 
 def run_local_search(objective: PlanningObjective, seed: int, should_continue: Callable[[int], bool]) -> SearchSolution:
-    """Return the best solution found. *should_continue* gets the iteration count before each iteration."""
+    """Search for a shopping plan and return the best one found.
+
+    *should_continue* is called with the iteration count before each iteration; False stops the search.
+    """
     return _LocalSearch(objective, seed).run(should_continue)
 
 
@@ -169,14 +172,16 @@ class _LocalSearch:
         self._relaxation, self._allocation, self._evaluator = relaxation, relaxation.allocation, relaxation.evaluator
 
     def _switch_relaxation(self, turn: int) -> None:
-        """Switch to the next price surcharge used to meet the budget, keeping the same sellers in the plan."""
+        """Switch to the next artificial price surcharge, keeping the plan's sellers. Surcharges help to meet the
+        budget.
+        """
         self._use_relaxation(self._relaxations[turn % len(self._relaxations)])
         self._relaxation.set_open_sellers([seller for seller, is_open in enumerate(self._open) if is_open])
 
     def _estimate_spending(self, relaxation: BudgetRelaxation) -> int:
-        """Estimate how much a greedy plan spends, in minor units, when prices carry the surcharge of *relaxation*.
+        """Estimate what a greedy plan spends, in minor units, without enforcing the budget.
 
-        The budget itself is not enforced.
+        The plan is built with the artificial price surcharge of *relaxation*, which discourages spending.
         """
         while len(self._route.stops) > FIRST_SELLER_NODE:
             self._remove_stop(1)

@@ -1,8 +1,8 @@
 """Capped penalties for leaving a shopping list item unbought, used to guide the local search.
 
-True penalties often dwarf prices and travel costs, so the search would see only how many items a shop covers. Each
-penalty is therefore capped just above the cost of a dedicated trip for that item, which still makes buying it
-worthwhile.
+Uncapped penalties often dwarf prices and travel costs, so the search would rank shops only by how many items they sell.
+Each penalty is therefore capped just above the cost of a separate trip for that item, so that buying the item is still
+cheaper than skipping it.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ TIME_WINDOW_FACTOR = 3
 
 
 def compute_search_penalties(objective: PlanningObjective, route: PurchaserTour) -> list[int]:
-    """Return, for each list item, the penalty per unit not bought that the search uses, at most the true penalty."""
+    """Return each list item's penalty per unit not bought, capped so that it does not dominate the local search."""
     limits = objective.problem.limits
     if any(limit is not None for limit in (limits.max_stops, limits.max_distance_m, limits.budget_minor)):
         # With limits, some demand may stay unmet, and the true penalties decide which.
@@ -44,7 +44,7 @@ def _get_standalone_cost(objective: PlanningObjective, route: PurchaserTour, sel
 
 
 def _get_sufficient_penalty(objective: PlanningObjective, demand: int, standalone_costs: list[int]) -> int:
-    """Return a penalty per missing unit high enough that using more sellers beats leaving the item unbought."""
+    """Return a penalty per missing unit that makes skipping the item cost more than buying it from extra sellers."""
     offers, required = objective.problem.offers, objective.problem.demands[demand].amount
     supply: dict[int, int] = {}
     for seller, offer_index in objective.offers_by_demand[demand]:

@@ -122,10 +122,9 @@ def build_objective(problem: PurchaserProblem, mode: PlanningMode) -> PlanningOb
 
 
 def compute_max_unit_cost_minor(offer: SupplyOffer, required: int) -> int:
-    """Return the most that one needed unit of an item can cost under an offer, rounded up.
+    """Return the highest possible cost per required unit of an item under an offer, in minor units, rounded up.
 
-    The unused part of a pack is paid for too, so the maximum occurs at the minimum order quantity or in the last,
-    partly used pack.
+    The cost includes the unused part of a pack or of a minimum order.
     """
     quantity, pack_cost = offer.min_quantity, offer.price_tiers[0].price_minor + offer.substitution_cost_minor
     return max(

@@ -1,7 +1,7 @@
-"""Top-up options: spending more at one seller to reach a minimum order or free shipping.
+"""Ways to spend more at one seller in order to reach a minimum order or free shipping.
 
-The sourcing solvers know only the cheapest purchases, but a more expensive pack can lower the total by crossing a
-threshold. Nothing is bought beyond the demand.
+A more expensive pack can lower the total cost if it lifts the order over such a threshold. Extra packs are never bought
+just to reach one.
 """
 
 from __future__ import annotations
@@ -17,9 +17,9 @@ MAX_COMBINATIONS = 500
 
 
 def enumerate_top_ups(objective: PlanningObjective, demand: int, seller: int, penalty: int) -> list[DemandSourcing]:
-    """Return ways to buy a list item from *seller* alone that are Pareto-optimal in order value and cost.
+    """Return ways to buy a list item from *seller* alone that help to reach a minimum order or free shipping.
 
-    *penalty* is the cost per unit not bought.
+    Only the best trade-offs between order value and cost are returned. *penalty* is the cost per unit not bought.
     """
     required = objective.problem.demands[demand].amount
     offers = [
@@ -71,8 +71,8 @@ def _sample_quantities(offer: SupplyOffer, required: int) -> list[int]:
 
 
 def _is_needed(offer: SupplyOffer, supplied: int, required: int) -> bool:
-    """Return whether a purchase from an offer is worth considering although it may exceed *required*.
+    """Return whether buying the amount *supplied* from an offer makes sense, even if it exceeds *required*.
 
-    It is if buying less would fall short, or if the offer has price tiers that can make more packs cheaper.
+    True if buying less would not be enough, or if price tiers can make more packs cheaper.
     """
     return len(offer.price_tiers) > 1 or supplied - offer.pack_size * offer.min_quantity < required

@@ -1,7 +1,7 @@
-"""The planner's solution: stops, purchases, deliveries and unmet demand.
+"""The planner's solution: stops, purchases, deliveries and items that could not be bought.
 
-Shops, offers and demands are indexes into the `PurchaserProblem`. `paid_minor` is money spent, while `cost_minor` is
-the objective value; the better plan may cost more money.
+Shops, offers and list items are indexes into the `PurchaserProblem`. `paid_minor` is the money spent. `cost_minor` is
+the value that the planner minimizes, so a better plan may spend more money.
 """
 
 from __future__ import annotations

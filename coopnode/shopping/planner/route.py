@@ -1,7 +1,7 @@
-"""A mutable tour with incremental costs, time windows and cheapest insertion.
+"""A shopping tour that keeps its cost up to date as stops are inserted and removed, and checks time windows.
 
-The cost is the detour relative to going directly from start to end, so an empty tour costs nothing. The matrices may be
-asymmetric.
+The cost is the detour compared with going directly from start to end, so an empty tour costs nothing. Travel costs may
+differ by direction.
 """
 
 from __future__ import annotations
@@ -172,7 +172,10 @@ class PurchaserTour:
         return None if schedule is None else sum(schedule.wait_s) * self._second_weight
 
     def find_insertion(self, node: int, cost_limit: int) -> tuple[int, int] | None:
-        """Return (added cost, predecessor) for the cheapest insertion of *node* below *cost_limit*."""
+        """Find the cheapest place in the tour to insert the stop *node*, at a cost below *cost_limit*.
+
+        Return (added cost, preceding stop).
+        """
         if self.is_constrained:
             return self._find_feasible_insertion(node, cost_limit)
         leg_costs, legs = self.leg_costs, self._successors
@@ -280,7 +283,9 @@ class PurchaserTour:
         self._dirty.clear()
 
     def _accept_if_better(self, stops: list[int], gain: int) -> bool:
-        """Switch the tour to *stops* if that is feasible and the saved travel cost *gain* exceeds any added waiting."""
+        """Switch the tour to *stops* if they are feasible and *gain*, the travel cost saved, exceeds the added waiting
+        cost.
+        """
         if self.is_constrained:
             wait_cost = self._compute_wait_cost(stops)
             if wait_cost is None or gain <= wait_cost - self._wait_cost:

@@ -1,7 +1,7 @@
-"""Incremental minimum-cost assignment of all demands (list items) to the open sellers (those that the plan uses).
+"""Incrementally assigns each shopping list item to the cheapest of the sellers that the plan uses.
 
-`savings` holds each seller's marginal value: the cost saved by opening it, or added by closing it. Toggling a seller
-updates only the demands it affects, so this scales to hundreds of sellers.
+`savings` holds, per seller, the cost saved by adding it to the plan or incurred by removing it. Adding or removing a
+seller updates only the affected items, so this scales to hundreds of sellers.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Shipping fees, minimum orders, free shipping thresholds and budget repair.
+"""Applies shipping fees, minimum orders, free shipping thresholds and the budget to a shopping plan.
 
-The allocation minimizes only the cost of goods. This module moves purchases to a delivering seller where that saves
-more in fees than it costs, and drops purchases that exceed the budget.
+Purchases are first assigned to sellers by the cost of goods alone. This module then moves purchases between sellers
+where that saves more in fees than it costs, and drops purchases that exceed the budget.
 """
 
 from __future__ import annotations
@@ -47,9 +47,9 @@ def find_cheapest_shipping(methods: Sequence[DeliveryRate], goods_minor: int) ->
 
 
 def estimate_best_fee(methods: Sequence[DeliveryRate], goods_minor: int) -> int:
-    """Estimate a seller's lowest shipping fee, counting the cost of enlarging the order to qualify for it.
+    """Estimate a seller's lowest shipping fee, plus the cost of enlarging the order to qualify for that fee.
 
-    Moving purchases to a seller is assumed to cost a tenth of their price.
+    Enlarging the order is assumed to cost a tenth of the value added.
     """
     return min(
         fee + int(max(threshold - goods_minor, 0) * INITIAL_SHADOW_PRICE)
@@ -135,9 +135,9 @@ class AllocationEvaluator:
     def evaluate(
         self, allocation: PurchaseAllocation, shippers: Sequence[int], stops: Iterable[int] = ()
     ) -> AllocationCost | None:
-        """Return the total cost if the sellers in *shippers* deliver, or None if the budget cannot be met.
+        """Return a plan's total cost including shipping, or None if the budget cannot be met.
 
-        *stops* are the sellers that the buyer visits.
+        *shippers* are the sellers that deliver, and *stops* those that the buyer visits.
         """
         if not shippers and self._budget is None:
             return AllocationCost(allocation.cost, allocation.sourcings)
@@ -287,7 +287,9 @@ class _OrderBalancer:
         return total
 
     def _reach_threshold(self, seller: int) -> bool:
-        """Move purchases to *seller* to reach its minimum order, or a shipping discount worth the extra cost."""
+        """Move purchases to *seller* to reach its minimum order or a lower shipping fee, if that saves more than it
+        costs.
+        """
         methods, goods = self._methods[seller], self._sold[seller]
         current_fee = find_cheapest_shipping(methods, goods)
         best: tuple[int, int, list[SourcingChange]] | None = None
@@ -339,7 +341,10 @@ class _OrderBalancer:
         self._sourcings[demand] = sourcing
 
     def _iter_moves(self, seller: int) -> Iterable[SourcingChange]:
-        """Yield ways to move purchases to *seller*, each costed with the risk to other sellers' shipping rates."""
+        """Yield ways to move purchases to *seller*.
+
+        Each move's cost includes a penalty if it drops another seller's order below a shipping threshold.
+        """
         sold, targets, shadow_prices = self._sold, self._targets, self._shadow_prices
         for demand, alternatives in self._allocation.get_alternatives(seller):
             current = self._sourcings[demand]

@@ -69,7 +69,7 @@ class ByzantineNode(SimulatedNode):
         return [connection for connection in self.connections if connection.is_open and connection.is_admitted]
 
     def get_current_rev(self) -> int:
-        """Return a catalog revision number for now: the node's wall-clock time in microseconds."""
+        """Return a catalog revision number based on the current time: the node's wall clock in microseconds."""
         return self.now_ms() * 1_000
 
 

@@ -1,10 +1,10 @@
 """The chaos scenario: inject all kinds of fault at once, then check that honest nodes converge.
 
-Faults are drawn from the seed, in the ranges used by TigerBeetle's simulator: lost and duplicated messages, one-way and
-two-way partitions, crashes, partial data loss, and clock skew of up to a day.
+The faults are random, in the ranges used by TigerBeetle's simulator: lost and duplicated messages, one-way and two-way
+partitions, crashes, partial data loss, and clock skew of up to a day.
 
-Byzantine nodes keep attacking, so only honest members' catalog versions are compared. Future-dated versions are not
-relayed (protocol/spec/catalog.md), so convergence requires correcting the clocks when the faults end.
+When the faults end, the clocks are corrected, because nodes do not relay catalog versions dated in the future
+(protocol/spec/catalog.md). Byzantine nodes keep attacking, so only honest members' catalogs are compared.
 """
 
 from __future__ import annotations
@@ -210,7 +210,7 @@ def run_chaos(params: SimulationParameters) -> tuple[SimulatedCluster, Simulatio
 
 
 def count_distinct_views(cluster: SimulatedCluster) -> int:
-    """Count the distinct views that honest nodes have of honest members' catalog versions; 1 means all agree."""
+    """Count the distinct sets of honest members' catalog versions held by honest nodes; 1 means that all agree."""
     slots = [node.member.member_id + bytes([STREAM_PUBLIC]) for node in cluster.nodes if node.is_honest]
     return len(
         {

@@ -1,8 +1,10 @@
 """The soak scenario: run a co-op for many weeks and check that node state does not grow over time.
 
 A few minutes of each week are simulated, including one poll. Then wall clocks jump to the next week, while connections,
-timers and memory are kept. Blocks, orders and catalogs are not simulated: the blocks that open and close a poll are
-applied to all nodes at once, and closed polls are pruned as the consensus engine would.
+timers and memory are kept.
+
+Consensus, orders and catalog contents are not simulated. Instead, polls are opened, closed and pruned directly on all
+nodes.
 """
 
 from __future__ import annotations

@@ -100,7 +100,7 @@ def _preload_head(cluster: SimulatedCluster, node: SimulatedNode, data: bytes) -
 
 
 def _measure_reconnect(cluster: SimulatedCluster, first: SimulatedNode, second: SimulatedNode) -> SimulationMetrics:
-    """Start both nodes, let them sync, and measure the traffic after the handshake."""
+    """Start two nodes, let them sync with each other, and measure the traffic after the handshake."""
     before = dict(cluster.recorder.bytes_by_number)
     rounds = cluster.recorder.rounds
     redundant = cluster.recorder.redundant_sync_items

@@ -66,7 +66,7 @@ class PostgresConnection:
 
     @property
     def is_remote(self) -> bool:
-        """Whether to prefetch records. True for reader connections, which see a fixed snapshot per transaction."""
+        """Whether catalog records should be prefetched to save round trips. True for read-only connections."""
         return self._is_reader
 
     def query_batch(self, sql: str, rows: Iterable[Sequence[Any]]) -> list[Any]:

@@ -1,8 +1,8 @@
 """Batched prefetching of catalog records from PostgreSQL, where each single read costs a round trip.
 
-Prefetched records are discarded when the read transaction ends. Records are stored in chunks; for an uncached chunk,
-the server returns only the byte range that probably holds the record. If it does not, or on SQLite, the caller reads
-the record normally.
+Records are stored in chunks. For an uncached chunk, only the byte range that probably holds the record is fetched. If
+the record is not in that range, the caller reads it normally. Prefetched records are discarded when the read
+transaction ends.
 """
 
 from __future__ import annotations

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class TellerTermRow:
-    """One elected set of tellers, with a proof that it legitimately succeeds an earlier set."""
+    """One elected set of tellers, with the proof that it is the legitimate successor of an earlier set."""
 
     teller_epoch: int
     base_epoch: int

@@ -1,11 +1,11 @@
-"""The local copies of members' catalogs: their signed versions, records and recent deltas.
+"""The local copies of members' catalogs: their signed versions, records and recent changes (deltas).
 
-A stream is the public or the members-only part of a catalog, and its head is its signed version and root hash. It
-consists of collections (records of one type), each a Merkle trie stored in chunks. A summary is a subtree's hash,
+A *stream* is the public or the members-only part of a catalog; its *head* is its signed version and root hash. A stream
+consists of *collections* (records of one type), each a Merkle trie stored in chunks. A *summary* is a subtree's hash,
 record count and size.
 
-A partial replica stores only the signed summaries of the collections it omits (`remote_summaries`), so its root hash
-still equals the signed one. Heads are verified by the ingest and sync code, using the roots computed here.
+A node may skip some collections. It then stores only their summaries (`remote_summaries`), which suffice to compute the
+root hash. Callers check that hash against the signed one.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ MAX_DELTA_COUNT = 4_096
 
 @dataclass(frozen=True, slots=True)
 class CollectionRow:
-    """A collection's row ID, its summary (hash, count, size), and whether its records are stored locally."""
+    """One record type (collection) of a catalog: row ID, hash, record count, size, and whether it is stored locally."""
 
     collection_id: int
     summary: SubtreeSummary
@@ -58,12 +58,12 @@ class StreamState:
 
     @property
     def all_summaries(self) -> dict[str, SubtreeSummary]:
-        """Hash, count and size of each non-empty collection by name, whether or not it is stored locally."""
+        """Hash, count and size of each non-empty collection (record type), whether stored locally or not."""
         return {name: collection.summary for name, collection in self.collections.items() if collection.summary.count}
 
     @property
     def local_summaries(self) -> dict[str, SubtreeSummary]:
-        """Hash, count and size of each non-empty collection whose records are stored locally."""
+        """Hash, record count and size of each non-empty collection (record type) that is stored locally."""
         return {
             name: collection.summary
             for name, collection in self.collections.items()
@@ -150,14 +150,19 @@ class CatalogTable:
         return self._tries.get_records_by_prefix(state.collections[collection].collection_id, prefix)
 
     def scan(self, stream: StreamId, collection: str, start: str, batch_size: int) -> ScanBatch:
-        """Return about *batch_size* records of a fully synced catalog from the cursor *start*, which is "" at first."""
+        """Return the next batch of about *batch_size* records of a synced catalog. *start* is a cursor, "" for the
+        first batch.
+        """
         state = self.get_stream(stream)
         if state is None or state.head is None or collection not in state.collections:
             return ScanBatch({}, None)
         return scan_collection(self._db, state.collections[collection].collection_id, start, batch_size)
 
     def get_chunk_outline(self, state: StreamState, collection: str) -> dict[str, tuple[int, int]]:
-        """Return {key hash prefix: (chunk ID, unmerged change count)} for a catalog collection's storage chunks."""
+        """Return {key hash prefix: (chunk ID, count)} for the storage chunks of one record type in a catalog.
+
+        The count is the number of recent record changes not yet merged into the chunk.
+        """
         rows = self._db.execute(
             "SELECT prefix, chunks.id, recent FROM chunks JOIN collections ON collections.id = collection_id"
             " WHERE stream_id = ? AND name = ? AND staged = 0",
@@ -264,7 +269,7 @@ class CatalogTable:
         )
 
     def get_entries(self, state: StreamState, collection: str, prefix: str) -> bytes:
-        """Return (key hash, value hash, size), packed as bytes, for each record in the Merkle subtree at *prefix*."""
+        """Return each catalog record's key hash, value hash and size as bytes, for the Merkle subtree at *prefix*."""
         stored = state.collections.get(collection)
         return (
             b"" if stored is None else self._tries.get_entries(stored.collection_id, stored.local_summary.hash, prefix)
@@ -329,7 +334,7 @@ class CatalogTable:
     ) -> tuple[StreamState, dict[str, CollectionChanges]]:
         """Commit the catalog records that a sync has downloaded; return the new state and the changes per collection.
 
-        For the collections in *remote_summaries*, only the signed hash, count and size are stored.
+        *remote_summaries* holds the hash, count and size of each collection that this node does not replicate.
         """
         remote_summaries = remote_summaries or {}
         state, changed = self.mark_remote(state, remote_summaries)
@@ -391,13 +396,15 @@ class CatalogTable:
         )
 
     def set_desync(self, state: StreamState, reason: str | None) -> None:
-        """Record that a catalog's published changes do not produce its signed root hash, or clear that with None."""
+        """Record why a catalog's published changes do not match its signed root hash; None clears the record."""
         self._db.execute("UPDATE streams SET desync = ? WHERE id = ?", (reason, state.stream_id))
 
     # Deltas
 
     def save_deltas(self, state: StreamState, epoch: int, since_rev: int, rev: int, bodies: bytes) -> None:
-        """Store a catalog's changes from revision *since_rev* to *rev*, pruning the oldest beyond the limits."""
+        """Store a catalog's changes from revision *since_rev* to *rev*. Older changes are deleted if there are too
+        many.
+        """
         self._db.execute(
             "INSERT OR REPLACE INTO deltas VALUES (?, ?, ?, ?, ?)", (state.stream_id, epoch, since_rev, rev, bodies)
         )

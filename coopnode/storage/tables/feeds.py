@@ -105,7 +105,7 @@ class FeedTable:
         ).rowcount
 
     def list_missing_from_draft(self, name: str) -> list[tuple[str, bytes]]:
-        """Return (collection, key) for the catalog records that a feed owns but its running import lacks."""
+        """Return (collection, key) for records that a feed imported earlier but that its current import lacks."""
         missing: list[tuple[str, bytes]] = []
         for (collection,) in self._db.execute("SELECT DISTINCT collection FROM feed_records").fetchall():
             rows = self._db.execute(
@@ -117,7 +117,7 @@ class FeedTable:
         return missing
 
     def claim_draft(self, name: str, *, is_incremental: bool = False) -> None:
-        """Make a feed the owner of the catalog records in the running import that have no owner yet.
+        """Record that a feed owns the catalog records of its current import, except those that already have an owner.
 
         First call `release_records` for the records that the import no longer contains. *is_incremental* means that the
         import contains only changed records.

@@ -143,7 +143,7 @@ class GoalRoomTable:
         return [RoomSummaryRow(*row) for row in rows]
 
     def count_rooms_with_member(self, since_ms: int, member_id: bytes) -> int:
-        """Return how many goal rooms that this node learned of since *since_ms* are shared with a member's node."""
+        """Count the goal rooms shared with a member's node. Only rooms first seen since *since_ms* are counted."""
         row = self._db.execute(
             "SELECT count(*) FROM rooms WHERE received_ms >= ? AND EXISTS ("
             " SELECT 1 FROM room_deliveries WHERE room_deliveries.room = rooms.room AND member_id = ?)",
@@ -164,12 +164,12 @@ class GoalRoomTable:
         self._db.execute("INSERT OR IGNORE INTO rooms VALUES (?, ?, 0, 0, ?, 0)", (room_id, received_ms, b""))
 
     def is_removed(self, room_id: bytes) -> bool:
-        """Return whether the buyer who owns a goal room is known to have removed all participants on this node."""
+        """Return whether a goal room's owner is known to have removed all of this node's participants from the room."""
         row = self._db.execute("SELECT removed FROM rooms WHERE room = ?", (room_id,)).fetchone()
         return row is not None and bool(row[0])
 
     def set_removed(self, room_id: bytes, *, is_removed: bool) -> None:
-        """Record whether the buyer who owns a goal room has removed all participants on this node."""
+        """Record whether a goal room's owner has removed all of this node's participants from the room."""
         self._db.execute("UPDATE rooms SET removed = ? WHERE room = ?", (is_removed, room_id))
 
     def set_delivery_pending(self, room_id: bytes, *, is_pending: bool = True) -> None:

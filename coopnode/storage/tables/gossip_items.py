@@ -1,8 +1,7 @@
 """Stored gossip items: signed catalog versions (heads), signed statements and key changes.
 
-An item's slot is its storage key, and only the latest item per slot is kept. Items are validated before they are
-stored. The arrival order (`seq`) is local to this database; peers keep a cursor into it together with the database's
-random ID.
+Items are validated before they are stored. Only the latest item per storage key (*slot*) is kept. Items are numbered in
+local arrival order (`seq`), and each peer remembers up to which number it has fetched them.
 """
 
 from __future__ import annotations
@@ -118,17 +117,17 @@ class GossipItemTable:
         return 0 if row is None else int(row[0])
 
     def advance_seq(self) -> None:
-        """Increment the gossip sequence number without storing gossip.
+        """Increment the gossip sequence number without storing gossip. Call it after storing direct messages.
 
-        Called after direct messages are stored. Peers remember this number, so they can reveal that a restored backup
-        lacks those messages.
+        Peers remember the number. If this node is restored from a backup that lacks those messages, a peer will report
+        a higher number than the node has, which reveals the loss.
         """
         self._connection.execute("UPDATE sqlite_sequence SET seq = seq + 1 WHERE name = 'gossip_items'")
 
     def skip_seqs(self, count: int) -> None:
-        """Leave a gap of *count* gossip sequence numbers, which later helps to detect a restore from backup.
+        """Skip *count* gossip sequence numbers, to help detect a later restore from backup.
 
-        The gap does not count as new gossip in `PeerTable.count_items_since_cursor`.
+        `PeerTable.count_items_since_cursor` does not count the skipped numbers as new gossip.
         """
         self._connection.execute("UPDATE sqlite_sequence SET seq = seq + ? WHERE name = 'gossip_items'", (count,))
         self._connection.execute("UPDATE peer_cursors SET own_seq = own_seq + ?", (count,))

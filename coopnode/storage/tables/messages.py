@@ -100,8 +100,8 @@ class MessageTable:
     ) -> list[bytes]:
         """Return the direct messages of a thread, ordered by author and message number.
 
-        Only messages stored before *stored_before_ms* and with a local sequence number below *before_seq* are included.
-        Use *before_seq* to leave out old messages that this node lost and received again.
+        The optional *stored_before_ms* and *before_seq* leave out messages stored at or after that time or local
+        sequence number.
         """
         rows = self._db.execute(
             "SELECT data FROM messages WHERE thread = ? AND at_ms < ? AND id < ? ORDER BY author, number",
@@ -140,7 +140,7 @@ class MessageTable:
         return [row[0] for row in rows]
 
     def delete(self, message_id: bytes) -> None:
-        """Delete a sent message that was rejected because its number in the thread was already used."""
+        """Delete a sent direct message that was rejected because another message in the thread had its number."""
         for table in ("messages", "outbox"):
             self._db.execute(f"DELETE FROM {table} WHERE message_id = ?", (message_id,))
 
@@ -178,7 +178,8 @@ class MessageTable:
     def requeue(self, message_id: bytes, member_id: bytes, now_ms: int) -> None:
         """Put a direct message back in the outbox for a recipient that has lost it.
 
-        Copies held by relays no longer count, because the recipient may also have lost the key to decrypt them.
+        It is resent even if another node holds a copy for relay, because the recipient may have lost the key to that
+        copy.
         """
         self._db.execute(
             "INSERT INTO outbox VALUES (?, ?, NULL, ?, 0, 0, 0, '') ON CONFLICT (message_id, member_id)"
@@ -189,7 +190,7 @@ class MessageTable:
     def list_due_recipients(self, now_ms: int, latest_ms: int) -> list[bytes]:
         """Return the members for whom outbox messages are due, longest waiting first.
 
-        An attempt scheduled after *latest_ms* also counts as due, because it shows that the clock was set back.
+        A message scheduled after *latest_ms* also counts as due: such a late time means that the clock was set back.
         """
         rows = self._db.execute(
             "SELECT member_id FROM outbox WHERE next_ms <= ? OR next_ms > ?"

@@ -1,6 +1,7 @@
 """Order summaries, stock reservations and buyers' price limits.
 
-Everything except cart IDs and price limits can be rebuilt from the direct messages.
+Orders travel between nodes as direct messages, from which everything here except cart IDs and price limits can be
+rebuilt.
 """
 
 from __future__ import annotations
@@ -87,7 +88,7 @@ class ReservationRow:
 
 @dataclass(frozen=True, slots=True)
 class PriceLimitRow:
-    """Terms that a buyer accepts before the quote arrives, so that the node can place the order automatically."""
+    """A buyer's maximum total and delivery details, used to order automatically once the seller's quote arrives."""
 
     thread_id: bytes
     cart_id: bytes
@@ -177,7 +178,7 @@ class OrderTable:
         return int(self._db.execute(f"SELECT count(*) FROM orders WHERE {condition}", values).fetchone()[0])
 
     def list_counterparties(self, side: str) -> list[bytes]:
-        """Return the members with which this node has orders in the given role (buyer, seller or guest)."""
+        """Return the members at the other end of this node's orders. *side* is our role: buyer, seller or guest."""
         return [row[0] for row in self._db.execute("SELECT DISTINCT member_id FROM orders WHERE side = ?", (side,))]
 
     def erase_customer(self, thread_id: bytes) -> None:
@@ -212,7 +213,8 @@ class OrderTable:
     def pop_deferred(self, thread_id: bytes) -> int | None:
         """Remove an order from the queue of orders whose messages await processing.
 
-        If lost messages were delivered again, return the sequence number of the first one; otherwise None.
+        If this node had lost some of the order's messages and received them again, return the local sequence number of
+        the first of them. Otherwise return None.
         """
         row = self._db.execute("SELECT recovered_seq FROM deferred_orders WHERE thread = ?", (thread_id,)).fetchone()
         if row is not None:
@@ -253,8 +255,8 @@ class OrderTable:
     ) -> int:
         """Return how much of a SKU is currently reserved at a location, in thousandths.
 
-        The order with the ID *exclude_thread_id* is left out. Set *before_ms* to count only reservations that expire
-        before then, which selects the temporary ones made for quotes.
+        The order *exclude_thread_id* is not counted. With *before_ms*, only reservations that expire before then are
+        counted; use it to count the temporary reservations for quotes.
         """
         row = self._db.execute(
             "SELECT coalesce(sum(quantity_milli), 0) FROM stock_reservations"
@@ -264,14 +266,16 @@ class OrderTable:
         return int(row[0])
 
     def get_quote_reservation_expiry_ms(self, requester: bytes, sku: str) -> int | None:
-        """Return when the last reservation of a SKU for a buyer's quote expires, or None if none is recent."""
+        """Return when a buyer's last stock reservation for a quote on this SKU expires, or None if none is recorded."""
         row = self._db.execute(
             "SELECT expires_at_ms FROM quote_reservations WHERE requester = ? AND sku = ?", (requester, sku)
         ).fetchone()
         return None if row is None else int(row[0])
 
     def set_quote_reservation_expiry(self, requester: bytes, sku: str, expires_at_ms: int | None) -> None:
-        """Record until when stock of a SKU is reserved for a buyer's quote. Pass None once the buyer has ordered."""
+        """Record when the stock reserved for a buyer's quote on a SKU is released. Pass None once the buyer has
+        ordered.
+        """
         if expires_at_ms is None:
             self._db.execute("DELETE FROM quote_reservations WHERE requester = ? AND sku = ?", (requester, sku))
         else:
@@ -323,8 +327,9 @@ class OrderTable:
     def list_expired_guest_orders(self, ended_before_ms: int, inactive_before_ms: int) -> list[bytes]:
         """Return the IDs of the guest orders that can be deleted.
 
-        Any order qualifies if it has been inactive since *inactive_before_ms*. A closed order also qualifies if it is
-        unchanged since *ended_before_ms*, or if the guest's link was revoked and all its messages were delivered.
+        These are orders last updated before *inactive_before_ms*, and closed orders last updated before
+        *ended_before_ms*. A closed order also qualifies once the guest's link is revoked and all its messages are
+        delivered.
         """
         rows = self._db.execute(
             "SELECT thread FROM orders WHERE side = 'guest' AND (updated_at_ms < ?"

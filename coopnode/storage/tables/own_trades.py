@@ -1,7 +1,7 @@
 """The local member's sales and purchases, and whether it has reported them to the treasury.
 
-An account is the published total for one month, currency and counterparty. The table can be rebuilt from the direct
-messages.
+They are reported as one total (an *account*) per month, currency and counterparty. The table can be rebuilt from the
+orders' direct messages.
 """
 
 from __future__ import annotations
@@ -40,9 +40,8 @@ class TreasurySaleTable:
         self._db = connection
 
     def set_order_sales(self, thread_id: bytes, sales: Iterable[TreasurySaleRow]) -> None:
-        """Replace the sales recorded for one order. Rows whose sale ID is unchanged are kept.
-
-        Group buy fees do not affect the sale ID, so they are updated in the kept rows.
+        """Replace the sales recorded for one order. Rows whose sale ID is unchanged only get their group buy fees
+        updated.
         """
         rows = {sale.sale_id: sale for sale in sales}
         stored_ids = {
@@ -87,7 +86,7 @@ class TreasurySaleTable:
         ).fetchall()
 
     def list_by_account(self, month: int, currency: str, counterparty: bytes) -> list[TreasurySaleRow]:
-        """Return this member's sales to and purchases from one counterparty, in one month and currency."""
+        """Return this member's trades (sales and purchases) with one counterparty in one month and currency."""
         rows = self._db.execute(
             "SELECT sale_id, thread, month, currency, counterparty, is_sold, net_minor, fee_minor, at_ms, "
             "statement_minor,"

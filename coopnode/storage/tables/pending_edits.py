@@ -74,7 +74,7 @@ class PendingEditTable:
         return int(self._db.execute("SELECT count(*) FROM pending_edits").fetchone()[0])
 
     def get(self, collection: str, key: bytes) -> tuple[bool, bytes | None]:
-        """Return (whether the catalog record *key* has an unpublished edit, the edited value)."""
+        """Return (True, new value) if the catalog record *key* has an unpublished edit, or else (False, None)."""
         row = self._db.execute(
             "SELECT value FROM pending_edits WHERE collection = ? AND key_hash = ?", (collection, _hash_key(key))
         ).fetchone()
@@ -115,10 +115,7 @@ class PendingEditTable:
 
 
 def _find_subtree_boundary(hashes: list[bytes]) -> int:
-    """Return where to split sorted key hashes so that the last Merkle subtree is not cut in two.
-
-    That is the start of the largest subtree that contains the last hash but not the first.
-    """
+    """Return the index at which to split sorted key hashes without cutting the last Merkle subtree in two."""
     first, last = hashes[0].hex(), hashes[-1].hex()
     depth = next(
         position

@@ -129,7 +129,10 @@ class FeedSaleTable:
         )
 
     def list_unreported(self, feed_name: str, since_ms: int) -> list[FeedSaleRow]:
-        """Return the sales that an external system's stock figures, read at *since_ms*, may not include yet."""
+        """Return an import feed's sales that were not yet reported to its external system at *since_ms*.
+
+        Stock figures read from that system at that time may not include them.
+        """
         rows = self._db.execute(
             "SELECT * FROM feed_sales WHERE feed = ? AND (status = 'pending' OR (status = 'reported' AND "
             "settled_ms > ?))",

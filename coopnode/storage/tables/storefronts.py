@@ -1,6 +1,6 @@
-"""Storefront commissions and license requests, for both the seller and the storefront side.
+"""Storefront commissions and license requests, as stored by sellers and by storefront owners.
 
-Commission amounts can be rebuilt from direct messages. Payments and license requests are stored only here.
+Commission amounts can be rebuilt from the orders' messages. Payments and license requests are stored only here.
 """
 
 from __future__ import annotations
@@ -69,7 +69,10 @@ class StorefrontTable:
     # Commissions
 
     def save_commission(self, commission: CommissionRow) -> None:
-        """Insert or update a commission. An update keeps the paid amount, and the timestamp unless `is_due` changes."""
+        """Insert or update a storefront's commission on an order.
+
+        An update keeps the amount already paid. It changes the timestamp only if `is_due` changes.
+        """
         values = (
             *(
                 commission.seller,
@@ -113,9 +116,9 @@ class StorefrontTable:
     # License requests
 
     def save_license_request(self, request: LicenseRequestRow) -> bool:
-        """Store a license request or its rejection, and return whether anything changed.
+        """Store a storefront license request or its rejection, and return whether anything changed.
 
-        A granted request is replaced only by a newer one.
+        A request that was already granted is overwritten only by a newer request.
         """
         values = (
             request.seller,

@@ -1,8 +1,7 @@
-"""Materialized monthly totals of all members' trade reports, for the treasury.
+"""Materialized monthly totals of the sales and purchases that members report to the treasury.
 
-An account record is a member's published total for one month, currency and counterparty. The tables are derived from
-the catalogs and kept up to date by the treasury package. Totals are stored per month, so any period can be queried
-without rereading the records.
+Each member publishes one total (an *account*) per month, currency and counterparty in its catalog. The treasury package
+keeps these tables up to date from those records, so that any period can be queried without rereading them.
 """
 
 from __future__ import annotations
@@ -42,7 +41,7 @@ class TreasuryTotalsTable:
     # Records as reported by members
 
     def get_roots(self) -> dict[bytes, bytes]:
-        """Return, per member, the root hash of its trade reports when they were last processed."""
+        """Return, per member, the Merkle root hash of its monthly trade reports as last processed by the treasury."""
         return dict(self._db.execute("SELECT member_id, root FROM treasury_roots ORDER BY member_id"))
 
     def get_member_entries(self, member_id: bytes) -> dict[AccountKey, AccountEntry]:
@@ -86,7 +85,7 @@ class TreasuryTotalsTable:
     ) -> None:
         """Store changes to a member's monthly trade reports; a value of None deletes a report.
 
-        *root* is the Merkle root hash of the member's reports after the changes. None stops tracking the member.
+        *root* is the Merkle root hash of the member's reports after the changes, or None to delete the stored hash.
         """
         if root is None:
             self._db.execute("DELETE FROM treasury_roots WHERE member_id = ?", (member_id,))
@@ -134,7 +133,9 @@ class TreasuryTotalsTable:
         )
 
     def list_totals(self, first_month: int, last_month: int) -> list[GroupBuyTotalsRow]:
-        """Return the treasury's trade totals per member, month and currency for an inclusive range of months."""
+        """Return the members' reported sales and purchase totals per month and currency, for an inclusive range of
+        months.
+        """
         return self._select_totals("month BETWEEN ? AND ?", first_month, last_month)
 
     def _select_totals(self, condition: str, *values: int | bytes) -> list[GroupBuyTotalsRow]:
