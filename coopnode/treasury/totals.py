@@ -24,8 +24,8 @@ from coopnode.protocol.treasury.sales_reports import (
     AccountEntry,
     AccountKey,
     AccountReconciliation,
-    GroupBuyTotalsRow,
     MemberTotals,
+    MonthlyTotalsRow,
     TradeKey,
 )
 from coopnode.storage import Transaction
@@ -171,7 +171,7 @@ class LedgerSnapshot:
                 for (member_id, currency), totals in deltas.items():
                     yield month, member_id, currency, totals
 
-    def _iter_group_buy_totals(self, last: int) -> Iterator[GroupBuyTotalsRow]:
+    def _iter_group_buy_totals(self, last: int) -> Iterator[MonthlyTotalsRow]:
         """Yield the monthly totals of members who take part in group buys, for all months up to and including *last*.
 
         Earlier months matter because an organizer may buy the goods in one month and resell them in another.

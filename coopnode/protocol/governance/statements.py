@@ -136,7 +136,7 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
         slot_fields=("proposal",),
         optional={"reason": validation.text(1, 2000), "earlier": validation.packed_array(32, MAX_EARLIER_BALLOTS)},
     ),
-    # The ballots that a teller had received by closing time; see `ballot_lists`.
+    # The ballots that a teller had received by closing time; see `ballot_timeliness`.
     BALLOT_LIST: StatementSchema(
         {
             "poll": _HASH,

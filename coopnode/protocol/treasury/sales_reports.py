@@ -270,7 +270,7 @@ class MemberTotals:
         self.supplier_fee_minor += sign * other.supplier_fee_minor
 
 
-GroupBuyTotalsRow = tuple[int, bytes, str, MemberTotals]
+MonthlyTotalsRow = tuple[int, bytes, str, MemberTotals]
 """(month, member ID, currency, totals)"""
 
 
@@ -302,7 +302,7 @@ def reconcile_accounts(accounts: Mapping[bytes, Mapping[AccountKey, AccountEntry
 
 def charge_uncovered_shares(
     reconciliation: AccountReconciliation,
-    group_buy_rows: Iterable[GroupBuyTotalsRow],
+    group_buy_rows: Iterable[MonthlyTotalsRow],
     first: int = 0,
     last: int = MAX_MONTH,
 ) -> AccountReconciliation:

@@ -29,7 +29,7 @@ SHORT_TOUR_STOPS, MIN_START_TEMPERATURE = 10, 0.005
 MAX_RUIN_SIZE = 12
 """Maximum number of sellers removed from the plan per iteration. Small numbers are more likely."""
 RELAXATION_PERIOD = 40
-"""Iterations after which the search switches to another budget surcharge (see `budget`)."""
+"""Iterations after which the search switches to another budget surcharge (see `budget_relaxation`)."""
 NOISE = 0.3
 """Maximum random discount on a seller's gain, so that repair does not always reopen the same ones."""
 OPTIMISTIC_FEE_RATE = 0.3

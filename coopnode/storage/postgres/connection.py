@@ -65,7 +65,7 @@ class PostgresConnection:
         return self._has_begun and self._driver is not None and not self._driver.is_closed
 
     @property
-    def is_remote(self) -> bool:
+    def should_prefetch(self) -> bool:
         """Whether catalog records should be prefetched to save round trips. True for read-only connections."""
         return self._is_reader
 

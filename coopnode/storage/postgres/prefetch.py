@@ -61,7 +61,7 @@ class RecordPrefetcher:
 
     def prefetch(self, requested: Iterable[RecordLocator]) -> None:
         """Prefetch catalog records in two queries. Does nothing unless this is a PostgreSQL reader connection."""
-        if not getattr(self._db, "is_remote", False):
+        if not getattr(self._db, "should_prefetch", False):
             return
         locators = [locator for locator in dict.fromkeys(requested) if locator not in self.records]
         hashes = [hashlib.sha256(key).digest() for _, _, key in locators]

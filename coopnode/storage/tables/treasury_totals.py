@@ -15,8 +15,8 @@ from coopnode.protocol.treasury.sales_reports import (
     AccountKey,
     BilledAmounts,
     GroupBuyFees,
-    GroupBuyTotalsRow,
     MemberTotals,
+    MonthlyTotalsRow,
     SalesTotal,
     TradeKey,
 )
@@ -119,7 +119,7 @@ class TreasuryTotalsTable:
             [(month, member_id, currency, *astuple(totals)) for (member_id, currency), totals in deltas.items()],
         )
 
-    def list_group_buy_totals(self, last_month: int, extra_members: Collection[bytes] = ()) -> list[GroupBuyTotalsRow]:
+    def list_group_buy_totals(self, last_month: int, extra_members: Collection[bytes] = ()) -> list[MonthlyTotalsRow]:
         """Return the monthly treasury totals up to *last_month* for members that have group buy fees.
 
         The totals of *extra_members* are included even if they have no such fees.
@@ -132,13 +132,13 @@ class TreasuryTotalsTable:
             f"month <= ? AND (member_id IN ({group_buy_members}){extra_condition})", last_month, *extra_members
         )
 
-    def list_totals(self, first_month: int, last_month: int) -> list[GroupBuyTotalsRow]:
+    def list_totals(self, first_month: int, last_month: int) -> list[MonthlyTotalsRow]:
         """Return the members' reported sales and purchase totals per month and currency, for an inclusive range of
         months.
         """
         return self._select_totals("month BETWEEN ? AND ?", first_month, last_month)
 
-    def _select_totals(self, condition: str, *values: int | bytes) -> list[GroupBuyTotalsRow]:
+    def _select_totals(self, condition: str, *values: int | bytes) -> list[MonthlyTotalsRow]:
         rows = self._db.execute(
             f"SELECT month, member_id, currency, {', '.join(_TOTAL_COLUMNS)} FROM treasury_totals WHERE {condition}"
             " ORDER BY month, member_id, currency",

@@ -274,3 +274,7 @@ def test_totals_of_disjoint_sales_are_additive(sales: list[RecognizedSale], othe
         twice.add(item)
         twice.add(item, -1)
         assert twice == item
+
+
+def test_net_billed_amount_is_negative_when_credits_exceed_charges() -> None:
+    assert sales_reports.BilledAmounts(charged_minor=1_190, credited_minor=1_500).net_minor == -310

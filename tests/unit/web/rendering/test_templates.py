@@ -6,12 +6,20 @@ from collections import Counter
 
 from jinja2 import nodes
 
-from coopnode.web.rendering import filters, goal_rooms, governance, orders, templates, treasury
+from coopnode.web.rendering import (
+    filters,
+    goal_room_filters,
+    governance_filters,
+    order_filters,
+    templates,
+    treasury_filters,
+)
 
 
 def test_filter_names_are_unique() -> None:
     """The filter tables are merged, so a duplicate name would replace another module's filter on every page."""
-    names = Counter(name for module in (filters, goal_rooms, governance, orders, treasury) for name in module.FILTERS)
+    modules = filters, goal_room_filters, governance_filters, order_filters, treasury_filters
+    names = Counter(name for module in modules for name in module.FILTERS)
     assert [name for name, count in names.items() if count > 1] == []
 
 
