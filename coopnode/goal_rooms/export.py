@@ -275,7 +275,7 @@ def _write_proposal(writer: _MarkdownWriter, proposal: RoomTermsSchema, metrics:
 
 def _write_readings(writer: _MarkdownWriter, readings: Sequence[MetricReadingSchema]) -> None:
     writer.add_table(
-        (_("Metric"), _("Date"), _("Value"), _("By"), _("Note")),
+        (_("Metric"), _("Date"), _("Measured value"), _("By"), _("Note")),
         (
             (reading.metric, format_date(reading.date_ms or reading.at_ms), reading.value, reading.author, reading.text)
             for reading in readings

@@ -170,7 +170,7 @@ async def test_goal_room_from_rfq_to_testimonial(start_shops: StartShops, browse
         do_action(bakery, room, "add_reading", value=value, date=f"{now - timedelta(days=30 * months):%Y-%m-%d}")
     await page.goto(room_url)
     await page.get_by_text("Add check-in", exact=True).click()
-    await page.get_by_label("Value", exact=True).fill("2550")
+    await page.get_by_label("Measured value", exact=True).fill("2550")
     await page.locator("#add_reading").get_by_role("button", name="Save").click()
     await expect(page.get_by_text("3 check-ins")).to_be_visible()
     heat.start()

@@ -42,7 +42,7 @@ class BudgetRelaxation:
 def find_budget_relaxations(
     objective: PlanningObjective, penalties: Sequence[int], estimate_spending: Callable[[BudgetRelaxation], int]
 ) -> list[BudgetRelaxation]:
-    """Find by bisection the artificial price surcharge at which a plan spends about its budget.
+    """Find, by bisection, how much dearer all prices must appear for the planner to spend about its budget.
 
     Return a `BudgetRelaxation` for each of several surcharges near that value. *estimate_spending* returns what a
     greedy plan spends with a given surcharge, in minor units.

@@ -129,6 +129,6 @@ async def test_brand_logo_appears_only_on_licensed_products(node: RunningNode, m
     assert (await node.get(logo)).text == "https://v.example/m"
     about = parse_page(await node.get("/guides"))
     assert "Baked here." in about.text
-    assert "Licensed to: anna" in about.text
+    assert "Members who may use this brand: anna" in about.text
     assert "/guides/bread" in about.attribute_values("a", "href")
     assert (await node.get("/brands/none/logo")).status == 404
