@@ -110,7 +110,7 @@ def test_invalid_renewal_input_is_rejected(room_env: RoomEnvironment) -> None:
         with pytest.raises(InvalidInputError, match=message):
             room_env.perform("bakery", room, "save_renewal", fields)
     room_env.perform("bakery", room, "save_renewal", {"title": "License", "expires": "2028-01-01"})
-    with pytest.raises(InvalidInputError, match="renew, next_goal or expire"):
+    with pytest.raises(InvalidInputError, match="'renew', 'next_goal' or 'expire'"):
         room_env.perform("bakery", room, "decide_renewal", {"key": "License", "decision": "perhaps"})
     room_env.write_changes(
         "bakery", room, {"type": "upsert", "kind": "renewal", "key": bytes(8), "set": {"title": "Warranty"}}

@@ -360,7 +360,7 @@ def test_arbitrary_query_never_causes_engine_error(shops: SearchHarness, data: s
             "attributes": st.lists(st.tuples(WORDS, WORDS), max_size=2).map(tuple),
             "criteria": st.lists(WORDS, max_size=2).map(tuple),
             "seller": st.none() | st.binary(max_size=20),
-            "proximity": st.none() | st.builds(SearchLocation, st.integers(-(2**40), 2**40), st.integers(), NUMBERS),
+            "near": st.none() | st.builds(SearchLocation, st.integers(-(2**40), 2**40), st.integers(), NUMBERS),
             "measure": st.none() | st.sampled_from(BaseUnit),
             "sort": st.sampled_from(SearchSort),
             "grouping": st.sampled_from(ProductGrouping),
@@ -501,7 +501,7 @@ def test_explanation_sums_to_score(shops: SearchHarness, typed: str) -> None:
 
 
 def test_search_works_with_custom_ranking_weights(shops: SearchHarness) -> None:
-    shops.add_listings("cora", {"proximity": {"title": "Ball", "text": "Nothing else"}, "far": "Ball"})
+    shops.add_listings("cora", {"near": {"title": "Ball", "text": "Nothing else"}, "far": "Ball"})
     zero_weights = dict.fromkeys(
         ("title", "subject", "label", "text", "adjacency", "brevity", "proximity", "criterion", "freshness"), 0
     )

@@ -60,7 +60,7 @@ def poll_request(caller: NodeContext, relay: bytes, seed: bytes = b"") -> bytes:
         recipient_id=relay,
         coop_id=caller.require_membership().coop_id,
         seed=seed or caller.keys.signing_seed,
-        done=b"",
+        acknowledged=b"",
     ).to_bytes()
 
 
