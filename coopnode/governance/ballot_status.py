@@ -49,7 +49,10 @@ def _describe_status(state: str, slot: int | None, *, has_voted: bool) -> str:
             if slot is None
             else _(" It is included in an interim count in entry {block} of the minutes.", block=slot)
         )
-        return _("Your ballot is recorded but not yet counted. You can change it until the poll closes.") + interim_note
+        return (
+            _("Your ballot is recorded. You can change it until the poll closes; the final count follows.")
+            + interim_note
+        )
     if state == "counting":
         return _("Your ballot is recorded and is being counted.") if has_voted else _("You did not vote.")
     if slot is not None:

@@ -268,7 +268,7 @@ def _iter_office_changes(before: CoopState, after: CoopState) -> Iterator[BlockC
 
 
 def _quote_title(poll: PollState) -> str:
-    return f"'{poll.proposal.fields['title']}'"
+    return labels.quote_text(poll.proposal.fields["title"])
 
 
 def _capitalize(text: str) -> str:

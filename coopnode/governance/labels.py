@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from functools import reduce
 from typing import Any
 
 from coopnode.common import i18n
@@ -81,7 +82,17 @@ def get_parameter_label(name: str) -> str:
         "reconvene_ms": _("how long the co-op waits for offline tellers before replacing them"),
         "ballot_grace_ms": _("the grace period for ballots after closing"),
     }
-    return labels.get(name, f"'{name.removeprefix(CRITERION_PREFIX)}'")
+    return labels.get(name, quote_text(name.removeprefix(CRITERION_PREFIX)))
+
+
+def quote_text(text: str) -> str:
+    """Enclose text in the current language's quotation marks."""
+    return _("'{text}'", text=text)
+
+
+def join_clauses(*clauses: str) -> str:
+    """Join clauses with semicolons, which French precedes with a space."""
+    return reduce(lambda first, second: _("{first}; {second}", first=first, second=second), clauses)
 
 
 def ensure_period(text: str) -> str:
@@ -118,18 +129,21 @@ def format_policy_value(name: str, value: PolicyValue) -> str:
     return i18n.format_integer(value)
 
 
-def serialize_rule(rule: VotingRule) -> VotingRuleSchema:
-    """Return a voting rule with its description."""
+def serialize_rule(rule: VotingRule, *, is_yes_no: bool = True) -> VotingRuleSchema:
+    """Return a voting rule with its description, which names the required majority only for a yes/no vote."""
     threshold = (
         _("more than half of the yes and no votes")
         if rule.threshold_bp == 5_000
         else _("at least {share} of the yes and no votes", share=format_percent(rule.threshold_bp))
     )
     parts = [
-        _("{duration} notice", duration=format_duration(rule.notice_ms)) if rule.notice_ms else _("no notice"),
-        _("{duration} to vote", duration=format_duration(rule.window_ms)),
-        _("{share} quorum", share=format_percent(rule.quorum_bp)) if rule.quorum_bp else _("no quorum"),
-        threshold,
+        _("{duration} for discussion", duration=format_duration(rule.notice_ms))
+        if rule.notice_ms
+        else _("no discussion period"),
+        _("at least {duration} to vote", duration=format_duration(rule.window_ms)),
+        # Even with a quorum of 0 %, a poll needs one ballot; see `PollState.quorum`.
+        _("{share} quorum", share=format_percent(rule.quorum_bp)) if rule.quorum_bp else _("quorum of 1 ballot"),
+        *([threshold] if is_yes_no else []),
         _("takes effect after {duration}", duration=format_duration(rule.timelock_ms))
         if rule.timelock_ms
         else _("takes effect immediately"),
@@ -140,7 +154,7 @@ def serialize_rule(rule: VotingRule) -> VotingRuleSchema:
         quorum_bp=rule.quorum_bp,
         threshold_bp=rule.threshold_bp,
         timelock_ms=rule.timelock_ms,
-        text="; ".join(parts),
+        text=join_clauses(*parts),
     )
 
 
@@ -254,14 +268,15 @@ def format_result(count: CountResult, proposal: Mapping[str, Any]) -> str:
         if kind == "votes":
             parts.append(_("{yes} yes, {no} no", yes=i18n.format_integer(totals[0]), no=i18n.format_integer(totals[1])))
         elif kind == "median":
-            below, same, above = map(i18n.format_integer, totals)
+            below, same, above = totals
             median = format_policy_value(proposal["effect"].get("name", ""), chosen[0])
-            text = _(
-                "median {median}: {below} below, {same} equal, {above} above",
+            text = ngettext(
+                "median {median}: {number} ballot below, {same} equal, {above} above",
+                "median {median}: {number} ballots below, {same} equal, {above} above",
+                below,
                 median=median,
-                below=below,
-                same=same,
-                above=above,
+                same=i18n.format_integer(same),
+                above=i18n.format_integer(above),
             )
             parts.append(text)
         else:
@@ -291,8 +306,8 @@ def format_turnout(voters: int, eligible: int, quorum: int) -> str:
             number=i18n.format_integer(missing),
             quorum=i18n.format_integer(quorum),
         )
-        return f"{voted}; {more}"
-    return f"{voted}; {_('quorum of {quorum} reached', quorum=i18n.format_integer(quorum))}"
+        return join_clauses(voted, more)
+    return join_clauses(voted, _("quorum of {quorum} reached", quorum=i18n.format_integer(quorum)))
 
 
 def serialize_tally(tally: PollTally, proposal: Mapping[str, Any]) -> TallySchema:

@@ -190,10 +190,10 @@ class GovernanceView:
         history = parameter_history.get_parameter_history(self._tx, self._context.require_membership(), name)
         return PolicyHistoryResponse(**asdict(self._serialize_parameter(name)), history=history)
 
-    def list_charter_rules(self) -> tuple[CharterRuleSchema, ...]:
-        """Return the voting rule for each type of decision."""
+    def list_charter_rules(self, *, is_yes_no: bool = True) -> tuple[CharterRuleSchema, ...]:
+        """Return the voting rule for each type of decision, described for a yes/no vote or for another method."""
         return tuple(
-            CharterRuleSchema(**asdict(labels.serialize_rule(rule)), decision=name)
+            CharterRuleSchema(**asdict(labels.serialize_rule(rule, is_yes_no=is_yes_no)), decision=name)
             for name, rule in self._state.charter.items()
         )
 
@@ -267,11 +267,13 @@ class GovernanceView:
 
     def _serialize_rule(self, proposal: SignedStatement, poll: PollState | None) -> VotingRuleSchema | None:
         """Return a proposal's decision rule; for a pending proposal, the one that would apply now."""
+        is_yes_no = proposal.fields["method"] == "yes_no"
         if poll is not None:
-            return labels.serialize_rule(poll.rule)
+            return labels.serialize_rule(poll.rule, is_yes_no=is_yes_no)
         decision = self._get_decision_class(proposal, None, self._state.outcomes.get(proposal.statement_id))
-        is_over = proposal.statement_id in self._state.outcomes
-        return None if is_over or decision is None else labels.serialize_rule(self._state.charter[decision])
+        if decision is None or proposal.statement_id in self._state.outcomes:
+            return None
+        return labels.serialize_rule(self._state.charter[decision], is_yes_no=is_yes_no)
 
     def _get_decision_class(
         self, proposal: SignedStatement, poll: PollState | None, outcome: PollOutcome | None

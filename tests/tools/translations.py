@@ -112,7 +112,7 @@ def extract_messages() -> Iterator[tuple[MessageId, str]]:
                     and node.args
                 ):
                     for message in _extract_error_messages(node.args[0]):
-                        if _has_words(message):
+                        if _is_translatable(message):
                             yield message, path.relative_to(ROOT).as_posix()
     for _code, problem in HTTP_PROBLEMS.values():
         yield problem.id, "coopnode/web/middleware/responses.py"
@@ -138,13 +138,16 @@ def _extract_from_file(
     with path.open("rb") as file:
         for _line, message, _comments, _context in extract(method, file, keywords, options=options):
             message_id = tuple(message) if isinstance(message, (tuple, list)) else message
-            if message_id and (isinstance(message_id, tuple) or _has_words(message_id)):
+            if message_id and (isinstance(message_id, tuple) or _is_translatable(message_id)):
                 yield message_id, path.relative_to(ROOT).as_posix()  # type: ignore[misc]
 
 
-def _has_words(message: str) -> bool:
-    """Return whether a message has anything to translate besides placeholders and punctuation."""
-    return re.search(r"[\w%]", re.sub(r"\{[^}]*\}", "", message)) is not None
+def _is_translatable(message: str) -> bool:
+    """Return whether a message has anything to translate besides placeholders.
+
+    Of the punctuation, only quotation marks, colons and semicolons count, because they differ between languages.
+    """
+    return re.search(r"[\w%':;]", re.sub(r"\{[^}]*\}", "", message)) is not None
 
 
 def get_catalog_path(language: str, extension: str = "po") -> Path:

@@ -89,7 +89,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             governance = GovernanceView(tx, admin.node.context, catalog)
             forms = ProposalForms(governance, applications, can_appeal=bool(list_own_expulsions(admin.node.context)))
             proposal_form = forms.get(form.get("kind", ""))
-            rules = {rule.decision: rule.text for rule in governance.list_charter_rules()}
+            charter_rules = governance.list_charter_rules(is_yes_no=proposal_form.is_yes_no)
+            rules = {rule.decision: rule.text for rule in charter_rules}
             values = {
                 name: form.get(name, "") for name in (*COMMON_FIELDS, *(field.name for field in proposal_form.fields))
             }

@@ -86,6 +86,8 @@ class ProposalForm:
     parse: Callable[[Form], ProposalQuestion]
     """Parses the submitted values. Raises InvalidInputError."""
     fields: tuple[ProposalField, ...] = ()
+    is_yes_no: bool = True
+    """False if members vote on options, candidates or a number."""
 
 
 @dataclass(frozen=True)
@@ -148,6 +150,7 @@ class ProposalForms:
                 _parse_seats(form),
             ),
             (ProposalField("options", _("Options"), _("One per line"), multiple=True), *_voting_method_fields()),
+            is_yes_no=False,
         )
 
     def _number_form(self) -> ProposalForm:
@@ -165,6 +168,7 @@ class ProposalForms:
             charter.NUMBER,
             lambda form: ProposalQuestion(MedianEffect(name=form.get("name", ""))),
             (ProposalField("name", _("Policy to decide"), choices=_policy_choices(fee + others)),),
+            is_yes_no=False,
         )
 
     def _policy_form(self) -> ProposalForm:
@@ -235,6 +239,7 @@ class ProposalForms:
                 ProposalField("term", _("Term"), choices=terms),
                 *_voting_method_fields("ranked"),
             ),
+            is_yes_no=False,
         )
 
     def _recall_form(self) -> ProposalForm:

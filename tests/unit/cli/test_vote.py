@@ -32,7 +32,7 @@ def test_full_voting_cycle(net: InMemoryCoop, members: dict[str, NetworkCliRunne
     assert f"coopnode vote cast {poll}" in bert.invoke("vote", "remind").stdout
     bert.run_ok("vote", "cast", poll, "no", "--reason", "Tired")
     output = bert.run_ok("vote", "cast", poll, "yes", "--reason", "Rested")
-    assert output.startswith("Your ballot on 'Open on Mondays?': yes.\nYour ballot is recorded but not yet counted.")
+    assert output.startswith("Your ballot on 'Open on Mondays?': yes.\nYour ballot is recorded. You can change it")
     carl.run_ok("vote", "cast", poll, "abstain")
     dora.run_ok("vote", "comment", poll, "Who has the key?")
     details = dora.run_ok("vote", "show", poll)
@@ -84,7 +84,7 @@ def test_fee_is_set_by_median(net: InMemoryCoop, members: dict[str, NetworkCliRu
     for member, fee in ((anna, "0.5%"), (bert, "0,8 %"), (carl, "100bp")):
         member.run_ok("vote", "cast", poll, fee)
     advance_time(net)
-    assert "median 0.8 %: 1 below, 1 equal, 1 above" in anna.run_ok("vote", "show", poll)
+    assert "median 0.8 %: 1 ballot below, 1 equal, 1 above" in anna.run_ok("vote", "show", poll)
     assert "fee_bp: 0.8 %" in carl.run_ok("policy", "fee")
 
 
@@ -210,8 +210,8 @@ def test_options_map_to_proposal_effects(members: dict[str, NetworkCliRunner]) -
     assert describe_effect("--set", "criterion_local=Is it near?") == "requires members to be 'local': Is it near?"
     assert describe_effect("--spend", "500,00", "eur", "--to", "Garage") == "spends 500.00 EUR on Garage"
     assert describe_effect("--rule", "recall", "--quorum", "33.33") == (
-        "changes the rule for 'recall' decisions: no notice; 1 second to vote; 33.33 % quorum; more than half "
-        "of the yes and no votes; takes effect immediately"
+        "changes the rule for 'recall' decisions: no discussion period; at least 1 second to vote; 33.33 % quorum; "
+        "more than half of the yes and no votes; takes effect immediately"
     )
 
 

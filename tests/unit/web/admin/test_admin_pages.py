@@ -575,6 +575,13 @@ async def test_invalid_proposal_shows_error_and_keeps_input(node: RunningNode, m
     assert "Admit a member" not in offered, "there are no applications"
 
 
+async def test_proposal_form_names_the_majority_only_for_yes_no_votes(member: AdminSession) -> None:
+    for kind, has_majority in (("spend", True), ("options", False), ("set_by_median", False), ("elect", False)):
+        text = parse_page(await member.get(f"/admin/propose?kind={kind}")).text
+        assert "Voting rule" in text
+        assert ("yes and no votes" in text) is has_majority, kind
+
+
 async def test_member_votes_and_comments(node: RunningNode, member: AdminSession) -> None:
     proposed = await member.post_form("/admin/propose", title="A van?", text="For all.", kind="yes_no")
     path = proposed.headers["Location"].partition("?")[0]
@@ -588,7 +595,7 @@ async def test_member_votes_and_comments(node: RunningNode, member: AdminSession
     assert (await member.post_form(f"{admin_path}/comment", text="Which color?")).status == 303
     after = parse_page(await member.get(f"{path}?done=voted")).text
     assert "Your ballot has been submitted." in after
-    assert "Your ballot is recorded but not yet counted" in after
+    assert "Your ballot is recorded. You can change it until the poll closes; the final count follows." in after
     assert "We need one" in after
     assert "Which color?" in after
     assert "needs your vote" not in parse_page(await member.get("/admin")).text

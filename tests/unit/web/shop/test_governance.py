@@ -37,6 +37,8 @@ async def test_vote_pages_separate_final_from_provisional_results(four_members: 
     assert "Passed 2 yes, 1 no" in votes
     assert "Current results provisional" in detail
     assert "Results final" not in detail
+    assert "quorum of 1 ballot" in detail
+    assert "yes and no votes" not in detail, "a median vote needs no majority"
     assert "What for?" in detail
     assert f"coopnode vote cast {poll[:8]}" in detail
 
