@@ -57,7 +57,7 @@ def get_next_action_label(kind: str) -> str:
     """Return a short prompt for what the user should do next on an order, or "" if there is nothing to do."""
     labels = {
         OrderEventKind.ACCEPT: _("Accept order"),
-        OrderEventKind.SHIPMENT: _("Ship order"),
+        OrderEventKind.SHIPMENT: _("Fulfill order"),
         OrderEventKind.RECEIVE_RETURN: _("Receive return"),
         OrderEventKind.COMMENT: _("Reply to complaint"),
         OrderEventKind.CONFIRM_PAYMENT: _("Confirm payment"),
