@@ -322,7 +322,8 @@ def _write_plan(writer: _MarkdownWriter, view: RoomResponse) -> None:
     if view.commitments:
         writer.add_heading(2, _("Commitments"))
     for commitment in view.commitments:
-        response = {"accepted": _("accepted"), "declined": _("declined")}.get(
+        # The lowercase messages are order statuses, which have another gender in French.
+        response = {"accepted": _("Accepted").lower(), "declined": _("Declined").lower()}.get(
             commitment.response or "", _("not answered")
         )
         details: list[tuple[str, object]] = [

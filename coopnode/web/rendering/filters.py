@@ -156,6 +156,23 @@ def format_quantity(milli: int, unit: str = "") -> str:
     return f"{i18n.format_scaled(milli, 3)} {units.get_unit_symbol(unit)}".rstrip()
 
 
+def format_package_size(milli: int, unit: str = "") -> str:
+    """Format the content of a package, given in thousandths of a unit: "2.5 kg", "100 pieces", "6 rolls"."""
+    number, fraction = divmod(milli, 1_000)
+    if fraction or units.get_unit_symbol(unit):
+        return format_quantity(milli, unit)
+    match unit:
+        case "PR":
+            return ngettext("{number} pair", "{number} pairs", number)
+        case "XRO":
+            return ngettext("{number} roll", "{number} rolls", number)
+        case "XST":
+            return ngettext("{number} sheet", "{number} sheets", number)
+        case "" | "C62" | "H87" | "EA" | "NAR":
+            return ngettext("{number} piece", "{number} pieces", number)
+    return ngettext("{number} unit", "{number} units", number)
+
+
 def format_distance(meters: int) -> str:
     """Format a distance: "800 m", "3.4 km", "120 km"."""
     if meters < 1_000:
@@ -381,6 +398,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "policy_name": format_policy_name,
     "policy_value": format_policy_value,
     "price": format_price,
+    "package_size": format_package_size,
     "quantity": format_quantity,
     "score_component": format_score_component,
     "shipment_status": order_descriptions.get_shipment_status_label,

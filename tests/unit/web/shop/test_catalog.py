@@ -157,7 +157,7 @@ async def test_search_and_listing_pages(coop: LocalCoop) -> None:
         ]
         detail = parse_page(await node.get(link))
         assert "Heavy. Very." in detail.text
-        assert "tax rate 19 %" in detail.text, "the listing does not say whether tax is included"
+        assert "incl. 19 % tax" in detail.text, "prices include tax unless the listing says otherwise"
         assert "4 min ago" in detail.text
         api_links = [href for href in detail.attribute_values("a", "href") if href.startswith("/api/v1/listings/")]
         assert (await node.json(api_links[0]))["title"] == "Hammer"
@@ -301,8 +301,8 @@ async def test_pages_without_a_coop_show_setup_instructions(coop: LocalCoop) -> 
 @pytest.mark.parametrize(
     ("path", "status", "expected"),
     [
-        ("/nowhere", 404, "Page not found."),
-        ("/static/../app.py", 404, "Page not found."),
+        ("/nowhere", 404, "Page not found Check the address"),
+        ("/static/../app.py", 404, "Page not found Check the address"),
         ("/listing/zz/x", 404, "40 hex digits"),
         ("/members/" + "00" * 20, 404, "Member not found"),
         ("/members?offset=-1", 400, "an integer from 0 to 1000000"),
