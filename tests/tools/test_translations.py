@@ -11,6 +11,7 @@ from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError, ParseError
 from coopnode.common.i18n import Message
 from coopnode.common.money import format_money, parse_price
+from coopnode.governance import labels
 from coopnode.web.rendering import filters
 from tests.tools.translations import (
     TRANSLATED_LANGUAGES,
@@ -111,6 +112,29 @@ def test_numbers_money_and_dates_are_localized(language: str, expected: tuple[st
 )
 def test_money_is_never_rounded_for_display(amount_minor: int, currency: str, expected: str) -> None:
     assert format_money(amount_minor, currency) == expected
+
+
+@pytest.mark.parametrize(("language", "expected"), [("en", "'a'; b; c"), ("de", "„a“; b; c"), ("fr", "« a » ; b ; c")])
+def test_punctuation_is_localized(language: str, expected: str) -> None:
+    with i18n.use_locale(language):
+        assert labels.join_clauses(labels.quote_text("a"), "b", "c") == expected
+
+
+@pytest.mark.parametrize(
+    ("milli", "unit", "expected"),
+    [
+        (100_000, "", "100 pieces"),
+        (100_000, "C62", "100 pieces"),
+        (3_000, "PR", "3 pairs"),
+        (8_000, "XRO", "8 rolls"),
+        (500_000, "XST", "500 sheets"),
+        (6_000, "XBO", "6 units"),
+        (2_000, "KGM", "2 kg"),
+        (2_500, "", "2.5"),
+    ],
+)
+def test_package_size_names_its_unit(milli: int, unit: str, expected: str) -> None:
+    assert filters.format_package_size(milli, unit) == expected
 
 
 def test_decimal_places_are_kept_or_trimmed_as_requested() -> None:
