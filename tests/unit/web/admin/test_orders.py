@@ -121,7 +121,7 @@ async def test_invalid_form_shows_error_and_keeps_input(anna: AdminSession, orde
 
     assert "This order has changed" in await error_page("complete", text="Still here")
     assert "Still here" in await error_page("complete", text="Still here")
-    assert "That is more than remains in this order" in await error_page("accept", quantity0="9")
+    assert "exceeds the quantity or amount remaining" in await error_page("accept", quantity0="9")
     assert "Select at least one item" in await error_page("accept", quantity0="0")
     assert "as a whole number" in await error_page("accept", quantity0="some")
     assert "Unknown order action" in await error_page("dance")
