@@ -195,7 +195,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/goal_rooms/views.py",
         (
-            "is_over_limit=total_chars > scenarios.MAX_ROOM_FORMULA_CHARS",
+            "is_over_limit=total_chars > what_if_tables.MAX_ROOM_FORMULA_CHARS",
             "is_over_limit=False",
             "unit/goal_rooms/test_operations.py::test_excess_formulas_do_not_make_the_room_unreadable",
         ),
@@ -275,7 +275,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/p2p/duplicate_nodes.py",
         (
-            " | run_history.get_recorded_ids(\n        tx.meta, run_history.DUPLICATE_RUN_IDS_KEY\n    )",
+            " | instance_ids.get_recorded_ids(\n        tx.meta, instance_ids.DUPLICATE_RUN_IDS_KEY\n    )",
             "",
             "unit/p2p/test_gossip_service.py::test_replayed_duplicate_proof_does_not_undo_takeover",
         ),
