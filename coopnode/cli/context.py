@@ -7,13 +7,15 @@ import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
+from functools import wraps
 from inspect import cleandoc
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar
 
 import click
 
 from coopnode.cli import output
+from coopnode.cli.legacy_data_dir import reject_legacy_data_dir
 from coopnode.cli.rpc_client import RpcClient, connect
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError
@@ -24,6 +26,8 @@ if TYPE_CHECKING:
 PASSPHRASE_ENV_VAR = "COOPNODE_PASSPHRASE"  # noqa: S105 - (a variable name, not a secret)
 PASSPHRASE_FILE_ENV_VAR = "COOPNODE_PASSPHRASE_FILE"  # noqa: S105 - (a variable name, not a secret)
 F = TypeVar("F", bound=Callable[..., Any])
+P = ParamSpec("P")
+T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,7 +70,19 @@ def _warn_if_stopped(client: RpcClient) -> None:
         output.print_note("The node is not running. Other members will receive this after the next `coopnode run`.")
 
 
-pass_state = click.make_pass_decorator(CliContext)
+pass_unchecked_state = click.make_pass_decorator(CliContext)
+"""Like `pass_state`, for commands that must also work while the data directory is from coopnode 0.1."""
+
+
+def pass_state(function: Callable[Concatenate[CliContext, P], T]) -> Callable[P, T]:
+    """Pass the `CliContext` as the command's first argument, after rejecting a data directory of coopnode 0.1."""
+
+    @wraps(function)
+    def run_checked(state: CliContext, /, *args: P.args, **kwargs: P.kwargs) -> T:
+        reject_legacy_data_dir(state.data_dir)
+        return function(state, *args, **kwargs)
+
+    return pass_unchecked_state(run_checked)
 
 
 def json_option(function: F) -> F:

@@ -7,6 +7,8 @@ A database from a newer version is never modified.
 from __future__ import annotations
 
 import sqlite3
+from contextlib import closing
+from pathlib import Path
 from typing import Any
 
 from coopnode import __version__
@@ -40,6 +42,16 @@ def describe_incompatible_schema(connection: sqlite3.Connection) -> str:
         f"This data directory was written by a newer version of coopnode{detail}. Install that version. "
         "Nothing was changed."
     )
+
+
+def is_legacy_database(path: Path) -> bool:
+    """Return whether coopnode 0.1 created this SQLite file. False if it is missing or unreadable."""
+    # Unlike a read-only connection, an immutable one leaves the -wal and -shm files untouched.
+    try:
+        with closing(sqlite3.connect(f"{path.resolve().as_uri()}?mode=ro&immutable=1", uri=True)) as connection:
+            return LEGACY_MIGRATION in _get_applied_migrations(connection)
+    except (sqlite3.Error, UnicodeDecodeError):
+        return False
 
 
 def needs_upgrade(connection: sqlite3.Connection) -> bool:

@@ -12,10 +12,11 @@ from coopnode.cli.context import (
     PASSPHRASE_ENV_VAR,
     CliContext,
     json_option,
-    pass_state,
+    pass_unchecked_state,
     prompt_passphrase,
     with_examples,
 )
+from coopnode.cli.legacy_data_dir import reject_legacy_data_dir
 from coopnode.cli.rpc_client import SocketRpcClient
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import InvalidInputError, NodeError
@@ -38,7 +39,7 @@ from coopnode.node.rpc_schemas import SnapshotDatabase
     "coopnode backup /mnt/backups --passphrase --keep 14",
     "coopnode backup --check mill.backup",
 )
-@pass_state
+@pass_unchecked_state
 def backup(state: CliContext, *, path: Path, encrypt: bool, keep: int | None, check: bool, as_json: bool) -> None:
     """Back up this node to a single file, even while it runs.
 
@@ -51,6 +52,7 @@ def backup(state: CliContext, *, path: Path, encrypt: bool, keep: int | None, ch
         return
     if keep is not None and not path.is_dir():
         raise InvalidInputError("--keep requires PATH to be a directory.")
+    reject_legacy_data_dir(state.data_dir)
     state.data_dir.check_exists()
     from coopnode.common.environment import Environment
     from coopnode.core import keystore
@@ -94,7 +96,7 @@ def _verify_backup(file: Path, *, as_json: bool) -> None:
 @click.argument("directory", type=click.Path(path_type=Path, file_okay=False), required=False)
 @json_option
 @with_examples("coopnode restore mill.backup", "coopnode restore mill.backup /srv/mill")
-@pass_state
+@pass_unchecked_state
 def restore(state: CliContext, *, file: Path, directory: Path | None, as_json: bool) -> None:
     """Restore a backup into a data directory.
 

@@ -8,7 +8,7 @@ from dataclasses import replace
 import click
 
 from coopnode.cli import output
-from coopnode.cli.context import CliContext, pass_state, with_examples
+from coopnode.cli.context import CliContext, pass_unchecked_state, with_examples
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import InvalidInputError
 
@@ -21,7 +21,7 @@ from coopnode.common.errors import InvalidInputError
 @click.option("--host", help="Listen address. Overrides the setting.")
 @click.option("--port", type=click.IntRange(0, 65535), help="Listen port; 0 picks a free one. Overrides the setting.")
 @with_examples("coopnode worker postgresql://reader@db.example/hub --node http://10.0.0.5:8420 --host 0.0.0.0")
-@pass_state
+@pass_unchecked_state
 def worker(state: CliContext, database_url: str, node_url: str, host: str | None, port: int | None) -> None:
     """Serve buyers from a remote node's PostgreSQL database.
 
