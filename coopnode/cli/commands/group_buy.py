@@ -24,7 +24,7 @@ def group_buy() -> None:
     """Split a bulk purchase with other members (group buy)."""
 
 
-@group_buy.command("create")
+@group_buy.command("add")
 @click.argument("member")
 @click.argument("sku")
 @click.option("--title", default="", help="Name of a single piece. Default: the product title.")
@@ -39,9 +39,9 @@ def group_buy() -> None:
 @click.option("--allow-withdrawal", is_flag=True, help="Allow members to leave until it closes.")
 @click.option("--pickup-location", default="", help="Where members collect their shares. Default: your address.")
 @json_option
-@with_examples("coopnode group-buy create 'Anna Mill' oil --title 'Olive oil, bottle' --pieces-per-unit 12 --claim 4")
+@with_examples("coopnode group-buy add 'Anna Mill' oil --title 'Olive oil, bottle' --pieces-per-unit 12 --claim 4")
 @pass_state
-def create_group_buy(
+def add_group_buy(
     state: CliContext,
     member: str,
     sku: str,

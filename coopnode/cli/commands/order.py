@@ -226,7 +226,7 @@ def buy_items(
 ) -> None:
     """Buy ITEMS (SKU or SKU=QUANTITY) from MEMBER.
 
-    MEMBER is a name or ID prefix. Without --max-total you get a quote first, which you then `confirm`.
+    MEMBER is a name or ID prefix. Without --max-total you get a quote first, which you accept with `coopnode order place`.
     """
     from coopnode.common import config
 
@@ -255,14 +255,14 @@ def buy_items(
         )
 
 
-@order.command("confirm")
+@order.command("place")
 @click.argument("name", metavar="ORDER")
 @click.option("--shipping", "shipping_method", default="", help="Shipping method. Default: the first one offered.")
 @click.option("--reference", help="Your own order reference.")
 @json_option
-@with_examples("coopnode order confirm 7c1f --shipping parcel")
+@with_examples("coopnode order place 7c1f --shipping parcel")
 @pass_state
-def confirm_quote(state: CliContext, name: str, *, shipping_method: str, reference: str | None, as_json: bool) -> None:
+def place_order(state: CliContext, name: str, *, shipping_method: str, reference: str | None, as_json: bool) -> None:
     """Accept a seller's quote and place the order."""
     quote = state.execute(GetOrder(name, "buyer")).quote
     methods = [] if quote is None else [method.name for method in quote.shipping_methods]

@@ -525,7 +525,7 @@ def _print_quote(view: OrderView, quote: QuoteSchema) -> None:
         output.print_line(f"Reserved until {output.format_time(quote.reserved_until_ms)[:16]}.")
     if view.side == BUYER:
         name = quote.shipping_methods[0].name
-        output.print_line(f"To accept: `coopnode order confirm {view.id[:SHORT_ID_LENGTH]} --shipping '{name}'`")
+        output.print_line(f"To accept: `coopnode order place {view.id[:SHORT_ID_LENGTH]} --shipping '{name}'`")
 
 
 def _format_line(line: OrderLineView) -> tuple[object, ...]:

@@ -28,7 +28,7 @@ _PENDING_LABELS = {"sign": "your signature", "commitment": "commitment confirmat
 
 
 @click.group()
-@with_examples("coopnode room create 'Halve our energy bill' --invite 'Solar Hill'", "coopnode room show halve")
+@with_examples("coopnode room add 'Halve our energy bill' --invite 'Solar Hill'", "coopnode room show halve")
 def room() -> None:
     """Work toward a goal with sellers and experts.
 
@@ -68,7 +68,7 @@ def list_rooms(state: CliContext, *, as_json: bool) -> None:
     output.print_line(f"{output.pluralize(len(rows), 'room')}.")
 
 
-@room.command("create")
+@room.command("add")
 @click.argument("title")
 @click.option("--invite", "invited", multiple=True, metavar="MEMBER", help="Invite a member as a seller. Repeatable.")
 @click.option("--name", default="", help="Your display name in the room. Default: your shop's name.")
@@ -76,11 +76,11 @@ def list_rooms(state: CliContext, *, as_json: bool) -> None:
 @goal_options
 @json_option
 @with_examples(
-    "coopnode room create 'Energy' --invite 'Solar Hill' --goal 'Halve our energy bill' --budget '12000 EUR'",
-    "coopnode room create 'Point of sale with live stock' --invite 'POS Works'",
+    "coopnode room add 'Energy' --invite 'Solar Hill' --goal 'Halve our energy bill' --budget '12000 EUR'",
+    "coopnode room add 'Point of sale with live stock' --invite 'POS Works'",
 )
 @pass_state
-def create_room(
+def add_room(
     state: CliContext, /, title: str, invited: tuple[str, ...], name: str, *, as_json: bool, **goal: ActionValue | None
 ) -> None:
     """Create a room with you as its buyer.

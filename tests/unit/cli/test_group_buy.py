@@ -42,7 +42,7 @@ def test_organizer_opens_inspects_and_closes(environment: GroupBuyEnvironment, m
     bert = open_offline_cli(environment, "bert")
     assert "cora" in bert.invoke("group-buy", "show", "olive").stdout
     output = bert.invoke(
-        "group-buy", "create", "anna", "oil", "--title", "Oil", "--pieces-per-unit", "12", "--max-price", "5.50"
+        "group-buy", "add", "anna", "oil", "--title", "Oil", "--pieces-per-unit", "12", "--max-price", "5.50"
     ).stdout
     assert "Maximum price per piece: 5.50 EUR. 12 more units are needed" in output
     assert bert.invoke("group-buy", "close", "olive").stdout == "Closed and ordered from anna.\n"

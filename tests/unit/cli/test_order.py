@@ -73,7 +73,7 @@ def test_seller_fulfills_an_order(market: OrderEnvironment) -> None:
     assert anna.run_json("order", "show", number)["customer"] == {}
 
 
-def test_buyer_requests_confirms_and_disputes_an_order(market: OrderEnvironment) -> None:
+def test_buyer_requests_places_and_disputes_an_order(market: OrderEnvironment) -> None:
     bert = open_offline_cli(market, "bert")
     output = bert.invoke("order", "buy", "anna", "flour=2", "salt", "--name", "Clara", "--country", "ch").stdout
     assert output.startswith("Request sent to anna.")
@@ -83,9 +83,9 @@ def test_buyer_requests_confirms_and_disputes_an_order(market: OrderEnvironment)
     market.post.deliver_all()
     bert = open_offline_cli(market, "bert")
     assert "is not an available shipping method: parcel, pick-up" in bert.run_failing(
-        "order", "confirm", order["id"], "--shipping", "drone"
+        "order", "place", order["id"], "--shipping", "drone"
     )
-    assert bert.invoke("order", "confirm", order["id"], "--reference", "B-7").exit_code == 0
+    assert bert.invoke("order", "place", order["id"], "--reference", "B-7").exit_code == 0
     assert bert.invoke("order", "report-payment", order["id"], "--method", "cash").exit_code == 0
     assert "not possible now" in bert.run_failing("order", "receive", order["id"])
     market.net.start("bert")

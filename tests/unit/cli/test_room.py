@@ -38,7 +38,7 @@ def sole_member(tmp_path: Path) -> NodeCli:
     """Return a member who is the only participant of a room with an agreed goal."""
     member = NodeCli(tmp_path).init_node()
     args = ("--goal", "Halve it", "--metric", MEASURE, "--budget", "12000 EUR", "--problem", "The oven")
-    assert "created: Energy\nInvite participants" in member.invoke("room", "create", "Energy", *args).stdout
+    assert "created: Energy\nInvite participants" in member.invoke("room", "add", "Energy", *args).stdout
     return member
 
 
@@ -160,9 +160,9 @@ def test_buyer_adds_and_removes_participants(room_env: RoomEnvironment) -> None:
     [
         (("comment", "energy", " "), "Enter a message"),
         (("comment", "nowhere", "Hello"), "Room 'nowhere' not found"),
-        (("create", " "), "Enter a short title"),
-        (("create", "More", "--invite", "nobody"), "nobody"),
-        (("create", "More", "--budget", "12 EUR"), "Enter a goal"),
+        (("add", " "), "Enter a short title"),
+        (("add", "More", "--invite", "nobody"), "nobody"),
+        (("add", "More", "--budget", "12 EUR"), "Enter a goal"),
         (("propose", "energy"), "already been agreed"),
         (("propose", "energy", "--budget", "12"), "with its currency"),
         (("propose", "energy", "--budget", "-12 EUR"), "is negative"),
@@ -226,7 +226,7 @@ def test_set_with_an_empty_key_adds_nothing(sole_member: NodeCli) -> None:
 
 
 def test_exact_title_wins_over_prefix_match(sole_member: NodeCli) -> None:
-    assert sole_member.invoke("room", "create", "Energy for all").exit_code == 0
+    assert sole_member.invoke("room", "add", "Energy for all").exit_code == 0
     assert sole_member.run_json("room", "show", "energy")["title"] == "Energy"
     assert "Several rooms begin with 'ener'" in sole_member.run_failing("room", "show", "ener")
 
