@@ -10,7 +10,7 @@ import json
 import sys
 import time
 import unicodedata
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, Protocol
 
@@ -191,6 +191,13 @@ def monitor_progress(label: str) -> Iterator[ProgressMonitor]:
     columns = (TextColumn("{task.description}"), BarColumn(), TextColumn("{task.fields[text]}"))
     with Progress(*columns, console=Console(stderr=True), transient=True) as display:
         yield _RichProgressMonitor(display, display.add_task(label, total=None, text=""))
+
+
+def print_fields(fields: Mapping[str, object]) -> None:
+    """Print a "Label: value" line for each field that is not empty."""
+    for label, value in fields.items():
+        if value:
+            print_line(f"{label}: {value}")
 
 
 def format_size(size_bytes: int) -> str:

@@ -7,7 +7,7 @@ import msgspec
 from coopnode.catalog import publication_status
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.rpc_schemas import PublishResult
-from coopnode.catalog.schemas import CoverageSchema, MemberSchema
+from coopnode.catalog.schemas import CoverageSchema, MemberSchema, ProfileSchema
 from coopnode.common.i18n import _
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
@@ -18,6 +18,7 @@ from coopnode.governance.views import GovernanceView
 from coopnode.node.rpc_schemas import (
     BackupSource,
     ForcePublish,
+    GetProfile,
     GetStatus,
     NodeStatus,
     PublishedVersion,
@@ -25,7 +26,7 @@ from coopnode.node.rpc_schemas import (
     SnapshotDatabase,
     TakeOverPublishing,
 )
-from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY
+from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY, decode_record
 from coopnode.protocol.governance.state import DORMANT
 from coopnode.shopping import opening_hours
 from coopnode.storage import Transaction, snapshot
@@ -101,6 +102,14 @@ def take_over_publishing(
     return PublishResult(publication_status.get_publication_status(tx, context)), post_commit
 
 
+def get_profile(tx: Transaction, context: NodeContext, request: GetProfile) -> ProfileSchema:
+    """Return the member's profile, including unpublished changes. Without one, only the configured name is set."""
+    value = own_records.get_own_record(tx, context, PROFILE, PROFILE_KEY)
+    if value is None:
+        return ProfileSchema(name=context.config.name)
+    return msgspec.convert(decode_record(PROFILE, PROFILE_KEY, value), ProfileSchema)
+
+
 def set_profile(tx: Transaction, context: NodeContext, request: SetProfile) -> tuple[PublishResult, PostCommit]:
     """Publish the member's profile. Raises InvalidInputError."""
     record = msgspec.to_builtins(request.profile)
@@ -121,6 +130,7 @@ OPERATIONS = (
     query(GetStatus, get_status),
     mutation(ForcePublish, force_publish),
     mutation(TakeOverPublishing, take_over_publishing),
+    query(GetProfile, get_profile),
     mutation(SetProfile, set_profile),
     query(SnapshotDatabase, snapshot_database),
 )

@@ -12,6 +12,7 @@ from coopnode.catalog.schemas import (
     CoordinatesSchema,
     CoverageSchema,
     MemberSchema,
+    ProfileSchema,
     ThrottledMemberSchema,
 )
 from coopnode.common.rpc import RpcRequest
@@ -215,6 +216,10 @@ class ProfileInput(Struct, forbid_unknown_fields=True, omit_defaults=True):
     languages: list[str] | None = None
     opening_hours: str | None = None
     place: CoordinatesSchema | None = None
+
+
+class GetProfile(RpcRequest[ProfileSchema], tag="profile.show"):
+    """Get the member's profile, including unpublished changes."""
 
 
 class SetProfile(RpcRequest[PublishResult], tag="profile.set"):

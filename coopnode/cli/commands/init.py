@@ -27,7 +27,7 @@ from coopnode.cli.context import (
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.governance.members.rpc_schemas import RecoverySheet
-from coopnode.node.rpc_schemas import ProfileInput, SetProfile
+from coopnode.node.rpc_schemas import GetProfile, ProfileInput, SetProfile
 
 if TYPE_CHECKING:
     from coopnode.common.config import NodeConfig
@@ -213,6 +213,33 @@ def prompt_new_passphrase() -> str:
 @with_examples("coopnode profile set --address 'Mill Street 4, 12345 Town' --country DE")
 def profile() -> None:
     """Manage your public profile."""
+
+
+@profile.command("show")
+@json_option
+@with_examples("coopnode profile show")
+@pass_state
+def show_profile(state: CliContext, *, as_json: bool) -> None:
+    """Show your public profile."""
+    current = state.execute(GetProfile())
+    if as_json:
+        output.print_json(current)
+        return
+    place = current.place
+    output.print_fields(
+        {
+            "Name": current.name,
+            "Description": current.text,
+            "Address": current.address,
+            "Country": current.country,
+            "Email": current.email,
+            "Phone": current.phone,
+            "Website": current.url,
+            "Languages": ", ".join(current.languages),
+            "Opening hours": current.opening_hours,
+            "Location": "" if place is None else f"{place.lat_e7 / 1e7},{place.lon_e7 / 1e7}",
+        }
+    )
 
 
 @profile.command("set")

@@ -12,6 +12,7 @@ from coopnode.cli.context import CliContext, json_option, pass_state, with_examp
 from coopnode.common.errors import InvalidInputError, ParseError
 from coopnode.inventory.rpc_schemas import (
     AddListing,
+    GetInventoryItem,
     InventoryItem,
     ListInventory,
     LookUpBarcode,
@@ -105,6 +106,36 @@ def list_stock(state: CliContext, limit: int, offset: int, *, as_json: bool) -> 
     range_note = f", showing {offset + 1} to {offset + len(products)}" if 0 < len(products) < result.total else ""
     output.print_line(f"{output.pluralize(result.total, 'product')}{range_note}.")
     output.print_publication_status(result.publication)
+
+
+@inventory.command("show")
+@click.argument("sku")
+@json_option
+@with_examples("coopnode stock show RYE-1KG")
+@pass_state
+def show_product(state: CliContext, sku: str, *, as_json: bool) -> None:
+    """Show a product's details and stock. Use --json for all fields."""
+    item = state.execute(GetInventoryItem(sku))
+    if as_json:
+        output.print_json(item)
+        return
+    listing = item.listing
+    output.print_fields(
+        {
+            "SKU": item.sku,
+            "Title": item.title,
+            "Price": item.price.text if item.price else "",
+            "Stock": output.format_stock(item.quantity, is_available=item.available),
+            "Brand": listing.get("brand"),
+            "GTIN": listing.get("gtin"),
+            "Category": " > ".join(listing.get("category", ())),
+            "Tags": ", ".join(listing.get("tags", ())),
+            "URL": listing.get("url"),
+            "Description": listing.get("text"),
+        }
+    )
+    if item.is_pending:
+        output.print_note("This product has changes that are still to be published.")
 
 
 def _format_row(item: InventoryItem) -> tuple[str, str, str, str, str]:
