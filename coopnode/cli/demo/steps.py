@@ -138,8 +138,9 @@ class DemoScenario:
         with self._timed_step("the same catalog on all five nodes"):
             self._wait_for_replication()
             self._wait_for_all_nodes("nodes searchable", lambda node: ApiClient(node.url).get_status().searchable)
-        rows = [(node.shop.name, node.url, self.roots[node.member][:16]) for node in self.nodes]
-        output.print_table(("shop", "url", "state root (identical on all nodes)"), rows)
+        rows = [(node.shop.name, node.url) for node in self.nodes]
+        output.print_table(("shop", "url"), rows)
+        output.print_line("  Every node holds the same copy of each shop's catalog.")
 
     def _search_catalog(self) -> None:
         entry_node = next(node for node in self.nodes if node.shop.dir_name == ENTRY_SHOP)
@@ -246,7 +247,7 @@ class DemoScenario:
             f"  {PROPOSAL_TITLE} {', '.join(map(format_percent, FEE_BALLOTS_BP))}: the median is {fees[0].text}"
         )
         output.print_table(
-            ("node", ">fee", ">set in block"),
+            ("node", ">fee", ">entry in the minutes"),
             [(node.shop.name, fee.text, str(fee.block)) for node, fee in zip(self.nodes, fees, strict=True)],
         )
 
