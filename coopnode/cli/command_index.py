@@ -34,6 +34,7 @@ TOPICS = {
         "status": CommandEntry("status:status", "Show the status of this node."),
         "profile": CommandEntry("init:profile", "Manage your public profile."),
         "demo": CommandEntry("demo:demo", "Run a demo co-op of five shops on this machine."),
+        "help": CommandEntry("help:show_help", "List all commands, or show the help for COMMAND."),
     },
     "Selling": {
         "stock": CommandEntry("inventory:inventory", "Manage your products and stock levels."),

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import MutableMapping
+from collections.abc import Iterator, MutableMapping
+from contextlib import contextmanager
 from itertools import takewhile
 from typing import TYPE_CHECKING, Any, cast
 
@@ -16,6 +17,17 @@ if TYPE_CHECKING:
     from click.shell_completion import CompletionItem
 
 _JSON_KEY = "coopnode.json"
+
+
+@contextmanager
+def _explain_misplaced_json() -> Iterator[None]:
+    """Replace click's "No such option" if `--json` was given to a group instead of to its command."""
+    try:
+        yield
+    except click.NoSuchOption as error:
+        if error.option_name != "--json" or error.ctx is None or not isinstance(error.ctx.command, click.Group):
+            raise
+        raise click.UsageError("--json goes after the command, as in `coopnode status --json`.", error.ctx) from error
 
 
 class RootGroup(click.Group):
@@ -37,12 +49,12 @@ class RootGroup(click.Group):
         """Parse the global options, and record whether errors are to be printed as JSON."""
         # `--json` belongs to the subcommand, but a usage error can occur before it is parsed.
         context.meta[_JSON_KEY] = "--json" in takewhile(lambda arg: arg != "--", args)
-        with report_errors(as_json=context.meta[_JSON_KEY]):
+        with report_errors(as_json=context.meta[_JSON_KEY]), _explain_misplaced_json():
             return super().parse_args(context, args)
 
     def invoke(self, context: click.Context) -> Any:
         """Run the subcommand, and print errors that the user can correct without a traceback."""
-        with report_errors(as_json=context.meta[_JSON_KEY]):
+        with report_errors(as_json=context.meta[_JSON_KEY]), _explain_misplaced_json():
             return super().invoke(context)
 
     def format_commands(self, _context: click.Context, formatter: click.HelpFormatter) -> None:

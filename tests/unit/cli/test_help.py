@@ -159,6 +159,26 @@ def test_completion_script_is_available(shell: str) -> None:
     assert f"_COOPNODE_COMPLETE={shell}_complete" in result.stdout
 
 
+@pytest.mark.parametrize("words", [(), ("status",), ("stock",), ("stock", "import")])
+def test_help_command_prints_the_same_text_as_the_option(words: tuple[str, ...]) -> None:
+    result = CliRunner().invoke(main, ["help", *words])
+    assert (result.exit_code, result.stdout) == (0, CliRunner().invoke(main, [*words, "--help"]).stdout)
+
+
+@pytest.mark.parametrize("words", [("frobnicate",), ("status", "frobnicate")])
+def test_help_command_rejects_an_unknown_command(words: tuple[str, ...]) -> None:
+    result = CliRunner().invoke(main, ["help", *words])
+    assert result.exit_code == 2
+    assert "No such command 'frobnicate'" in result.stderr
+
+
+@pytest.mark.parametrize("args", [("--json", "status"), ("stock", "--json", "list")])
+def test_json_option_before_the_command_is_explained(args: tuple[str, ...]) -> None:
+    result = CliRunner().invoke(main, args)
+    assert result.exit_code == 2
+    assert "--json goes after the command" in result.stderr
+
+
 def test_version() -> None:
     assert CliRunner().invoke(main, ["--version"]).stdout == f"coopnode {__version__}\n"
 

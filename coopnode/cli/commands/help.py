@@ -1,0 +1,22 @@
+"""The `coopnode help` command."""
+
+from __future__ import annotations
+
+import click
+
+from coopnode.cli.context import with_examples
+
+
+@click.command("help")
+@click.argument("command", nargs=-1)
+@with_examples("coopnode help", "coopnode help stock import")
+@click.pass_context
+def show_help(context: click.Context, command: tuple[str, ...]) -> None:
+    """List all commands, or show the help for COMMAND."""
+    target = context.find_root()
+    for name in command:
+        subcommand = target.command.get_command(target, name) if isinstance(target.command, click.Group) else None
+        if subcommand is None:
+            raise click.UsageError(f"No such command '{name}'.", target)
+        target = click.Context(subcommand, parent=target, info_name=name)
+    click.echo(target.get_help())
