@@ -253,7 +253,7 @@ def print_publication_status(status: PublicationStatus) -> None:
     """Print to standard error whether this member's catalog changes are waiting to be published, and why."""
     reason = f": {status.reason}." if status.reason else "."
     if status.pending_records:
-        print_note(f"{pluralize(status.pending_records, 'record')} still to be published{reason}")
+        print_note(f"{pluralize(status.pending_records, 'change')} still to be published{reason}")
     elif status.state != "ready":
         print_note(f"Publishing is {status.state}{reason}")
     if status.has_duplicate_node:
@@ -267,4 +267,4 @@ def print_members(members: Iterable[MemberSchema]) -> None:
         for member in members
     ]
     if rows:
-        print_table(("member", "id", ">listings", "complete", "updated"), rows)
+        print_table(("member", "id", ">listings", "fully synced", "updated"), rows)

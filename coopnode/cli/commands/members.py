@@ -164,7 +164,9 @@ def leave_coop(state: CliContext, reason: str, *, yes: bool, as_json: bool) -> N
     if as_json:
         output.print_json(result)
         return
-    output.print_line(f"You will leave '{name}' with the next block. Keep the node running until then.")
+    output.print_line(
+        f"You will leave '{name}' as soon as the co-op has recorded it. Keep the node running until then."
+    )
 
 
 @click.command("reactivate")
@@ -177,7 +179,7 @@ def reactivate_membership(state: CliContext, *, as_json: bool) -> None:
     if as_json:
         output.print_json(result)
         return
-    output.print_line("You can vote again from the next block.")
+    output.print_line("You can vote again as soon as the co-op has recorded this, usually within seconds.")
 
 
 @click.command()

@@ -10,6 +10,7 @@ from coopnode.governance.rpc_schemas import GetPolicyParameter, ListPolicy, Poli
 from coopnode.governance.schemas import PolicyParameterSchema
 
 QUOTA_PREFIX = "quota_"
+BASIS_POINTS_SUFFIX = ", in basis points (0.01%)"
 
 
 @click.command()
@@ -63,9 +64,10 @@ def _print_policy(result: PolicyList, *, include_all: bool) -> None:
 
 
 def _print_parameter(parameter: PolicyParameterView, *, history: bool) -> None:
-    output.print_line(f"{parameter.name}: {parameter.text}")
+    # The name and description give the stored unit, but the value is shown as a percentage.
+    output.print_line(f"{parameter.name.removesuffix('_bp')}: {parameter.text}")
     if parameter.description:
-        output.print_line(f"Meaning: {parameter.description}.")
+        output.print_line(f"Meaning: {parameter.description.removesuffix(BASIS_POINTS_SUFFIX)}.")
     if parameter.bounds_text:
         low, high = parameter.bounds_text
         output.print_line(
@@ -79,7 +81,7 @@ def _print_parameter(parameter: PolicyParameterView, *, history: bool) -> None:
         else "It has its default value."
     )
     if parameter.rule:
-        output.print_line(f"Decision class '{parameter.decision}': {parameter.rule.text}.")
+        output.print_line(f"Voting rule for changing it: {parameter.rule.text}.")
     if history:
         output.print_line()
         rows = [

@@ -22,6 +22,7 @@ from coopnode.node.rpc_schemas import (
 )
 
 MEMBERSHIP_LABELS = {None: "not admitted yet", "left": "left", "expelled": "expelled", "dormant": "dormant member"}
+REPLICA_LABELS = {"full": "all catalogs", "scoped": "some catalogs", "light": "own catalog"}
 
 
 @click.command()
@@ -55,9 +56,8 @@ def _print_status(node: NodeStatus) -> None:
     if node.coop is not None:
         output.print_line(f"Co-op: {node.coop}, {MEMBERSHIP_LABELS.get(node.membership_status, 'member')}")
     if (version := node.published_version) is not None:
-        output.print_line(
-            f"Published: {output.pluralize(version.records, 'record')}, version {version.epoch}.{version.rev}"
-        )
+        counts = [output.pluralize(entry.listings, "product") for entry in node.members if entry.member == node.member]
+        output.print_line("Published: " + ", ".join([*counts, f"catalog revision {version.rev}"]))
     _print_replication(node.replication)
     if runtime is not None:
         for warning in runtime.warnings:
@@ -122,7 +122,7 @@ def peers(state: CliContext, *, as_json: bool) -> None:
     if as_json:
         output.print_json(result)
         return
-    columns = ("peer", "member", "replica", "url", "since", ">in", ">out")
+    columns = ("peer", "member", "stores", "url", "since", ">received", ">sent")
     output.print_table(columns, [_format_peer_row(peer) for peer in result.peers])
     output.print_line(
         f"Connected to {output.pluralize(len(result.peers), 'peer')}; "
@@ -133,7 +133,9 @@ def peers(state: CliContext, *, as_json: bool) -> None:
 
 def _format_peer_row(peer: ConnectedPeer) -> tuple[str, ...]:
     since = output.format_time(peer.connected_at_ms) if peer.connected_at_ms else ""
-    return peer.name, peer.member[:12], peer.replica, peer.url or "", since, f"{peer.bytes_in:,}", f"{peer.bytes_out:,}"
+    received, sent = output.format_size(peer.bytes_in), output.format_size(peer.bytes_out)
+    stores = REPLICA_LABELS.get(peer.replica, peer.replica)
+    return peer.name, peer.member[:12], stores, peer.url or "", since, received, sent
 
 
 @click.command()
@@ -141,9 +143,10 @@ def _format_peer_row(peer: ConnectedPeer) -> tuple[str, ...]:
 @with_examples("coopnode takeover")
 @pass_state
 def takeover(state: CliContext, *, as_json: bool) -> None:
-    """Resume publishing after a duplicate node was detected.
+    """Resume publishing here after two nodes used your keys.
 
-    Stop the other node that uses these keys first, or both will halt again.
+    If a copy of your node runs elsewhere, such as a restored backup, both stop publishing. This command makes this node
+    take over. Stop the other one first, or both will halt again.
     """
     _print_publish_result(
         state.execute(TakeOverPublishing()), "This node is publishing for the member again.", as_json=as_json

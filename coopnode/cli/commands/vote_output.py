@@ -23,7 +23,7 @@ def print_poll_status(proposal: ProposalView) -> None:
     """Print a proposal's stage, the rule for passing it, and its final or provisional tally."""
     output.print_line(describe_stage(proposal))
     if proposal.rule and proposal.state in ("proposed", "notice", "open"):
-        output.print_line(f"Decision class '{proposal.decision}': {proposal.rule.text}.")
+        output.print_line(f"Voting rule: {proposal.rule.text}.")
     last_count, tally = proposal.last_count, proposal.tally
     if last_count:
         output.print_line(
@@ -50,7 +50,7 @@ def describe_stage(proposal: ProposalView) -> str:
         case "proposed":
             missing = proposal.required_seconders - len(proposal.seconders)
             if missing <= 0:
-                return "The poll opens with the next block."
+                return "The poll is scheduled as soon as the co-op has recorded the proposal, usually within seconds."
             condition = f"{output.pluralize(missing, 'more member')} second{'s' if missing == 1 else ''} it"
             return f"The poll opens when {condition}: coopnode vote second {short_id}"
         case "notice":

@@ -84,7 +84,7 @@ def test_member_leaves_coop(net: InMemoryCoop, members: dict[str, NetworkCliRunn
     assert bert.invoke("coop", "leave", stdin="n\n").exit_code == 1
     advance_time(net, 2)
     assert "3 members" in anna.run_ok("coop", "roster")
-    assert "with the next block" in bert.run_ok("coop", "leave", "--yes", "--reason", "We close")
+    assert "as soon as the co-op has recorded it" in bert.run_ok("coop", "leave", "--yes", "--reason", "We close")
     advance_time(net, 2)
     assert anna.run_ok("coop", "roster").endswith(
         "2 members, 2 eligible to vote.\n1 former member: `coopnode coop roster --all`.\n"
@@ -115,6 +115,8 @@ def test_policy_shows_values_and_history(net: InMemoryCoop, members: dict[str, N
     assert "12 quotas with default values are hidden" in output
     assert "quota_" in anna.run_ok("policy", "--all")
     history = anna.run_ok("policy", "fee", "--history")
+    assert history.startswith("fee: 1.5 %\nMeaning: fee on members' sales.\n")
+    assert "Voting rule for changing it: " in history
     assert "Allowed range: 0 % to 20 %. A single decision can set it from 0.5 % to 2.5 %." in history
     assert [line.split()[2:5] for line in history.splitlines()[-3:]] == [
         ["0", "0", "%"],

@@ -159,6 +159,7 @@ def test_invitation_is_enough_to_connect_two_nodes(tmp_path: Path) -> None:
         wait_until(lambda: len(first.run_json("peers")["peers"]) == 1)
         output = first.invoke("peers").stdout + first.invoke("search").stdout + first.invoke("coop", "show").stdout
         assert "Garden \ufffd" in output
+        assert "all catalogs" in output
         assert "\u202e" not in output
 
 

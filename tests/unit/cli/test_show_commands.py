@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.cli.runner import NodeCli
+from tests.unit.cli.runner import VALID_CSV, NodeCli
 
 
 @pytest.fixture
@@ -30,3 +30,16 @@ def test_profile_show_prints_the_saved_profile(tmp_path: Path, has_coop: bool) -
     member.run_json("profile", "set", "--country", "DE", "--location", "52.5163,13.3777")
     assert member.invoke("profile", "show").stdout == "Name: Mill\nCountry: DE\nLocation: 52.5163,13.3777\n"
     assert member.run_json("profile", "show")["country"] == "DE"
+
+
+def test_status_counts_products_and_names_the_revision(member: NodeCli) -> None:
+    member.run_json("stock", "import", member.write_file(VALID_CSV))
+    revision = member.run_json("status")["published_version"]["rev"]
+    output = member.invoke("status").stdout
+    assert f"Published: 2 products, catalog revision {revision}\n" in output
+    assert "fully synced" in output
+
+
+def test_import_counts_unpublished_changes(tmp_path: Path) -> None:
+    member = NodeCli(tmp_path).init_node(coop=False)
+    assert "changes still to be published" in member.invoke("stock", "import", member.write_file(VALID_CSV)).stderr

@@ -85,7 +85,7 @@ def test_fee_is_set_by_median(net: InMemoryCoop, members: dict[str, NetworkCliRu
         member.run_ok("vote", "cast", poll, fee)
     advance_time(net)
     assert "median 0.8 %: 1 ballot below, 1 equal, 1 above" in anna.run_ok("vote", "show", poll)
-    assert "fee_bp: 0.8 %" in carl.run_ok("policy", "fee")
+    assert "fee: 0.8 %" in carl.run_ok("policy", "fee")
 
 
 def test_election_and_recall(net: InMemoryCoop, members: dict[str, NetworkCliRunner]) -> None:
