@@ -41,7 +41,9 @@ TOPICS = {
         "feed": CommandEntry("feed:feed", "Sync your products from a file, URL or web shop."),
         "order": CommandEntry("order:order", "Manage your sales and purchases."),
         "shipping": CommandEntry("shipping:shipping", "Manage shipping methods and rates."),
-        "pickup-route": CommandEntry("pickup_route:pickup_route", "Offer consolidated delivery from several sellers."),
+        "pickup-route": CommandEntry(
+            "pickup_route:pickup_route", "Collect a buyer's orders from several sellers and deliver them."
+        ),
         "discount": CommandEntry("discount:discount", "Manage member discounts, which guests never see."),
         "invoice": CommandEntry("invoice:invoice", "Manage your invoice settings and payment details."),
         "storefront": CommandEntry(
@@ -54,7 +56,7 @@ TOPICS = {
         "reorder": CommandEntry("reorder:reorder", "Track low stock as a private shopping list."),
         "group-buy": CommandEntry("group_buy:group_buy", "Split a bulk purchase with other members (group buy)."),
         "rfq": CommandEntry("rfq:rfq", "Post and respond to requests for quotation."),
-        "room": CommandEntry("room:room", "Work toward a goal with sellers and experts."),
+        "room": CommandEntry("room:room", "Plan a project with sellers and experts in a goal room."),
         "testimonial": CommandEntry("testimonial:testimonial_group", "Publish or hide testimonials from your buyers."),
     },
     "Governance": {
@@ -63,7 +65,7 @@ TOPICS = {
         "minutes": CommandEntry("minutes:minutes", "Read, print and verify the minutes."),
         "treasury": CommandEntry("treasury:treasury", "View the co-op's fees, contributions and spending."),
         "guide": CommandEntry("guide:guide", "Read co-op guides, or write them as an elected editor."),
-        "brand": CommandEntry("brand:brand", "List co-op brands, or manage them as an elected steward."),
+        "brand": CommandEntry("brand:brand", "List the co-op's shared brands, or manage them if elected to."),
         "verify": CommandEntry("verify:verify", "Verify a proof without trusting the node that sent it."),
     },
     "Network": {
@@ -71,7 +73,7 @@ TOPICS = {
         "sync": CommandEntry("sync:sync", "Catch up with connected peers and wait until in sync."),
         "outbox": CommandEntry("order:show_outbox", "Show undelivered messages, which are being retried."),
         "publish": CommandEntry("status:publish", "Publish pending changes without waiting for peers."),
-        "takeover": CommandEntry("status:takeover", "Resume publishing after a duplicate node was detected."),
+        "takeover": CommandEntry("status:takeover", "Resume publishing here after two nodes used your keys."),
         "simulate": CommandEntry("simulate:simulate", "Simulate a co-op in virtual time using the real protocol."),
     },
     "Administration": {
@@ -83,7 +85,7 @@ TOPICS = {
         "notify": CommandEntry("status:notify", "Send a test notification by webhook and email."),
         "host": CommandEntry("host:host", "Host sellers who do not run their own node."),
         "db": CommandEntry("db:db", "Move the database between SQLite and PostgreSQL."),
-        "worker": CommandEntry("worker:worker", "Serve buyers from a remote node's PostgreSQL database."),
+        "worker": CommandEntry("worker:worker", "Run an extra web server for a busy node that uses PostgreSQL."),
     },
 }
 ENTRIES = {name: entry for entries in TOPICS.values() for name, entry in entries.items()}

@@ -21,7 +21,10 @@ from coopnode.governance.rpc_schemas import (
 @click.group()
 @with_examples("coopnode brand list", "coopnode brand grant 'Valley Bread' 'The Mill' --until 2027-12-31")
 def brand() -> None:
-    """List co-op brands, or manage them as an elected steward."""
+    """List the co-op's shared brands, or manage them if elected to.
+
+    A steward is a member elected to create the co-op's brands and decide who may use them.
+    """
 
 
 @brand.command("list")

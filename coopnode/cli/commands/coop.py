@@ -12,7 +12,7 @@ from coopnode.governance.members.rpc_schemas import CreateCoop, CreateInvitation
 CHARTERS = {
     "worker": "businesses that know each other; every member votes",
     "retail": "retailers and consumer co-ops with hundreds of members or more",
-    "food": "food growers, producers and shops that attest each other",
+    "food": "food growers, producers and shops that vouch for each other's standards",
     "distributors": "wholesalers and importers; new members are admitted by vote",
     "fast": "for testing: decisions take seconds; not for real votes",
 }
@@ -42,14 +42,17 @@ def coop() -> None:
 def create_coop(state: CliContext, name: str, charter: str, *, as_json: bool) -> None:
     """Create the co-op NAME with you as its first member.
 
-    The charter defines how decisions are made. Members can change it by vote.
+    The charter is the co-op's set of voting rules: how long polls last, how many members must take part and what
+    majority is needed. Choose a preset with --charter; members can change the rules later by vote.
     """
     result = state.execute(CreateCoop(name=name, charter=charter))
     if as_json:
         output.print_json(result)
         return
     output.print_line(f"Created the co-op '{result.coop}' with ID {result.coop_id}.")
-    output.print_line(f"Charter '{charter}': {CHARTERS[charter]}. Run `coopnode policy` for details.")
+    output.print_line(
+        f"Charter (the co-op's voting rules): '{charter}', {CHARTERS[charter]}. Run `coopnode policy` for details."
+    )
     output.print_line("Next: `coopnode run`, then `coopnode coop invite` for each business you want to invite.")
 
 

@@ -132,9 +132,10 @@ def list_applications(state: CliContext, *, as_json: bool) -> None:
 @with_examples("coopnode coop attest 'Mill Street Bakery' local --until 1y")
 @pass_state
 def attest_member(state: CliContext, member: str, criterion: str, until: str, reason: str, *, as_json: bool) -> None:
-    """Attest that a member or applicant meets a CRITERION.
+    """Confirm publicly that a member or applicant meets a CRITERION.
 
-    `coopnode policy` lists the criteria.
+    A criterion is a standard that the co-op has adopted by vote, such as "local" or "organic". `coopnode policy` lists
+    the criteria. Your signed confirmation is called an attestation.
     """
     duration_ms = governance_parsing.parse_duration(until)
     until_ms = int(time.time() * 1_000) + duration_ms if duration_ms else 0
@@ -174,7 +175,10 @@ def leave_coop(state: CliContext, reason: str, *, yes: bool, as_json: bool) -> N
 @with_examples("coopnode coop reactivate")
 @pass_state
 def reactivate_membership(state: CliContext, *, as_json: bool) -> None:
-    """Reactivate your dormant membership."""
+    """Get your vote back after your membership became dormant.
+
+    A member becomes dormant, and cannot vote, after not voting for a long time or not joining a call to reconvene.
+    """
     result = state.execute_and_broadcast(ReactivateMembership())
     if as_json:
         output.print_json(result)
@@ -190,8 +194,9 @@ def reactivate_membership(state: CliContext, *, as_json: bool) -> None:
 def reconvene(state: CliContext, *, yes: bool, as_json: bool) -> None:
     """Call on the members to replace unresponsive tellers.
 
-    Use this when decisions have stalled because too many tellers are offline. It requires more than two thirds of the
-    members, and the tellers get a grace period to return.
+    Tellers are the members whose nodes count votes and record decisions. If too many are offline, decisions stall, and
+    the co-op can reconvene: continue without them. This requires more than two thirds of the members, and the tellers
+    get a grace period to return.
     """
     if not yes:
         click.confirm(

@@ -22,7 +22,10 @@ METERS_PER_KM = GRAMS_PER_KG = 1_000
     "coopnode pickup-route set 'cargo bike' --fee 2 --per-stop 1 --per-km 0.50", "coopnode pickup-route list"
 )
 def pickup_route() -> None:
-    """Offer consolidated delivery from several sellers."""
+    """Collect a buyer's orders from several sellers and deliver them.
+
+    A pickup route is a delivery service that you offer for a fee: one trip from you, via the sellers, to the buyer.
+    """
 
 
 @pickup_route.command("set")

@@ -30,9 +30,10 @@ _PENDING_LABELS = {"sign": "your signature", "commitment": "commitment confirmat
 @click.group()
 @with_examples("coopnode room add 'Halve our energy bill' --invite 'Solar Hill'", "coopnode room show halve")
 def room() -> None:
-    """Work toward a goal with sellers and experts.
+    """Plan a project with sellers and experts in a goal room.
 
-    ROOM is a prefix of the room's title or ID.
+    A goal room is a private workspace where a buyer and invited members agree on a goal, plan the work and track the
+    results. ROOM is a prefix of the room's title or ID.
     """
 
 

@@ -280,7 +280,7 @@ _commitment_options = _combine_options(
 @click.group("commitment")
 @with_examples("coopnode room commitment add energy 'Ready before Easter' --assignee 'Heat Works'")
 def commitment_group() -> None:
-    """Record what was promised, and accept responsibility for it."""
+    """Record commitments: promises that a participant is asked to accept and keep."""
 
 
 @commitment_group.command("add")
@@ -407,7 +407,7 @@ def add_order(state: CliContext, /, room: str, *, as_json: bool, **fields: Actio
 @click.group("reading")
 @with_examples("coopnode room reading add energy 4100 --date 2027-02-28")
 def reading_group() -> None:
-    """Track the goal's metrics."""
+    """Record readings: measured values that show progress toward the goal."""
 
 
 @reading_group.command("add", context_settings={"ignore_unknown_options": True})  # allows values such as -18

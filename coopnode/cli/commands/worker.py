@@ -23,10 +23,11 @@ from coopnode.common.errors import InvalidInputError
 @with_examples("coopnode worker postgresql://reader@db.example/hub --node http://10.0.0.5:8420 --host 0.0.0.0")
 @pass_unchecked_state
 def worker(state: CliContext, database_url: str, node_url: str, host: str | None, port: int | None) -> None:
-    """Serve buyers from a remote node's PostgreSQL database.
+    """Run an extra web server for a busy node that uses PostgreSQL.
 
-    DATABASE is the database URL and defaults to COOPNODE_DATABASE_URL. Requests that only the node can handle
-    are forwarded to it. Runs until Ctrl-C.
+    A worker serves buyers by reading the node's database, usually from another machine, and forwards the requests that
+    only the node can handle. DATABASE is the database URL and defaults to COOPNODE_DATABASE_URL.
+    Runs until Ctrl-C.
     """
     import asyncio
 
