@@ -12,7 +12,7 @@ from coopnode.governance.members.rpc_schemas import CreateCoop, CreateInvitation
 CHARTERS = {
     "worker": "businesses that know each other; every member votes",
     "retail": "retailers and consumer co-ops with hundreds of members or more",
-    "food": "food growers, producers and shops that vouch for each other's standards",
+    "food": "food growers, producers and shops that attest each other",
     "distributors": "wholesalers and importers; new members are admitted by vote",
     "fast": "for testing: decisions take seconds; not for real votes",
 }

@@ -226,7 +226,8 @@ def buy_items(
 ) -> None:
     """Buy ITEMS (SKU or SKU=QUANTITY) from MEMBER.
 
-    MEMBER is a name or ID prefix. Without --max-total you get a quote first, which you accept with `coopnode order place`.
+    MEMBER is a name or ID prefix. Without --max-total you get a quote first, which you accept with
+    `coopnode order place`.
     """
     from coopnode.common import config
 
