@@ -37,7 +37,7 @@ def test_invalid_row_aborts_the_import(member: NodeCli) -> None:
 
 
 def test_unreadable_file_suggests_a_readable_location(member: NodeCli, monkeypatch: pytest.MonkeyPatch) -> None:
-    def deny_access(path: Path, *_: str) -> None:
+    def deny_access(path: Path, *_args: object, **_kwargs: object) -> None:
         raise PermissionError(13, "Permission denied", str(path))
 
     file = member.write_file(VALID_CSV)

@@ -52,7 +52,7 @@ def test_seller_fulfills_an_order(market: OrderEnvironment) -> None:
     number = anna.run_json("order", "show", order[:6])["number"]
     assert (
         output
-        == f"Accepted as order {number}: 2 × Flour 1 kg, 2 × Salt.\nOrder {number}: accepted. Next: ship order.\n"
+        == f"Accepted as order {number}: 2 × Flour 1 kg, 2 × Salt.\nOrder {number}: accepted. Next: fulfill order.\n"
     )
     assert f"2 for {number}" in anna.invoke("order", "pick-list").stdout
     assert anna.invoke("order", "ship", number, "--line", "flour", "--carrier", "Post").exit_code == 0
