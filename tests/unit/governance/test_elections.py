@@ -78,7 +78,7 @@ def test_members_are_warned_before_teller_term_ends(net: InMemoryCoop, monkeypat
     assert "The elected tellers' term ends on" in note
     context = net["anna"].context
     (reminder,) = context.database.read(get_due_reminders, context, "http://anna.test")
-    assert (reminder.body["kind"], note in reminder.body["text"]) == ("tellers", True)
+    assert (reminder.body["kind"], note in reminder.body["text"]) == ("term_ending", True)
     context.write(mark_reminder_sent, context, reminder.notification_id)
     assert context.database.read(get_due_reminders, context, "http://anna.test") == []
     open_poll(net, effect=effect, window_ms=DAY_MS)

@@ -60,10 +60,10 @@ def test_healthy_data_directory_is_not_modified(scenario: CoopSnapshot, data_dir
 @pytest.mark.parametrize(
     ("subject", "statement"),
     [
-        ("words", "UPDATE messages SET data = CAST(substr(data, 1, 70) || x'00' || substr(data, 72) AS BLOB)"),
-        ("words", "UPDATE messages SET private = CAST(substr(private, 1, 20) || x'00' AS BLOB)"),
-        ("words", "UPDATE gossip_items SET data = CAST(x'00' || substr(data, 2) AS BLOB) WHERE kind = 'heads'"),
-        ("minutes", "UPDATE blocks SET data = CAST(substr(data, 1, 200) AS BLOB) WHERE slot = 1"),
+        ("signed_items", "UPDATE messages SET data = CAST(substr(data, 1, 70) || x'00' || substr(data, 72) AS BLOB)"),
+        ("signed_items", "UPDATE messages SET private = CAST(substr(private, 1, 20) || x'00' AS BLOB)"),
+        ("signed_items", "UPDATE gossip_items SET data = CAST(x'00' || substr(data, 2) AS BLOB) WHERE kind = 'heads'"),
+        ("chain", "UPDATE blocks SET data = CAST(substr(data, 1, 200) AS BLOB) WHERE slot = 1"),
         ("catalogs", "UPDATE chunk_entries SET entries = CAST(x'00' || substr(entries, 2) AS BLOB)"),
         ("catalogs", "DELETE FROM chunk_bodies"),
     ],
@@ -105,7 +105,7 @@ def test_own_catalog_is_recovered_without_peers(tmp_path: Path) -> None:
 def test_lost_high_water_mark_blocks_publishing(scenario: CoopSnapshot, data_dir: DataDirectory) -> None:
     data_dir.high_water.write_text("{")
     report = diagnose(data_dir, scenario.clock)
-    (finding,) = [item for item in report.results if item.component == "mark"]
+    (finding,) = [item for item in report.results if item.component == "high_water_mark"]
     assert finding.status is CheckStatus.NOTE
     assert "Start the node" in finding.advice
     run_sql(data_dir, "DELETE FROM chunk_bodies")
@@ -152,7 +152,7 @@ def test_unreadable_database_is_recreated(scenario: CoopSnapshot, tmp_path: Path
     assert "a new database was created" in actions[0]
     assert "coopnode coop join INVITATION" in " ".join(actions)
     market = scenario.start_nodes(copy)
-    assert market.net[VICTIM].get_titles() == scenario.expected[VICTIM]["articles"][0], (
+    assert market.net[VICTIM].get_titles() == scenario.expected[VICTIM]["listings"][0], (
         "the buyer had replicated all listings"
     )
     market.net.close()
