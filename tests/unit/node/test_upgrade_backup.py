@@ -18,7 +18,7 @@ from coopnode.common.environment import Environment
 from coopnode.core import context, keystore
 from coopnode.node import backup, upgrade_backup
 from coopnode.storage import StorageError, open_database
-from coopnode.storage.image_store import ImageStore
+from coopnode.storage.image_store import ImageStore, get_image_path
 from tests.support.migrations import FIRST_PENDING_MIGRATION, pending_migrations
 from tests.unit.storage.test_versions import create_old_database, read_applied_migrations
 
@@ -36,8 +36,9 @@ def data_dir(tmp_path: Path) -> DataDirectory:
     directory.create()
     keystore.save_keys(directory.keys, keystore.generate_keys(os.urandom)[0], None, os.urandom)
     config.save_config(directory.config, config.NodeConfig(name="Mill"))
-    (directory.images / "own").mkdir(parents=True)
-    (directory.images / "own" / ("0a" * 32)).write_bytes(b"image")
+    image_path = get_image_path(directory.images / "own", "0a" * 32)
+    image_path.parent.mkdir(parents=True)
+    image_path.write_bytes(b"image")
     create_old_database(directory.database)
     return directory
 
