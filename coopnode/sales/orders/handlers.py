@@ -206,7 +206,7 @@ def run_order_tasks(mailbox: MessageBox) -> None:
 def should_resend(message: DirectMessage) -> bool:
     """Return whether to send an order message again after a restore from backup.
 
-    Quotes and other automatic messages are not resent, because the node generates them anew.
+    Quotes and other automatic messages are not resent, because the node generates them again.
     """
     body = message.body
     return (
