@@ -1,4 +1,4 @@
-"""Real packet loss, using bridged network namespaces with nftables input rules.
+"""Real packet loss and NAT routers, using bridged network namespaces with nftables rules.
 
 Requires Linux, `ip`, `nft`, `unshare` and `nsenter`, and either root or unprivileged user namespaces. The host network
 is not touched, and each namespace disappears with the process that holds it. The addresses look public so that nodes
@@ -10,11 +10,45 @@ from __future__ import annotations
 import os
 import shutil
 import subprocess
+import tempfile
 from functools import cache
+from pathlib import Path
+from typing import Literal
 
 TOOLS = {"ip": "iproute2", "nft": "nftables", "unshare": "util-linux", "nsenter": "util-linux"}
-UNSUPPORTED_ERRORS = ("Operation not permitted", "not supported", "Unknown device type", "No such file or directory")
+UNSUPPORTED_ERRORS = (
+    "Operation not permitted",
+    "not supported",
+    "Unknown device type",
+    "No such file or directory",
+    "Read-only file system",
+)
 """Errors meaning that the kernel lacks a feature or denies it to this user. Any other error is a test bug."""
+MINIUPNPD = shutil.which("miniupnpd", path=f"{os.environ.get('PATH', '')}:/usr/sbin")
+MINIUPNPD_SKIP_REASON = "requires 'miniupnpd' from the miniupnpd-nftables package"
+# miniupnpd adds its rules to the three chains that are named after it.
+ROUTER_RULES = """
+table inet filter {
+    chain miniupnpd {
+    }
+    chain prerouting_miniupnpd {
+    }
+    chain postrouting_miniupnpd {
+    }
+    chain input {
+        type filter hook input priority 0; iifname "eth0" ct state new drop
+    }
+    chain forward {
+        type filter hook forward priority 0; jump miniupnpd; iifname "eth0" ct state new drop
+    }
+    chain prerouting {
+        type nat hook prerouting priority -100; jump prerouting_miniupnpd
+    }
+    chain postrouting {
+        type nat hook postrouting priority 100; jump postrouting_miniupnpd; oifname "eth0" masquerade
+    }
+}
+"""
 
 
 class NetworkNamespace:
@@ -64,22 +98,14 @@ class NetworkNamespace:
 class VirtualHost(NetworkNamespace):
     """A host on the bridge, with rules that filter incoming packets."""
 
-    def __init__(self, bridge: VirtualBridge, number: int) -> None:
+    def __init__(self, bridge: VirtualBridge) -> None:
         super().__init__(bridge)
-        self.address = f"11.0.0.{number}"
         try:
-            self._attach(bridge, number)
+            self.address = bridge.attach(self)
+            self.run("nft", "add table inet door; add chain inet door enter { type filter hook input priority 0; }")
         except BaseException:
             self.close()
             raise
-
-    def _attach(self, bridge: VirtualBridge, number: int) -> None:
-        bridge.run("ip", "link", "add", f"host{number}", "type", "veth", "peer", "eth0", "netns", str(self.process.pid))
-        bridge.run("ip", "link", "set", f"host{number}", "master", "bridge", "up")
-        self.run("ip", "address", "add", f"{self.address}/24", "dev", "eth0")
-        self.run("ip", "link", "set", "eth0", "up")
-        self.run("ip", "link", "set", "lo", "up")
-        self.run("nft", "add table inet door; add chain inet door enter { type filter hook input priority 0; }")
 
     def drop(self, *expression: str) -> None:
         """Drop and count incoming packets that match an nft expression, such as `ip saddr 11.0.0.2`."""
@@ -104,11 +130,15 @@ class VirtualHost(NetworkNamespace):
 
 
 class VirtualBridge(NetworkNamespace):
-    """A bridge in its own namespace, with the hosts attached to it."""
+    """A bridge in its own namespace, with the hosts and routers attached to it. By default it plays the Internet."""
 
-    def __init__(self) -> None:
-        super().__init__()
-        self.hosts: list[VirtualHost] = []
+    def __init__(self, prefix: str = "11.0.0", parent: NetworkNamespace | None = None) -> None:
+        """Create the network `prefix`.0/24."""
+        super().__init__(parent)
+        self.prefix = prefix
+        self.gateway: str | None = None
+        self._attached: list[NetworkNamespace] = []
+        self._address_count = 0
         try:
             self.run("ip", "link", "add", "bridge", "type", "bridge")
             self.run("ip", "link", "set", "bridge", "up")
@@ -117,14 +147,110 @@ class VirtualBridge(NetworkNamespace):
             raise
 
     def add_host(self) -> VirtualHost:
-        self.hosts.append(VirtualHost(self, len(self.hosts) + 1))
-        return self.hosts[-1]
+        return VirtualHost(self)
+
+    def add_router(self, prefix: str = "192.168.1") -> NatRouter:
+        """Attach a NAT router whose LAN is `prefix`.0/24. For double NAT, add one to a router, with another prefix."""
+        return NatRouter(self, prefix)
+
+    def allocate_address(self) -> str:
+        self._address_count += 1
+        return f"{self.prefix}.{self._address_count}"
+
+    def attach(self, namespace: NetworkNamespace) -> str:
+        """Connect the namespace's `eth0` to the bridge, which also takes over closing it. Returns its address."""
+        address = self.allocate_address()
+        port = f"host{self._address_count}"
+        self.run("ip", "link", "add", port, "type", "veth", "peer", "eth0", "netns", str(namespace.process.pid))
+        self.run("ip", "link", "set", port, "master", "bridge", "up")
+        namespace.run("ip", "link", "set", "eth0", "up")
+        namespace.run("ip", "link", "set", "lo", "up")
+        self.assign_address(namespace, address)
+        self._attached.append(namespace)
+        return address
+
+    def assign_address(self, namespace: NetworkNamespace, address: str) -> None:
+        """Give an attached namespace its address and default route, as DHCP would."""
+        namespace.run("ip", "address", "add", f"{address}/24", "dev", "eth0")
+        if self.gateway is not None:
+            namespace.run("ip", "route", "add", "default", "via", self.gateway)
 
     def close(self) -> None:
-        """Release all hosts and the bridge."""
-        for host in getattr(self, "hosts", []):
-            host.close()
+        """Release the bridge and everything attached to it."""
+        for namespace in getattr(self, "_attached", []):
+            namespace.close()
         super().close()
+
+
+class NatRouter(VirtualBridge):
+    """A home router: it masquerades its LAN behind `address` and drops connections from outside."""
+
+    def __init__(self, upstream: VirtualBridge, prefix: str) -> None:
+        self._daemon: subprocess.Popen[bytes] | None = None
+        self._directory = tempfile.TemporaryDirectory()
+        self._upstream = upstream
+        super().__init__(prefix, upstream)
+        try:
+            self.gateway = self.allocate_address()
+            self.run("ip", "address", "add", f"{self.gateway}/24", "dev", "bridge")
+            self.address = upstream.attach(self)
+            self.run("sh", "-c", "echo 1 > /proc/sys/net/ipv4/ip_forward")
+            self.run("nft", ROUTER_RULES)
+        except BaseException:
+            self.close()
+            raise
+
+    def start_miniupnpd(self, protocol: Literal["pcp", "upnp"], *, reported_address: str | None = None) -> None:
+        """Offer port mapping by PCP and NAT-PMP, or by UPnP. Skip the test first if MINIUPNPD is None.
+
+        With `reported_address`, the router lies about its external address. miniupnpd refuses private ones.
+        """
+        assert MINIUPNPD is not None
+        assert self._daemon is None
+        directory = Path(self._directory.name)
+        settings = {
+            "ext_ifname": "eth0",
+            "ext_ip": reported_address or self.address,
+            "listening_ip": "bridge",
+            "enable_natpmp": "yes" if protocol == "pcp" else "no",
+            "enable_upnp": "yes" if protocol == "upnp" else "no",
+            "secure_mode": "yes",
+            "uuid": "3d3cec3a-8cf0-11e0-98ee-001a6bd2d07b",
+        }
+        (directory / "conf").write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
+        (directory / "pid").unlink(missing_ok=True)
+        command = [MINIUPNPD, "-d", "-4", "-f", str(directory / "conf"), "-P", str(directory / "pid")]
+        with (directory / "log").open("ab") as log:
+            self._daemon = subprocess.Popen([*self.command_prefix, *command], stdout=log, stderr=log)
+
+    def stop_miniupnpd(self) -> None:
+        """Stop offering port mapping and forget all mappings, as a router does when it loses power."""
+        self._kill_daemon()
+        for chain in ("miniupnpd", "prerouting_miniupnpd", "postrouting_miniupnpd"):
+            self.run("nft", f"flush chain inet filter {chain}")
+
+    def list_mappings(self) -> list[str]:
+        """Return the nftables rules that forward ports to the LAN."""
+        rules = self.run("nft", "list chain inet filter prerouting_miniupnpd").splitlines()
+        return [rule.strip() for rule in rules if "dnat" in rule]
+
+    def change_address(self) -> None:
+        """Move to a new external address. Masqueraded connections break without notice."""
+        self.run("ip", "address", "flush", "dev", "eth0")
+        self.address = self._upstream.allocate_address()
+        self._upstream.assign_address(self, self.address)
+
+    def close(self) -> None:
+        """Release the router and its LAN."""
+        self._kill_daemon()
+        self._directory.cleanup()
+        super().close()
+
+    def _kill_daemon(self) -> None:
+        if self._daemon is not None:
+            self._daemon.kill()
+            self._daemon.wait(10)
+            self._daemon = None
 
 
 @cache
@@ -136,7 +262,7 @@ def get_skip_reason() -> str | None:
     try:
         bridge = VirtualBridge()
         try:
-            bridge.add_host().drop_one_in(20)
+            bridge.add_router().add_host().drop_one_in(20)
         finally:
             bridge.close()
     except PermissionError as error:

@@ -82,6 +82,24 @@ def test_drop_rules_lose_packets(bridge: VirtualBridge) -> None:
     assert count_ping_replies(20) == 20
 
 
+def test_double_nat_masquerades_outbound_connections(bridge: VirtualBridge) -> None:
+    server, carrier = bridge.add_host(), bridge.add_router("100.64.0")
+    client = carrier.add_router().add_host()
+    server_script = (
+        "import socket; port = socket.create_server(('', 80)); print(flush=True); print(port.accept()[1][0])"
+    )
+    with subprocess.Popen(
+        [*server.command_prefix, sys.executable, "-c", server_script], stdout=subprocess.PIPE, text=True
+    ) as listener:
+        try:
+            assert listener.stdout is not None
+            listener.stdout.readline()
+            client.run(sys.executable, "-c", f"import socket; socket.create_connection(('{server.address}', 80), 30)")
+            assert listener.stdout.readline().strip() == carrier.address
+        finally:
+            listener.kill()
+
+
 @pytest.mark.parametrize("defended", [True, False])
 def test_nftables_example_limits_connections_per_client(bridge: VirtualBridge, defended: bool) -> None:
     server, client = bridge.add_host(), bridge.add_host()
