@@ -49,12 +49,14 @@ from coopnode.p2p.messaging.http_transport import MessageTransport
 from coopnode.p2p.peer_bans import PeerBanList
 from coopnode.p2p.query_forwarding import QueryForwarder, load_invitation_urls
 from coopnode.p2p.quota_throttle import QuotaThrottle
+from coopnode.p2p.secure_socket import ChannelListener
 from coopnode.p2p.sync.retention import find_lagging_heads, trim_replicas
 from coopnode.p2p.sync.scheduler import SyncScheduler
 from coopnode.p2p.sync.trie_sync import StagedListingChunk, StreamSyncResult
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog.head import SignedHead, StreamId
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
+from coopnode.protocol.p2p.channel import ChannelService
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.protocol.p2p.overlay import is_full_mesh
 from coopnode.storage import StorageError, StorageUnavailableError, Transaction
@@ -88,6 +90,8 @@ class NodeRuntime:
         self.throttle = QuotaThrottle(self)
         self.peer_bans = PeerBanList(self)
         self.gossiper = GossipService(self)
+        self.channel_listener = ChannelListener(context)
+        self.channel_listener.handlers[ChannelService.GOSSIP] = self.gossiper.run_connection
         self.forwarder = QueryForwarder(self, "")
         self.feeds = FeedScheduler(self)
         self.caller = MessageTransport("")

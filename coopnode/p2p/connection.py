@@ -1,4 +1,4 @@
-"""A WebSocket connection to one peer: the I/O shell around the sans-I/O protocol session.
+"""An encrypted connection to one peer: the I/O shell around the sans-I/O protocol session.
 
 Events are passed to the owner unvalidated. Each connection has one writer task, so messages are sent in order and a
 slow peer blocks only its own connection.
@@ -13,16 +13,15 @@ from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
 import aiohttp
-from aiohttp import web
 
 from coopnode.common.environment import Environment
+from coopnode.p2p.secure_socket import ChannelError, ConnectionOrigin, SecureSocket
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.errors import RejectionReason
-from coopnode.protocol.limits import MAX_MESSAGE_BYTES, MAX_RETRY_MS, MIB
+from coopnode.protocol.limits import MAX_RETRY_MS, MIB
 from coopnode.protocol.p2p.messages import PeerRequest, PeerResponse, WireMessage
 from coopnode.protocol.p2p.session import (
     MESSAGE_OVERHEAD_BYTES,
-    LocalPeer,
     MessageReceived,
     PeerSession,
     PeerUnresponsive,
@@ -31,12 +30,10 @@ from coopnode.protocol.p2p.session import (
     SessionClosed,
     SessionEvent,
     SessionOpened,
-    SessionRole,
     SessionState,
 )
 
 log = logging.getLogger(__name__)
-PeerSocket = aiohttp.ClientWebSocketResponse | web.WebSocketResponse
 ResponseT = TypeVar("ResponseT", bound=PeerResponse)
 SEND_TIMEOUT_S = 30.0
 """Disconnect a peer that accepts no data for this long."""
@@ -65,7 +62,7 @@ class PeerConnection:
 
     def __init__(
         self,
-        socket: PeerSocket,
+        socket: SecureSocket,
         session: PeerSession,
         env: Environment,
         *,
@@ -76,11 +73,13 @@ class PeerConnection:
         ],
         next_message: Callable[[PeerConnection], WireMessage | None],
         pace: Callable[[PeerConnection], Awaitable[None]],
-        on_admitted: Callable[[], None] = lambda: None,
+        origin: ConnectionOrigin | None = None,
     ) -> None:
         self.session = session
         self.url = url
         """The dialed URL, or None for an inbound connection."""
+        self.origin = origin
+        """Where an inbound connection comes from."""
         self.is_visit = visit
         """Whether we opened this connection for a single catch-up exchange."""
         self.last_request_ms = env.monotonic_ms()
@@ -94,8 +93,6 @@ class PeerConnection:
         self.opened_ms = 0
         self.admitted = asyncio.Event()
         """Set once the peer is confirmed as a member and receives broadcasts."""
-        self.on_admitted = on_admitted
-        """Called when the peer is confirmed as a member."""
         self.busy_until_ms = 0
         """Monotonic time until which the peer has asked not to receive requests."""
         self.bytes_in = 0
@@ -199,14 +196,9 @@ class PeerConnection:
         writer = asyncio.create_task(self._write_loop())
         timer = asyncio.create_task(self._timer_loop())
         try:
-            async for message in self._socket:
-                if message.type is not aiohttp.WSMsgType.BINARY:
-                    await self._handle_events(
-                        self.session.close(RejectionReason.MALFORMED, "only binary messages are allowed")
-                    )
-                    break
-                self.bytes_in += len(message.data)
-                await self._handle_events(self.session.receive(message.data, self._env.monotonic_ms()))
+            while (data := await self._socket.receive()) is not None:
+                self.bytes_in += len(data)
+                await self._handle_events(self.session.receive(data, self._env.monotonic_ms()))
                 if self.unsent_bytes > MAX_UNSENT_BYTES:
                     # A peer can cause this by sending many small messages, such as pings, without reading the replies.
                     await self._handle_events(
@@ -216,6 +208,8 @@ class PeerConnection:
                 if self.session.state is SessionState.CLOSED:
                     break
                 await self._pace(self)  # delay reading from a peer that sends too much
+        except ChannelError as error:  # not the peer's doing as far as we know, so no rejection is recorded
+            log.info("%r closed: %s", self, error)
         except (ConnectionError, aiohttp.ClientError, TimeoutError) as error:
             log.debug("%r failed: %s", self, error)
         finally:
@@ -258,7 +252,7 @@ class PeerConnection:
                     for data in batch:
                         self.bytes_out += len(data)
                         async with asyncio.timeout(SEND_TIMEOUT_S):
-                            await self._socket.send_bytes(data)
+                            await self._socket.send(data)
                         self._writing_bytes -= len(data) + MESSAGE_OVERHEAD_BYTES
                         self._update_backpressure()
                 if self.session.state is SessionState.CLOSED:
@@ -297,18 +291,3 @@ class PeerConnection:
                     await self._deadline_changed.wait()
             await self._handle_events(self.session.tick(self._env.monotonic_ms()))
             self._wake.set()
-
-
-def open_session(local_peer: LocalPeer, role: SessionRole, env: Environment) -> PeerSession:
-    """Create a peer protocol session with a fresh random challenge for the handshake."""
-    return PeerSession(local_peer, role, env.random_bytes(32), env.monotonic_ms())
-
-
-async def dial_peer(client: aiohttp.ClientSession, url: str) -> aiohttp.ClientWebSocketResponse:
-    """Open a WebSocket to the node at *url*. Raises aiohttp.ClientError, OSError or TimeoutError."""
-    return await client.ws_connect(
-        url.rstrip("/") + "/gossip/v1",
-        max_msg_size=MAX_MESSAGE_BYTES + 1024,
-        compress=0,  # payloads are already compressed
-        timeout=aiohttp.ClientWSTimeout(ws_close=2),
-    )

@@ -26,11 +26,11 @@ from coopnode.p2p.address_policy import (
     parse_address_source,
     resolve_host,
 )
-from coopnode.p2p.connection import dial_peer
 from coopnode.p2p.gossip_service import GossipService
+from coopnode.p2p.secure_socket import dial_channel
 from coopnode.protocol.governance import statements
+from coopnode.protocol.p2p.channel import ChannelService
 from coopnode.protocol.p2p.overlay import select_peers_to_dial
-from coopnode.protocol.p2p.session import SessionRole
 from coopnode.storage import Transaction
 from coopnode.storage.tables.peers import PeerAddressRow
 
@@ -202,12 +202,12 @@ class PeerDialer:
         task.add_done_callback(lambda _: self._dialing.pop(address.url, None))
 
     async def _dial(self, address: PeerAddressRow, policy: AddressPolicy, *, visit: bool) -> None:
-        url = address.url
+        url, coop_id = address.url, self._context.require_membership().coop_id
         # Use a separate client, so that connections and DNS results are never shared between policies.
         async with open_client(policy, self._lookup) as client:
             try:
                 async with asyncio.timeout(DIAL_TIMEOUT_S):
-                    socket = await dial_peer(client, url)
+                    socket = await dial_channel(client, url, coop_id, ChannelService.GOSSIP, self._context.env)
             except AddressNotAllowedError as policy_error:
                 self._block_address(address, policy_error)
                 self._record_failure(address)
@@ -217,7 +217,7 @@ class PeerDialer:
                 self._record_failure(address)
                 return
             started_ms = self._context.env.monotonic_ms()
-            connection = await self._gossip.run_connection(socket, SessionRole.DIALER, url, visit=visit)
+            connection = await self._gossip.run_connection(socket, url=url, visit=visit)
         if connection.peer is None or connection.peer != (address.member_id or connection.peer):
             self._record_failure(address)
         elif self._context.env.monotonic_ms() - started_ms > MAX_BACKOFF_MS:

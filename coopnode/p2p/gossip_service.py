@@ -20,13 +20,14 @@ from coopnode.core.ingest.pipeline import IngestResult, IngestStatus, get_object
 from coopnode.core.local_coop_state import get_recorded_identity_id
 from coopnode.core.publisher import PublisherPhase
 from coopnode.p2p.broadcast import GossipBroadcaster
-from coopnode.p2p.connection import NoResponseError, PeerConnection, PeerSocket, open_session
+from coopnode.p2p.connection import NoResponseError, PeerConnection
 from coopnode.p2p.duplicate_nodes import DuplicateNodeDetector
 from coopnode.p2p.peer_bans import PeerBanList
 from coopnode.p2p.quota_throttle import QuotaThrottle
 from coopnode.p2p.rejection_counts import RejectionLog
 from coopnode.p2p.request_handlers import build_status, handle_request, indicates_rollback
 from coopnode.p2p.request_limiter import PeerRequestLimiter, QueueFullError
+from coopnode.p2p.secure_socket import ConnectionOrigin, SecureSocket
 from coopnode.p2p.sync.catchup import catch_up_with_peer
 from coopnode.p2p.sync.retention import find_lagging_heads
 from coopnode.p2p.sync.scheduler import SyncScheduler
@@ -55,6 +56,7 @@ from coopnode.protocol.p2p.overlay import OverlayConnection, can_accept_connecti
 from coopnode.protocol.p2p.session import (
     LocalPeer,
     MessageReceived,
+    PeerSession,
     PeerUnresponsive,
     SessionClosed,
     SessionOpened,
@@ -133,17 +135,17 @@ class GossipService:
 
     async def run_connection(
         self,
-        socket: PeerSocket,
-        role: SessionRole,
-        url: str | None,
+        socket: SecureSocket,
+        origin: ConnectionOrigin | None = None,
         *,
+        url: str | None = None,
         visit: bool = False,
-        on_admitted: Callable[[], None] = lambda: None,
     ) -> PeerConnection:
-        """Run a connection until it closes. With *visit*, it closes as soon as both sides have caught up.
+        """Run an inbound connection from *origin*, or an outbound one to *url*, until it closes.
 
-        *on_admitted* is called when the peer is confirmed as a member.
+        With *visit*, it closes as soon as both sides have caught up.
         """
+        role = SessionRole.LISTENER if url is None else SessionRole.DIALER
         membership = self._context.require_membership()
         keys, get_recorded_id = (
             self._context.keys,
@@ -154,14 +156,14 @@ class GossipService:
         )
         connection = PeerConnection(
             socket,
-            open_session(local_peer, role, self._context.env),
+            PeerSession(local_peer, role, socket.handshake_hash, self._context.env.monotonic_ms()),
             self._context.env,
             url=url,
             visit=visit,
             on_event=self._on_event,
             next_message=self.broadcaster.next_message,
             pace=self._host.throttle.pace_connection,
-            on_admitted=on_admitted,
+            origin=origin,
         )
         self.connections.add(connection)
         try:
@@ -316,7 +318,8 @@ class GossipService:
             else:
                 self.broadcaster.add(connection)
             connection.admitted.set()
-            connection.on_admitted()
+            if connection.origin is not None:
+                connection.origin.on_admitted()
             await self._ingest_received(connection, ReceivedItems(heads=status.your_heads))
             # Catch-up also returns our own earlier statements, which a restored teller must know before it signs again.
             await self._catch_up(connection)

@@ -9,11 +9,9 @@ from __future__ import annotations
 
 import asyncio
 import gc
-import logging
 from collections.abc import Awaitable, Callable
 from functools import partial
 
-import aiohttp
 from aiohttp import web
 from aiohttp.typedefs import Middleware
 
@@ -23,9 +21,8 @@ from coopnode.core.context import NodeContext
 from coopnode.node.hosting.supervisor import TenantSupervisor
 from coopnode.node.notifications.scheduler import run_notification_scheduler
 from coopnode.node.runtime import NodeRuntime
-from coopnode.protocol.limits import MAX_MESSAGE_BYTES
-from coopnode.protocol.p2p.session import SessionRole
-from coopnode.storage import StorageUnavailableError, disk_reserve
+from coopnode.p2p.secure_socket import CHANNEL_PATH, ConnectionOrigin, accept_websocket
+from coopnode.storage import disk_reserve
 from coopnode.web import verifier
 from coopnode.web.api import (
     cart,
@@ -51,6 +48,7 @@ from coopnode.web.middleware.fair_queue import (
     release_slot,
     release_slot_on_prepare,
 )
+from coopnode.web.middleware.rate_limit import get_client_address
 from coopnode.web.monitoring import endpoints
 from coopnode.web.monitoring.metrics import MetricsCollector
 from coopnode.web.monitoring.readiness import READINESS_KEY, ReadinessChecker
@@ -62,7 +60,6 @@ from coopnode.web.shop import routes, sitemap
 from coopnode.web.shutdown import SHUTDOWN_TIMEOUT_S, ShutdownController, close_if_shutting_down, drain_connections
 from coopnode.web.workers.pool import WorkerPool
 
-log = logging.getLogger(__name__)
 SHOPPING_SERVICE_KEY = web.AppKey("shopping", ShoppingService)
 METRICS_KEY = web.AppKey("metrics", MetricsCollector)
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
@@ -103,7 +100,7 @@ def create_app(
     app.on_cleanup.append(shopping.close)
     app.cleanup_ctx.append(request_metrics.lag_monitor_context)
     app[SHOPPING_SERVICE_KEY], app[METRICS_KEY], app[READINESS_KEY] = shopping, metrics, readiness
-    app.router.add_get("/gossip/v1", _create_gossip_handler(node))
+    app.router.add_get(CHANNEL_PATH, _create_channel_handler(node))
     app.router.add_routes(chain_and_joining.create_routes(node))
     app.router.add_routes(webhooks.create_routes(node))
     app.router.add_routes(list(peer_messages.create_routes(node)))
@@ -187,21 +184,13 @@ async def serve(
     return listener if shutdown.should_restart else None
 
 
-def _create_gossip_handler(node: NodeRuntime) -> Handler:
-    async def handle_gossip(request: web.Request) -> web.StreamResponse:
-        """Accept a WebSocket connection from another member's node."""
+def _create_channel_handler(node: NodeRuntime) -> Handler:
+    async def handle_channel(request: web.Request) -> web.StreamResponse:
+        """Accept an encrypted connection from another node."""
         node.context.require_membership()
-        socket = web.WebSocketResponse(max_msg_size=MAX_MESSAGE_BYTES + 1024, compress=False, timeout=2)
-        await socket.prepare(request)
-        try:
-            await node.gossiper.run_connection(
-                socket, SessionRole.LISTENER, None, on_admitted=partial(release_slot, request)
-            )
-        except (ConnectionError, aiohttp.ClientError, StorageUnavailableError) as error:
-            log.debug("Peer connection lost: %s", error)
-        except Exception:
-            # The error middleware cannot handle this: the socket is already upgraded and cannot carry an HTTP response.
-            log.exception("Peer connection failed")
-        return socket
+        websocket = await accept_websocket(request)
+        origin = ConnectionOrigin(get_client_address(request), on_admitted=partial(release_slot, request))
+        await node.channel_listener.serve(websocket, origin)
+        return websocket
 
-    return handle_gossip
+    return handle_channel

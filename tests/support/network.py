@@ -26,12 +26,14 @@ from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.connection import PeerConnection
 from coopnode.p2p.join import join_coop
 from coopnode.p2p.request_handlers import handle_request
+from coopnode.p2p.secure_socket import SecureSocket, dial_channel
 from coopnode.protocol.catalog import chunks, head, trie
 from coopnode.protocol.catalog.head import ZERO_HASH, SignedHead, StreamId, StreamVersion
 from coopnode.protocol.catalog.trie import SubtreeSummary
 from coopnode.protocol.crypto import signing
 from coopnode.protocol.encoding import deflate
 from coopnode.protocol.p2p import messages
+from coopnode.protocol.p2p.channel import ChannelService
 from coopnode.protocol.p2p.messages import (
     ChangesRequest,
     DeltaRequest,
@@ -228,7 +230,7 @@ async def run_canary(
 class ScriptedPeer:
     """A manually driven session that uses a real member's key. `responder` produces its replies."""
 
-    def __init__(self, context: NodeContext, socket: aiohttp.ClientWebSocketResponse, responder: Responder) -> None:
+    def __init__(self, context: NodeContext, socket: SecureSocket, responder: Responder) -> None:
         membership = context.require_membership()
         self.context = context
         self.responder = responder
@@ -241,19 +243,18 @@ class ScriptedPeer:
         self.closed: SessionClosed | None = None
         self.close_reason = ""
         me = LocalPeer(membership.coop_id, context.keys.identity, context.keys.signing_seed, b"the liar")
-        self.session = PeerSession(me, SessionRole.DIALER, context.env.random_bytes(32), 0)
+        self.session = PeerSession(me, SessionRole.DIALER, socket.handshake_hash, 0)
         self._socket = socket
+        self._send_lock = asyncio.Lock()
 
     async def run(self) -> None:
         await self._flush()
-        async for frame in self._socket:
-            if frame.type is not aiohttp.WSMsgType.BINARY:
-                break
-            message = messages.decode_wire_message(frame.data)
+        while (data := await self._socket.receive()) is not None:
+            message = messages.decode_wire_message(data)
             self.all_received.append(message)
             if isinstance(message, messages.CloseMessage):
                 self.close_reason = message.reason
-            await self._handle(self.session.receive(frame.data, 0))
+            await self._handle(self.session.receive(data, 0))
             await self._flush()
             await self.reading.wait()
         if self.session.state is not SessionState.CLOSED:
@@ -271,10 +272,11 @@ class ScriptedPeer:
         await self._flush()
 
     async def send_bytes(self, data: bytes) -> None:
-        await self._socket.send_bytes(data)
+        async with self._send_lock:
+            await self._socket.send(data)
 
     async def send_text(self, text: str) -> None:
-        await self._socket.send_str(text)
+        await self._socket.websocket.send_str(text)
 
     def build_status(self) -> StatusMessage:
         membership = self.context.require_membership()
@@ -298,7 +300,7 @@ class ScriptedPeer:
 
     async def _flush(self) -> None:
         for data in self.session.data_to_send():
-            await self._socket.send_bytes(data)
+            await self.send_bytes(data)
 
 
 @asynccontextmanager
@@ -307,7 +309,8 @@ async def connect_peer(
 ) -> AsyncIterator[ScriptedPeer]:
     """Open a session to `target` as the member of `context`. With `send_status`, also send Status."""
     async with aiohttp.ClientSession() as client:
-        socket = await client.ws_connect(target.node.url + "/gossip/v1", max_msg_size=4_000_000)
+        coop_id = target.node.context.require_membership().coop_id
+        socket = await dial_channel(client, target.node.url, coop_id, ChannelService.GOSSIP, core.env)
         peer = ScriptedPeer(core, socket, responder)
         task = asyncio.create_task(peer.run())
         try:

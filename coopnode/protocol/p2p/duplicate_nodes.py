@@ -14,11 +14,12 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.p2p.message_fields import HASH, MAX_TRANSCRIPT_BYTES, MEMBER, SHORT_ID
 from coopnode.protocol.p2p.session import HANDSHAKE_DOMAIN, SessionRole
 
-_SIDE = (("member id", MEMBER), ("instance", SHORT_ID), ("nonce", HASH))
+_SIDE = (("member id", MEMBER), ("instance", SHORT_ID))
 _TRANSCRIPT = (
     ("role", validation.one_of(*(role.value for role in SessionRole))),
     (SessionRole.DIALER.value, validation.tuple_of(*_SIDE)),
     (SessionRole.LISTENER.value, validation.tuple_of(*_SIDE)),
+    ("handshake hash", HASH),
 )
 
 
@@ -29,8 +30,8 @@ def verify_duplicate_proof(proof: bytes, coop_id: bytes, identity: MemberIdentit
     """
     signed = signing.parse_signed_object(proof, MAX_TRANSCRIPT_BYTES)
     signing.verify_object(signed, HANDSHAKE_DOMAIN, coop_id, identity.current.key)
-    signer, *sides = validation.check_row(decode(signed.body, MAX_TRANSCRIPT_BYTES), _TRANSCRIPT)
-    member_id, instance, _ = sides[signer == SessionRole.LISTENER.value]
+    signer, *sides, _ = validation.check_row(decode(signed.body, MAX_TRANSCRIPT_BYTES), _TRANSCRIPT)
+    member_id, instance = sides[signer == SessionRole.LISTENER.value]
     if member_id != identity.member_id:
         raise ProtocolError(RejectionReason.WRONG_SHAPE, "the handshake belongs to a different member")
     return bytes(instance)

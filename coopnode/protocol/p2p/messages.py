@@ -51,13 +51,12 @@ from coopnode.protocol.p2p.message_fields import (
 
 @dataclass(frozen=True, slots=True)
 class HelloMessage:
-    """First handshake message: the sender's identity, process instance and challenge nonce."""
+    """First handshake message: the sender's identity and process instance."""
 
     version: int
     coop_id: bytes
     member_id: bytes
     instance: bytes
-    nonce: bytes
     log: list[bytes]
     """The sender's signed key changes, so that a node that does not know the sender can verify its handshake."""
     number: ClassVar[int] = 1
@@ -66,7 +65,6 @@ class HelloMessage:
         HASH,
         MEMBER,
         SHORT_ID,
-        HASH,
         IDENTITY_LOG,
     )
 

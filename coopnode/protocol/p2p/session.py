@@ -8,6 +8,8 @@ As with h11, the caller passes incoming data to `receive`, sends with `send` and
     dialer   -> auth, status                state OPEN
     listener -> status                      state OPEN
 
+The session runs on an encrypted channel (see `channel`), whose handshake hash both sides sign.
+
 An invalid or unexpected message closes the session with a reason. Items inside messages are validated by the node. See
 protocol/spec/gossip.md.
 """
@@ -186,14 +188,20 @@ DEFAULT_BACKEND = SessionBackend()
 
 
 class PeerSession:
-    """Protocol state of one connection. `nonce` must be 32 fresh random bytes."""
+    """Protocol state of one connection. `handshake_hash` identifies the encrypted channel that carries it."""
 
     def __init__(
-        self, local: LocalPeer, role: SessionRole, nonce: bytes, now_ms: int, backend: SessionBackend = DEFAULT_BACKEND
+        self,
+        local: LocalPeer,
+        role: SessionRole,
+        handshake_hash: bytes,
+        now_ms: int,
+        backend: SessionBackend = DEFAULT_BACKEND,
     ) -> None:
         self._local = local
         self._backend = backend
         self._role = role
+        self._handshake_hash = handshake_hash
         self._out: deque[bytes] = deque()
         self._out_bytes = 0
         self._in_flight: dict[int, tuple[PeerRequest, int]] = {}
@@ -215,7 +223,6 @@ class PeerSession:
             local.coop_id,
             local.identity.member_id,
             local.instance,
-            nonce,
             [statement.signed.to_bytes() for statement in local.identity.log],
         )
         self.state = SessionState.HELLO
@@ -365,7 +372,7 @@ class PeerSession:
             raise ProtocolError(RejectionReason.WRONG_VERSION, f"unsupported session version {hello.version}")
         if hello.coop_id != self._local.coop_id:
             raise ProtocolError(RejectionReason.WRONG_COOP, "the peer belongs to a different co-op")
-        if hello.instance == self._local.instance or hello.nonce == self._local_hello.nonce:
+        if hello.instance == self._local.instance:
             raise ProtocolError(RejectionReason.SAME_NODE, "this node connected to itself")
         log = [self._backend.decode_identity(data) for data in hello.log]
         identity = crypto_identity.resolve_identity(
@@ -444,7 +451,7 @@ class PeerSession:
         ).signature
 
     def _build_transcript(self, *, is_local_signer: bool) -> bytes:
-        """Encode the signer's role and both hellos, dialer first, to prevent replay and reflection."""
+        """Encode what a side signs. The role prevents reflection, and the hash prevents use on any other channel."""
         assert self._remote_hello is not None
         is_dialer = self._role is SessionRole.DIALER
         dialer, listener = (
@@ -454,7 +461,8 @@ class PeerSession:
         return encode(
             [
                 signer.value,
-                [dialer.member_id, dialer.instance, dialer.nonce],
-                [listener.member_id, listener.instance, listener.nonce],
+                [dialer.member_id, dialer.instance],
+                [listener.member_id, listener.instance],
+                self._handshake_hash,
             ]
         )

@@ -198,8 +198,8 @@ def test_log_format_follows_settings(member: NodeCli) -> None:
         process.send_signal(signal.SIGTERM)
         _, _, err = wait_for_exit(process)
     records = [json.loads(line) for line in err.splitlines() if line.startswith("{")]
-    assert [(entry["level"], entry["logger"]) for entry in records] == [("info", "coopnode.p2p.gossip_service")]
-    assert "only binary messages" in records[0]["text"]
+    assert [(entry["level"], entry["logger"]) for entry in records] == [("info", "coopnode.p2p.secure_socket")]
+    assert "no valid encryption handshake" in records[0]["text"]
     assert "COOPNODE_LOG_LEVEL must" in member.run_failing("run", COOPNODE_LOG_LEVEL="loud")
 
 

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from typing import Any, cast
+from typing import cast
 
 import pytest
 
 from coopnode.common.environment import Environment
-from coopnode.p2p.connection import PeerConnection, PeerSocket, open_session
-from coopnode.protocol.p2p.session import SessionRole
+from coopnode.p2p.connection import PeerConnection
+from coopnode.p2p.secure_socket import SecureSocket
+from coopnode.protocol.p2p.session import PeerSession, SessionRole
 from coopnode.storage import StorageUnavailableError
 from tests.unit.protocol.builders import make_local_peer, make_member
 
@@ -18,13 +19,10 @@ class DisconnectedSocket:
 
     is_closed = False
 
-    def __aiter__(self) -> DisconnectedSocket:
-        return self
+    async def receive(self) -> None:
+        """Report the end of the connection."""
 
-    async def __anext__(self) -> Any:
-        raise StopAsyncIteration
-
-    async def send_bytes(self, data: bytes) -> None:
+    async def send(self, data: bytes) -> None:
         """Discard the data."""
 
     async def close(self) -> None:
@@ -39,9 +37,9 @@ async def test_socket_is_closed_even_if_recording_the_close_fails() -> None:
         """Return immediately."""
 
     socket, world = DisconnectedSocket(), Environment()
-    session = open_session(make_local_peer(make_member(1)), SessionRole.DIALER, world)
+    session = PeerSession(make_local_peer(make_member(1)), SessionRole.DIALER, bytes(32), world.monotonic_ms())
     connection = PeerConnection(
-        cast(PeerSocket, socket),
+        cast(SecureSocket, socket),
         session,
         world,
         url=None,

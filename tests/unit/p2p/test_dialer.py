@@ -15,13 +15,14 @@ from aiohttp import web
 
 from coopnode.node import runtime
 from coopnode.p2p import dialer as p2p_dialer
-from coopnode.p2p.connection import PeerConnection, PeerSocket
+from coopnode.p2p.connection import PeerConnection
 from coopnode.p2p.dialer import PeerDialer
 from coopnode.p2p.gossip_service import GossipService
+from coopnode.p2p.secure_socket import ChannelListener, ConnectionOrigin, SecureSocket, accept_websocket
 from coopnode.protocol.governance import statements
+from coopnode.protocol.p2p.channel import ChannelService
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.protocol.p2p.overlay import OverlayConnection
-from coopnode.protocol.p2p.session import SessionRole
 from tests.support.members import InMemoryCoop, MemberNode, create_data_dir, sign_statement
 from tests.support.network import CanaryServer, run_canary, run_cluster, wait_until
 
@@ -41,10 +42,8 @@ class FakeGossipService:
     def get_neighbors(self) -> dict[bytes, OverlayConnection]:
         return {}
 
-    async def run_connection(
-        self, socket: PeerSocket, role: SessionRole, url: str | None, *, visit: bool = False
-    ) -> PeerConnection:
-        self.opened.append(("visit " if visit else "") + (url or ""))
+    async def run_connection(self, socket: SecureSocket, *, url: str, visit: bool = False) -> PeerConnection:
+        self.opened.append(("visit " if visit else "") + url)
         await socket.close()
         return cast(PeerConnection, SimpleNamespace(peer=self.peer, url=url))
 
@@ -297,11 +296,11 @@ async def test_claiming_another_members_address_does_not_block_it(
     monkeypatch.setattr(p2p_dialer, "FAILURE_WINDOW_MS", 10**9)  # bert's limit never resets in this test
 
     async def handle_socket(request: web.Request) -> web.StreamResponse:
-        response = web.WebSocketResponse()
-        await response.prepare(request)
-        async for _ in response:
-            pass
-        return response
+        listener = ChannelListener(harness.net["cora"].context)
+        listener.handlers[ChannelService.GOSSIP] = lambda socket, _: socket.receive()
+        websocket = await accept_websocket(request)
+        await listener.serve(websocket, ConnectionOrigin())
+        return websocket
 
     harness.gossip.peer = harness.net["cora"].member_id
     async with run_canary(handle_socket) as cora:

@@ -19,11 +19,12 @@ from coopnode.core.context import NodeContext, open_context
 from coopnode.core.publisher import PublisherPhase
 from coopnode.governance.rpc_schemas import CommentOnProposal, CreateProposal
 from coopnode.node.rpc_schemas import TakeOverPublishing
-from coopnode.p2p.connection import dial_peer
 from coopnode.p2p.request_handlers import handle_request
+from coopnode.p2p.secure_socket import dial_channel
 from coopnode.protocol.catalog.head import StreamVersion
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.limits import MAX_COMMENTS, MAX_INT, MAX_RECON_REQUESTS
+from coopnode.protocol.p2p.channel import ChannelService
 from coopnode.protocol.p2p.messages import (
     ChangesRequest,
     DeltaRequest,
@@ -40,7 +41,6 @@ from coopnode.protocol.p2p.messages import (
     TrieResponse,
     WireMessage,
 )
-from coopnode.protocol.p2p.session import SessionRole
 from coopnode.storage import Transaction
 from tests.support.network import (
     LiveCluster,
@@ -100,9 +100,10 @@ async def test_simultaneous_dials_leave_one_connection(cluster: LiveCluster) -> 
     assert client is not None
 
     async def connect(source: LiveNode, other: LiveNode) -> None:
-        await source.node.gossiper.run_connection(
-            await dial_peer(client, other.node.url), SessionRole.DIALER, other.node.url
-        )
+        context, url = source.node.context, other.node.url
+        coop_id = context.require_membership().coop_id
+        socket = await dial_channel(client, url, coop_id, ChannelService.GOSSIP, context.env)
+        await source.node.gossiper.run_connection(socket, url=url)
 
     calls = [
         asyncio.create_task(connect(source, other)) for source, other in ((anna, bert), (bert, anna)) for _ in range(2)
@@ -192,13 +193,13 @@ async def test_malformed_message_closes_session_and_is_counted(
     await assert_still_syncs(anna, context)
 
 
-async def test_text_frame_closes_session(node_and_peer: tuple[LiveNode, NodeContext]) -> None:
+async def test_text_frame_closes_session_and_blames_nobody(node_and_peer: tuple[LiveNode, NodeContext]) -> None:
     anna, context = node_and_peer
     async with connect_peer(context, anna, honest_responder(context)) as peer:
         await peer.send_text("hello")
         await wait_until(lambda: peer.closed is not None, "for the disconnect")
-    await wait_until(lambda: anna.get_rejections().get("malformed") == 1, "for the rejection count")
     await assert_still_syncs(anna, context)
+    assert "malformed" not in anna.get_rejections()
 
 
 async def test_mismatched_chunk_closes_session_and_is_not_stored(node_and_peer: tuple[LiveNode, NodeContext]) -> None:

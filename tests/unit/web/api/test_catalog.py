@@ -24,11 +24,13 @@ from coopnode.governance.rpc_schemas import CastBallot, CommentOnProposal, Creat
 from coopnode.inventory.rpc_schemas import RemoveListing, SetStock
 from coopnode.node.rpc_schemas import SetProfile
 from coopnode.p2p.connection import PeerConnection
+from coopnode.p2p.secure_socket import dial_channel
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY, STOCK
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.limits import MAX_QUANTITY_MILLI, STREAM_PUBLIC
+from coopnode.protocol.p2p.channel import ChannelService
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.web import app
 from coopnode.web.api import catalog, chain_and_joining
@@ -536,9 +538,11 @@ async def test_failed_peer_connection_closes_only_its_socket(
     async def fail(*_: Any) -> None:
         raise RuntimeError("on purpose")
 
-    monkeypatch.setattr(solo_node.node.gossiper, "run_connection", fail)
-    async with solo_node.client.ws_connect(solo_node.url.replace("http", "ws", 1) + "/gossip/v1") as socket:
-        assert [message async for message in socket] == []
+    monkeypatch.setitem(solo_node.node.channel_listener.handlers, ChannelService.GOSSIP, fail)
+    context = solo_node.node.context
+    coop_id = context.require_membership().coop_id
+    socket = await dial_channel(solo_node.client, solo_node.url, coop_id, ChannelService.GOSSIP, context.env)
+    assert await socket.receive() is None
     await solo_node.json("/api/v1/status")
 
 
