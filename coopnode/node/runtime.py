@@ -36,7 +36,6 @@ from coopnode.node import (
     periodic_tasks,
     registry,
 )
-from coopnode.p2p.address_policy import filter_advertised_urls
 from coopnode.p2p.anti_entropy import AntiEntropy
 from coopnode.p2p.connection import PeerConnection
 from coopnode.p2p.dialer import PeerDialer
@@ -49,6 +48,7 @@ from coopnode.p2p.messaging.http_transport import MessageTransport
 from coopnode.p2p.peer_bans import PeerBanList
 from coopnode.p2p.query_forwarding import QueryForwarder, load_invitation_urls
 from coopnode.p2p.quota_throttle import QuotaThrottle
+from coopnode.p2p.reachability.service import ReachabilityService
 from coopnode.p2p.secure_socket import ChannelListener
 from coopnode.p2p.sync.retention import find_lagging_heads, trim_replicas
 from coopnode.p2p.sync.scheduler import SyncScheduler
@@ -92,6 +92,7 @@ class NodeRuntime:
         self.gossiper = GossipService(self)
         self.channel_listener = ChannelListener(context)
         self.channel_listener.handlers[ChannelService.GOSSIP] = self.gossiper.run_connection
+        self.reachability = ReachabilityService(self)
         self.forwarder = QueryForwarder(self, "")
         self.feeds = FeedScheduler(self)
         self.caller = MessageTransport("")
@@ -116,11 +117,11 @@ class NodeRuntime:
         self.url = url
         self.failed = asyncio.get_running_loop().create_future()
         self._client = aiohttp.ClientSession()
-        self._dialer = PeerDialer(self.context, self.gossiper, next(iter(self.contact_urls), url))
+        self._dialer = PeerDialer(self.context, self.gossiper, self.reachability.own_url)
         self._dialer.own_urls.add(url)
         self._dialer.get_banned_peers = self.peer_bans.get_active_bans
-        self.forwarder = QueryForwarder(self, next(iter(self.contact_urls), url))
-        self.caller.own_url = next(iter(self.contact_urls), url)
+        self.forwarder = QueryForwarder(self, self.reachability.own_url)
+        self.caller.own_url = self.reachability.own_url
         anti_entropy = AntiEntropy(self.context, self.gossiper, self._dialer.visit)
         await self.indexer.start(self._run_on_writer)
         await self._trim_replica()
@@ -171,8 +172,8 @@ class NodeRuntime:
         """Start the activities that require a co-op, such as sync and discovery. Idempotent."""
         await self.run_action(lambda tx: (None, self.context.process_pending(tx)))
         invited = await self.read(load_invitation_urls)
-        self.caller.invitation_urls = invited
-        await self.delivery_loop.announce(filter_advertised_urls(self.contact_urls, invited))
+        self.caller.invitation_urls = self.reachability.invitation_urls = invited
+        await self.delivery_loop.announce(self.reachability.advertised_urls)
         membership = self.context.membership
         if membership is None or not self.context.is_member:
             return
@@ -183,15 +184,6 @@ class NodeRuntime:
                 membership.coop_id, self.context.member_id, self.url, self._on_peer_discovered
             )
             await self._discovery.start()
-
-    @property
-    def contact_urls(self) -> list[str]:
-        """The URLs advertised to peers; empty if the node only dials out."""
-        if self.context.config.hosting_url:
-            return []
-        if self.context.config.public_url:
-            return [self.context.config.public_url]
-        return [] if self.url.startswith(("http://0.0.0.0:", "http://[::]:")) else [self.url]
 
     @property
     def local_url(self) -> str:

@@ -234,7 +234,7 @@ class ControlServer:
         return result
 
     async def _create_invitation(self, request: CreateInvitation) -> CreatedInvitation:
-        request.endpoints = request.endpoints or list(self._node.contact_urls)
+        request.endpoints = request.endpoints or await self._node.reachability.get_invitation_urls()
         return await self._node.execute(request)
 
     async def _create_login_link(self, request: CreateLoginLink) -> LoginLink:
@@ -281,7 +281,7 @@ class ControlServer:
         return report.to_result()
 
     async def _invite_tenant(self, request: InviteTenant) -> TenantInvitation:
-        urls = dict.fromkeys([*self._node.contact_urls, self._node.local_url])
+        urls = dict.fromkeys([*self._node.reachability.advertised_urls, self._node.local_url])
         result = await self._create_invitation(CreateInvitation(days=1, endpoints=list(urls)))
         return TenantInvitation(result.invitation)
 

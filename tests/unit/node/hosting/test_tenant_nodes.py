@@ -75,9 +75,9 @@ async def test_peers_connect_through_host(shop: MemberNode) -> None:
     assert shop.run_operation(rpc(CreateInvitation))["endpoints"] == ["https://harbour.example"]
     node = NodeRuntime(shop.context)
     node.url = "http://127.0.0.1:8420"
-    assert node.contact_urls == []
+    assert node.reachability.advertised_urls == []
     shop.context.config = replace(shop.context.config, public_url="https://mill.example/")
-    assert node.contact_urls == ["https://mill.example/"]
+    assert node.reachability.advertised_urls == ["https://mill.example/"]
     assert shop.run_operation(rpc(CreateInvitation))["endpoints"] == ["https://mill.example/"]
 
 
