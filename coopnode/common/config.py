@@ -17,6 +17,7 @@ from urllib.parse import urlsplit
 
 from coopnode.common.data_dir import write_durably
 from coopnode.common.errors import NodeError
+from coopnode.common.https_config import HTTPS_OFF, validate_https
 from coopnode.common.i18n import LANGUAGES
 from coopnode.common.logging import LOG_FORMATS, LOG_LEVELS
 from coopnode.common.replica_config import parse_region
@@ -41,6 +42,8 @@ LIST_SEPARATOR = ";"
 
 _INTEGER_RANGES = {
     "port": (0, 65535),
+    "http_port": (1, 65535),
+    "https_port": (1, 65535),
     "workers": (0, MAX_WORKERS),
     "requests_per_minute": (0, MAX_REQUESTS_PER_MINUTE),
     "guest_checkouts_per_hour": (0, MAX_GUEST_CHECKOUTS_PER_HOUR),
@@ -115,6 +118,19 @@ class NodeConfig:
     """Maximum number of this member's listings; 0 for the co-op's limit."""
     max_disk_mb: int = 0
     """Disk usage at which the node stops accepting data; 0 for no limit."""
+
+    https: str = HTTPS_OFF
+    """Set to "auto" to serve HTTPS at `public_url` with a certificate obtained by ACME; otherwise "off"."""
+    https_host: str = ""
+    """Address on which `http_port` and `https_port` listen; empty for all IPv4 and IPv6 addresses."""
+    http_port: int = 80
+    """With automatic HTTPS, the port that answers ACME challenges and redirects browsers."""
+    https_port: int = 443
+    """With automatic HTTPS, the port that serves it."""
+    acme_directory_url: str = "https://acme-v02.api.letsencrypt.org/directory"
+    """ACME directory of the certificate authority."""
+    acme_accepted_terms: str = ""
+    """URL of the authority's terms of service that you have accepted. Written by `coopnode https enable`."""
 
     tenant_url_pattern: str = ""
     """Wildcard URL for hosted sellers, such as "https://*.shops.example". If empty, they are served under /at/."""
@@ -267,6 +283,7 @@ def _validate_config(path: Path, config: NodeConfig) -> None:
             setting=_describe_source(path, "public_url"),
             public_url=config.public_url,
         )
+    validate_https(config)
 
 
 def _read_toml(path: Path) -> dict[str, Any]:

@@ -21,8 +21,10 @@ HOME_ENV_VAR = "COOPNODE_HOME"
 PREVIOUS_PREFIX = "before-"
 """Name prefix of data moved aside by a restore. It is never deleted automatically."""
 _RESTORE_PLAN_FILE = "plan.json"
-_KEPT_ON_RESTORE = frozenset({"lock", "backup.lock", "hosted", "incoming", "disk-reserve"})
-"""Files and directories that restoring a backup leaves in place. Hosted sellers have their own backups."""
+_KEPT_ON_RESTORE = frozenset({"lock", "backup.lock", "hosted", "incoming", "disk-reserve", "tls"})
+"""Files and directories that restoring a backup leaves in place. Hosted sellers have their own backups, and
+the TLS certificate belongs to the machine.
+"""
 
 
 SERVICE_DATA_DIR = Path("/var/lib/coopnode")
@@ -54,6 +56,7 @@ class DataDirectory:
         self.database_copy = path / "snapshot.db"
         self.incoming = path / "incoming"
         self.disk_reserve = path / "disk-reserve"
+        self.tls = path / "tls"
         self._lock_path = path / "lock"
 
     def exists(self) -> bool:

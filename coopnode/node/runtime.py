@@ -36,6 +36,7 @@ from coopnode.node import (
     periodic_tasks,
     registry,
 )
+from coopnode.node.https.manager import CertificateManager
 from coopnode.p2p.anti_entropy import AntiEntropy
 from coopnode.p2p.connection import PeerConnection
 from coopnode.p2p.dialer import PeerDialer
@@ -95,6 +96,7 @@ class NodeRuntime:
         self.reachability = ReachabilityService(self)
         self.forwarder = QueryForwarder(self, "")
         self.feeds = FeedScheduler(self)
+        self.certificates = CertificateManager(context.data_dir, context.config, context.env)
         self.caller = MessageTransport("")
         self.delivery_loop = MessageDeliveryService(self, self.caller)
         self.url = ""

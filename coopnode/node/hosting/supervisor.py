@@ -231,6 +231,7 @@ def build_tenant_environment(
         "PUBLIC_URL": tenant.get_public_url(host_url, tenant_url_pattern),
         "HOSTED_BY": host_url if tenant_url_pattern else "",
         "TENANT_URL_PATTERN": "",
+        "HTTPS": "off",
         "DISCOVERY": "false",
         "REPLICA": "light",
         **dict.fromkeys(("REPLICA_MEMBERS", "REPLICA_REGIONS", "REPLICA_COLLECTIONS"), ""),
