@@ -19,6 +19,7 @@ from coopnode.catalog.search.index import ListingHits
 from coopnode.common.money import format_milli, format_minor
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
+from coopnode.p2p.cut_off import get_cut_off_since_ms
 from coopnode.p2p.dialer import load_contact_names
 from coopnode.protocol.catalog import head, records
 from coopnode.protocol.catalog.head import SignedHead, StreamId
@@ -67,9 +68,11 @@ class StoreVersion:
     change_seq: int
     item_seq: int
     block_slot: int
+    cut_off_since_ms: int | None
+    """Since when the node has received no updates from other members, or None if it is not cut off."""
 
     def __str__(self) -> str:
-        return f"{self.change_seq}.{self.item_seq}.{self.block_slot}"
+        return f"{self.change_seq}.{self.item_seq}.{self.block_slot}.{self.cut_off_since_ms or 0}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -133,7 +136,9 @@ class CatalogReader:
         self._now_ms = context.env.now_ms()
         membership = context.membership
         block_slot = -1 if membership is None else membership.roster.slot
-        self.version = StoreVersion(tx.catalogs.get_last_change_seq(), tx.gossip_items.get_last_seq(), block_slot)
+        self.version = StoreVersion(
+            tx.catalogs.get_last_change_seq(), tx.gossip_items.get_last_seq(), block_slot, get_cut_off_since_ms(tx)
+        )
         self._cache = (cache or CatalogCache()).get_state(self.version)
 
     @property
@@ -273,7 +278,13 @@ class CatalogReader:
             "stale": bisect_left(self._cache.signed_at_ms, self._now_ms - DAY_MS),
             "replica": self._context.scope.replica.value,
             "not_replicated": self._cache.remote_count,
+            **self.get_cut_off_fields(),
         }
+
+    def get_cut_off_fields(self) -> Json:
+        """Return the API field that says since when other sellers' data is not updated, if the node is cut off."""
+        since_ms = self.version.cut_off_since_ms
+        return {} if since_ms is None else {"cut_off_since_ms": since_ms}
 
     def is_remote(self, member_id: bytes) -> bool:
         """Return whether a member's listings or stock are not replicated on this node."""

@@ -86,6 +86,14 @@ class StockSchema(ApiResponse, frozen=True, kw_only=True):
     age_s: AgeSeconds
 
 
+CutOffSinceMs = Annotated[
+    int | None,
+    describe_field(
+        "Set while this node is cut off from the co-op. Other sellers' prices and stock may have changed since then."
+    ),
+]
+
+
 class UpstreamSchema(ApiResponse, frozen=True, kw_only=True):
     """The node that supplied the results. The responding node has verified the records that it received."""
 
@@ -136,6 +144,7 @@ class ListingSchema(ApiResponse, frozen=True, kw_only=True):
     is_stale: Annotated[
         bool, describe_field("For upstream results: the seller has since published a newer version.")
     ] = False
+    cut_off_since_ms: CutOffSinceMs = None
     upstream: UpstreamSchema | None = None
     note: Annotated[str, describe_field("Human-readable note on the data source.")] = ""
 
@@ -148,6 +157,7 @@ class CoverageSchema(ApiResponse, frozen=True, kw_only=True):
     stale: Annotated[int, describe_field("How many of those catalogs were signed more than a day ago.")]
     replica: Annotated[ReplicaModeName, describe_field("How much of other members' catalogs this node replicates.")]
     not_replicated: Annotated[int, describe_field("Members whose listings or stock this node does not replicate.")]
+    cut_off_since_ms: CutOffSinceMs = None
 
 
 class ListingSearchResponse(PaginatedResponse, frozen=True, kw_only=True):

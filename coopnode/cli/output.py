@@ -53,11 +53,11 @@ def print_note(text: str) -> None:
     click.echo(sanitize_text(text), err=True)
 
 
-def print_json(value: Any) -> None:
+def print_json(value: Any, *, indent: int | None = 2) -> None:
     """Print JSON as plain ASCII, which is safe in a terminal. Messages are printed as their English text."""
     import msgspec
 
-    click.echo(json.dumps(msgspec.to_builtins(_render_messages(value)), indent=2).replace("\x7f", "\\u007f"))
+    click.echo(json.dumps(msgspec.to_builtins(_render_messages(value)), indent=indent).replace("\x7f", "\\u007f"))
 
 
 def _render_messages(value: Any) -> Any:

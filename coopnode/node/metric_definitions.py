@@ -61,6 +61,14 @@ class ProcessMetrics(Struct):
     cpu_s: Annotated[float, _metric("process_cpu_seconds_total", "CPU time used in seconds.")]
 
 
+class ConnectivityMetrics(Struct):
+    """Metrics derived from the connectivity report."""
+
+    cut_off_s: Annotated[
+        float, _metric("coopnode_cut_off_seconds", "Time for which no other member has been connected, or 0.")
+    ]
+
+
 class NodeMetrics(Struct):
     """All scalar metrics, with a summary of the HTTP statistics."""
 

@@ -15,6 +15,7 @@ from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.governance.operator_alerts import get_alerts, get_term_end_warning
 from coopnode.governance.views import GovernanceView
+from coopnode.node.connectivity.report import get_stored_report
 from coopnode.node.rpc_schemas import (
     BackupSource,
     ForcePublish,
@@ -33,7 +34,7 @@ from coopnode.storage import Transaction, snapshot
 
 
 def get_status(tx: Transaction, context: NodeContext, request: GetStatus) -> NodeStatus:
-    """Return the node's status as read from the database. The `runtime` field is filled in only by a running node."""
+    """Return the node's status as read from the database. A running node adds `runtime` and live `connectivity`."""
     membership = context.membership
     catalog = CatalogReader(tx, context)
     members = msgspec.convert(catalog.list_members(), list[MemberSchema])
@@ -67,6 +68,7 @@ def get_status(tx: Transaction, context: NodeContext, request: GetStatus) -> Nod
             *_list_membership_warnings(context),
         ],
         faults=publication_status.list_author_faults(tx, catalog),
+        connectivity=get_stored_report(tx, context),
     )
 
 

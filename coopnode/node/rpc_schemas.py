@@ -17,6 +17,7 @@ from coopnode.catalog.schemas import (
 )
 from coopnode.common.rpc import RpcRequest
 from coopnode.governance.rpc_schemas import OperatorAlert
+from coopnode.node.connectivity.models import ConnectivityReport
 from coopnode.node.metric_definitions import NodeMetrics
 
 # Sync
@@ -184,6 +185,7 @@ class NodeStatus(PublishResult):
     alerts: list[OperatorAlert]
     warnings: list[str]
     faults: list[AuthorFault]
+    connectivity: ConnectivityReport
     runtime: RuntimeStatus | None = None
     """None if the node is not running."""
 

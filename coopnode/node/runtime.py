@@ -39,6 +39,7 @@ from coopnode.node import (
 from coopnode.node.https.manager import CertificateManager
 from coopnode.p2p.anti_entropy import AntiEntropy
 from coopnode.p2p.connection import PeerConnection
+from coopnode.p2p.cut_off import CutOffMonitor
 from coopnode.p2p.dialer import PeerDialer
 from coopnode.p2p.gossip_service import GossipService, IncomingItem
 from coopnode.p2p.join import poll_for_admission
@@ -95,6 +96,7 @@ class NodeRuntime:
         self.channel_listener.handlers[ChannelService.GOSSIP] = self.gossiper.run_connection
         self.reachability = ReachabilityService(self)
         self.forwarder = QueryForwarder(self, "")
+        self.cut_off_monitor = CutOffMonitor(context, self.gossiper, self.write)
         self.feeds = FeedScheduler(self)
         self.certificates = CertificateManager(context.data_dir, context.config, context.env)
         self.caller = MessageTransport("")
@@ -133,6 +135,7 @@ class NodeRuntime:
             ("throttle", self.throttle.run),
             ("broadcast", self.gossiper.broadcaster.run_timer),
             ("dial", self._dialer.run),
+            ("cut-off", self.cut_off_monitor.run),
             ("anti-entropy", anti_entropy.run),
             ("join", partial(poll_for_admission, self, self._client)),
             ("feeds", self.feeds.run_forever),
@@ -149,6 +152,7 @@ class NodeRuntime:
     async def disconnect_peers(self) -> None:
         """Disconnect from peers and end long polls, while still serving buyers."""
         self.recent_changes.close()
+        self.cut_off_monitor.stop()
         if self._discovery is not None:
             await self._discovery.stop()
         if self._dialer is not None:

@@ -32,6 +32,7 @@ from coopnode.governance.rpc_schemas import MinutesVerification, VerifyMinutes
 from coopnode.inventory.feeds.rpc_schemas import AcceptFeedChanges, AddFeed, FeedView, ReportFeedSale, RunFeed
 from coopnode.inventory.feeds.run_log import FeedRunResult, FeedTrigger
 from coopnode.inventory.rpc_schemas import BarcodeSuggestion, LookUpBarcode
+from coopnode.node.connectivity import report as connectivity
 from coopnode.node.hosting.supervisor import TenantSupervisor
 from coopnode.node.notifications import scheduler
 from coopnode.node.registry import get_operation
@@ -191,6 +192,7 @@ class ControlServer:
         status = await node.execute(request)
         transfers = await peer_status.format_transfers(node, await node.sync_scheduler.get_progress())
         last_change_seq = await node.read(lambda tx: tx.catalogs.get_last_change_seq())
+        status.connectivity = await connectivity.get_report(node)
         status.runtime = RuntimeStatus(
             url=node.url,
             is_searchable=node.indexer.searchable_seq >= last_change_seq,

@@ -8,15 +8,14 @@ tests:
     input_series:
       - { series: 'up{job="coopnode"}', values: "1x60" }
       - { series: coopnode_ready, values: "1x60" }
-      - { series: coopnode_connected_peers, values: "3x60" }
-      - { series: coopnode_members, values: "4x60" }
+      - { series: coopnode_cut_off_seconds, values: "0x60" }
       - { series: coopnode_disk_free_bytes, values: "50e9x60" }
       - { series: 'coopnode_http_requests_total{instance="a",status="200"}', values: "0+60x60" }
       - { series: 'coopnode_http_requests_total{instance="a",status="503"}', values: "0+1x60" }
     alert_rule_test:
       - { eval_time: 1h, alertname: NodeDown }
       - { eval_time: 1h, alertname: NodeNotReady }
-      - { eval_time: 1h, alertname: NoPeersConnected }
+      - { eval_time: 1h, alertname: NodeCutOff }
       - { eval_time: 1h, alertname: DiskNearlyFull }
       - { eval_time: 1h, alertname: HighErrorRate }
 
@@ -24,8 +23,7 @@ tests:
     interval: 1m
     input_series:
       - { series: coopnode_ready, values: "0x60" }
-      - { series: coopnode_connected_peers, values: "0x60" }
-      - { series: coopnode_members, values: "4x60" }
+      - { series: coopnode_cut_off_seconds, values: "0+60x60" }
       - { series: coopnode_disk_free_bytes, values: "50e9-1e9x48 2e9x12" }
       - { series: 'coopnode_http_requests_total{instance="a",status="200"}', values: "0+60x60" }
       - { series: 'coopnode_http_requests_total{instance="a",status="500"}', values: "0+6x60" }
@@ -35,5 +33,5 @@ tests:
         exp_samples:
           - { labels: '{alertname="DiskNearlyFull"}', value: 1 }
           - { labels: '{alertname="HighErrorRate"}', value: 1 }
-          - { labels: '{alertname="NoPeersConnected"}', value: 1 }
+          - { labels: '{alertname="NodeCutOff"}', value: 1 }
           - { labels: '{alertname="NodeNotReady"}', value: 1 }

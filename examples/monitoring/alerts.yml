@@ -29,13 +29,13 @@ groups:
           summary: The disk has less than 1 GB left, or will be full within a day.
           description: Free some space. A node with a full disk accepts no orders, and resumes automatically.
 
-      - alert: NoPeersConnected
-        expr: coopnode_connected_peers == 0 and coopnode_members > 1
-        for: 30m
-        labels: { severity: ticket }
+      - alert: NodeCutOff
+        expr: coopnode_cut_off_seconds > 600
+        for: 1m
+        labels: { severity: page }
         annotations:
-          summary: No peer has been connected for 30 minutes.
-          description: "Check the network connection. `coopnode peers` lists the known addresses."
+          summary: No other member has been connected for ten minutes, so stock and orders are not exchanged.
+          description: "Check the internet connection, then ask the other members. `coopnode doctor` has details."
 
       - alert: HighErrorRate
         expr: >

@@ -53,7 +53,7 @@ def doctor(state: CliContext, *, repair: bool, full: bool, as_json: bool) -> Non
             raise NodeError("The node is running. Stop it with `coopnode stop`, and try again.")
         with data_dir.lock():
             repairs = _run_repairs(data_dir, key_passphrase)
-    report, findings = _run_checks(data_dir, os.environ.get(PASSPHRASE_ENV_VAR), timeout_s)
+    report, findings, is_disconnected = _run_checks(data_dir, os.environ.get(PASSPHRASE_ENV_VAR), timeout_s)
     is_healthy = report.is_healthy and not any(finding.status.value == "error" for finding in findings)
     if as_json:
         output.print_json(
@@ -64,7 +64,7 @@ def doctor(state: CliContext, *, repair: bool, full: bool, as_json: bool) -> Non
             }
         )
     else:
-        _print_findings(repairs, findings, is_healthy=is_healthy)
+        _print_findings(repairs, findings, is_healthy=is_healthy, is_disconnected=is_disconnected)
     if not is_healthy:
         raise click.exceptions.Exit(1)
 
@@ -87,19 +87,25 @@ def _run_repairs(data_dir: DataDirectory, key_passphrase: str | None) -> tuple[s
 
 def _run_checks(
     data_dir: DataDirectory, key_passphrase: str | None, timeout_s: float | None
-) -> tuple[DoctorReport, list[CheckResult]]:
-    """Check the data directory, the running node and its reachability."""
+) -> tuple[DoctorReport, list[CheckResult], bool]:
+    """Check the data directory, the running node and its reachability.
+
+    The flag tells whether the co-op has other members but none is connected, as when the node is stopped or starting.
+    """
     from coopnode.common import config as config_module
     from coopnode.common.environment import Environment
+    from coopnode.node.connectivity.findings import describe_cut_off
     from coopnode.node.doctor.data_directory_checks import run_checks
-    from coopnode.node.doctor.models import error_result, note_result, ok_result
+    from coopnode.node.doctor.models import connectivity_result, error_result, note_result, ok_result
     from coopnode.node.doctor.network_checks import check_network
 
     env, client = Environment(), SocketRpcClient.find(data_dir)
     report = run_checks(data_dir, env, key_passphrase, timeout_s)
-    findings = list(report.results)
+    findings, is_disconnected = list(report.results), report.has_other_members
     if client is None:
         findings.append(note_result("node", "The node is not running.", "Start it with `coopnode run`."))
+        if report.cut_off_since_ms is not None:
+            findings.append(connectivity_result(describe_cut_off(report.cut_off_since_ms, is_running=False)))
     else:
         try:
             status = client.execute(GetStatus())
@@ -107,16 +113,18 @@ def _run_checks(
             findings.append(error_result("node", str(error), "Stop it with `coopnode stop`, and start it again."))
         else:
             assert status.runtime is not None
+            is_disconnected = status.connectivity.members.state == "connecting"
             findings.append(ok_result("node", f"The node is running at {status.runtime.url}."))
             findings += [error_result("node", alert.text, "") for alert in status.alerts]
             findings += [note_result("node", text) for text in status.runtime.warnings]
+            findings += map(connectivity_result, status.connectivity.findings)
     try:
         config = config_module.load_config(data_dir.config)
     except NodeError:
-        return report, findings  # already reported by the data directory checks
+        return report, findings, is_disconnected  # already reported by the data directory checks
     member_id = None if report.keys is None else report.keys.identity.member_id
     findings += check_network(config, member_id, report.peer_urls, env, is_running=client is not None)
-    return report, findings
+    return report, findings, is_disconnected
 
 
 def _serialize_finding(finding: CheckResult) -> dict[str, Any]:
@@ -129,9 +137,16 @@ def _serialize_finding(finding: CheckResult) -> dict[str, Any]:
     }
 
 
-def _print_findings(repairs: tuple[str, ...], findings: list[CheckResult], *, is_healthy: bool) -> None:
+def _print_findings(
+    repairs: tuple[str, ...], findings: list[CheckResult], *, is_healthy: bool, is_disconnected: bool
+) -> None:
     for text in repairs:
         output.print_line(text)
     for finding in sorted(findings, key=lambda finding: list(STATUS_LABELS).index(finding.status.value)):
         output.print_line(f"{STATUS_LABELS[finding.status.value]:5}  {finding.message} {finding.advice}".rstrip())
-    output.print_line("No problems found." if is_healthy else "Problems found. See the suggested fixes above.")
+    if not is_healthy:
+        output.print_line("Problems found. See the suggested fixes above.")
+    elif is_disconnected:
+        output.print_line("This node is not connected to any other member. Check again once it has run for a minute.")
+    else:
+        output.print_line("No problems found.")

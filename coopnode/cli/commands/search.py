@@ -35,6 +35,11 @@ def search(state: CliContext, terms: tuple[str, ...], limit: int, offset: int, *
     output.print_line(
         f"{output.pluralize(page.total, 'listing')} found{_format_range(page)}.{_format_coverage(page.coverage)}"
     )
+    if page.coverage.cut_off_since_ms is not None:
+        output.print_note(
+            f"This node has been cut off since {output.format_time(page.coverage.cut_off_since_ms)}, so other "
+            "sellers' prices and stock may be out of date."
+        )
     if page.note:
         output.print_note(page.note)
 

@@ -10,6 +10,7 @@ from coopnode.cli.commands import status_watch
 from coopnode.cli.commands.sync import print_transfers
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.common.errors import NodeError
+from coopnode.node.connectivity.models import ConnectivityReport
 from coopnode.node.rpc_schemas import (
     ConnectedPeer,
     ForcePublish,
@@ -59,10 +60,10 @@ def _print_status(node: NodeStatus) -> None:
         counts = [output.pluralize(entry.listings, "product") for entry in node.members if entry.member == node.member]
         output.print_line("Published: " + ", ".join([*counts, f"catalog revision {version.rev}"]))
     _print_replication(node.replication)
+    _print_connectivity(node.connectivity)
     if runtime is not None:
         for warning in runtime.warnings:
             output.print_line(warning)
-        output.print_line(f"Connected to {output.pluralize(runtime.metrics.process.connected_peers, 'peer')}.")
         print_transfers(runtime.transfers)
         _print_restrictions(runtime.restrictions)
     for fault in node.faults:
@@ -78,6 +79,12 @@ def _print_status(node: NodeStatus) -> None:
         polls = output.pluralize(node.polls_awaiting_ballot, "vote")
         output.print_line(f"Awaiting your ballot: {polls}; see `coopnode vote list`.")
     output.print_members(node.members)
+
+
+def _print_connectivity(report: ConnectivityReport) -> None:
+    for finding in report.findings:
+        line = output.sanitize_text(f"{finding.text} {finding.advice or ''}".rstrip())
+        click.secho(line, fg="red" if finding.severity == "error" else None)
 
 
 def _print_replication(replication: ReplicationStatus) -> None:

@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-import json
 import sys
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
-
-import msgspec
 
 from coopnode.cli import output
 from coopnode.cli.rpc_client import RpcClient
@@ -44,6 +41,7 @@ def build_status_rows(status: NodeStatus, previous: NodeMetrics | None, elapsed_
     receive_rate = output.format_size(int(get_rate(lambda sample: sample.process.received_bytes)))
     send_rate = output.format_size(int(get_rate(lambda sample: sample.process.sent_bytes)))
     warnings = [*status.runtime.warnings, *(alert.text for alert in status.alerts), *status.warnings]
+    warnings += [str(finding.text) for finding in status.connectivity.findings if finding.severity == "error"]
     index = f"{_format_age(process.index_lag_s)} behind" if process.index_lag_s else "up to date"
     outbox = "all delivered"
     if database.outbox_messages:
@@ -78,7 +76,7 @@ def _format_age(seconds: float) -> str:
 def _open_display(*, as_json: bool) -> Iterator[Callable[[NodeStatus, StatusRows], None]]:
     """Yield a function that renders one update: in place on a terminal, otherwise as a new line."""
     if as_json:
-        yield lambda status, _: output.print_line(json.dumps(msgspec.to_builtins(status)).replace("\x7f", "\\u007f"))
+        yield lambda status, _: output.print_json(status, indent=None)
     elif not sys.stdout.isatty():
         yield lambda _, status_rows: output.print_line("; ".join(f"{label}: {value}" for label, value in status_rows))
     else:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 from collections import Counter
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import dataclass
 
 from coopnode.catalog.search.index import CorruptIndexError, SearchIndex
@@ -17,8 +18,10 @@ from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
 from coopnode.core import high_water_mark, keystore
 from coopnode.core.keystore import MemberKeys, WrongPassphraseError
+from coopnode.core.local_coop_state import CoopMembership
 from coopnode.node.doctor import image_checks, signature_checks
 from coopnode.node.doctor.models import CheckResult, CheckStatus, error_result, note_result, ok_result
+from coopnode.p2p.cut_off import get_cut_off_since_ms
 from coopnode.protocol.catalog import head
 from coopnode.protocol.governance import statements
 from coopnode.protocol.p2p.items import ItemKind
@@ -66,6 +69,9 @@ class DoctorReport:
     """None if the key file is encrypted or damaged."""
     peer_urls: tuple[str, ...] = ()
     """Known URLs of other members' nodes."""
+    cut_off_since_ms: int | None = None
+    """Since when the node has been cut off from the co-op, as it last recorded."""
+    has_other_members: bool = False
 
     @property
     def is_healthy(self) -> bool:
@@ -82,6 +88,7 @@ def run_checks(
     keys, key_result = _check_keys(data_dir, passphrase)
     results.append(key_result)
     urls: list[str] = []
+    cut_off_since_ms, has_other_members = None, False
     database_url = _get_database_url(data_dir)
     if database_url or data_dir.database.exists():
 
@@ -91,12 +98,16 @@ def run_checks(
         try:
             with open_read_only(data_dir.database, database_url) as tx:
                 check_version(tx)
-                results += _check_database(tx, keys, is_timed_out)
+                membership, last_valid_slot = signature_checks.verify_chain(tx)
+                results += _check_database(tx, keys, membership, last_valid_slot, is_timed_out)
                 results += _check_high_water_mark(data_dir, tx, keys)
                 results += _check_clock(tx, env)
                 if keys is not None:
                     results += image_checks.check_images(data_dir, tx, keys.identity.member_id, is_timed_out)
                 urls = get_peer_urls(tx, None if keys is None else keys.identity.member_id)
+                with suppress(*CORRUPTION_ERRORS):  # reported by the checks above
+                    cut_off_since_ms = get_cut_off_since_ms(tx)
+                    has_other_members = membership is not None and len(membership.roster.current) > 1
         except StorageError as error:
             is_repairable = not (isinstance(error, IncompatibleSchemaError) or database_url)
             message = f"The database {data_dir.database} is unreadable." if is_repairable else str(error)
@@ -113,7 +124,7 @@ def run_checks(
     else:
         results.append(note_result("database", "There is no database yet.", "It is created when the node first runs."))
     results += _check_search_index(data_dir)
-    return DoctorReport(tuple(results), keys, tuple(urls))
+    return DoctorReport(tuple(results), keys, tuple(urls), cut_off_since_ms, has_other_members)
 
 
 def _check_directory(data_dir: DataDirectory) -> Iterator[CheckResult]:
@@ -181,7 +192,13 @@ def _is_key_file_exposed(data_dir: DataDirectory) -> bool:
     return bool(access_bits & 0o011)
 
 
-def _check_database(tx: Transaction, keys: MemberKeys | None, is_timed_out: DeadlineCheck) -> Iterator[CheckResult]:
+def _check_database(
+    tx: Transaction,
+    keys: MemberKeys | None,
+    membership: CoopMembership | None,
+    last_valid_slot: int | None,
+    is_timed_out: DeadlineCheck,
+) -> Iterator[CheckResult]:
     """Check the database structure, the governance chain, stored signatures and catalogs."""
     integrity, is_damaged = check_structure(tx, is_timed_out), False
     if integrity.corrupt_tables:
@@ -192,7 +209,6 @@ def _check_database(tx: Transaction, keys: MemberKeys | None, is_timed_out: Dead
             REPAIR_ADVICE,
             is_repairable=True,
         )
-    membership, last_valid_slot = signature_checks.verify_chain(tx)
     if last_valid_slot is not None:
         is_damaged = True
         problem = "cannot be read" if last_valid_slot < 0 else f"is corrupt after block {last_valid_slot}"

@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import Enum
 
+from coopnode.node.connectivity.models import ConnectivityFinding
+
 
 class CheckStatus(Enum):
     """The severity of a check result."""
@@ -37,6 +39,11 @@ def ok_result(component: str, message: str) -> CheckResult:
 def note_result(component: str, message: str, advice: str = "") -> CheckResult:
     """Return an informational result."""
     return CheckResult(component, CheckStatus.NOTE, message, advice)
+
+
+def connectivity_result(finding: ConnectivityFinding) -> CheckResult:
+    """Return a finding of the connectivity report as a result."""
+    return CheckResult("connectivity", CheckStatus(finding.severity), str(finding.text), str(finding.advice or ""))
 
 
 def error_result(component: str, message: str, advice: str, *, is_repairable: bool = False) -> CheckResult:

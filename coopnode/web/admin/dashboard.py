@@ -14,6 +14,7 @@ from coopnode.goal_rooms import rfq_responses
 from coopnode.goal_rooms.rpc_schemas import ListRfqResponses, ListRooms
 from coopnode.governance.views import GovernanceView
 from coopnode.node import operations as node_operations
+from coopnode.node.connectivity import report as connectivity
 from coopnode.node.rpc_schemas import GetStatus
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders.rpc_schemas import (
@@ -36,7 +37,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def show_dashboard(request: web.Request) -> web.StreamResponse:
         """Show pending tasks and the shop's status."""
-        peer_count = len(node.gossiper.get_connections())
+        report = await connectivity.get_report(node)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             shop = catalog.get_member(node.context.member_id)
@@ -47,8 +48,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                     tx, node.context, ListOrders(needs_action=True, limit=MAX_DASHBOARD_ITEMS)
                 ),
                 "polls": GovernanceView(tx, node.context, catalog).list_awaiting_ballot(),
-                "peer_count": peer_count,
-                "other_member_count": max(0, catalog.get_coverage()["members"] - 1),
+                "connectivity": report,
                 "publication": publication_status.get_publication_status(tx, node.context),
                 "warnings": publication_status.list_feed_warnings(tx),
                 "rooms": [room for room in rooms if room.pending_actions or room.unread][:MAX_DASHBOARD_ITEMS],
@@ -63,7 +63,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def show_health(request: web.Request) -> web.StreamResponse:
         """Show peer connections and replication status in non-technical terms."""
-        connected_members = {member_id.hex() for member_id in node.gossiper.get_connections()}
+        report = await connectivity.get_report(node)
         snapshot = peer_status.take_snapshot(node)
         unready_reasons = await request.app[READINESS_KEY].get_unready_reasons()
 
@@ -72,8 +72,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             restrictions = peer_status.format_restrictions(snapshot, node, catalog)
             return {
                 "members": [member for member in status.members if member.member != status.member],
-                "connected_members": connected_members,
-                "peer_count": len(connected_members),
+                "connected_members": {member.member for member in report.members.connected},
+                "connectivity": report,
                 "publication": status.publication,
                 "warnings": [*unready_reasons, *status.warnings],
                 "faults": status.faults,

@@ -87,7 +87,9 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
             return uncached_response(request, forwarded | extra, to_json_ld)
         return await respond(
             request,
-            lambda _, catalog: listing_lookup.get_local_listing(catalog, member_id, sku) | extra,
+            lambda _, catalog: (
+                listing_lookup.get_local_listing(catalog, member_id, sku) | catalog.get_cut_off_fields() | extra
+            ),
             to_json_ld=to_json_ld,
             cacheable=not params.proof,
         )

@@ -18,7 +18,9 @@ from coopnode.common.i18n import _
 from coopnode.common.metrics import MetricFamily
 from coopnode.core.context import NodeContext
 from coopnode.governance.views import GovernanceView
-from coopnode.node.metric_definitions import DatabaseMetrics, NodeMetrics, ProcessMetrics
+from coopnode.node.connectivity import report as connectivity
+from coopnode.node.connectivity.models import ConnectivityReport
+from coopnode.node.metric_definitions import ConnectivityMetrics, DatabaseMetrics, NodeMetrics, ProcessMetrics
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.sync import progress
 from coopnode.protocol.catalog.records import LISTING
@@ -49,7 +51,7 @@ class MetricsCollector:
         free, database_size, memory, files = await asyncio.to_thread(_read_system_metrics, node.context)
         process = ProcessMetrics(
             is_ready=is_ready,
-            connected_peers=len(node.gossiper.get_connections()),
+            connected_peers=len(node.cut_off_monitor.list_connected_members()),
             received_bytes=closed_totals["received"] + sum(connection.bytes_in for connection in connections),
             sent_bytes=closed_totals["sent"] + sum(connection.bytes_out for connection in connections),
             missing_records=sync_totals.missing,
@@ -72,7 +74,7 @@ class MetricsCollector:
         """Return all metrics as Prometheus series."""
         node = self._node
         rejections = await node.read(lambda tx: tx.meta.get_rejection_counts())
-        metrics = await self.collect()
+        metrics, report = await self.collect(), await connectivity.get_report(node)
         reasons = [({"reason": reason}, number) for reason, number in rejections.items()]
         return [
             MetricFamily(
@@ -80,6 +82,7 @@ class MetricsCollector:
             ),
             *_to_metric_families(metrics.database),
             *_to_metric_families(metrics.process),
+            *_to_metric_families(_get_connectivity_metrics(report, node.context.env.now_ms())),
             MetricFamily(
                 "coopnode_rejected_items_total",
                 "counter",
@@ -105,13 +108,18 @@ class MetricsCollector:
         return (now_ms - self._index_current_at_ms) / 1000
 
 
-def _to_metric_families(metrics: DatabaseMetrics | ProcessMetrics) -> Iterator[MetricFamily]:
+def _to_metric_families(metrics: DatabaseMetrics | ProcessMetrics | ConnectivityMetrics) -> Iterator[MetricFamily]:
     for field in msgspec.structs.fields(metrics):
         (meta,) = field.type.__metadata__
         value = float(getattr(metrics, field.name))
         yield MetricFamily(
             meta.title, "counter" if meta.title.endswith("_total") else "gauge", meta.description, [({}, value)]
         )
+
+
+def _get_connectivity_metrics(report: ConnectivityReport, now_ms: int) -> ConnectivityMetrics:
+    since_ms = report.members.cut_off_since_ms
+    return ConnectivityMetrics(cut_off_s=0 if since_ms is None else max(1, now_ms - since_ms) / 1000)
 
 
 def _read_database_metrics(tx: Transaction, context: NodeContext) -> DatabaseMetrics:

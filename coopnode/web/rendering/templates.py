@@ -172,6 +172,7 @@ async def render_page(
             "own_member_id": node.context.member_id.hex(),
             "now_ms": node.context.env.now_ms(),
             "alerts": get_alerts(tx, node.context),
+            "cut_off_since_ms": catalog.version.cut_off_since_ms,
             "images": node.context.config.images,
             "sponsor": sponsors.get_current_sponsor(tx, node.context, catalog),
             "is_logged_in": session is not None,

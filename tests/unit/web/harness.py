@@ -292,6 +292,7 @@ async def running_node(
 ) -> AsyncIterator[RunningNode]:
     """Run a member's node on a free port, hosting the tenants of *supervisor*. The database is closed on exit."""
     node = NodeRuntime(shop.context)
+    node.cut_off_monitor.grace_period_ms = 2**62  # members are synced by copying, so they never connect
     workers = pool_class(node)
     runner = create_runner(node, workers, supervisor)
     await runner.setup()
