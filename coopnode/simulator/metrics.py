@@ -1,7 +1,7 @@
 """Compute the metrics of a simulation run from the recorded events.
 
-Byte counts are of encoded messages. Metrics with `wire` in their name add WebSocket, TCP and IP overhead, but not TLS
-or connection setup.
+Byte counts are of encoded messages. Metrics with `wire` in their name add the encrypted channel with its key
+agreement and the WebSocket, TCP and IP overhead, but not TLS or the TCP and WebSocket handshakes.
 """
 
 from __future__ import annotations

@@ -14,6 +14,14 @@ from struct import pack
 from typing import Protocol
 
 from coopnode.protocol.p2p.messages import MESSAGE_TYPES, GraftMessage, HaveMessage, PruneMessage, PushMessage
+from coopnode.simulator.channels import (
+    KEY_AGREEMENT_BYTES,
+    ChannelPipe,
+    ChannelPipes,
+    count_frames,
+    get_channel_overhead,
+    open_modeled_pipes,
+)
 from coopnode.simulator.scheduler import MS, SECOND, EventScheduler
 
 PACKET_BYTES = 1_400
@@ -71,12 +79,15 @@ class ConnectionEndpoint:
         "in_flight_bytes",
         "incarnation",
         "is_outbound",
+        "pipe",
         "remote",
         "wants_writable",
     )
 
-    def __init__(self, host: NetworkHost, *, dialed: bool, delay_us: int) -> None:
+    def __init__(self, host: NetworkHost, pipe: ChannelPipe, *, dialed: bool, delay_us: int) -> None:
         self.host = host
+        self.pipe = pipe
+        """The direction of the encrypted channel that starts here."""
         self.is_outbound = dialed
         self.incarnation = host.incarnation
         self.delay_us = delay_us
@@ -98,6 +109,8 @@ class NetworkTraffic:
     messages: int = 0
     bytes: int = 0
     wire_bytes: int = 0
+    channel_bytes: int = 0
+    """The part of `wire_bytes` that the encrypted channel adds: key agreements, lengths and tags."""
     packets: int = 0
     lost_packets: int = 0
     broken: int = 0
@@ -148,6 +161,8 @@ class SimulatedNetwork:
         self._last_partition_sides: list[int] | None = None
         self._trace = hashlib.sha256()
         self.on_send: Callable[[int, bytes], None] = lambda _number, _data: None
+        self.open_channel: Callable[[], ChannelPipes | None] = lambda: open_modeled_pipes(random)
+        """Returns the channel for a new connection, or None if the key agreement fails."""
 
     @property
     def trace(self) -> str:
@@ -159,12 +174,12 @@ class SimulatedNetwork:
     def dial(self, dialer: NetworkHost, number: int, on_failed: Callable[[int], None]) -> None:
         """Dial node *number*. Both hosts are notified on success; *on_failed* is called on failure.
 
-        The TCP and WebSocket handshakes take two round trips.
+        TCP, WebSocket and the key agreement take one round trip each.
         """
         self.traffic.dials += 1
         delay_us = self._draw_latency_us(dialer.number, number)
         self.scheduler.call_later(
-            3 * delay_us, self._on_dial_arrived, (dialer, dialer.incarnation, number, delay_us, on_failed)
+            5 * delay_us, self._on_dial_arrived, (dialer, dialer.incarnation, number, delay_us, on_failed)
         )
 
     def _on_dial_arrived(self, attempt: tuple[NetworkHost, int, int, int, Callable[[int], None]]) -> None:
@@ -184,9 +199,16 @@ class SimulatedNetwork:
                 delay_us if is_refused else DIAL_TIMEOUT_US, self._fail_dial, (dialer, incarnation, number, on_failed)
             )
         elif dialer.is_up and dialer.incarnation == incarnation:
+            for sender, size in zip((dialer.number, number), KEY_AGREEMENT_BYTES, strict=True):
+                self._count_traffic(sender, 0, size, frames=1)
+            pipes = self.open_channel()
+            if pipes is None:
+                self.traffic.failed_dials += 1
+                self.scheduler.call_later(delay_us, self._fail_dial, (dialer, incarnation, number, on_failed))
+                return
             local, remote = (
-                ConnectionEndpoint(dialer, dialed=True, delay_us=delay_us),
-                ConnectionEndpoint(host, dialed=False, delay_us=delay_us),
+                ConnectionEndpoint(dialer, pipes[0], dialed=True, delay_us=delay_us),
+                ConnectionEndpoint(host, pipes[1], dialed=False, delay_us=delay_us),
             )
             local.remote, remote.remote = remote, local
             self._endpoints[dialer.number].append(local)
@@ -207,19 +229,14 @@ class SimulatedNetwork:
 
     def send(self, endpoint: ConnectionEndpoint, batch: list[bytes]) -> None:
         """Send a batch of messages to the other side."""
-        size = 0
+        size = frames = 0
         number = endpoint.host.number
         for data in batch:
             size += len(data)
+            frames += count_frames(len(data))
             self.on_send(number, data)
-        packets = 1 + size // PACKET_BYTES
-        wire_bytes = size + FRAME_OVERHEAD * len(batch) + PACKET_OVERHEAD * packets
-        traffic = self.traffic
-        traffic.messages += len(batch)
-        traffic.bytes += size
-        traffic.wire_bytes += wire_bytes
-        traffic.packets += packets
-        self.sent_bytes[number] += wire_bytes
+        self.traffic.messages += len(batch)
+        wire_bytes, packets = self._count_traffic(number, size, get_channel_overhead(len(batch), frames), frames=frames)
         if (
             self._last_partition_sides is not None
             and self._last_partition_sides[number] != self._last_partition_sides[endpoint.remote.host.number]
@@ -227,6 +244,19 @@ class SimulatedNetwork:
             self.cross_partition_bytes += size
         endpoint.in_flight_bytes += size
         self._transmit(endpoint, batch, wire_bytes, packets)
+
+    def _count_traffic(self, sender: int, message_bytes: int, channel_bytes: int, *, frames: int) -> tuple[int, int]:
+        """Add one write to the totals and return its wire bytes and packets."""
+        size = message_bytes + channel_bytes
+        packets = 1 + size // PACKET_BYTES
+        wire_bytes = size + FRAME_OVERHEAD * frames + PACKET_OVERHEAD * packets
+        traffic = self.traffic
+        traffic.bytes += message_bytes
+        traffic.channel_bytes += channel_bytes
+        traffic.wire_bytes += wire_bytes
+        traffic.packets += packets
+        self.sent_bytes[sender] += wire_bytes
+        return wire_bytes, packets
 
     def close(self, endpoint: ConnectionEndpoint) -> None:
         """Close the connection. Messages already sent are still delivered."""
@@ -310,6 +340,7 @@ class SimulatedNetwork:
             self._endpoints[host.number].remove(remote)
             host.on_disconnected(remote)
             return
+        batch = endpoint.pipe.carry(batch)
         self._trace.update(pack("<QII", self.scheduler.now_us, endpoint.host.number, host.number))
         self._trace.update(b"".join(batch))
         if self.duplicate_rate and self._random.random() < self.duplicate_rate:
@@ -319,6 +350,9 @@ class SimulatedNetwork:
                     int(self._random.random() * MAX_DUPLICATE_DELAY_US), self._deliver_duplicate, (remote, duplicates)
                 )
         host.receive(remote, batch)
+        if endpoint.pipe.is_broken:
+            self._reset(remote)
+            self.scheduler.call_later(endpoint.delay_us, self._reset, endpoint)
 
     def _deliver_duplicate(self, sent: tuple[ConnectionEndpoint, list[bytes]]) -> None:
         """Deliver a duplicate copy of earlier messages if the connection is still open."""

@@ -183,10 +183,8 @@ class SimulatedNode:
         """Start a session on a new connection."""
         visit = endpoint.is_outbound and self.dialer.on_connected(endpoint.remote.host.number)
         role = SessionRole.DIALER if endpoint.is_outbound else SessionRole.LISTENER
-        nonce = self.env.random.randbytes(32)
-        session = PeerSession(
-            self._local_peer, role, nonce, self.monotonic_ms(), self.env.coop.cache.get_session_functions()
-        )
+        backend = self.env.coop.cache.get_session_functions()
+        session = PeerSession(self._local_peer, role, endpoint.pipe.handshake_hash, self.monotonic_ms(), backend)
         connection = endpoint.connection = SimulatedConnection(endpoint, session, self.scheduler.now_us, visit=visit)
         self.connections[connection] = None
         self.dirty[connection] = None

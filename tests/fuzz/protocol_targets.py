@@ -28,9 +28,9 @@ from coopnode.protocol.governance import blocks, invitation, offer_proof, state,
 from coopnode.protocol.limits import KIB, MAX_CHUNK_BYTES, MAX_MESSAGE_BYTES, MIB, REQUEST_TIMEOUT_MS
 from coopnode.protocol.messaging import envelopes
 from coopnode.protocol.messaging import messages as messages_module
-from coopnode.protocol.p2p import catchup, messages, reconciliation, session
+from coopnode.protocol.p2p import catchup, channel, messages, reconciliation, session
 from tests.conformance import adapters
-from tests.unit.protocol.builders import derive_bytes, make_local_peer, make_member, make_sessions
+from tests.unit.protocol.builders import COOP, derive_bytes, make_local_peer, make_member, make_sessions
 from tests.unit.protocol.goal_rooms import test_entry
 
 FuzzCase = dict[str, Any]
@@ -68,6 +68,7 @@ def accept_all_signatures() -> Iterator[None]:
         patches.enter_context(patch.object(keys, "verify_signature", verify_leniently))
         for module in (
             adapters.base,
+            adapters.channel,
             adapters.governance,
             adapters.state_proofs,
             adapters.goal_rooms,
@@ -244,6 +245,34 @@ def _verify_signature(case: FuzzCase) -> None:
     _original_verify(case["public"], case["signature"], case["message"])
 
 
+# Channels
+
+
+def _channel_piece_seeds() -> list[FuzzCase]:
+    full = (channel.MAX_FRAME_PAYLOAD_BYTES - 2).to_bytes(4, "big").ljust(channel.MAX_FRAME_PAYLOAD_BYTES, b"a")
+    return [{"pieces": pieces} for pieces in ([b"\0\0\0\3one", bytes(4)], [full, b"aa", b"\0\0\0\1b"])]
+
+
+def _run_channel_pieces(case: FuzzCase) -> None:
+    """Encrypt arbitrary pieces with the right key, as anyone who has completed a key agreement can."""
+    initiator = channel.ChannelInitiator(COOP, channel.ChannelService.GOSSIP, derive_bytes("dialer"))
+    listener, response = channel.accept_channel(COOP, initiator.request, derive_bytes("listener"))
+    cipher, frames, accepted = initiator.finish(response)._send_cipher, [], []
+    for piece in case["pieces"]:
+        frames.append(cipher.encrypt(piece))
+        if (message := listener.decrypt(frames[-1])) is not None:
+            accepted.append(message)
+    # A message has only one valid sequence of frames.
+    sender = channel.ChannelInitiator(COOP, channel.ChannelService.GOSSIP, derive_bytes("dialer")).finish(response)
+    expected = [frame for message in accepted for frame in sender.encrypt(message)]
+    assert frames[: len(expected)] == expected
+
+
+def _run_channel(case: FuzzCase) -> None:
+    if case["receive"]:
+        adapters.channel.op_channel({**case, "send": []})
+
+
 # Sessions
 
 _ME = make_local_peer(make_member(2))
@@ -271,7 +300,7 @@ def _session_seeds() -> list[FuzzCase]:
 
 def _run_session(case: FuzzCase) -> str:
     """Feed the messages to a session and return the distinct events and errors."""
-    peer_session = session.PeerSession(_ME, session.SessionRole.LISTENER, derive_bytes("listener's nonce"), 0)
+    peer_session = session.PeerSession(_ME, session.SessionRole.LISTENER, derive_bytes("handshake hash"), 0)
     ids = _IDS if case["asks"] else []
     exchange = catchup.CatchUpExchange(None, bytes(32), ids or None, _SALT)
     now_ms, outcomes = 0, dict[str, None]()
@@ -365,7 +394,10 @@ PROTOCOL_TARGETS = (
     FuzzTarget(
         "signature", lambda: _load_vectors()["verify"], _verify_signature, fields=("public", "signature", "message")
     ),
+    FuzzTarget("channel", lambda: _load_vectors()["channel"], _run_channel, 256 * KIB, ("receive",)),
+    FuzzTarget("channel pieces", _channel_piece_seeds, _run_channel_pieces, 256 * KIB, ("pieces",)),
     FuzzTarget("session", _session_seeds, _run_session, fields=("receive",)),
+    _vector_target("duplicate_proof", "proof"),
     _vector_target("identity_resolve", "log"),
     _vector_target("actions", "actions", "identities"),
     _vector_target("certificates", "certificates"),

@@ -76,7 +76,7 @@ class NoiseHandshake:
         return self._public_key + payload
 
     def read_request(self, message: bytes) -> bytes:
-        """Process the first message and return its payload. Raises ProtocolError (truncated)."""
+        """Process the first message and return its payload. Raises ProtocolError (truncated, too_large)."""
         payload = self._read_key(message)
         self._mix_hash(payload)
         return payload
@@ -91,7 +91,7 @@ class NoiseHandshake:
     def read_response(self, message: bytes) -> bytes:
         """Process the second message and return its payload.
 
-        Raises ProtocolError (truncated, bad_key, decryption_failed).
+        Raises ProtocolError (truncated, too_large, bad_key, decryption_failed).
         """
         ciphertext = self._read_key(message)
         payload = self._mix_shared_secret().decrypt(ciphertext, self.handshake_hash)
@@ -107,6 +107,8 @@ class NoiseHandshake:
         """Take the peer's ephemeral key from the start of a message and return the rest."""
         if len(message) < KEY_BYTES:
             raise ProtocolError(RejectionReason.TRUNCATED, "the handshake message is too short")
+        if len(message) > MAX_NOISE_MESSAGE_BYTES:
+            raise ProtocolError(RejectionReason.TOO_LARGE, "the handshake message is too large")
         self._remote_key = message[:KEY_BYTES]
         self._mix_hash(self._remote_key)
         return message[KEY_BYTES:]

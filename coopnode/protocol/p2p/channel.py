@@ -42,6 +42,7 @@ class SecureChannel:
         self._receive_cipher = from_responder if is_initiator else from_initiator
         self._parts: list[bytes] = []
         self._missing_bytes = 0
+        self._failure: ProtocolError | None = None
 
     def encrypt(self, message: bytes) -> list[bytes]:
         """Return the frames of a message of at most MAX_MESSAGE_BYTES. They must all be sent, in order."""
@@ -56,8 +57,18 @@ class SecureChannel:
     def decrypt(self, frame: bytes) -> bytes | None:
         """Process one frame. Return the message that it completes, or None if more frames must follow.
 
-        Raises ProtocolError (too_large, decryption_failed, truncated, trailing); the channel is then unusable.
+        Raises ProtocolError (too_large, decryption_failed, truncated, trailing), and the same error for every later
+        frame, because a caller that carried on would miss messages without knowing it.
         """
+        if self._failure is not None:
+            raise self._failure
+        try:
+            return self._append_frame(frame)
+        except ProtocolError as error:
+            self._failure = error
+            raise
+
+    def _append_frame(self, frame: bytes) -> bytes | None:
         if len(frame) > MAX_FRAME_BYTES:
             raise ProtocolError(RejectionReason.TOO_LARGE, "the frame is too large")
         part = self._receive_cipher.decrypt(frame)
@@ -91,8 +102,8 @@ class ChannelInitiator:
     def finish(self, response: bytes) -> SecureChannel:
         """Return the channel.
 
-        Raises ProtocolError (truncated, bad_key, trailing), or decryption_failed if the listener belongs to another
-        co-op or a frame was altered.
+        Raises ProtocolError (truncated, too_large, bad_key, trailing), or decryption_failed if the listener belongs to
+        another co-op or a frame was altered.
         """
         if self._handshake.read_response(response):
             raise ProtocolError(RejectionReason.TRAILING, "the handshake response must have no payload")
@@ -102,8 +113,8 @@ class ChannelInitiator:
 def accept_channel(coop_id: bytes, request: bytes, ephemeral_key: bytes) -> tuple[SecureChannel, bytes]:
     """Answer a dialer's first frame. Return the channel and the frame to send back.
 
-    `ephemeral_key` must be 32 fresh random bytes. Raises ProtocolError (truncated, bad_key), or unknown_kind for an
-    unknown service, which is also how a plaintext message appears.
+    `ephemeral_key` must be 32 fresh random bytes. Raises ProtocolError (truncated, too_large, bad_key), or
+    unknown_kind for an unknown service, which is also how a plaintext message appears.
     """
     handshake = NoiseHandshake(PROLOGUE_LABEL + coop_id, ephemeral_key)
     service = _SERVICES.get(handshake.read_request(request))

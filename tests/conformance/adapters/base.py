@@ -13,7 +13,7 @@ from coopnode.protocol.crypto import identity, keys, signing
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import invitation, statements, tally
 from coopnode.protocol.limits import REQUEST_TIMEOUT_MS
-from coopnode.protocol.p2p import catalog_sync, messages, reconciliation, session
+from coopnode.protocol.p2p import catalog_sync, duplicate_nodes, messages, reconciliation, session
 
 COMPARED_MESSAGE_TYPES = (messages.HelloMessage, messages.AuthMessage, messages.PongMessage)
 VectorInput = dict[str, Any]
@@ -298,8 +298,16 @@ def op_transcript(inputs: VectorInput) -> VectorOutput:
     )
     assert isinstance(dialer, messages.HelloMessage)
     assert isinstance(listener, messages.HelloMessage)
-    sides = [[hello.member_id, hello.instance, hello.nonce] for hello in (dialer, listener)]
-    return {role: encoding.encode([role, *sides]).hex() for role in ("dialer", "listener")}
+    sides = [[hello.member_id, hello.instance] for hello in (dialer, listener)]
+    handshake_hash = unhex(inputs["handshake_hash"])
+    return {role: encoding.encode([role, *sides, handshake_hash]).hex() for role in ("dialer", "listener")}
+
+
+def op_duplicate_proof(inputs: VectorInput) -> VectorOutput:
+    instance = duplicate_nodes.verify_duplicate_proof(
+        unhex(inputs["proof"]), unhex(inputs["coop"]), identity_from_input(inputs)
+    )
+    return {"instance": instance.hex()}
 
 
 def op_session(inputs: VectorInput) -> VectorOutput:
@@ -308,7 +316,7 @@ def op_session(inputs: VectorInput) -> VectorOutput:
         [identity.decode_identity_statement(unhex(encoded)) for encoded in inputs["log"]]
     )
     local = session.LocalPeer(unhex(inputs["coop"]), own_identity, unhex(inputs["seed"]), unhex(inputs["instance"]))
-    connection = session.PeerSession(local, session.SessionRole(inputs["role"]), unhex(inputs["nonce"]), 0)
+    connection = session.PeerSession(local, session.SessionRole(inputs["role"]), unhex(inputs["handshake_hash"]), 0)
     requests = [messages.decode_wire_message(unhex(encoded)) for encoded in inputs.get("requests", [])]
     now_ms, answered, sent = 0, 0, connection.data_to_send()
     for data in map(unhex, inputs["receive"]):

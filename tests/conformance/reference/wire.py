@@ -81,7 +81,7 @@ ITEM_LISTS = (array_of(0, 1000, SIGNED_HEAD), array_of(0, 1000, SIGNED_OBJECT), 
 STREAM = integer(0, 15)
 SEGMENT = tuple_of(COUNT, array_of(1, 32, tuple_of(text_field(1, 32), binary(1, 2**20))))
 MESSAGE_SCHEMAS: dict[int, tuple[Validator, ...]] = {
-    1: (integer(0, 255), KEY, MEMBER, binary(8), KEY, array_of(1, 256, SIGNED_OBJECT)),
+    1: (integer(0, 255), KEY, MEMBER, binary(8), array_of(1, 256, SIGNED_OBJECT)),
     2: (binary(64),),
     10: (COUNT, KEY, binary(8), array_of(0, 16, SIGNED_HEAD), text_field(1, 16)),
     11: ITEM_LISTS,
@@ -128,8 +128,8 @@ def parse_message(data: bytes) -> list[Any]:
     return fields
 
 
-def transcript(speaker: str, dialer: list[Any], listener: list[Any]) -> bytes:
-    return encode_canonical([speaker, dialer[3:6], listener[3:6]])
+def transcript(speaker: str, dialer: list[Any], listener: list[Any], handshake_hash: bytes) -> bytes:
+    return encode_canonical([speaker, dialer[3:5], listener[3:5], handshake_hash])
 
 
 def op_session(inputs: VectorInput) -> VectorOutput:
@@ -138,7 +138,8 @@ def op_session(inputs: VectorInput) -> VectorOutput:
     seed = Ed25519PrivateKey.from_private_bytes(unhex(inputs["seed"]))
     log = list(map(unhex, inputs["log"]))
     own_identity = ResolvedIdentity(list(map(parse_identity_statement, log)))
-    own_hello = [1, 1, coop, own_identity.member_id, unhex(inputs["instance"]), unhex(inputs["nonce"]), log]
+    own_hello = [1, 1, coop, own_identity.member_id, unhex(inputs["instance"]), log]
+    handshake_hash = unhex(inputs["handshake_hash"])
     is_dialer = inputs["role"] == "dialer"
     roles = ("dialer", "listener") if is_dialer else ("listener", "dialer")
     sent = [encode_canonical(own_hello)] if is_dialer else []
@@ -157,19 +158,17 @@ def op_session(inputs: VectorInput) -> VectorOutput:
         elif entry[0] == 1:
             require(entry[1] == 1, "wrong_version")
             require(entry[2] == coop, "wrong_coop")
-            require(entry[4] != own_hello[4] and entry[5] != own_hello[5], "same_node")
-            peer = ResolvedIdentity(list(map(parse_identity_statement, entry[6])), entry[3])
+            require(entry[4] != own_hello[4], "same_node")
+            peer = ResolvedIdentity(list(map(parse_identity_statement, entry[5])), entry[3])
             hellos = (own_hello, entry) if is_dialer else (entry, own_hello)
             if not is_dialer:
                 sent.append(encode_canonical(own_hello))
-            sent.append(
-                encode_canonical([2, seed.sign(signing_input("handshake", coop, transcript(roles[0], *hellos)))])
-            )
+            body = transcript(roles[0], *hellos, handshake_hash)
+            sent.append(encode_canonical([2, seed.sign(signing_input("handshake", coop, body))]))
             state = "proof"
         elif entry[0] == 2:
-            check_signature(
-                peer.log[-1]["key"], entry[1], signing_input("handshake", coop, transcript(roles[1], *hellos))
-            )
+            body = transcript(roles[1], *hellos, handshake_hash)
+            check_signature(peer.log[-1]["key"], entry[1], signing_input("handshake", coop, body))
             state = "open"
             waiting = {number: request[0] + 1 for number, request in enumerate(requests, 1)}
         elif entry[0] == 20:
@@ -356,4 +355,19 @@ def op_trie_sync_nodes(inputs: VectorInput) -> VectorOutput:
 
 def op_transcript(inputs: VectorInput) -> VectorOutput:
     dialer, listener = parse_message(unhex(inputs["dialer"])), parse_message(unhex(inputs["listener"]))
-    return {who: transcript(who, dialer, listener).hex() for who in ("dialer", "listener")}
+    handshake_hash = unhex(inputs["handshake_hash"])
+    return {who: transcript(who, dialer, listener, handshake_hash).hex() for who in ("dialer", "listener")}
+
+
+def op_duplicate_proof(inputs: VectorInput) -> VectorOutput:
+    identity = ResolvedIdentity([parse_identity_statement(unhex(entry)) for entry in inputs["log"]])
+    proof = unhex(inputs["proof"])
+    require(len(proof) > 64, "truncated")
+    check_signature(identity.log[-1]["key"], proof[:64], signing_input("handshake", unhex(inputs["coop"]), proof[64:]))
+    value = decode_canonical(proof[64:], 256)
+    side = tuple_of(MEMBER, binary(8))
+    tuple_of(text_field(1, 8), side, side, KEY)(value)
+    require(value[0] in ("dialer", "listener"), "out_of_range")
+    member_id, instance = value[1 if value[0] == "dialer" else 2]
+    require(member_id == identity.member_id, "wrong_shape")
+    return {"instance": instance.hex()}

@@ -15,7 +15,7 @@ from coopnode.protocol.governance import offer_proof, statements
 from coopnode.protocol.governance.state_proofs import MEMBER_PREFIX
 from coopnode.protocol.limits import MAX_MESSAGE_BYTES
 from tests.conformance.reference import encoding, hpke
-from tests.conformance.vectors import messaging, objects, wire
+from tests.conformance.vectors import channel, messaging, objects, wire
 from tests.conformance.vectors.builders import (
     COOP,
     NOW_MS,
@@ -42,6 +42,7 @@ Row = tuple[str, object]
 def build_examples() -> dict[str, str]:
     """Return the Markdown code block of every example, by marker name."""
     examples = _catalog_examples() | _signature_examples() | _messaging_examples() | _offer_proof_examples()
+    examples |= _channel_examples()
     return {name: _format_block(rows) for name, rows in examples.items()}
 
 
@@ -110,7 +111,7 @@ def _signature_examples() -> dict[str, list[Row]]:
     body, key_name = b"bread and salt", "anna key 0"
     signing_input = signing.build_signing_input("ballot", COOP, body)
     ballot = make_statement("ballot", "anna", objects.STATEMENT_FIELDS["ballot"])
-    transcript = wire.make_transcript("dialer", "anna", "bert")
+    transcript = wire.make_transcript("dialer", "anna", "bert", channel.AGREEMENT.handshake_hash)
     return {
         "signed-object": [
             ("key name", key_name),
@@ -129,9 +130,28 @@ def _signature_examples() -> dict[str, list[Row]]:
         "handshake": [
             ("co-op ID", COOP),
             ("dialer's key", make_public_key(key_name)),
+            ("handshake hash", channel.AGREEMENT.handshake_hash),
             ("transcript", transcript),
             ("signature", signing.sign_object("handshake", COOP, transcript, make_seed(key_name)).signature),
         ],
+    }
+
+
+def _channel_examples() -> dict[str, list[Row]]:
+    agreement, piece = channel.AGREEMENT, channel.make_piece(b"bread")
+    return {
+        "channel": [
+            ("co-op ID", COOP),
+            ("dialer secret", channel.SECRETS["dialer"]),
+            ("listener secret", channel.SECRETS["listener"]),
+            ("frame 1", agreement.first_frame),
+            ("frame 2", agreement.second_frame),
+            ("handshake hash", agreement.handshake_hash),
+            ("dialer's key", agreement.dialer_key),
+            ("listener's key", agreement.listener_key),
+            ("piece", piece),
+            ("frame 3", channel.encrypt_pieces(piece)[0]),
+        ]
     }
 
 

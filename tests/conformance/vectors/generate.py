@@ -20,6 +20,7 @@ from tests.conformance.vectors import (
     ballot_lists,
     catalog,
     chain,
+    channel,
     counting,
     enactment,
     examples,
@@ -53,9 +54,10 @@ FILES: dict[str, tuple[str, str, Callable[[], list[Vector]]]] = {
     ),
     "proofs": ("catalog.md 2.6, 2.7", "Merkle proofs and record bundles", catalog.build_proof_vectors),
     "heads": ("catalog.md 3", "heads and their precedence", catalog.build_head_vectors),
+    "channel": ("transport.md 1", "the encrypted channel", channel.build_channel_vectors),
     "wire_messages": ("gossip.md 3.1", "wire messages", wire.build_wire_message_vectors),
     "reconciliation": ("gossip.md 6.2", "set reconciliation", wire.build_reconciliation_vectors),
-    "sessions": ("gossip.md 2, 3", "handshakes and requests", wire.build_session_vectors),
+    "sessions": ("gossip.md 2, 3, 7", "handshakes, requests and duplicate nodes", wire.build_session_vectors),
     "chain": (
         "consensus.md 1 to 3, 7, 8, 10",
         "genesis, finality certificates and reconvening",
@@ -85,7 +87,7 @@ FILES: dict[str, tuple[str, str, Callable[[], list[Vector]]]] = {
 }
 
 
-FILES_WITH_SHARED_VALUES = ("chain", "actions", "proposals", "polls", "effects", "orders", "goal_rooms")
+FILES_WITH_SHARED_VALUES = ("channel", "chain", "actions", "proposals", "polls", "effects", "orders", "goal_rooms")
 """Files that store repeated values only once."""
 
 

@@ -26,10 +26,13 @@ from tests.conformance.vectors.builders import (
     make_seed,
     make_statement,
     make_vector,
+    sign_object,
     sort_by_key_hash,
     to_hex_list,
 )
 from tests.conformance.vectors.objects import SIGNED_INVITATION, STATEMENT_FIELDS
+
+HANDSHAKE_HASH = make_bytes("handshake hash", 32)
 
 
 def build_wire_message_vectors() -> list[Vector]:
@@ -39,7 +42,7 @@ def build_wire_message_vectors() -> list[Vector]:
     chunk = make_chunk(sort_by_key_hash(make_records(2)))
     node = [[1, 2, hash_]] * 16
     rows: dict[str, list[Any]] = {
-        "Hello": [1, 1, COOP, make_member_id("anna"), id_, hash_, [make_identity("anna")]],
+        "Hello": [1, 1, COOP, make_member_id("anna"), id_, [make_identity("anna")]],
         "Auth": [2, a_head[:64]],
         "Status": [10, 1, COOP, id_, [a_head]],
         "Push": [11, [a_head], [a_statement], [make_identity("anna")]],
@@ -82,9 +85,9 @@ def build_wire_message_vectors() -> list[Vector]:
 
     add_field_case("Hello", 1, 256, "out_of_range")
     add_field_case("Hello", 2, bytes(31), "wrong_shape", "too short")
-    add_field_case("Hello", 6, [], "out_of_range")
-    add_field_case("Hello", 6, [bytes(64)], "out_of_range", "item too short")
-    add_field_case("Hello", 6, [bytes(65)] * 257, "out_of_range", "too many")
+    add_field_case("Hello", 5, [], "out_of_range")
+    add_field_case("Hello", 5, [bytes(64)], "out_of_range", "item too short")
+    add_field_case("Hello", 5, [bytes(65)] * 257, "out_of_range", "too many")
     add_field_case("Auth", 1, bytes(63), "wrong_shape", "too short")
     add_field_case("Status", 1, -1, "out_of_range")
     add_field_case("Status", 4, [a_head] * 17, "out_of_range")
@@ -286,18 +289,14 @@ def make_hello(name: str, **changes: Any) -> bytes:
         "coop": COOP,
         "member": make_member_id(name),
         "instance": make_bytes(f"{name} instance", 8),
-        "nonce": make_bytes(f"{name} nonce", 32),
         "log": [make_identity(name)],
     }
     return encode(list({**row, **changes}.values()))
 
 
-def make_transcript(speaker: str, dialer: str, listener: str) -> bytes:
-    sides = [
-        [make_member_id(name), make_bytes(f"{name} instance", 8), make_bytes(f"{name} nonce", 32)]
-        for name in (dialer, listener)
-    ]
-    return encode([speaker, *sides])
+def make_transcript(speaker: str, dialer: str, listener: str, handshake_hash: bytes = HANDSHAKE_HASH) -> bytes:
+    sides = [[make_member_id(name), make_bytes(f"{name} instance", 8)] for name in (dialer, listener)]
+    return encode([speaker, *sides, handshake_hash])
 
 
 def make_proof(by: str, body: bytes, domain: str = "handshake", coop: bytes = COOP) -> bytes:
@@ -317,7 +316,7 @@ def build_session_vectors() -> list[Vector]:
             "seed": make_seed("anna key 0").hex(),
             "log": [make_identity("anna").hex()],
             "instance": make_bytes("anna instance", 8).hex(),
-            "nonce": make_bytes("anna nonce", 32).hex(),
+            "handshake_hash": HANDSHAKE_HASH.hex(),
             "receive": to_hex_list(receive),
         }
         vectors.append(make_vector(name, description, "session", expect, **inputs))
@@ -329,6 +328,7 @@ def build_session_vectors() -> list[Vector]:
             "transcript",
             dialer=make_hello("anna").hex(),
             listener=make_hello("bert").hex(),
+            handshake_hash=HANDSHAKE_HASH.hex(),
         )
     )
     as_dialer, as_listener = make_transcript("listener", "anna", "bert"), make_transcript("dialer", "bert", "anna")
@@ -385,7 +385,13 @@ def build_session_vectors() -> list[Vector]:
         [make_hello("bert", instance=make_bytes("anna instance", 8))],
         "same_node",
     )
-    add_case("same nonce", "a reflection attack", [make_hello("bert", nonce=make_bytes("anna nonce", 32))], "same_node")
+    add_case("own hello", "a reflection attack", [make_hello("anna")], "same_node")
+    for role, other_channel in (
+        ("dialer", make_transcript("listener", "anna", "bert", make_bytes("other", 32))),
+        ("listener", make_transcript("dialer", "bert", "anna", make_bytes("other", 32))),
+    ):
+        forwarded = [make_hello("bert"), make_proof("bert key 0", other_channel)]
+        add_case(f"{role}, proof from another channel", "forwarded by an attacker", forwarded, "bad_signature", role)
     add_case(
         "another member's log",
         "the log gives another ID",
@@ -450,7 +456,28 @@ def build_session_vectors() -> list[Vector]:
         "late response to request 3", "no such request", [encode([19, 3, False, [], []])], "unsolicited", late=True
     )
     add_case("unknown message", "number 99", [make_hello("bert"), dialer_proof, encode([99])], "unknown_kind")
-    return vectors
+    return [*vectors, *_build_duplicate_proof_vectors()]
+
+
+def _build_duplicate_proof_vectors() -> list[Vector]:
+    def make_case(name: str, description: str, body: bytes, expect: str = "ok", by: str = "anna key 0") -> Vector:
+        proof, log = sign_object("handshake", by, body, COOP).hex(), [make_identity("anna").hex()]
+        return make_vector(name, description, "duplicate_proof", expect, proof=proof, coop=COOP.hex(), log=log)
+
+    as_dialer, side = make_transcript("dialer", "anna", "bert"), [make_member_id("anna"), bytes(8)]
+    return [
+        make_case("duplicate as dialer", "the signer's instance", as_dialer),
+        make_case("duplicate as listener", "the signer's instance", make_transcript("listener", "bert", "anna")),
+        make_case("duplicate by another key", "the reporter's own", as_dialer, "bad_signature", "bert key 0"),
+        make_case(
+            "duplicate of another member",
+            "the role selects bert",
+            make_transcript("listener", "anna", "bert"),
+            "wrong_shape",
+        ),
+        make_case("duplicate without a channel", "no handshake hash", encode(["dialer", side, side]), "wrong_shape"),
+        make_case("duplicate with a third role", "two exist", make_transcript("relay", "anna", "bert"), "out_of_range"),
+    ]
 
 
 def build_invitation_vectors() -> list[Vector]:

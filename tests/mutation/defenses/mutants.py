@@ -497,8 +497,8 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/protocol/p2p/session.py",
         (
-            "[listener.member_id, listener.instance, listener.nonce]",
-            "[listener.member_id, listener.instance]",
+            "                self._handshake_hash,\n",
+            "",
             "unit/protocol/p2p/test_session.py::test_proof_cannot_be_replayed_in_another_session",
         ),
         (

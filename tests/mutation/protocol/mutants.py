@@ -214,6 +214,17 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
     ),
     *_in_file(
+        "coopnode/protocol/crypto/noise.py",
+        (
+            "reuse one nonce for all frames",
+            "transport 1.3",
+            'return bytes(4) + self.counter.to_bytes(8, "little")',
+            "return bytes(12)",
+            REQUIRED,
+            "on-path",
+        ),
+    ),
+    *_in_file(
         "coopnode/protocol/p2p/session.py",
         (
             "accept any handshake proof",
@@ -235,7 +246,7 @@ MUTANTS: tuple[Mutant, ...] = (
         (
             "accept a connection to self",
             "gossip 2",
-            "if hello.instance == self._local.instance or hello.nonce == self._local_hello.nonce:",
+            "if hello.instance == self._local.instance:",
             "if False:",
             REQUIRED,
             "violations",
@@ -249,12 +260,12 @@ MUTANTS: tuple[Mutant, ...] = (
             "violations",
         ),
         (
-            "omit the nonce from the handshake",
-            "gossip 2",
-            "[listener.member_id, listener.instance, listener.nonce],",
-            "[listener.member_id, listener.instance, bytes(32)],",
+            "remove the channel binding",
+            "transport 1.5",
+            "self._handshake_hash = handshake_hash",
+            "self._handshake_hash = bytes(32)",
             REQUIRED,
-            "violations",
+            "on-path",
         ),
         (
             "omit the signer role from the handshake",

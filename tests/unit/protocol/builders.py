@@ -592,13 +592,10 @@ def make_sessions(
     dialer: LocalPeer | None = None, listener: LocalPeer | None = None, now_ms: int = 0
 ) -> tuple[PeerSession, PeerSession]:
     """Return a dialer and a listener before the handshake."""
+    handshake_hash = derive_bytes("handshake hash")
     return (
-        PeerSession(
-            dialer or make_local_peer(make_member(1)), SessionRole.DIALER, derive_bytes("dialer's nonce"), now_ms
-        ),
-        PeerSession(
-            listener or make_local_peer(make_member(2)), SessionRole.LISTENER, derive_bytes("listener's nonce"), now_ms
-        ),
+        PeerSession(dialer or make_local_peer(make_member(1)), SessionRole.DIALER, handshake_hash, now_ms),
+        PeerSession(listener or make_local_peer(make_member(2)), SessionRole.LISTENER, handshake_hash, now_ms),
     )
 
 

@@ -11,7 +11,7 @@ import pytest
 from coopnode import protocol
 from coopnode.protocol import encoding, validation
 from coopnode.protocol.catalog import chunks, head, proof, records
-from coopnode.protocol.crypto import encryption, identity, keys, signing
+from coopnode.protocol.crypto import encryption, identity, keys, noise, signing
 from coopnode.protocol.errors import InternalError, ProtocolError, RejectionReason
 from coopnode.protocol.goal_rooms.changes import TASK
 from coopnode.protocol.governance import blocks, polls, statements
@@ -74,6 +74,12 @@ def deliver_to_listener(message: messages.WireMessage, *, opened: bool = True) -
 def trigger_same_node() -> None:
     dialer, listener = make_sessions(make_local_peer(AUTHOR), make_local_peer(AUTHOR))
     raise_close_reason(listener.receive(dialer.data_to_send()[0], 0))
+
+
+def trigger_exhausted_nonce() -> None:
+    cipher = noise.CipherState(derive_bytes("key"))
+    cipher.counter = 2**64 - 1
+    cipher.encrypt(b"")
 
 
 def trigger_handshake_timeout() -> None:
@@ -265,6 +271,7 @@ TRIGGERS: dict[RejectionReason, Callable[[], object]] = {
     RejectionReason.EQUIVOCATION: trigger_equivocation,
     RejectionReason.UNEXPECTED_MESSAGE: lambda: deliver_to_listener(PingMessage(1), opened=False),
     RejectionReason.UNSOLICITED: lambda: deliver_to_listener(BlocksResponse(9, False, [], [])),
+    RejectionReason.TOO_MANY: trigger_exhausted_nonce,
     RejectionReason.TIMED_OUT: trigger_handshake_timeout,
     RejectionReason.SAME_NODE: trigger_same_node,
     RejectionReason.WRONG_PARENT: lambda: validate_block_with(parent=bytes(32)),
@@ -301,13 +308,10 @@ TRIGGERS: dict[RejectionReason, Callable[[], object]] = {
 }
 
 NODE_ONLY_REASONS = {
-    *(
-        RejectionReason.QUOTA,
-        RejectionReason.DELTA_MISMATCH,
-        RejectionReason.TOO_MANY,
-        RejectionReason.FORGED,
-        RejectionReason.COUNT_IN_PROGRESS,
-    ),
+    RejectionReason.QUOTA,
+    RejectionReason.DELTA_MISMATCH,
+    RejectionReason.FORGED,
+    RejectionReason.COUNT_IN_PROGRESS,
     RejectionReason.WRONG_RELAY,
 }
 """Reasons that depend on storage, connections or ballot intake, which the protocol package cannot know about."""

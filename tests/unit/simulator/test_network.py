@@ -7,6 +7,7 @@ from random import Random
 
 from coopnode.protocol.p2p import messages
 from coopnode.protocol.p2p.messages import PingMessage, PruneMessage
+from coopnode.simulator.channels import open_encrypted_pipes
 from coopnode.simulator.network import SOCKET_BUFFER_BYTES, ConnectionEndpoint, SimulatedNetwork
 from coopnode.simulator.scheduler import SECOND, EventScheduler
 
@@ -77,6 +78,40 @@ def test_messages_arrive_in_order_after_latency() -> None:
     net.scheduler.run_until(began_us + 10 * SECOND)
     assert second.payloads == make_payloads(200)
     assert all(time_us - began_us > 5_000 for time_us, _ in second.received)
+
+
+def test_dial_takes_three_round_trips() -> None:
+    net, (first, second, _) = make_network()
+    net.dial(first, second.number, lambda _number: None)
+    net.scheduler.run_while(lambda: not first.endpoints, SECOND, step_us=100)
+    assert net.scheduler.now_us // first.endpoints[0].delay_us == 6
+
+
+def test_counted_bytes_equal_those_of_the_real_channel() -> None:
+    net, (first, second, _) = make_network()
+    frames: list[bytes] = []
+
+    def record(frame: bytes) -> list[bytes]:
+        frames.append(frame)
+        return [frame]
+
+    net.open_channel = lambda: open_encrypted_pipes(bytes(32), Random(1), record, record)
+    batch = [bytes(length) for length in (0, 100, 65_515, 65_516, 200_000)]
+    net.send(connect(net, first, second), batch)
+    net.scheduler.run_until(net.scheduler.now_us + SECOND)
+    assert second.payloads == batch
+    assert net.traffic.bytes + net.traffic.channel_bytes == sum(map(len, frames))
+
+
+def test_invalid_frame_closes_both_sides_after_the_valid_messages() -> None:
+    net, (first, second, _) = make_network()
+    net.open_channel = lambda: open_encrypted_pipes(
+        bytes(32), Random(1), lambda frame: [] if len(frame) == 1_020 else [frame], lambda frame: [frame]
+    )
+    net.send(connect(net, first, second), [b"before", bytes(1_000), b"after"])
+    net.scheduler.run_until(net.scheduler.now_us + SECOND)
+    assert second.payloads == [b"before"]
+    assert (first.disconnects, second.disconnects) == (1, 1)
 
 
 def test_packet_loss_delays_but_never_reorders() -> None:

@@ -13,10 +13,13 @@ import pytest
 
 from coopnode.common.environment import Environment
 from coopnode.protocol.catalog import head
+from coopnode.protocol.crypto.noise import CipherState
+from coopnode.protocol.p2p.session import PeerSession
 from coopnode.simulator import runner
 from coopnode.simulator.cluster import SimulatedCluster
 from coopnode.simulator.parameters import InvalidSimulationError, apply_overrides
 from coopnode.simulator.scenarios.byzantine import BYZANTINE_KINDS
+from coopnode.simulator.scenarios.on_path import FRAME_ATTACKS
 from tests.unit.simulator.violations.scenario import ALL_SCENARIOS
 
 Result = dict[str, Any]
@@ -46,6 +49,7 @@ SMALL_OVERRIDES: dict[str, dict[str, object]] = {
     "partition": {"nodes": 30, "items": 10, "warmup_items": 20, "minutes": 2.0},
     "churn": {"nodes": 30, "items": 30, "warmup_items": 20},
     "nat": {"nodes": 30, "items": 10, "warmup_items": 30},
+    "on-path": {"nodes": 8, "items": 20, "share": 0.05},
     "byzantine": {"nodes": 40, "items": 10, "warmup_items": 20},
     "chaos": {"nodes": 8, "items": 10, "warmup_items": 8, "minutes": 0.3},
     "soak": {"nodes": 8, "weeks": 8, "minutes": 0.2},
@@ -176,6 +180,32 @@ def test_queue_holds_one_item_per_member_on_slow_connection() -> None:
 def test_reachable_nodes_keep_capacity_when_most_are_behind_nat() -> None:
     result = run_and_check("nat", nodes=60, share=0.9, items=10, warmup_items=20)
     assert 30 < result["connections"]["max"] <= 45
+
+
+# On-path attacker
+
+
+def test_on_path_attacker_reads_nothing_and_gets_nobody_banned() -> None:
+    result = run_and_check("on-path", **SMALL_OVERRIDES["on-path"])
+    metrics = result["scenario_metrics"]
+    assert metrics["attacks"].keys() == {*FRAME_ATTACKS, "intercepted"}
+    assert (metrics["messages_read"], metrics["banned_connections"]) == (0, 0)
+    assert result["health"]["faults"]["bad_signature"] >= metrics["attacks"]["intercepted"] // 2
+
+
+@pytest.mark.parametrize("defense", ["channel binding", "encryption"])
+def test_on_path_attacker_succeeds_without_a_defense(defense: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Control for the `on-path` scenario."""
+    if defense == "encryption":
+        monkeypatch.setattr(CipherState, "encrypt", lambda self, data, associated_data=b"": bytes(data))
+        monkeypatch.setattr(CipherState, "decrypt", lambda self, data, associated_data=b"": data)
+        monkeypatch.setattr("coopnode.simulator.scenarios.on_path.INTERCEPTED_SHARE", 0)
+    else:
+        monkeypatch.setattr(PeerSession, "_build_transcript", lambda self, is_local_signer: b"same on any channel")
+    params = apply_overrides(runner.get_default_parameters("on-path"), SMALL_OVERRIDES["on-path"])
+    _, violations = runner.check_scenario(params)
+    assert any(message.startswith("Honest members were banned") for message in violations)
+    assert any(message.startswith("The attacker read") for message in violations)
 
 
 # Protocol violations

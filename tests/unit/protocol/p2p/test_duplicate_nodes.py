@@ -14,7 +14,8 @@ from coopnode.protocol.p2p.session import HANDSHAKE_DOMAIN, LocalPeer, PeerSessi
 from tests.unit.protocol.builders import COOP, OTHER_COOP, make_member, raises_rejection
 
 ALICE, BOB = make_member(1), make_member(2)
-SIDES = [[ALICE.member_id, b"instance", bytes(32)], [BOB.member_id, b"of a two", bytes(32)]]
+TRANSCRIPT_TAIL = [[ALICE.member_id, b"instance"], [BOB.member_id, b"of a two"], bytes(32)]
+"""Both sides and the handshake hash."""
 
 
 def sign_body(body: Any, kind: str = HANDSHAKE_DOMAIN, coop: bytes = COOP, seed: bytes = ALICE.seed) -> bytes:
@@ -25,7 +26,7 @@ def sign_body(body: Any, kind: str = HANDSHAKE_DOMAIN, coop: bytes = COOP, seed:
 def test_handshake_proof_reveals_signers_instance(role: SessionRole) -> None:
     duplicate = PeerSession(LocalPeer(COOP, ALICE.identity, ALICE.seed, b"instance"), role, bytes(32), 0)
     (peer_role,) = (candidate for candidate in SessionRole if candidate is not role)
-    peer = PeerSession(LocalPeer(COOP, BOB.identity, BOB.seed, b"of a two"), peer_role, bytes(31) + b"2", 0)
+    peer = PeerSession(LocalPeer(COOP, BOB.identity, BOB.seed, b"of a two"), peer_role, bytes(32), 0)
     assert peer.handshake_proof == b""
     for _ in range(3):
         for source, target in ((duplicate, peer), (peer, duplicate)):
@@ -42,12 +43,12 @@ def test_handshake_proof_reveals_signers_instance(role: SessionRole) -> None:
     [
         (b"", RejectionReason.TRUNCATED),
         (bytes(321), RejectionReason.TOO_LARGE),
-        (sign_body(["dialer", *SIDES], kind="head"), RejectionReason.BAD_SIGNATURE),
-        (sign_body(["dialer", *SIDES], coop=OTHER_COOP), RejectionReason.BAD_SIGNATURE),
-        (sign_body(["dialer", *SIDES], seed=BOB.seed), RejectionReason.BAD_SIGNATURE),
-        (sign_body(["dialer", *SIDES, 1]), RejectionReason.WRONG_SHAPE),
-        (sign_body(["peer", *SIDES]), RejectionReason.OUT_OF_RANGE),
-        (sign_body(["listener", *SIDES]), RejectionReason.WRONG_SHAPE),
+        (sign_body(["dialer", *TRANSCRIPT_TAIL], kind="head"), RejectionReason.BAD_SIGNATURE),
+        (sign_body(["dialer", *TRANSCRIPT_TAIL], coop=OTHER_COOP), RejectionReason.BAD_SIGNATURE),
+        (sign_body(["dialer", *TRANSCRIPT_TAIL], seed=BOB.seed), RejectionReason.BAD_SIGNATURE),
+        (sign_body(["dialer", *TRANSCRIPT_TAIL, 1]), RejectionReason.WRONG_SHAPE),
+        (sign_body(["peer", *TRANSCRIPT_TAIL]), RejectionReason.OUT_OF_RANGE),
+        (sign_body(["listener", *TRANSCRIPT_TAIL]), RejectionReason.WRONG_SHAPE),
     ],
 )
 def test_invalid_evidence_is_rejected(proof: bytes, reason: RejectionReason) -> None:

@@ -21,7 +21,7 @@ SHORT = b"8 bytes!"
 LEAVES = [[0, 0, bytes(32)]] * 15 + [[17, 99, HASH]]
 
 EXAMPLES: list[WireMessage] = [
-    messages.HelloMessage(1, HASH, ID, SHORT, derive_bytes("nonce"), LOG),
+    messages.HelloMessage(1, HASH, ID, SHORT, LOG),
     messages.AuthMessage(bytes(64)),
     messages.StatusMessage(7, HASH, SHORT, [HEAD]),
     messages.PushMessage([HEAD], [bytes(65)], LOG),

@@ -126,7 +126,6 @@ HELLO_FAULTS: list[tuple[str, dict[str, Any], RejectionReason]] = [
     ("unknown version", {"version": 2}, RejectionReason.WRONG_VERSION),
     ("different co-op", {"coop_id": OTHER_COOP}, RejectionReason.WRONG_COOP),
     ("own instance ID", {"instance": make_local_peer(BOB).instance}, RejectionReason.SAME_NODE),
-    ("own nonce", {"nonce": derive_bytes("listener's nonce")}, RejectionReason.SAME_NODE),
     ("log of another member", {"log": make_member(3).log}, RejectionReason.NOT_SUCCESSOR),
     ("malformed log", {"log": [bytes(65)]}, RejectionReason.TRUNCATED),
 ]
@@ -185,8 +184,8 @@ def test_proof_cannot_be_replayed_in_another_session() -> None:
     for data in listener.data_to_send():
         dialer.receive(data, 0)
     proof = dialer.data_to_send()[0]
-    # Replay the same hello and proof to a listener with a fresh nonce.
-    fresh = PeerSession(make_local_peer(BOB), SessionRole.LISTENER, derive_bytes("fresh nonce"), 0)
+    # Replay the same hello and proof to a listener on another channel.
+    fresh = PeerSession(make_local_peer(BOB), SessionRole.LISTENER, derive_bytes("another channel"), 0)
     fresh.receive(hello[0], 0)
     fresh.data_to_send()
     assert_closed(fresh, fresh.receive(proof, 0), RejectionReason.BAD_SIGNATURE)
@@ -199,7 +198,7 @@ def test_proof_cannot_be_reflected() -> None:
     dialer.data_to_send()
     theirs = drain_sent(listener)
     assert theirs == []
-    hello = HelloMessage(1, COOP, ALICE.member_id, b"stranger", derive_bytes("stranger"), ALICE.log)
+    hello = HelloMessage(1, COOP, ALICE.member_id, b"stranger", ALICE.log)
     assert deliver(dialer, hello) == []
     own_proof = drain_sent(dialer)[-1]
     assert isinstance(own_proof, AuthMessage)
@@ -207,10 +206,10 @@ def test_proof_cannot_be_reflected() -> None:
 
 
 def test_proof_cannot_be_relayed_by_man_in_the_middle() -> None:
-    """The attacker forwards a third member's challenge to a dialer that meant to reach the attacker."""
+    """The attacker forwards a third member's Hello under its own name, which must fail even on one channel."""
     middle, victim = make_member(9), make_member(3)
-    to_middle = PeerSession(make_local_peer(ALICE), SessionRole.DIALER, derive_bytes("one"), 0)
-    at_victim = PeerSession(make_local_peer(victim), SessionRole.LISTENER, derive_bytes("three"), 0)
+    to_middle = PeerSession(make_local_peer(ALICE), SessionRole.DIALER, derive_bytes("channel"), 0)
+    at_victim = PeerSession(make_local_peer(victim), SessionRole.LISTENER, derive_bytes("channel"), 0)
     hello = drain_sent(to_middle)[0]
     deliver(at_victim, hello)
     challenge = drain_sent(at_victim)[0]

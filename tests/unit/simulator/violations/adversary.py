@@ -11,7 +11,7 @@ from typing import TypeVar
 
 from coopnode.protocol.p2p import messages
 from coopnode.protocol.p2p.messages import CloseMessage, PeerRequest, PushMessage, StatusMessage, WireMessage
-from coopnode.protocol.p2p.session import PeerSession, SessionOpened, SessionState
+from coopnode.protocol.p2p.session import LocalPeer, PeerSession, SessionOpened, SessionRole, SessionState
 from coopnode.simulator.network import ConnectionEndpoint, SimulatedNetwork
 from coopnode.simulator.scheduler import MS
 
@@ -26,19 +26,20 @@ class AdversaryPeer:
     incarnation = 0
 
     def __init__(
-        self, number: int, network: SimulatedNetwork, session: PeerSession | None, status: StatusMessage
+        self, number: int, network: SimulatedNetwork, local_peer: LocalPeer | None, status: StatusMessage
     ) -> None:
         self.number = number
         self.is_up = True
         self.is_muted = False
         """Whether automatic replies, such as handshake proofs and pongs, are suppressed."""
-        self.session = session
+        self.session: PeerSession | None = None
         self.received: list[tuple[int, WireMessage]] = []
         """All received messages, with their arrival time in microseconds."""
         self.sent: list[bytes] = []
         self.on_message: Callable[[AdversaryPeer, WireMessage], None] = lambda _adversary, _message: None
         self.is_disconnected = False
         self._network = network
+        self._local_peer = local_peer
         self._status = status
         self._endpoint: ConnectionEndpoint | None = None
 
@@ -47,6 +48,9 @@ class AdversaryPeer:
     def on_connected(self, endpoint: ConnectionEndpoint) -> None:
         """Handle the established connection."""
         self._endpoint = endpoint
+        if self._local_peer is not None:
+            now_ms = self._network.scheduler.now_us // MS
+            self.session = PeerSession(self._local_peer, SessionRole.DIALER, endpoint.pipe.handshake_hash, now_ms)
         self._flush()
 
     def receive(self, endpoint: ConnectionEndpoint, batch: list[bytes]) -> None:

@@ -17,7 +17,7 @@ from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.limits import MAX_ITEMS
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.protocol.p2p.messages import StatusMessage, WireMessage
-from coopnode.protocol.p2p.session import LocalPeer, PeerSession, SessionRole
+from coopnode.protocol.p2p.session import LocalPeer
 from coopnode.simulator import metrics
 from coopnode.simulator.cluster import NodeFactory, SimulatedCluster
 from coopnode.simulator.coop import START_TIME_MS, SimulatedMember
@@ -123,15 +123,9 @@ class ViolationHarness:
         """
         cluster = self.cluster
         self._faults_before = cluster.recorder.byzantine_faults.copy()
-        session = None
-        if local_peer is not None:
-            nonce, session_functions = cluster.random.randbytes(32), cluster.coop.cache.get_session_functions()
-            session = PeerSession(
-                local_peer, SessionRole.DIALER, nonce, cluster.scheduler.now_us // 1_000, session_functions
-            )
         roster = cluster.coop.membership.roster
         status = StatusMessage(roster.slot, roster.block_id, cluster.coop.derive_bytes("adversary store")[:8], [])
-        adversary = AdversaryPeer(member.number, cluster.network, session, status)
+        adversary = AdversaryPeer(member.number, cluster.network, local_peer, status)
         if on_message is not None:
             adversary.on_message = on_message
         cluster.network.dial(adversary, self.target.number, lambda _number: None)

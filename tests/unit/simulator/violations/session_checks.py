@@ -78,7 +78,6 @@ def build_hello(harness: ViolationHarness, **overrides: object) -> HelloMessage:
         "coop_id": local_peer.coop_id,
         "member_id": member.member_id,
         "instance": local_peer.instance,
-        "nonce": harness.cluster.random.randbytes(32),
         "log": [statement.signed.to_bytes() for statement in member.identity.log],
     }
     return HelloMessage(**{**fields, **overrides})  # type: ignore[arg-type]  # fields are passed by name
