@@ -62,6 +62,8 @@ def run_crash(params: SimulationParameters) -> tuple[SimulatedCluster, Simulatio
     metrics["scenario_metrics"]["min_live_connections"] = min(
         (_count_live_connections(cluster, node) for node in survivors), default=0
     )
+    # Publishing can be over before the first ping is overdue, so measure again.
+    metrics["health"] = simulator_metrics.collect_health_metrics(cluster)
     # Half of the crashed nodes went silent, and each of them had connections.
     metrics["bounds"]["min_suspected"] = len(victims) // 2 if len(survivors) >= len(victims) else 0
     return cluster, metrics

@@ -151,7 +151,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "if link_state.eager and short_id in self._deferred:",
             "if False:",
             OPTIONAL,
-            "random",
+            "violations",
         ),
         (
             "keep useful links lazy",

@@ -41,6 +41,7 @@ from coopnode.protocol.p2p.messages import (
     StatusMessage,
     WireMessage,
 )
+from coopnode.simulator.scheduler import MS, SECOND
 from tests.unit.simulator.violations.adversary import AdversaryPeer
 from tests.unit.simulator.violations.harness import ViolationHarness
 
@@ -301,6 +302,29 @@ def check_eager_promotion(harness: ViolationHarness) -> None:
     harness.disconnect(adversary)
 
 
+def check_out_of_band_item(harness: ViolationHarness) -> None:
+    """An item from its author's lazy link is pushed on as soon as the tree delivers it too.
+
+    The broadcast scenarios cannot show this rule: without it the item is announced a moment later and still arrives.
+    """
+    member = harness.next_member()
+    author, parent, child = harness.connect_as_member(member), harness.connect_as_member(), harness.connect_as_member()
+    author.send_messages(PruneMessage())
+    harness.run_for(FAST_REPAIR_MS / 1_000 + 1)  # during fast repair, items are held back for less than the latency
+    head = harness.sign_head(member, harness.get_current_rev(), "ahead of the tree")
+    push = PushMessage([head.signed.to_bytes()], [], [])
+    author.send_messages(push)
+    scheduler = harness.cluster.scheduler
+    scheduler.run_while(lambda: not harness.has_head(harness.target, head), scheduler.now_us + SECOND, MS)
+    parent.send_messages(push)
+    harness.run_for(1)
+    harness.expect(
+        child.was_pushed(head.signed.to_bytes()), "An out-of-band item must be pushed on once the tree delivers it."
+    )
+    for adversary in (author, parent, child):
+        harness.disconnect(adversary)
+
+
 def check_tree_repair(harness: ViolationHarness) -> None:
     """When an eager peer goes silent, announced items are grafted immediately."""
     silent, announcer = harness.connect_as_member(), harness.connect_as_member()
@@ -499,6 +523,7 @@ SESSION_CHECKS = (
     check_idle_ping_rate,
     check_lazy_push,
     check_eager_promotion,
+    check_out_of_band_item,
     check_tree_repair,
     check_graft_retries,
     check_request_responses,
