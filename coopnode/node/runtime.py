@@ -19,8 +19,6 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Concatenate, ParamSpec, TypeVar
 
-import aiohttp
-
 from coopnode.catalog.change_feed import ChangeFeed
 from coopnode.catalog.search.indexer import SearchIndexer
 from coopnode.common.replica_config import ReplicaScope
@@ -46,8 +44,8 @@ from coopnode.p2p.join import poll_for_admission
 from coopnode.p2p.mdns import MdnsDiscovery
 from coopnode.p2p.messaging import recovery
 from coopnode.p2p.messaging.delivery import MessageDeliveryService
-from coopnode.p2p.messaging.http_transport import MessageTransport
 from coopnode.p2p.peer_bans import PeerBanList
+from coopnode.p2p.peer_client import PeerClient
 from coopnode.p2p.query_forwarding import QueryForwarder, load_invitation_urls
 from coopnode.p2p.quota_throttle import QuotaThrottle
 from coopnode.p2p.reachability.service import ReachabilityService
@@ -95,12 +93,12 @@ class NodeRuntime:
         self.channel_listener = ChannelListener(context)
         self.channel_listener.handlers[ChannelService.GOSSIP] = self.gossiper.run_connection
         self.reachability = ReachabilityService(self)
-        self.forwarder = QueryForwarder(self, "")
+        self.peer_client = PeerClient(context)
+        self.forwarder = QueryForwarder(self, self.peer_client)
         self.cut_off_monitor = CutOffMonitor(context, self.gossiper, self.write)
         self.feeds = FeedScheduler(self)
         self.certificates = CertificateManager(context.data_dir, context.config, context.env)
-        self.caller = MessageTransport("")
-        self.delivery_loop = MessageDeliveryService(self, self.caller)
+        self.delivery_loop = MessageDeliveryService(self, self.peer_client)
         self.url = ""
         self.failed: asyncio.Future[None] | None = None
         self._writer = ThreadPoolExecutor(1, "writer")
@@ -110,7 +108,6 @@ class NodeRuntime:
         self._tick_rescheduled = asyncio.Event()
         self._tasks: list[asyncio.Task[None]] = []
         self._address_tasks: set[asyncio.Future[None]] = set()
-        self._client: aiohttp.ClientSession | None = None
         self._dialer: PeerDialer | None = None
         self._discovery: MdnsDiscovery | None = None
 
@@ -120,12 +117,10 @@ class NodeRuntime:
         """Start gossip and the background tasks. The HTTP server must already be listening at `url`."""
         self.url = url
         self.failed = asyncio.get_running_loop().create_future()
-        self._client = aiohttp.ClientSession()
         self._dialer = PeerDialer(self.context, self.gossiper, self.reachability.own_url)
         self._dialer.own_urls.add(url)
         self._dialer.get_banned_peers = self.peer_bans.get_active_bans
-        self.forwarder = QueryForwarder(self, self.reachability.own_url)
-        self.caller.own_url = self.reachability.own_url
+        self.peer_client.own_url = self.reachability.own_url
         anti_entropy = AntiEntropy(self.context, self.gossiper, self._dialer.visit)
         await self.indexer.start(self._run_on_writer)
         await self._trim_replica()
@@ -137,7 +132,7 @@ class NodeRuntime:
             ("dial", self._dialer.run),
             ("cut-off", self.cut_off_monitor.run),
             ("anti-entropy", anti_entropy.run),
-            ("join", partial(poll_for_admission, self, self._client)),
+            ("join", partial(poll_for_admission, self, self.peer_client)),
             ("feeds", self.feeds.run_forever),
             ("message delivery", self.delivery_loop.run),
             ("images", partial(image_gc.run_image_gc, self)),
@@ -167,8 +162,7 @@ class NodeRuntime:
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
-        if self._client is not None:
-            await self._client.close()
+        await self.peer_client.close()
         await self.indexer.stop()
         self._writer.shutdown()
         self._readers.shutdown()
@@ -178,7 +172,7 @@ class NodeRuntime:
         """Start the activities that require a co-op, such as sync and discovery. Idempotent."""
         await self.run_action(lambda tx: (None, self.context.process_pending(tx)))
         invited = await self.read(load_invitation_urls)
-        self.caller.invitation_urls = self.reachability.invitation_urls = invited
+        self.peer_client.invitation_urls = self.reachability.invitation_urls = invited
         await self.delivery_loop.announce(self.reachability.advertised_urls)
         membership = self.context.membership
         if membership is None or not self.context.is_member:

@@ -304,13 +304,8 @@ class PolicyResolver(AbstractResolver):
         """Do nothing; the resolver holds no resources."""
 
 
-def open_client(
-    policy: AddressPolicy, lookup: HostLookup = resolve_host, *, keep_alive: bool = False
-) -> aiohttp.ClientSession:
-    """Return an HTTP client that connects only to addresses that *policy* allows. The caller closes it.
-
-    With *keep_alive*, connections are reused; the address was checked when the connection was opened.
-    """
+def open_client(policy: AddressPolicy, lookup: HostLookup = resolve_host) -> aiohttp.ClientSession:
+    """Return an HTTP client that connects only to addresses that *policy* allows. The caller closes it."""
 
     def make_socket(address_info: aiohttp.AddrInfoType) -> socket.socket:
         family, kind, proto, _, sockaddr = address_info
@@ -327,7 +322,7 @@ def open_client(
     connector = aiohttp.TCPConnector(
         resolver=PolicyResolver(policy, lookup),
         use_dns_cache=False,
-        force_close=not keep_alive,
+        force_close=True,
         socket_factory=make_socket,
     )
     # Never send cookies, proxy settings or credentials from the environment to other members' nodes.

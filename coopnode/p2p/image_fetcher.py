@@ -23,6 +23,7 @@ from coopnode.p2p.address_policy import (
     open_client,
     resolve_host,
 )
+from coopnode.p2p.peer_client import read_limited_body
 from coopnode.p2p.query_forwarding import ForwardingHost, QueryForwarder
 
 log = logging.getLogger(__name__)
@@ -67,14 +68,7 @@ class ImageFetcher:
                 open_client(PUBLIC_ONLY_POLICY, self._lookup) as client,
                 client.get(url, headers=NO_COMPRESSION_HEADERS, allow_redirects=False) as response,
             ):
-                if response.status != 200 or hdrs.CONTENT_ENCODING in response.headers:
-                    return None  # images are already compressed, so a content encoding suggests a decompression bomb
-                data = bytearray()
-                async for chunk in response.content.iter_any():
-                    data += chunk
-                    if len(data) > max_bytes:
-                        return None
-                return bytes(data)
+                return await read_limited_body(response, max_bytes) if response.status == 200 else None
 
         return await self._fetch_unless_failed(member_id, url, fetch)
 

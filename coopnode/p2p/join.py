@@ -1,7 +1,8 @@
-"""Join a co-op over HTTP: fetch and verify its founding data (genesis) and blocks, then submit an application.
+"""Join a co-op: fetch and verify its founding data (genesis) and blocks, then submit an application.
 
-The responding node is not trusted: everything is verified against the co-op ID in the invitation. See
-protocol/spec/gossip.md.
+Requests go through the HTTP tunnel. Any node may supply the genesis and the blocks, because they are verified
+against the co-op ID in the invitation. The invitation itself goes only to a node that proves to be a member on the
+resulting roster. See protocol/spec/identity.md section 3.2.
 """
 
 from __future__ import annotations
@@ -10,13 +11,29 @@ import asyncio
 import json
 import logging
 from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass
 from typing import Protocol, TypeVar
 
 import aiohttp
 
 from coopnode.common.errors import NodeError
 from coopnode.core.context import NodeContext
+from coopnode.p2p.address_policy import (
+    AddressNotAllowedError,
+    AddressSource,
+    open_client,
+    parse_address_source,
+)
+from coopnode.p2p.peer_client import (
+    AnyListener,
+    PeerClient,
+    PeerRequestError,
+    TunnelResponse,
+    TunnelTarget,
+    read_limited_body,
+)
 from coopnode.protocol import validation
+from coopnode.protocol.crypto.signing import COOP_ID_BYTES
 from coopnode.protocol.encoding import encode, unpack
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import blocks, invitation, statements
@@ -24,11 +41,13 @@ from coopnode.protocol.governance.invitation import InvitationCode
 from coopnode.protocol.limits import MAX_MESSAGE_BYTES, MAX_NAME_BYTES, MAX_STATEMENT_BYTES
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Transaction
+from coopnode.storage.tables.peers import PeerAddressRow
 
 log = logging.getLogger(__name__)
 MAX_PROBLEM_BYTES = 64 * 1024
-
-TIMEOUT = aiohttp.ClientTimeout(total=20)
+TIMEOUT_S = 20.0
+MAX_CHAIN_RESPONSE_BYTES = 4 * MAX_MESSAGE_BYTES
+GENESIS_PATH, APPLICATIONS_PATH = "/coop/v1/genesis", "/coop/v1/applications"
 INITIAL_POLL_INTERVAL_S = 0.3
 NAMES_PER_REQUEST = 1_000
 """Page size when fetching member names."""
@@ -54,6 +73,31 @@ class JoinHost(Protocol):
         """Start the services that require a co-op."""
 
 
+@dataclass(frozen=True, slots=True)
+class _BootstrapPeer:
+    """A node that is known only by its address, as from an invitation."""
+
+    client: PeerClient
+    address: PeerAddressRow
+    coop_id: bytes
+
+    async def get(self, path: str, listener: AnyListener) -> bytes:
+        """Return the body of a successful response. Raises PeerRequestError."""
+        target = TunnelTarget(self.address, self.coop_id, listener)
+        response = await self.client.request(target, path, max_bytes=MAX_CHAIN_RESPONSE_BYTES, timeout_s=TIMEOUT_S)
+        return response.require_ok().body
+
+    async def submit_application(self, parsed_invitation: InvitationCode, application: bytes) -> None:
+        """Send the application if the node is a member. Raises PeerRequestError, or NodeError if it is rejected."""
+        body = encode([parsed_invitation.statement.signed.to_bytes(), application])
+        target = TunnelTarget(self.address, self.coop_id, AnyListener.ON_ROSTER)
+        response = await self.client.request(
+            target, APPLICATIONS_PATH, body, max_bytes=MAX_PROBLEM_BYTES, timeout_s=TIMEOUT_S
+        )
+        if response.status >= 400:
+            raise NodeError("The application was rejected: {reason}", reason=_get_problem_detail(response))
+
+
 async def join_coop(context: NodeContext, text: str, *, associate: bool = False) -> None:
     """Download and verify the co-op's governance blocks, then apply for membership (non-voting if *associate*).
 
@@ -61,19 +105,17 @@ async def join_coop(context: NodeContext, text: str, *, associate: bool = False)
     """
     parsed_invitation = _parse_invitation(context, text)
     await _try_endpoints(
-        parsed_invitation, lambda client, url: _join_via(context, client, url, parsed_invitation, associate=associate)
+        context, parsed_invitation, lambda peer: _join_via(context, peer, parsed_invitation, associate=associate)
     )
 
 
 async def fetch_chain(context: NodeContext, text: str) -> dict[bytes, str]:
     """Download a co-op's governance blocks with an invitation, without asking to join. Return the members' names.
 
-    The names are unverified; everything else is verified. Raises NodeError.
+    The names are as a member reports them; everything else is verified. Raises NodeError.
     """
     parsed_invitation = _parse_invitation(context, text)
-    names = await _try_endpoints(
-        parsed_invitation, lambda client, url: _fetch_chain_from(context, client, url, parsed_invitation)
-    )
+    names = await _try_endpoints(context, parsed_invitation, lambda peer: _fetch_chain_from(context, peer))
     context.write(_save_invitation, parsed_invitation)
     return names
 
@@ -84,24 +126,63 @@ async def restore_chain(context: NodeContext, urls: Sequence[str]) -> bool:
     Returns whether the node has a co-op afterwards. The URLs are untrusted, so the co-op must match our stored co-op ID
     or be one for which we have signed data.
     """
-    async with aiohttp.ClientSession(timeout=TIMEOUT) as client:
+    stored = {address.url: address for address in context.database.read(lambda tx: tx.peers.list_addresses())}
+    async with PeerClient(context, context.config.public_url or f"http://{context.config.host}") as client:
+        client.invitation_urls = [
+            url for url, address in stored.items() if parse_address_source(address.source) is AddressSource.OPERATOR
+        ]
         for url in urls:
             try:
-                if context.membership is None:
-                    bundle = await _get(client, f"{url}/coop/v1/genesis")
-                    coop_id = blocks.compute_coop_id(bundle)
-                    if not context.database.read(_is_own_coop, context, coop_id):
-                        continue
-                    context.write(context.import_genesis, bundle, coop_id)
-                await fetch_blocks(context, client, url, _make_block_importer(context))
-            except (aiohttp.ClientError, OSError, TimeoutError, NodeError, ProtocolError) as error:
-                log.info("Cannot fetch the chain from %s: %s", url, _describe_error(error))
+                await _restore_chain_from(context, client, stored.get(url) or PeerAddressRow(url, None, "contact", 0))
+            except (PeerRequestError, NodeError, ProtocolError) as error:
+                log.info("Cannot fetch the chain from %s: %s", url, error)
             if context.is_member:
                 return True
     return context.membership is not None
 
 
-def _is_own_coop(tx: Transaction, context: NodeContext, coop_id: bytes) -> bool:
+async def _restore_chain_from(context: NodeContext, client: PeerClient, address: PeerAddressRow) -> None:
+    coop_id = context.database.read(_load_coop_id, context)
+    if coop_id is None:
+        coop_id = blocks.compute_coop_id(await _fetch_public_genesis(client, address))
+        if not context.database.read(_has_signed_for, context, coop_id):
+            raise PeerRequestError("the node belongs to another co-op")
+    await _import_chain(context, _BootstrapPeer(client, address, coop_id))
+
+
+async def _fetch_public_genesis(client: PeerClient, address: PeerAddressRow) -> bytes:
+    """Fetch the genesis as a browser would, since a channel cannot be opened without the co-op ID.
+
+    This is the only request to a node outside the tunnel. It reveals nothing that is not public, and the caller must
+    not trust the response. Raises PeerRequestError.
+    """
+    policy = client.get_policy(address)
+    try:
+        policy.check_url(address.url)
+        async with (
+            asyncio.timeout(TIMEOUT_S),
+            open_client(policy) as session,
+            session.get(address.url.rstrip("/") + GENESIS_PATH, headers={"Accept-Encoding": "identity"}) as response,
+        ):
+            response.raise_for_status()
+            return await read_limited_body(response, MAX_CHAIN_RESPONSE_BYTES)
+    except (AddressNotAllowedError, aiohttp.ClientError, OSError, ValueError) as error:
+        raise PeerRequestError(str(error) or type(error).__name__) from error
+
+
+def _load_coop_id(tx: Transaction, context: NodeContext) -> bytes | None:
+    """Return the stored co-op ID, or None if it is lost or our own signatures show that it is damaged."""
+    if context.membership is not None:
+        return context.membership.coop_id
+    coop_id = tx.meta.get("coop_id")
+    if coop_id is None or len(coop_id) != COOP_ID_BYTES:
+        return None
+    has_statements = bool(tx.gossip_items.list_by_kind(ItemKind.STATEMENT, context.member_id))
+    return coop_id if not has_statements or _has_signed_for(tx, context, coop_id) else None
+
+
+def _has_signed_for(tx: Transaction, context: NodeContext, coop_id: bytes) -> bool:
+    """Return whether one of our stored statements was signed for this co-op."""
     identity = context.keys.identity
     for item in tx.gossip_items.list_by_kind(ItemKind.STATEMENT, context.member_id):
         try:
@@ -109,7 +190,7 @@ def _is_own_coop(tx: Transaction, context: NodeContext, coop_id: bytes) -> bool:
         except ProtocolError:
             continue
         return True
-    return tx.meta.get("coop_id") == coop_id
+    return False
 
 
 def _parse_invitation(context: NodeContext, text: str) -> InvitationCode:
@@ -123,17 +204,24 @@ def _parse_invitation(context: NodeContext, text: str) -> InvitationCode:
     return parsed_invitation
 
 
+def _list_peers(client: PeerClient, parsed_invitation: InvitationCode) -> list[_BootstrapPeer]:
+    return [
+        _BootstrapPeer(client, PeerAddressRow(url, None, "invitation", 0), parsed_invitation.coop_id)
+        for url in parsed_invitation.endpoints
+    ]
+
+
 async def _try_endpoints(
-    parsed_invitation: InvitationCode, action: Callable[[aiohttp.ClientSession, str], Awaitable[T]]
+    context: NodeContext, parsed_invitation: InvitationCode, action: Callable[[_BootstrapPeer], Awaitable[T]]
 ) -> T:
     """Call *action* for each endpoint of the invitation and return the first successful result."""
-    async with aiohttp.ClientSession(timeout=TIMEOUT) as client:
+    async with PeerClient(context) as client:
         errors = []
-        for url in parsed_invitation.endpoints:
+        for peer in _list_peers(client, parsed_invitation):
             try:
-                return await action(client, url)
-            except (aiohttp.ClientError, OSError, TimeoutError, ProtocolError) as error:
-                errors.append(f"{url}: {_describe_error(error)}")
+                return await action(peer)
+            except (PeerRequestError, ProtocolError) as error:
+                errors.append(f"{peer.address.url}: {error}")
     details = "; ".join(errors) or "the invitation contains no address"
     raise NodeError(
         "Could not reach any member's node to join ({details}). Ask for a new invitation or try again later.",
@@ -141,25 +229,21 @@ async def _try_endpoints(
     )
 
 
-def _describe_error(error: Exception) -> str:
-    """Return the reason for a failed request. Timeouts and some connection errors have no message of their own."""
-    return "the request timed out" if isinstance(error, TimeoutError) else str(error) or type(error).__name__
-
-
-async def _fetch_chain_from(
-    context: NodeContext, client: aiohttp.ClientSession, url: str, parsed_invitation: InvitationCode
-) -> dict[bytes, str]:
+async def _import_chain(context: NodeContext, peer: _BootstrapPeer) -> None:
     if context.membership is None:
-        bundle = await _get(client, f"{url}/coop/v1/genesis")
-        context.write(context.import_genesis, bundle, parsed_invitation.coop_id)
-    await fetch_blocks(context, client, url, _make_block_importer(context))
+        context.write(context.import_genesis, await peer.get(GENESIS_PATH, AnyListener.UNVERIFIED), peer.coop_id)
+    await _fetch_blocks(context, peer, _make_block_importer(context))
+
+
+async def _fetch_chain_from(context: NodeContext, peer: _BootstrapPeer) -> dict[bytes, str]:
+    await _import_chain(context, peer)
     members = context.require_membership().roster.members
     names: dict[bytes, str] = {}
     for offset in range(
         0, len(members), NAMES_PER_REQUEST
     ):  # the count comes from the verified chain, not from the responder
         batch = parse_member_names(
-            await _get(client, f"{url}/api/v1/members?limit={NAMES_PER_REQUEST}&offset={offset}")
+            await peer.get(f"/api/v1/members?limit={NAMES_PER_REQUEST}&offset={offset}", AnyListener.ON_ROSTER)
         )
         names |= {member_id: name[:MAX_NAME_BYTES] for member_id, name in batch.items() if member_id in members}
     return names
@@ -182,13 +266,13 @@ def _save_invitation(tx: Transaction, parsed_invitation: InvitationCode) -> None
 
 
 async def _join_via(
-    context: NodeContext, client: aiohttp.ClientSession, url: str, parsed_invitation: InvitationCode, *, associate: bool
+    context: NodeContext, peer: _BootstrapPeer, parsed_invitation: InvitationCode, *, associate: bool
 ) -> None:
-    bundle = await _get(client, f"{url}/coop/v1/genesis")
+    bundle = await peer.get(GENESIS_PATH, AnyListener.UNVERIFIED)
     application = context.write(_prepare_application, context, parsed_invitation, bundle, associate=associate)
-    await fetch_blocks(context, client, url, _make_block_importer(context))
+    await _fetch_blocks(context, peer, _make_block_importer(context))
     if not context.is_member:  # otherwise this is an existing member that lost its database
-        await _submit_application(client, url, parsed_invitation, application)
+        await peer.submit_application(parsed_invitation, application)
 
 
 def _prepare_application(
@@ -210,23 +294,22 @@ def _make_block_importer(context: NodeContext) -> Callable[[Sequence[bytes], Seq
     return import_blocks
 
 
-async def fetch_blocks(
+async def _fetch_blocks(
     context: NodeContext,
-    client: aiohttp.ClientSession,
-    url: str,
+    peer: _BootstrapPeer,
     import_blocks: Callable[[Sequence[bytes], Sequence[bytes]], Awaitable[None]],
 ) -> None:
     """Fetch and import the missing finalized blocks. Raises ProtocolError for invalid ones."""
     while True:
         slot = context.require_membership().roster.slot
-        data = await _get(client, f"{url}/coop/v1/blocks?after={slot}")
+        data = await peer.get(f"/coop/v1/blocks?after={slot}", AnyListener.UNVERIFIED)
         has_more, blocks, identity_statements = validation.check_row(unpack(data), _BLOCKS_RESPONSE_SHAPE)
         await import_blocks(blocks, identity_statements)
         if not has_more or context.require_membership().roster.slot == slot:
             return
 
 
-async def poll_for_admission(host: JoinHost, client: aiohttp.ClientSession) -> None:
+async def poll_for_admission(host: JoinHost, client: PeerClient) -> None:
     """Until this node is admitted, poll the inviting nodes for new blocks and resubmit its membership application.
 
     If it is instead waiting for the co-op to approve a replacement key, it only fetches blocks. Never returns.
@@ -241,13 +324,13 @@ async def poll_for_admission(host: JoinHost, client: aiohttp.ClientSession) -> N
         if text is None:
             continue
         parsed_invitation = invitation.parse_invitation(text)
-        for url in parsed_invitation.endpoints:
+        for peer in _list_peers(client, parsed_invitation):
             try:
-                await fetch_blocks(context, client, url, host.import_blocks)
+                await _fetch_blocks(context, peer, host.import_blocks)
                 if application is not None and not context.is_member:
-                    await _submit_application(client, url, parsed_invitation, application)
-            except (aiohttp.ClientError, OSError, TimeoutError, NodeError, ProtocolError) as error:
-                log.info("Waiting for admission: %s", _describe_error(error))
+                    await peer.submit_application(parsed_invitation, application)
+            except (PeerRequestError, NodeError, ProtocolError) as error:
+                log.info("Waiting for admission: %s", error)
         delay_s = min(1.5 * delay_s, 10.0)
 
 
@@ -256,31 +339,11 @@ def _load_application(tx: Transaction) -> tuple[str | None, bytes | None]:
     return None if text is None else text.decode(), tx.meta.get("application")
 
 
-async def _get(client: aiohttp.ClientSession, url: str) -> bytes:
-    async with client.get(url, allow_redirects=False) as response:
-        response.raise_for_status()
-        data = bytearray()
-        async for chunk in response.content.iter_any():  # a single read returns only the bytes received so far
-            data += chunk
-            if len(data) > 4 * MAX_MESSAGE_BYTES:
-                raise NodeError("The response from {url} is too large.", url=url)
-        return bytes(data)
-
-
-async def _submit_application(
-    client: aiohttp.ClientSession, url: str, parsed_invitation: InvitationCode, application: bytes
-) -> None:
-    body = encode([parsed_invitation.statement.signed.to_bytes(), application])
-    async with client.post(f"{url}/coop/v1/applications", data=body, allow_redirects=False) as response:
-        if response.status >= 400:
-            raise NodeError("The application was rejected: {reason}", reason=await _read_problem_detail(response))
-
-
-async def _read_problem_detail(response: aiohttp.ClientResponse) -> str:
-    """Return the detail of a size-limited problem response, or else the HTTP reason phrase."""
+def _get_problem_detail(response: TunnelResponse) -> str:
+    """Return the detail of a problem response (RFC 9457), or else its status."""
     try:
-        problem = json.loads(await response.content.read(MAX_PROBLEM_BYTES))
+        problem = json.loads(response.body)
     except (ValueError, RecursionError):
         problem = None
     detail = problem.get("detail") if isinstance(problem, dict) else None
-    return str(detail or response.reason)
+    return str(detail or f"HTTP {response.status}")

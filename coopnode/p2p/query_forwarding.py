@@ -2,8 +2,8 @@
 
 Every record must come with a Merkle proof under a head (the catalog's version and root hash, signed by its author), and
 is marked stale if a newer head is known locally. A query goes to a few nodes at most, with bounded time and size, and
-carries `local_only=1` so that it is not forwarded again. Requests follow the address policy and use fixed paths. The
-buyer is never redirected.
+carries `local_only=1` so that it is not forwarded again. Requests use fixed paths in the HTTP tunnel, so only the node
+that is asked can read them or answer. The buyer is never redirected.
 
 Limitation: the responding node can omit records undetectably.
 """
@@ -20,21 +20,12 @@ from functools import partial
 from typing import Concatenate, ParamSpec, Protocol, TypeVar
 from urllib.parse import parse_qs, urlencode, urlsplit
 
-import aiohttp
-
 from coopnode.core.context import NodeContext
 from coopnode.core.ingest.pipeline import get_head_slot
-from coopnode.p2p.address_policy import (
-    AddressNotAllowedError,
-    AddressSource,
-    HostLookup,
-    get_address_policy,
-    open_client,
-    parse_address_source,
-    resolve_host,
-)
+from coopnode.p2p.address_policy import AddressSource, parse_address_source
 from coopnode.p2p.connection import PeerConnection
 from coopnode.p2p.dialer import load_peer_addresses
+from coopnode.p2p.peer_client import PeerClient, PeerRequestError, TunnelResponse
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog import proved_records, records
 from coopnode.protocol.catalog.head import SignedHead
@@ -129,12 +120,11 @@ ResponseVerifier = Callable[[Transaction, NodeContext, bytes, bytes], ForwardedR
 
 
 class QueryForwarder:
-    """Forwards queries to other nodes. *own_url* is the advertised URL."""
+    """Forwards queries to other nodes."""
 
-    def __init__(self, host: ForwardingHost, own_url: str, lookup: HostLookup = resolve_host) -> None:
+    def __init__(self, host: ForwardingHost, client: PeerClient) -> None:
         self._host = host
-        self._own_url = own_url
-        self._lookup = lookup
+        self._client = client
         self._semaphore = asyncio.Semaphore(MAX_CONCURRENT_QUERIES)
         self._pending = 0
         self._failed_ms: dict[bytes, int] = {}
@@ -167,26 +157,21 @@ class QueryForwarder:
 
         Each function takes a URL path and returns the response body, or None on failure.
         """
-        targets, invitation_urls = await self._select_targets(None)
+        targets = await self._select_targets(None)
         for target in targets[:MAX_NODES_PER_QUERY]:
-            yield partial(self._fetch_from_target, target, invitation_urls)
+            yield partial(self._fetch_from_target, target)
 
     async def fetch_member_file(self, member_id: bytes, path: str) -> bytes | None:
         """Fetch a public file from one member's node; return None on failure."""
-        targets, invitation_urls = await self._select_targets(member_id)
+        targets = await self._select_targets(member_id)
         target = next((candidate for candidate in targets if candidate.member_id == member_id), None)
-        return None if target is None else await self._fetch_from_target(target, invitation_urls, path)
+        return None if target is None else await self._fetch_from_target(target, path)
 
-    async def _fetch_from_target(
-        self, target: ForwardingTarget, invitation_urls: Sequence[str], path: str
-    ) -> bytes | None:
-        for address in target.addresses:
-            try:
-                async with asyncio.timeout(REQUEST_TIMEOUT_S):
-                    return (await self._fetch(address, path, invitation_urls))[0]
-            except (AddressNotAllowedError, aiohttp.ClientError, OSError, TimeoutError, ValueError) as error:
-                log.debug("Request to %s failed: %s", address.url, error)
-        return None
+    async def _fetch_from_target(self, target: ForwardingTarget, path: str) -> bytes | None:
+        try:
+            return (await self._request(target, path)).body
+        except PeerRequestError:
+            return None
 
     # Requests
 
@@ -199,10 +184,10 @@ class QueryForwarder:
         best: ForwardedResult | None = None
         try:
             async with asyncio.timeout(QUERY_TIMEOUT_S), self._semaphore:
-                targets, invitation_urls = await self._select_targets(author)
+                targets = await self._select_targets(author)
                 for target in targets[:MAX_NODES_PER_QUERY]:
                     try:
-                        result = await self._query_target(target, path, verify, invitation_urls)
+                        result = await self._query_target(target, path, verify)
                     except UnusableResponseError as error:
                         log.debug("No usable response from %s: %s", target.member_id.hex()[:8], error)
                         self.counts["unusable"] += 1
@@ -219,17 +204,16 @@ class QueryForwarder:
         self.counts["unanswered" if best is None else "answered"] += 1
         return best
 
-    async def _select_targets(self, author: bytes | None) -> tuple[list[ForwardingTarget], list[str]]:
-        """Return the nodes to forward a query to, best first, and the URLs from our invitation.
+    async def _select_targets(self, author: bytes | None) -> list[ForwardingTarget]:
+        """Return the nodes to forward a query to, best first.
 
         The node of the catalog's *author* comes first, then connected nodes that store all catalogs, then the most
-        recently seen ones. The invitation URLs affect which addresses may be dialed.
+        recently seen ones.
         """
         context, connections = self._host.context, self._host.get_connections()
         addresses, replicas = await self._host.read(_load_addresses_and_replicas)
-        invitation_urls = _filter_invitation_urls(addresses)
         if context.membership is None:
-            return [], invitation_urls
+            return []
         by_member: dict[bytes, list[PeerAddressRow]] = {}
         for address in addresses:
             if address.member_id is not None:
@@ -265,54 +249,31 @@ class QueryForwarder:
         )
         return [
             ForwardingTarget(member_id, tuple(by_member[member_id][:MAX_URLS_PER_NODE])) for member_id in candidates
-        ], invitation_urls
+        ]
 
-    async def _query_target(
-        self, target: ForwardingTarget, path: str, verify: ResponseVerifier, invitation_urls: Sequence[str]
-    ) -> ForwardedResult:
+    async def _query_target(self, target: ForwardingTarget, path: str, verify: ResponseVerifier) -> ForwardedResult:
         """Send a forwarded query to one node and return the verified result. Raises UnusableResponseError."""
-        for address in target.addresses:
-            try:
-                async with asyncio.timeout(REQUEST_TIMEOUT_S):
-                    data, cursor = await self._fetch(address, path, invitation_urls)
-            except (AddressNotAllowedError, aiohttp.ClientError, OSError, TimeoutError, ValueError) as error:
-                log.debug("Request to %s failed: %s", address.url, error)
-                continue
-            try:
-                result = await self._host.read(verify, self._host.context, target.member_id, data)
-            except ProtocolError as rejection:
-                await self._host.write(_record_rejections, [rejection], self._host.context.env.now_ms())
-                raise UnusableResponseError(str(rejection)) from rejection
-            if result.rejections:
-                await self._host.write(_record_rejections, result.rejections, self._host.context.env.now_ms())
-            return replace(result, cursor=cursor)
-        raise UnusableResponseError("none of its addresses responded")
+        try:
+            response = await self._request(target, path)
+            result = await self._host.read(verify, self._host.context, target.member_id, response.body)
+        except PeerRequestError as error:
+            raise UnusableResponseError(str(error)) from error
+        except ProtocolError as rejection:
+            await self._host.write(_record_rejections, [rejection], self._host.context.env.now_ms())
+            raise UnusableResponseError(str(rejection)) from rejection
+        if result.rejections:
+            await self._host.write(_record_rejections, result.rejections, self._host.context.env.now_ms())
+        return replace(result, cursor=_parse_cursor(response.next_url))
 
-    async def _fetch(self, address: PeerAddressRow, path: str, invitation_urls: Sequence[str]) -> tuple[bytes, str]:
-        """Fetch a URL from another node. Return the response body and the pagination cursor for the next page."""
-        policy = get_address_policy(parse_address_source(address.source), self._own_url, invitation_urls)
-        policy.check_url(address.url)
-        async with (
-            open_client(policy, self._lookup) as client,
-            client.get(
-                address.url.rstrip("/") + path, allow_redirects=False, headers={"Accept-Encoding": "identity"}
-            ) as response,
-        ):
-            if response.status != 200 or "Content-Encoding" in response.headers:
-                raise ValueError(f"unexpected response with status {response.status}")
-            data = bytearray()
-            async for chunk in response.content.iter_any():
-                data += chunk
-                if len(data) > MAX_PROVED_BYTES:
-                    raise ValueError("the response is too large")
-            return bytes(data), _parse_next_cursor(response)
+    async def _request(self, target: ForwardingTarget, path: str) -> TunnelResponse:
+        return await self._client.request_member(
+            target.member_id, target.addresses, path, max_bytes=MAX_PROVED_BYTES, timeout_s=REQUEST_TIMEOUT_S
+        )
 
 
-def _parse_next_cursor(response: aiohttp.ClientResponse) -> str:
+def _parse_cursor(next_url: str) -> str:
     """Return the cursor from the next-page link, or "" if it is missing or malformed."""
-    if "next" not in response.links:
-        return ""
-    cursor = parse_qs(urlsplit(str(response.links["next"]["url"])).query).get("cursor", [""])[0]
+    cursor = parse_qs(urlsplit(next_url).query).get("cursor", [""])[0]
     return cursor if _CURSOR.fullmatch(cursor) else ""
 
 
@@ -429,10 +390,7 @@ def _load_addresses_and_replicas(tx: Transaction) -> tuple[list[PeerAddressRow],
 
 def load_invitation_urls(tx: Transaction) -> list[str]:
     """Return the peer URLs from the invitation. They affect whether loopback addresses may be dialed."""
-    return _filter_invitation_urls(load_peer_addresses(tx))
-
-
-def _filter_invitation_urls(addresses: Sequence[PeerAddressRow]) -> list[str]:
+    addresses = load_peer_addresses(tx)
     return [address.url for address in addresses if parse_address_source(address.source) is AddressSource.OPERATOR]
 
 

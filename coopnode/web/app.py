@@ -1,8 +1,7 @@
 """The node's aiohttp application and process lifecycle.
 
-The routes defined here skip Host, Origin and cookie checks. Most are public and read-only. `/coop/v1/applications`
-accepts only signed MessagePack, which browsers cannot send cross-site. The `/gossip/v1` WebSocket authenticates peers
-by their keys.
+The routes defined here skip Host, Origin and cookie checks. Most are public and read-only. Other nodes connect to the
+`/gossip/v1` WebSocket, whose encrypted channel carries gossip or the HTTP tunnel.
 """
 
 from __future__ import annotations
@@ -23,7 +22,7 @@ from coopnode.node.notifications.scheduler import run_notification_scheduler
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.secure_socket import CHANNEL_PATH, ConnectionOrigin, accept_websocket
 from coopnode.storage import disk_reserve
-from coopnode.web import verifier
+from coopnode.web import tunnel_server, verifier
 from coopnode.web.api import (
     cart,
     catalog,
@@ -62,6 +61,8 @@ from coopnode.web.workers.pool import WorkerPool
 
 SHOPPING_SERVICE_KEY = web.AppKey("shopping", ShoppingService)
 METRICS_KEY = web.AppKey("metrics", MetricsCollector)
+TUNNEL_APP_KEY = web.AppKey("tunnel_app", web.Application)
+TUNNEL_SERVER_KEY = web.AppKey("tunnel_server", tunnel_server.TunnelServer)
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 
@@ -71,13 +72,14 @@ def create_app(
     """Create the public aiohttp application, which serves peers, the API and the web pages.
 
     Expensive reads are passed to `worker_pool`. Requests for hosted sellers are proxied to their nodes, which
-    `supervisor` runs.
+    `supervisor` runs. The application behind the HTTP tunnel is stored under `TUNNEL_APP_KEY`.
     """
     cache = CatalogCache()
     shopping, checkout = ShoppingService(node, cache), CheckoutService(node, cache)
     tenant_proxy = middleware_tenant_proxy.TenantProxy(node, supervisor)
     request_metrics, readiness = RequestMetrics(), ReadinessChecker(node)
     metrics = MetricsCollector(node, request_metrics, readiness)
+    route_by_host = tenant_proxy.create_subdomain_middleware()
     middlewares: list[Middleware] = [
         request_metrics.create_middleware(),
         create_fair_queue_middleware(),
@@ -86,24 +88,24 @@ def create_app(
         responses.error_middleware,
         responses.validate_request_middleware,
         responses.negotiation_middleware,
-        tenant_proxy.create_subdomain_middleware(),
+        route_by_host,
         response_cache.create_cache_middleware(node, response_cache.ResponseCache()),
         create_search_limit_middleware(node),
     ]
+    # Both applications use the same middleware instances, so a client has one quota whichever way it asks.
+    tunnel_app = _create_base_app(
+        [middleware for middleware in middlewares if middleware is not route_by_host], readiness
+    )
     if worker_pool is not None:
         middlewares.append(worker_pool.create_middleware())
         metrics.get_worker_count = lambda: worker_pool.ready_count
-    app = web.Application(client_max_size=responses.MAX_BODY_BYTES, middlewares=middlewares)
-    app.on_response_prepare.append(responses.add_security_headers)
-    app.on_response_prepare.append(release_slot_on_prepare)
-    app.on_response_prepare.append(close_if_shutting_down)
+    app = _create_base_app(middlewares, readiness)
     app.on_cleanup.append(shopping.close)
     app.cleanup_ctx.append(request_metrics.lag_monitor_context)
-    app[SHOPPING_SERVICE_KEY], app[METRICS_KEY], app[READINESS_KEY] = shopping, metrics, readiness
+    app[SHOPPING_SERVICE_KEY], app[METRICS_KEY], app[TUNNEL_APP_KEY] = shopping, metrics, tunnel_app
     app.router.add_get(CHANNEL_PATH, _create_channel_handler(node))
     app.router.add_routes(chain_and_joining.create_routes(node))
     app.router.add_routes(webhooks.create_routes(node))
-    app.router.add_routes(list(peer_messages.create_routes(node)))
     app.router.add_routes(list(catalog.create_routes(node, cache)))
     app.router.add_routes(list(products.create_routes(node, cache)))
     app.router.add_routes(list(shopping_api.create_routes(node, cache, shopping)))
@@ -118,6 +120,18 @@ def create_app(
     app.router.add_routes(verifier.create_routes())
     app.router.add_routes(list(endpoints.create_routes(node, readiness, metrics)))
     app.router.add_routes(tenant_proxy.create_routes())
+    tunnel_only_routes = [chain_and_joining.create_application_route(node), *peer_messages.create_routes(node)]
+    tunnel_app.router.add_routes([*tunnel_only_routes, *tunnel_server.select_shared_routes(app)])
+    app.router.add_routes(tunnel_server.create_plaintext_rejections(tunnel_only_routes))
+    return app
+
+
+def _create_base_app(middlewares: list[Middleware], readiness: ReadinessChecker) -> web.Application:
+    app = web.Application(client_max_size=responses.MAX_BODY_BYTES, middlewares=middlewares)
+    app.on_response_prepare.append(responses.add_security_headers)
+    app.on_response_prepare.append(release_slot_on_prepare)
+    app.on_response_prepare.append(close_if_shutting_down)
+    app[READINESS_KEY] = readiness
     return app
 
 
@@ -129,9 +143,11 @@ def create_runner(
     shutdown_timeout_s: float = 2,
 ) -> web.AppRunner:
     """Create the runner for the public application. In-flight requests get `shutdown_timeout_s` to finish."""
-    return create_limited_runner(
-        create_app(node, worker_pool, supervisor), node.context.config, node.context.env, shutdown_timeout_s
-    )
+    app = create_app(node, worker_pool, supervisor)
+    tunnels = app[TUNNEL_SERVER_KEY] = tunnel_server.TunnelServer(node, app[TUNNEL_APP_KEY], shutdown_timeout_s)
+    app.on_startup.append(lambda _: tunnels.start())
+    app.on_shutdown.append(lambda _: tunnels.stop())
+    return create_limited_runner(app, node.context.config, node.context.env, shutdown_timeout_s)
 
 
 async def serve(
@@ -175,6 +191,7 @@ async def serve(
             task.cancel()
         await asyncio.gather(*background_tasks, return_exceptions=True)
         await node.disconnect_peers()
+        await runner.app[TUNNEL_SERVER_KEY].stop()  # or draining would wait for idle tunnels
         await drain_connections(runner)
         await runner.cleanup()
         await supervisor.stop()

@@ -205,9 +205,9 @@ slow_headers = partial(_drip, number=1_000, first=b"GET / " + _REQUEST_HEAD, mor
 slow_bodies = partial(
     _drip,
     number=1_000,
-    first=b"POST /coop/v1/applications "
+    first=b"POST /api/v1/cart/estimate "
     + _REQUEST_HEAD
-    + b"Content-Type: application/msgpack\r\nContent-Length: 200000\r\n\r\n",
+    + b"Content-Type: application/json\r\nContent-Length: 200000\r\n\r\n",
     more=b"x",
 )
 stalled_readers = partial(

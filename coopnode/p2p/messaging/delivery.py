@@ -17,15 +17,10 @@ from coopnode.core.post_commit import PostCommit
 from coopnode.p2p.messaging import outbox, recovery
 from coopnode.p2p.messaging.addresses_and_relays import build_messaging_fields, get_contact, get_member_addresses
 from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS
-from coopnode.p2p.messaging.http_transport import (
-    MESSAGES_PATH,
-    RELAY_FETCH_PATH,
-    MessageTransport,
-    PeerUnreachableError,
-    wait_for_event,
-)
+from coopnode.p2p.messaging.http_transport import MESSAGES_PATH, RELAY_FETCH_PATH, post_packets, wait_for_event
 from coopnode.p2p.messaging.outbox import MAX_BACKOFF_MS, DeliveryBatch
 from coopnode.p2p.messaging.send_receive import DeliveryResult, MessageBox
+from coopnode.p2p.peer_client import PeerClient, PeerRequestError
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_FETCH_ACKS
 from coopnode.protocol.messaging import envelopes as messaging_envelopes
@@ -70,9 +65,9 @@ class DeliveryHost(Protocol):
 class MessageDeliveryService:
     """Delivers and fetches the direct messages of a running node."""
 
-    def __init__(self, host: DeliveryHost, transport: MessageTransport) -> None:
+    def __init__(self, host: DeliveryHost, client: PeerClient) -> None:
         self._host = host
-        self._transport = transport
+        self._client = client
         self._wake = asyncio.Event()
         self._deliveries: dict[bytes, asyncio.Task[None]] = {}
         """Deliveries in progress, by member ID."""
@@ -126,7 +121,6 @@ class MessageDeliveryService:
             for task in (*background_tasks, *self._deliveries.values()):
                 task.cancel()
             await asyncio.gather(*background_tasks, *self._deliveries.values(), return_exceptions=True)
-            await self._transport.close()
 
     async def _maintenance_loop(self) -> None:
         """Periodically rotate the encryption key, replace unusable relay nodes and process postponed messages."""
@@ -183,12 +177,12 @@ class MessageDeliveryService:
             async with self._semaphore:
                 try:
                     results = messaging_envelopes.decode_delivery_results(
-                        await self._transport.post(batch.addresses, MESSAGES_PATH, body)
+                        await post_packets(self._client, batch.member_id, batch.addresses, MESSAGES_PATH, body)
                     )
                     await self._host.write_without_sync(
                         lambda tx: outbox.record_delivery_results(tx, context, batch, results)
                     )
-                except (PeerUnreachableError, ProtocolError) as error:
+                except (PeerRequestError, ProtocolError) as error:
                     error_message, relay_counts = str(error), await self._send_to_relays(batch)
                     await self._host.write_without_sync(
                         lambda tx: outbox.record_unreachable(tx, context, batch, error_message, relay_counts)
@@ -207,12 +201,12 @@ class MessageDeliveryService:
         if not indexes:
             return relay_counts
         body = messaging_envelopes.encode_packet_batch([batch.envelopes[index].data for index in indexes])
-        for _, addresses in batch.relays:
+        for relay_id, addresses in batch.relays:
             try:
                 results = messaging_envelopes.decode_delivery_results(
-                    await self._transport.post(addresses, MESSAGES_PATH, body)
+                    await post_packets(self._client, relay_id, addresses, MESSAGES_PATH, body)
                 )
-            except (PeerUnreachableError, ProtocolError) as error:
+            except (PeerRequestError, ProtocolError) as error:
                 log.debug("Cannot send messages to a relay: %s", error)
                 continue
             for index, result in zip(indexes, results, strict=False):
@@ -260,7 +254,7 @@ class MessageDeliveryService:
             while True:
                 request = await self._host.read(_sign_fetch_request, self._host.context, relay, acknowledged_ids)
                 envelopes = messaging_envelopes.decode_packet_batch(
-                    await self._transport.post(addresses, path, request, wait_s=wait_s)
+                    await post_packets(self._client, relay, addresses, path, request, wait_s=wait_s)
                 )
                 if not envelopes:
                     return True
@@ -268,10 +262,10 @@ class MessageDeliveryService:
                     messaging_envelopes.decode_packet(envelope).packet_id for envelope in envelopes
                 )[: 32 * MAX_FETCH_ACKS]
                 if received_ids == acknowledged_ids:  # otherwise the relay could keep us looping forever
-                    raise PeerUnreachableError("the relay resent messages that were already acknowledged")
+                    raise PeerRequestError("the relay resent messages that were already acknowledged")
                 await self.receive(envelopes, from_relay=True)
                 acknowledged_ids = received_ids
-        except (PeerUnreachableError, ProtocolError) as error:
+        except (PeerRequestError, ProtocolError) as error:
             log.debug("Cannot fetch messages from a relay: %s", error)
         except Exception:  # the relay keeps unacknowledged messages for the next fetch
             log.exception("Fetching messages from a relay failed")

@@ -12,6 +12,7 @@ from aiohttp import web
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.core.ingest.pipeline import IngestStatus
 from coopnode.node.runtime import NodeRuntime
+from coopnode.p2p.join import APPLICATIONS_PATH
 from coopnode.p2p.request_handlers import handle_request
 from coopnode.protocol import validation
 from coopnode.protocol.encoding import decode, encode
@@ -50,7 +51,7 @@ def _read_ballots(tx: Transaction, poll_id: bytes, after: bytes) -> list[Any]:
 
 
 def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
-    """Return the routes through which other nodes download governance data and apply for membership."""
+    """Return the routes through which other nodes and verifiers download governance data."""
 
     async def get_genesis(request: web.Request) -> web.Response:
         """Return the co-op's signed founding data (the genesis), from which its ID is derived."""
@@ -74,10 +75,19 @@ def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
             raise NotFoundError("The poll ID must be hexadecimal.") from error
         return web.Response(body=encode(await node.read(_read_ballots, poll_id, voter)), content_type=MSGPACK)
 
+    return [
+        *bind_operation(endpoints.GENESIS, get_genesis),
+        *bind_operation(endpoints.BLOCKS, get_blocks),
+        *bind_operation(endpoints.BALLOTS, get_ballots),
+    ]
+
+
+def create_application_route(node: NodeRuntime) -> web.RouteDef:
+    """Return the route for membership applications. It is served only inside the HTTP tunnel."""
+
     async def submit_application(request: web.Request) -> web.Response:
         """Receive a membership application and its invitation. Admission happens later, through consensus."""
-        # This content type triggers a CORS preflight, which fails, so web pages cannot post here.
-        if request.content_type not in endpoints.APPLICATIONS.request_media_types:
+        if request.content_type != MSGPACK:
             raise NodeError(
                 "An application must be sent as {msgpack}.", msgpack=MSGPACK, status=415, code="unsupported_type"
             )
@@ -100,9 +110,4 @@ def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
             )
         return web.Response(status=202)
 
-    return [
-        *bind_operation(endpoints.GENESIS, get_genesis),
-        *bind_operation(endpoints.BLOCKS, get_blocks),
-        *bind_operation(endpoints.BALLOTS, get_ballots),
-        *bind_operation(endpoints.APPLICATIONS, submit_application),
-    ]
+    return web.post(APPLICATIONS_PATH, submit_application)

@@ -33,7 +33,7 @@ from coopnode.shopping import schemas as shopping_schemas
 
 JSON, MSGPACK, CALENDAR = "application/json", "application/msgpack", "text/calendar"
 JSON_LD = "application/ld+json"
-OCTET_STREAM, NDJSON, EVENT_STREAM = "application/octet-stream", "application/x-ndjson", "text/event-stream"
+NDJSON, EVENT_STREAM = "application/x-ndjson", "text/event-stream"
 _PATH_PATTERN = re.compile(r":[^}]*")
 
 
@@ -106,12 +106,6 @@ class BallotListRequest(ApiRequest, frozen=True, kw_only=True):
     after: Annotated[
         str, Meta(pattern="^([0-9a-f]{40})?$", description="Return only ballots of voters after this member ID.")
     ] = ""
-
-
-class RelayPollRequest(ApiRequest, frozen=True, kw_only=True):
-    """Query parameters for fetching the encrypted messages that a relay node holds for a member."""
-
-    wait: Annotated[int, Meta(ge=0, le=30, description="Long-poll timeout in seconds.")] = 0
 
 
 LISTINGS = ApiEndpoint(
@@ -410,27 +404,6 @@ BALLOTS: ApiEndpoint[ApiResponse] = ApiEndpoint(
     media_type=MSGPACK,
     requires_coop=False,
     can_return_404=True,
-)
-APPLICATIONS: ApiEndpoint[ApiResponse] = ApiEndpoint(
-    "apply",
-    "/coop/v1/applications",
-    "Submit a signed membership application with its signed invitation.",
-    request_media_types=(MSGPACK, OCTET_STREAM),
-)
-MESSAGE_DELIVERY: ApiEndpoint[ApiResponse] = ApiEndpoint(
-    "deliver_messages",
-    "/coop/v1/messages",
-    "Deliver encrypted messages and receipts to this member, or to a member that uses this node as its relay.",
-    media_type=MSGPACK,
-    request_media_types=(MSGPACK,),
-)
-RELAY_POLL: ApiEndpoint[ApiResponse] = ApiEndpoint(
-    "fetch_messages",
-    "/coop/v1/messages/fetch",
-    "Fetch the messages that this relay holds for the member that signed the request.",
-    query_type=RelayPollRequest,
-    media_type=MSGPACK,
-    request_media_types=(MSGPACK,),
 )
 OPENAPI_DOCUMENT: ApiEndpoint[ApiResponse] = ApiEndpoint(
     "document", "/api/v1/openapi.json", "Get this OpenAPI 3.1 document.", requires_coop=False

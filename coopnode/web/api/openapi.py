@@ -103,14 +103,8 @@ def _build_operation(endpoint: ApiEndpoint[Any], schema_refs: dict[type[msgspec.
     if endpoint.request_media_types:
         body = {} if endpoint.body_type is None else {"schema": schema_refs[endpoint.body_type]}
         spec["requestBody"] = {"required": True, "content": dict.fromkeys(endpoint.request_media_types, body)}
-        success: Json = {"202": {"description": "Accepted. The outcome is recorded in a later finalized block."}}
-        if endpoint.response_type is not None:
-            success = {
-                "200": {
-                    "description": "Success.",
-                    "content": {endpoint.media_type: {"schema": schema_refs[endpoint.response_type]}},
-                }
-            }
+        content = {} if endpoint.response_type is None else {"schema": schema_refs[endpoint.response_type]}
+        success: Json = {"200": {"description": "Success.", "content": {endpoint.media_type: content}}}
         spec["responses"] = success | error_responses
         return spec
     spec["parameters"].append({"$ref": "#/components/parameters/IfNoneMatch"})

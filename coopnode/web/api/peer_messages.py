@@ -1,7 +1,7 @@
 """HTTP endpoints for delivering encrypted messages and polling for relayed ones.
 
-No login is needed because each envelope is signed. The response is sent after the transaction commits, so a crash
-cannot undo an acknowledged message.
+They are served only inside the HTTP tunnel. No login is needed because each envelope is signed. The response is sent
+after the transaction commits, so a crash cannot undo an acknowledged message.
 """
 
 from __future__ import annotations
@@ -9,23 +9,31 @@ from __future__ import annotations
 import asyncio
 from collections import defaultdict
 from collections.abc import Iterator
+from typing import Annotated
 
 from aiohttp import web
+from msgspec import Meta
 
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.schemas import ApiRequest
 from coopnode.core.post_commit import PostCommit
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.messaging import relay
-from coopnode.p2p.messaging.http_transport import wait_for_event
+from coopnode.p2p.messaging.http_transport import MESSAGES_PATH, RELAY_FETCH_PATH, wait_for_event
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_PACKET_BATCH_BYTES
 from coopnode.protocol.messaging import envelopes as messaging_envelopes
 from coopnode.protocol.messaging.envelopes import FETCH, STORED, MessagePacket
 from coopnode.storage import Transaction
-from coopnode.web.api import endpoints
 from coopnode.web.api.catalog import require_coop
-from coopnode.web.api.endpoints import MSGPACK, RelayPollRequest
-from coopnode.web.api.routing import Handler, bind_operation, parse_query
+from coopnode.web.api.endpoints import MSGPACK
+from coopnode.web.api.routing import Handler, parse_query
+
+
+class RelayPollRequest(ApiRequest, frozen=True, kw_only=True):
+    """Query parameters for fetching the encrypted messages that a relay node holds for a member."""
+
+    wait: Annotated[int, Meta(ge=0, le=30, description="Long-poll timeout in seconds.")] = 0
 
 
 def create_routes(node: NodeRuntime) -> Iterator[web.RouteDef]:
@@ -67,7 +75,7 @@ def create_routes(node: NodeRuntime) -> Iterator[web.RouteDef]:
     def with_checks(handler: Handler) -> Handler:
         async def checked(request: web.Request) -> web.StreamResponse:
             require_coop(node)
-            if request.content_type != MSGPACK:  # web pages cannot send this type without a CORS preflight
+            if request.content_type != MSGPACK:
                 raise NodeError(
                     "Messages must be sent as {msgpack}.", msgpack=MSGPACK, status=415, code="unsupported_type"
                 )
@@ -81,8 +89,8 @@ def create_routes(node: NodeRuntime) -> Iterator[web.RouteDef]:
         checked.__doc__ = handler.__doc__
         return checked
 
-    yield from bind_operation(endpoints.MESSAGE_DELIVERY, with_checks(receive_envelopes))
-    yield from bind_operation(endpoints.RELAY_POLL, with_checks(poll_envelopes))
+    yield web.post(MESSAGES_PATH, with_checks(receive_envelopes))
+    yield web.post(RELAY_FETCH_PATH, with_checks(poll_envelopes))
 
 
 async def _read_body(request: web.Request) -> bytes:

@@ -2,7 +2,7 @@
 
 A client is an IPv4 address or an IPv6 /64, which is typically one household. Localhost is never limited, which covers
 the operator's scripts and a local proxy that sends no X-Forwarded-For. That header is honored only from trusted
-proxies.
+proxies, and never inside a tunnel. Tunnels that arrive through a circuit relay count as one client per relay.
 """
 
 from __future__ import annotations
@@ -19,6 +19,10 @@ from coopnode.protocol.catalog.quota import MINUTE_MS, TokenBucket
 Networks = tuple[IPv4Network | IPv6Network, ...]
 TRUSTED_PROXIES_KEY = web.AppKey("proxies", Networks)
 """Proxies whose X-Forwarded-For is trusted, in addition to localhost."""
+IS_TUNNEL_KEY = web.AppKey("is_tunnel", bool)
+"""Set on the application behind the HTTP tunnel, where no proxy can have added a header."""
+RELAY_CLIENT_PREFIX = "relay:"
+"""Followed by the relay's member ID, this stands in for the unknown address of a relayed client."""
 MAX_TRACKED_CLIENTS = 10_000
 """Beyond this many buckets, the least recently used one is dropped."""
 MAX_ADDRESS_CHARS = 64
@@ -84,6 +88,8 @@ def get_client_key(request: web.Request) -> str | None:
 
 def get_client_address(request: web.Request) -> str:
     """Return the client's IP address, taking trusted proxies into account."""
+    if request.app.get(IS_TUNNEL_KEY):
+        return request.remote or ""
     return resolve_forwarded_for(
         request.remote or "", request.headers.getall("X-Forwarded-For", []), request.app.get(TRUSTED_PROXIES_KEY, ())
     )
@@ -126,7 +132,9 @@ def is_private_address(text: str) -> bool:
 
 @lru_cache(MAX_TRACKED_CLIENTS)
 def address_to_client_key(text: str) -> str | None:
-    """Return the rate limit key for an IP address, or None for localhost and invalid addresses."""
+    """Return the rate limit key for an IP address or a relay, or None for localhost and invalid addresses."""
+    if text.startswith(RELAY_CLIENT_PREFIX):
+        return text
     address = _parse_address(text)
     if address is None or address.is_loopback:
         return None

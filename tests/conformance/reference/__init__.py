@@ -23,6 +23,7 @@ from tests.conformance.reference import (
     state_proofs,
     tally,
     treasury,
+    tunnel,
     wire,
 )
 from tests.conformance.reference.encoding import RejectionError, VectorInput, VectorOutput
@@ -47,6 +48,7 @@ OPERATIONS: dict[str, Callable[[VectorInput], VectorOutput]] = {
         orders,
         goal_rooms,
         treasury,
+        tunnel,
     )
     for name, function in vars(module).items()
     if name.startswith("op_")

@@ -13,8 +13,8 @@ from tests.support.members import InMemoryCoop
 from tests.unit.web.populated_coop import populated_coop
 
 SEED = 7
-EXCLUDED_OPERATIONS = ("changes", "deliver_messages", "fetch_messages")
-"""An endless stream, and operations whose encrypted payloads cannot be generated."""
+EXCLUDED_OPERATIONS = ("changes",)
+"""An endless stream."""
 CONFIG_FILE = Path(__file__).with_name("schemathesis.toml")
 
 

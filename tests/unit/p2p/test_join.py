@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+from contextlib import AsyncExitStack
 from pathlib import Path
 
 import aiohttp
@@ -17,6 +18,7 @@ from coopnode.p2p.join import fetch_chain
 from coopnode.protocol.limits import MAX_NAME_BYTES
 from tests.support.network import run_canary, run_cluster
 from tests.support.rpc import rpc
+from tests.support.tunnels import run_tunnel_canary
 
 
 @pytest.mark.parametrize("lies", [True, False])
@@ -38,8 +40,9 @@ async def test_member_name_requests_are_bounded_by_roster(
         async with aiohttp.ClientSession() as client, client.get(f"{anna.node.url}{request.path_qs}") as response:
             return web.Response(body=await response.read(), status=response.status)
 
-    async with run_cluster(tmp_path) as cluster, run_canary(proxy_request) as server:
+    async with run_cluster(tmp_path) as cluster, AsyncExitStack() as stack:
         anna, bert = await cluster.create_coop("anna", "bert")
+        server = await stack.enter_async_context(run_tunnel_canary(bert.context, proxy_request))
         invited = await anna.run_operation(rpc(CreateInvitation), uses=5, endpoints=[f"http://127.0.0.1:{server.port}"])
         newcomer = await cluster.start("cora")
         names = await fetch_chain(newcomer.context, invited["invitation"])
@@ -64,7 +67,7 @@ async def test_timeout_is_given_as_the_reason(tmp_path: Path, monkeypatch: pytes
         url = f"http://127.0.0.1:{server.port}"
         invited = await anna.run_operation(rpc(CreateInvitation), endpoints=[url])
         newcomer = await cluster.start("bert")
-        monkeypatch.setattr(join, "TIMEOUT", aiohttp.ClientTimeout(total=0.05))
+        monkeypatch.setattr(join, "TIMEOUT_S", 0.05)
         with pytest.raises(NodeError, match=f"{url}: the request timed out"):
             await join.join_coop(newcomer.context, invited["invitation"])
         has_failed.set()

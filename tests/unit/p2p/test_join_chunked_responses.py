@@ -9,17 +9,13 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import TestServer
 
-from coopnode.common.errors import NodeError
-from coopnode.p2p import join
-from coopnode.protocol.limits import MAX_MESSAGE_BYTES
+from coopnode.p2p.peer_client import read_limited_body
 
 PARTS = [b"one", b"two", b"three"]
 
 
-@pytest.mark.parametrize("max_bytes", [MAX_MESSAGE_BYTES, 2])
-async def test_chunked_response_is_read_up_to_size_limit(monkeypatch: pytest.MonkeyPatch, max_bytes: int) -> None:
-    monkeypatch.setattr(join, "MAX_MESSAGE_BYTES", max_bytes)
-
+@pytest.mark.parametrize("max_bytes", [11, 10])
+async def test_chunked_response_is_read_up_to_size_limit(max_bytes: int) -> None:
     async def handle_request(request: web.Request) -> web.StreamResponse:
         response = web.StreamResponse()
         await response.prepare(request)
@@ -30,9 +26,13 @@ async def test_chunked_response_is_read_up_to_size_limit(monkeypatch: pytest.Mon
 
     app = web.Application()
     app.router.add_get("/", handle_request)
-    async with TestServer(app) as server, aiohttp.ClientSession() as client:
-        if max_bytes < 3:
-            with pytest.raises(NodeError, match="is too large"):
-                await join._get(client, str(server.make_url("/")))
+    async with (
+        TestServer(app) as server,
+        aiohttp.ClientSession() as client,
+        client.get(server.make_url("/")) as response,
+    ):
+        if max_bytes < len(b"".join(PARTS)):
+            with pytest.raises(ValueError, match="is too large"):
+                await read_limited_body(response, max_bytes)
         else:
-            assert await join._get(client, str(server.make_url("/"))) == b"".join(PARTS)
+            assert await read_limited_body(response, max_bytes) == b"".join(PARTS)

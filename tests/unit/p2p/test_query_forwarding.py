@@ -20,6 +20,7 @@ from aiohttp import web
 from coopnode.catalog.proofs import RecordProver
 from coopnode.node.rpc_schemas import GetStatus
 from coopnode.p2p import query_forwarding
+from coopnode.p2p.peer_client import PeerClient
 from coopnode.p2p.query_forwarding import ForwardedResult, QueryForwarder, VerifiedListing
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog import proof, proved_records, records, trie
@@ -32,6 +33,7 @@ from coopnode.storage import Transaction
 from coopnode.web.services import listing_lookup
 from tests.support.network import LiveCluster, LiveNode, run_canary, run_cluster, wait_until
 from tests.support.rpc import rpc
+from tests.support.tunnels import run_tunnel_canary
 from tests.unit.web.harness import listing_record, stock_record
 
 NAILS = "nails/50 mm"
@@ -263,10 +265,10 @@ def get_proved_rows(live_node: LiveNode, author: LiveNode, sku: str) -> list[Pro
 async def impersonate(
     cluster: LiveCluster, name: str, handler: Callable[[web.Request], Awaitable[web.StreamResponse]]
 ) -> AsyncIterator[None]:
-    """Stop a node and serve `handler` at its address."""
-    port = int(cluster[name].node.url.rsplit(":", 1)[1])
+    """Stop a node and serve `handler` at its address with its keys, as a malicious member would."""
+    context, port = cluster[name].context, int(cluster[name].node.url.rsplit(":", 1)[1])
     await cluster.stop(name)
-    async with run_canary(handler, port=port):
+    async with run_tunnel_canary(context, handler, port=port):
         yield
 
 
@@ -442,7 +444,8 @@ async def test_unusable_response_falls_back_to_next_node(
     monkeypatch: pytest.MonkeyPatch,
     handler: Callable[[web.Request], Awaitable[web.StreamResponse]],
 ) -> None:
-    monkeypatch.setattr(query_forwarding, "REQUEST_TIMEOUT_S", 0.5)
+    if handler is _hang:
+        monkeypatch.setattr(query_forwarding, "REQUEST_TIMEOUT_S", 1.5)
     async with run_shops(tmp_path) as (cluster, anna, bert, _), impersonate(cluster, "anna", handler):
         status, result = await get(bert, f"/api/v1/listings/{anna.context.member_id.hex()}/H-1")
         assert (status, result["upstream"]["name"]) == (200, "cleo")
@@ -459,9 +462,9 @@ async def test_forwarding_obeys_address_policy(tmp_path: Path, own_url: str) -> 
         await wait_until(lambda: bert.get_frontier() == anna.get_frontier(), "for the new address")
         await cluster.stop("anna")
         await bert.node.write(lambda tx: tx.connection.execute("DELETE FROM peer_addresses").rowcount)
-        forwarder = QueryForwarder(bert.node, own_url)
         before = server.calls
-        assert await forwarder.fetch_listing(anna_id, "H-1") is None
+        async with PeerClient(bert.context, own_url) as client:
+            assert await QueryForwarder(bert.node, client).fetch_listing(anna_id, "H-1") is None
         assert (server.calls > before) is own_url.startswith("http:")
 
 

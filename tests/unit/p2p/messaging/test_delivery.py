@@ -9,7 +9,8 @@ from typing import Any, TypeVar
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.p2p.messaging.delivery import MessageDeliveryService
-from coopnode.p2p.messaging.http_transport import RELAY_FETCH_PATH, MessageTransport
+from coopnode.p2p.messaging.http_transport import RELAY_FETCH_PATH
+from coopnode.p2p.peer_client import PeerClient, TunnelResponse
 from coopnode.protocol.messaging import envelopes
 from coopnode.storage import Transaction
 from coopnode.storage.tables.peers import PeerAddressRow
@@ -38,27 +39,29 @@ class FakeHost:
         return self.context.write(function)
 
 
-class RepeatingRelayClient(MessageTransport):
+class RepeatingRelayClient(PeerClient):
     """Simulates a relay that returns the same envelopes forever."""
 
-    def __init__(self, posted: list[bytes]) -> None:
-        super().__init__("")
+    def __init__(self, context: NodeContext, posted: list[bytes]) -> None:
+        super().__init__(context)
         self.posted = posted
         self.calls = 0
 
-    async def post(self, addresses: Iterable[PeerAddressRow], path: str, body: bytes, *, wait_s: float = 0) -> bytes:
+    async def request_member(
+        self, member_id: bytes, addresses: Iterable[PeerAddressRow], path: str, body: bytes | None = None, **_: Any
+    ) -> TunnelResponse:
         assert path == RELAY_FETCH_PATH, "only relay fetch requests are expected"
         self.calls += 1
         if self.calls > 100:
             raise asyncio.CancelledError
-        return envelopes.encode_packet_batch(self.posted)
+        return TunnelResponse(200, envelopes.encode_packet_batch(self.posted), "")
 
 
 async def test_fetch_stops_when_relay_repeats_a_message(market: OrderEnvironment) -> None:
     anna, bert = market.net["anna"], market.net["bert"]
     body = {"event": "request_quote", "items": [["flour", 1]]}
     message = builders.make_message(bert, anna, bytes(16), body)
-    client = RepeatingRelayClient([builders.make_envelope(message, bert, anna)])
+    client = RepeatingRelayClient(anna.context, [builders.make_envelope(message, bert, anna)])
     delivery = MessageDeliveryService(FakeHost(anna.context), client)
     assert not await delivery._fetch_from_relay(bert.member_id, (), 0)
     assert client.calls == 2

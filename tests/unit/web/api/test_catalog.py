@@ -39,8 +39,10 @@ from coopnode.web.middleware import responses
 from coopnode.web.monitoring.peer_status import list_peers
 from coopnode.web.shutdown import ShutdownController
 from tests.support.rpc import rpc
+from tests.support.tunnels import tunnel_session
 from tests.tools.reference_pages import render_http_api
 from tests.unit.web.harness import (
+    HttpResponse,
     LocalCoop,
     RunningNode,
     listing_record,
@@ -418,21 +420,23 @@ async def test_write_methods_are_not_allowed(solo_node: RunningNode, method: str
     assert (await solo_node.request(method, "/")).status == 405
 
 
+async def post_application(node: RunningNode, body: bytes, content_type: str) -> HttpResponse:
+    async with (
+        tunnel_session(node.node.context, node.url) as client,
+        client.post("/coop/v1/applications", data=body, headers={"Content-Type": content_type}) as response,
+    ):
+        return HttpResponse(response.status, response.headers.copy(), await response.text())
+
+
 async def test_oversized_or_malformed_body_is_rejected(solo_node: RunningNode) -> None:
-    kind = {"Content-Type": "application/msgpack"}
-    response = await solo_node.request(
-        "POST", "/coop/v1/applications", data=b"x" * (responses.MAX_BODY_BYTES + 1), headers=kind
-    )
-    assert_problem(response, 413, "too_large")
-    assert_problem(
-        await solo_node.request("POST", "/coop/v1/applications", data=b"\xc1", headers=kind), 400, "malformed"
-    )
+    oversized = b"x" * (responses.MAX_BODY_BYTES + 1)
+    assert_problem(await post_application(solo_node, oversized, "application/msgpack"), 413, "too_large")
+    assert_problem(await post_application(solo_node, b"\xc1", "application/msgpack"), 400, "malformed")
 
 
 async def test_applications_reject_cross_site_content_types(solo_node: RunningNode) -> None:
     for kind in ("text/plain", "application/x-www-form-urlencoded", "multipart/form-data; boundary=x"):
-        response = await solo_node.request("POST", "/coop/v1/applications", data=b"x", headers={"Content-Type": kind})
-        assert_problem(response, 415, "unsupported_type")
+        assert_problem(await post_application(solo_node, b"x", kind), 415, "unsupported_type")
     assert (await solo_node.request("OPTIONS", "/coop/v1/applications")).status == 405
 
 

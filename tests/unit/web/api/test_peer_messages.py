@@ -11,10 +11,12 @@ import pytest
 
 from coopnode.core.context import NodeContext
 from coopnode.p2p.messaging import addresses_and_relays, keys
-from coopnode.p2p.messaging.http_transport import MESSAGES_PATH, MSGPACK_CONTENT_TYPE, RELAY_FETCH_PATH
+from coopnode.p2p.messaging.http_transport import MESSAGES_PATH, RELAY_FETCH_PATH
+from coopnode.p2p.peer_client import MSGPACK_CONTENT_TYPE
 from coopnode.protocol.limits import MAX_PACKET_BATCH_BYTES
 from coopnode.protocol.messaging import envelopes, messages
 from coopnode.storage import Transaction
+from tests.support.tunnels import tunnel_session
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node
 
 ASK = {"event": "request_quote", "items": [["flour", 1]]}
@@ -46,9 +48,10 @@ async def anna(coop: LocalCoop) -> AsyncIterator[RunningNode]:
 async def post(
     node: RunningNode, path: str, body: bytes, content_type: str = MSGPACK_CONTENT_TYPE
 ) -> tuple[int, bytes]:
-    async with node.client.post(
-        node.url + path, data=io.BytesIO(body), headers={"Content-Type": content_type}
-    ) as response:
+    async with (
+        tunnel_session(node.node.context, node.url) as client,
+        client.post(path, data=io.BytesIO(body), headers={"Content-Type": content_type}) as response,
+    ):
         return response.status, await response.read()
 
 
@@ -138,9 +141,7 @@ async def test_only_the_recipient_can_fetch_messages(coop: LocalCoop, anna: Runn
 
 
 async def test_invalid_message_post_is_rejected(anna: RunningNode) -> None:
-    assert (await post(anna, MESSAGES_PATH, b"\x90", "text/plain"))[0] == 415, (
-        "a web page could send this type without a preflight"
-    )
+    assert (await post(anna, MESSAGES_PATH, b"\x90", "text/plain"))[0] == 415
     assert (await post(anna, MESSAGES_PATH, b"no mail"))[0] == 400
     assert (await post(anna, MESSAGES_PATH, bytes(MAX_PACKET_BATCH_BYTES + 1)))[0] == 413
     _, receipts = await post(anna, MESSAGES_PATH, envelopes.encode_packet_batch([bytes(100)]))

@@ -155,7 +155,7 @@ async def test_incomplete_request_times_out(tmp_path: Path, monkeypatch: pytest.
     async with running_node(shop) as node:
         host, port_text = node.url.removeprefix("http://").split(":")
         reader, writer = await asyncio.open_connection(host, int(port_text))
-        head = "POST /coop/v1/applications HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/msgpack\r\n"
+        head = "POST /api/v1/cart/estimate HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n"
         writer.write(f"{head}Content-Length: 1000\r\n\r\nhalf".encode())
         with contextlib.suppress(ConnectionResetError):
             assert await reader.read() == b""  # closed without a response

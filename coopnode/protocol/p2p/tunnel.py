@@ -1,0 +1,67 @@
+"""The listener's proof of identity in an HTTP tunnel. See protocol/spec/transport.md section 2.
+
+The encrypted channel does not say who is at its other end. The listener therefore signs the channel's handshake hash
+and sends the signature with its identity log as the first message. Anyone who terminates the channel in between has a
+different hash on each side and cannot pass the proof on. The dialer stays anonymous.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+
+from coopnode.protocol import validation
+from coopnode.protocol.crypto import identity, keys, signing
+from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES, IdentityStatement, MemberIdentity
+from coopnode.protocol.crypto.signing import SignedObject
+from coopnode.protocol.encoding import decode, encode
+from coopnode.protocol.limits import MAX_MESSAGE_BYTES
+from coopnode.protocol.p2p.message_fields import IDENTITY_LOG
+
+TUNNEL_DOMAIN = "tunnel"
+_PROOF_ROW: tuple[tuple[str, validation.FieldValidator], ...] = (
+    ("member", validation.binary(MEMBER_ID_BYTES)),
+    ("log", IDENTITY_LOG),
+    ("signature", validation.binary(keys.SIGNATURE_BYTES)),
+)
+
+
+@dataclass(frozen=True, slots=True)
+class ListenerProof:
+    """A listener's claim to be a member's node. Check it with `verify_listener_proof`."""
+
+    member_id: bytes
+    log: tuple[IdentityStatement, ...]
+    signature: bytes
+
+
+def sign_listener_proof(listener: MemberIdentity, seed: bytes, coop_id: bytes, handshake_hash: bytes) -> bytes:
+    """Return the first message of a tunnel. *seed* is the listener's current signing key."""
+    signed = signing.sign_object(TUNNEL_DOMAIN, coop_id, encode([listener.member_id, handshake_hash]), seed)
+    return encode([listener.member_id, [statement.signed.to_bytes() for statement in listener.log], signed.signature])
+
+
+def decode_listener_proof(data: bytes) -> ListenerProof:
+    """Decode the first message of a tunnel. Raises ProtocolError if it or one of its statements is invalid."""
+    member_id, log, signature = validation.check_row(decode(data, MAX_MESSAGE_BYTES), _PROOF_ROW)
+    return ListenerProof(member_id, tuple(map(identity.decode_identity_statement, log)), signature)
+
+
+def verify_listener_proof(
+    proof: ListenerProof,
+    coop_id: bytes,
+    handshake_hash: bytes,
+    known_log: Iterable[IdentityStatement],
+    recorded_id: bytes | None,
+) -> None:
+    """Verify that the holder of the member's latest key is at the other end of the channel with *handshake_hash*.
+
+    *known_log* is what the dialer knows of the member's key changes, so that a thief cannot hide the one that replaced
+    a stolen key. *recorded_id* is the latest one that a block records. The caller checks that this is the member it
+    meant to reach.
+
+    Raises ProtocolError (not_successor, bad_signature).
+    """
+    listener = identity.resolve_identity([*known_log, *proof.log], proof.member_id, recorded_id)
+    signed = SignedObject(proof.signature, encode([proof.member_id, handshake_hash]))
+    signing.verify_object(signed, TUNNEL_DOMAIN, coop_id, listener.current.key)

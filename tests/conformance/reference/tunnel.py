@@ -1,0 +1,28 @@
+"""Reference for the listener's proof in an HTTP tunnel (protocol/spec/transport.md, section 2)."""
+
+from __future__ import annotations
+
+from tests.conformance.reference.encoding import (
+    VectorInput,
+    VectorOutput,
+    array_of,
+    binary,
+    check_signature,
+    decode_canonical,
+    encode_canonical,
+    signing_input,
+    tuple_of,
+    unhex,
+)
+from tests.conformance.reference.identity import ResolvedIdentity, parse_identity_statement
+
+
+def op_listener_proof(inputs: VectorInput) -> VectorOutput:
+    value = decode_canonical(unhex(inputs["data"]), 2**21)
+    tuple_of(binary(20), array_of(1, 256, binary(65, 16448)), binary(64))(value)
+    member, log, signature = value
+    statements = [parse_identity_statement(encoded) for encoded in [*log, *map(unhex, inputs["log"])]]
+    identity = ResolvedIdentity(statements, member, unhex(inputs["recorded_id"]) if "recorded_id" in inputs else None)
+    body = encode_canonical([member, unhex(inputs["handshake_hash"])])
+    check_signature(identity.log[-1]["key"], signature, signing_input("tunnel", unhex(inputs["coop"]), body))
+    return {"member": member.hex()}
