@@ -45,6 +45,7 @@ _INTEGER_RANGES = {
     "http_port": (1, 65535),
     "https_port": (1, 65535),
     "workers": (0, MAX_WORKERS),
+    **dict.fromkeys(("max_circuit_members", "max_circuits", "max_circuit_mb_per_month"), (1, 1_000_000_000)),
     "requests_per_minute": (0, MAX_REQUESTS_PER_MINUTE),
     "guest_checkouts_per_hour": (0, MAX_GUEST_CHECKOUTS_PER_HOUR),
     "guest_retention_days": (1, MAX_GUEST_RETENTION_DAYS),
@@ -68,6 +69,14 @@ class NodeConfig:
     """Public URL of this node, if it differs from host and port, for example behind a proxy."""
     discovery: bool = True
     """Discover other members on the local network (zeroconf)."""
+    circuit_relay: bool = True
+    """While this node is reachable, forward encrypted connections to members behind NAT."""
+    max_circuit_members: int = 32
+    """Number of members for which this node acts as a circuit relay."""
+    max_circuits: int = 256
+    """Number of connections that the circuit relay forwards at the same time."""
+    max_circuit_mb_per_month: int = 50_000
+    """Traffic that the circuit relay forwards per calendar month (UTC)."""
     currency: str = "EUR"
     """Currency for prices that do not specify one."""
     replica: str = "full"

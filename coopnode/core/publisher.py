@@ -248,7 +248,7 @@ class CatalogPublisher:
     def _get_reachable_members(self, tx: Transaction, members: Collection[bytes]) -> set[bytes]:
         """Return those of *members* that this node can connect with, excluding itself.
 
-        Two nodes that both lack a public address cannot connect.
+        Two nodes that both lack a public address connect only if they happen to choose a circuit.
         """
         own_id = self.stream.member_id
         others = {member_id for member_id in members if member_id != own_id}

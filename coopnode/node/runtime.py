@@ -36,9 +36,11 @@ from coopnode.node import (
 )
 from coopnode.node.https.manager import CertificateManager
 from coopnode.p2p.anti_entropy import AntiEntropy
+from coopnode.p2p.circuits.client import CircuitRelayClient
+from coopnode.p2p.circuits.server import CircuitRelayServer
 from coopnode.p2p.connection import PeerConnection
 from coopnode.p2p.cut_off import CutOffMonitor
-from coopnode.p2p.dialer import PeerDialer
+from coopnode.p2p.dialer import PeerDialer, record_dial_results
 from coopnode.p2p.gossip_service import GossipService, IncomingItem
 from coopnode.p2p.join import poll_for_admission
 from coopnode.p2p.mdns import MdnsDiscovery
@@ -93,6 +95,7 @@ class NodeRuntime:
         self.channel_listener = ChannelListener(context)
         self.channel_listener.handlers[ChannelService.GOSSIP] = self.gossiper.run_connection
         self.reachability = ReachabilityService(self)
+        self.relay_server, self.relay_client = CircuitRelayServer(self), CircuitRelayClient(self)
         self.peer_client = PeerClient(context)
         self.forwarder = QueryForwarder(self, self.peer_client)
         self.cut_off_monitor = CutOffMonitor(context, self.gossiper, self.write)
@@ -131,6 +134,8 @@ class NodeRuntime:
             ("broadcast", self.gossiper.broadcaster.run_timer),
             ("dial", self._dialer.run),
             ("cut-off", self.cut_off_monitor.run),
+            ("relay server", self.relay_server.run),
+            ("relay client", partial(self.relay_client.run, self._dialer, self.delivery_loop.announce_circuit_relays)),
             ("anti-entropy", anti_entropy.run),
             ("join", partial(poll_for_admission, self, self.peer_client)),
             ("feeds", self.feeds.run_forever),
@@ -153,6 +158,8 @@ class NodeRuntime:
         if self._dialer is not None:
             await self._dialer.stop()
         await self.gossiper.stop()
+        await self.relay_server.stop()
+        await self.relay_client.stop()
 
     async def stop(self) -> None:
         """Disconnect, finish pending writes and release all resources."""
@@ -427,7 +434,7 @@ class NodeRuntime:
             if self._dialer is not None:
                 rejections, self._dialer.rejections = self._dialer.rejections, rejections
             if verified or rejections:
-                await self.write(_record_dial_results, verified, rejections, self.context.env.now_ms())
+                await self.write(record_dial_results, verified, rejections, self.context.env.now_ms())
 
     def _get_tick_delay_s(self) -> float:
         now_ms = self.context.env.monotonic_ms()
@@ -485,12 +492,3 @@ def _ingest_batches(
     tx: Transaction, context: NodeContext, batches: list[Sequence[IncomingItem]]
 ) -> list[tuple[list[IngestResult], PostCommit]]:
     return [context.ingest_items(tx, items) for items in batches]
-
-
-def _record_dial_results(
-    tx: Transaction, verified: list[tuple[str, bytes]], rejections: Counter[str], now_ms: int
-) -> None:
-    for url, member_id in verified:
-        tx.peers.record_handshake(url, member_id, now_ms)
-    for reason in rejections.elements():
-        tx.meta.record_rejection("address", reason, now_ms)

@@ -11,7 +11,8 @@ on the source of the address:
 "Our own URL" is the one we advertise. If it is a loopback address (the default), loopback is allowed only while every
 invitation we have used also points to loopback: a node behind a router that keeps the default URL is not a
 single-machine co-op. Cloud metadata addresses are allowed for the operator only. URLs from mDNS and from members must
-be in strict form: http or https, a host, port 80, 443 or at least 1024, and nothing else. Redirects are never followed.
+be in strict form: http or https, a host, port 80, 443 or at least 1024, and nothing else. A circuit URL is judged by
+its relay's URL. Redirects are never followed.
 
 To prevent DNS rebinding, names are resolved here, each address is checked, and the check is repeated when the socket is
 created.
@@ -31,6 +32,8 @@ from typing import NoReturn
 
 import aiohttp
 from aiohttp.abc import AbstractResolver, ResolveResult
+
+from coopnode.protocol.p2p.circuits import get_direct_url
 
 IpAddress = ipaddress.IPv4Address | ipaddress.IPv6Address
 HostLookup = Callable[[str], Awaitable[list[str]]]
@@ -189,7 +192,7 @@ def parse_ip(host: str) -> IpAddress | None:
 def classify_url(url: str) -> AddressKind:
     """Classify the host of a trusted URL, such as loopback or private. Any DNS name except localhost is public."""
     try:
-        host, _ = parse_strict_url(url)
+        host, _ = parse_strict_url(get_direct_url(url))
     except AddressNotAllowedError:
         return AddressKind.PUBLIC
     ip = parse_ip(host)
@@ -214,7 +217,7 @@ class AddressPolicy:
         """Raise AddressNotAllowedError if the URL can be rejected without resolving it."""
         if not self.strict:
             return
-        host, _ = parse_strict_url(url)
+        host, _ = parse_strict_url(get_direct_url(url))
         if parse_ip(host) is not None:
             self.check_ip(host)
 

@@ -18,7 +18,8 @@ from coopnode.common.environment import Environment
 from coopnode.p2p.secure_socket import ChannelError, ConnectionOrigin, SecureSocket
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.errors import RejectionReason
-from coopnode.protocol.limits import MAX_RETRY_MS, MIB
+from coopnode.protocol.limits import CIRCUIT_SESSION_TIMEOUT_MS, MAX_RETRY_MS, MIB, SESSION_TIMEOUT_MS
+from coopnode.protocol.p2p.circuits import is_circuit_url
 from coopnode.protocol.p2p.messages import PeerRequest, PeerResponse, WireMessage
 from coopnode.protocol.p2p.session import (
     MESSAGE_OVERHEAD_BYTES,
@@ -80,6 +81,12 @@ class PeerConnection:
         """The dialed URL, or None for an inbound connection."""
         self.origin = origin
         """Where an inbound connection comes from."""
+        self.is_circuit = is_circuit_url(url or "") or (origin is not None and origin.relay_id is not None)
+        """Whether the connection runs through a circuit relay."""
+        self.holds_reservation = False
+        """Whether one side is a circuit relay for the other."""
+        if self.is_circuit:
+            session.timeout_ms = CIRCUIT_SESSION_TIMEOUT_MS
         self.is_visit = visit
         """Whether we opened this connection for a single catch-up exchange."""
         self.last_request_ms = env.monotonic_ms()
@@ -118,6 +125,17 @@ class PeerConnection:
     def is_open(self) -> bool:
         """Whether the handshake is complete and the connection is still open."""
         return self.session.state is SessionState.OPEN
+
+    @property
+    def is_overlay_outbound(self) -> bool:
+        """Whether this is one of the direct connections that the node chooses at random and may replace."""
+        return self.url is not None and not self.is_circuit and not self.holds_reservation
+
+    def mark_reservation(self, *, is_held: bool) -> None:
+        """Record whether this connection holds a reservation at a circuit relay, which shortens its timeout."""
+        self.holds_reservation = is_held
+        self.session.timeout_ms = CIRCUIT_SESSION_TIMEOUT_MS if is_held or self.is_circuit else SESSION_TIMEOUT_MS
+        self.wake()
 
     def get_idle_seconds(self) -> float:
         """Return the time since the peer's last request."""

@@ -3,13 +3,16 @@
 Addresses come from the invitation, contact statements (members' signed contact details), mDNS and inbound connections.
 None is trusted: the address policy limits what may be dialed, and the handshake proves who answered. A member's contact
 statement causes at most one attempt at a time and four failed attempts per minute.
+
+Direct addresses come first. A circuit is dialed only to make up the minimum number of connections, and only through a
+relay that is connected at that URL, so circuits need no failure limit beyond their backoff.
 """
 
 from __future__ import annotations
 
 import asyncio
 import logging
-from collections import Counter, deque
+from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 
@@ -26,11 +29,13 @@ from coopnode.p2p.address_policy import (
     parse_address_source,
     resolve_host,
 )
+from coopnode.p2p.circuits.addresses import list_circuit_addresses, list_endpoints
 from coopnode.p2p.gossip_service import GossipService
 from coopnode.p2p.secure_socket import dial_channel
 from coopnode.protocol.governance import statements
 from coopnode.protocol.p2p.channel import ChannelService
-from coopnode.protocol.p2p.overlay import select_peers_to_dial
+from coopnode.protocol.p2p.circuits import get_direct_url, is_circuit_url
+from coopnode.protocol.p2p.overlay import count_missing_connections, select_peers_to_dial
 from coopnode.storage import Transaction
 from coopnode.storage.tables.peers import PeerAddressRow
 
@@ -55,6 +60,11 @@ class DialBackoff:
     next_ms: int = 0
     wait_ms: int = INITIAL_BACKOFF_MS
 
+    def postpone(self, now_ms: int) -> None:
+        """Schedule the next attempt and double the wait for the one after."""
+        self.next_ms = now_ms + self.wait_ms
+        self.wait_ms = min(2 * self.wait_ms, MAX_BACKOFF_MS)
+
 
 @dataclass(frozen=True, slots=True)
 class DialAttempt:
@@ -78,6 +88,7 @@ class PeerDialer:
         self._dialing: dict[str, DialAttempt] = {}
         self._blocked: dict[tuple[str, AddressSource], int] = {}
         self._failures: dict[bytes, deque[int]] = {}
+        self._pinned_peers: frozenset[bytes] = frozenset()
         self._wake = asyncio.Event()
         self._has_stopped = False
         self.own_urls: set[str] = {own_url}
@@ -89,6 +100,12 @@ class PeerDialer:
     def wake(self) -> None:
         """Run the dial loop now, because an address or member was added."""
         self._wake.set()
+
+    def pin_peers(self, member_ids: Iterable[bytes]) -> None:
+        """Keep direct connections to these members in addition to the overlay's. Replaces the previous set."""
+        previous, self._pinned_peers = self._pinned_peers, frozenset(member_ids)
+        if self._pinned_peers - previous:
+            self.wake()
 
     async def run(self) -> None:
         """Dial whenever a desired connection is missing. Never returns."""
@@ -115,6 +132,10 @@ class PeerDialer:
         addresses = self._context.database.read(load_peer_addresses)
         now_ms = self._context.env.monotonic_ms()
         self._prune_expired(addresses, now_ms)
+        self._dial_direct([address for address in addresses if not is_circuit_url(address.url)], now_ms)
+        self._dial_circuits(addresses, now_ms)
+
+    def _dial_direct(self, addresses: Sequence[PeerAddressRow], now_ms: int) -> None:
         membership = self._context.require_membership()
         banned = set(self.get_banned_peers())
         target_peers = set(
@@ -126,14 +147,12 @@ class PeerDialer:
                 {entry.member_id for entry in addresses if entry.member_id is not None}.difference(banned),
             )
         )
+        target_peers.update(self._pinned_peers.difference(self._gossip.get_neighbors()))
         target_peers.difference_update(banned)
         open_urls = {connection.url for connection in self._gossip.connections if connection.is_open}
         busy_urls = {connection.url for connection in self._gossip.connections} | set(self._dialing) | self.own_urls
         active_claims = {_get_claim(entry.address) for url, entry in self._dialing.items() if url not in open_urls}
-        invitation_urls = [
-            entry.url for entry in addresses if parse_address_source(entry.source) is AddressSource.OPERATOR
-        ]
-        policies = {source: get_address_policy(source, self._own_url, invitation_urls) for source in AddressSource}
+        policies = self._get_policies(addresses)
         for address in sorted(addresses, key=self._get_dial_priority):
             member_id, source = address.member_id, parse_address_source(address.source)
             if address.url in busy_urls or member_id == self._context.member_id:
@@ -151,12 +170,49 @@ class PeerDialer:
                 self._block_address(address, error)
                 continue
             # An address that answered with another identity is retried too, with growing backoff.
-            backoff.next_ms = now_ms + backoff.wait_ms
-            backoff.wait_ms = min(2 * backoff.wait_ms, MAX_BACKOFF_MS)
+            backoff.postpone(now_ms)
             self._start_attempt(address, policies[source])
             busy_urls.add(address.url)
             if member_id is not None:
                 target_peers.discard(member_id)
+
+    def _dial_circuits(self, addresses: Sequence[PeerAddressRow], now_ms: int) -> None:
+        """Dial random members through their circuit relays until the node has enough connections."""
+        relay_urls = {
+            connection.url.rstrip("/")
+            for connection in self._gossip.connections
+            if connection.url is not None and connection.is_open and not connection.session.is_unresponsive
+        }
+        neighbors = self._gossip.get_neighbors()
+        pending = {
+            attempt.address.member_id: url
+            for url, attempt in self._dialing.items()
+            if attempt.address.member_id not in neighbors
+        }
+        # Direct addresses get one attempt before the circuits; their later retries hold nothing up.
+        awaited = {
+            member_id
+            for member_id, url in pending.items()
+            if is_circuit_url(url) or self._backoffs.get(url, DialBackoff()).wait_ms <= 2 * INITIAL_BACKOFF_MS
+        }
+        count = count_missing_connections(neighbors.values()) - len(awaited)
+        candidates = set(self._context.require_membership().roster.current).difference(
+            {self._context.member_id}, neighbors, awaited, self.get_banned_peers()
+        )
+        due: dict[bytes, PeerAddressRow] = {}
+        for address in sorted(addresses, key=self._get_dial_priority):
+            if (
+                address.member_id in candidates
+                and is_circuit_url(address.url)
+                and get_direct_url(address.url) in relay_urls
+                and address.url not in self._dialing
+                and now_ms >= self._backoffs.get(address.url, DialBackoff()).next_ms
+            ):
+                due.setdefault(address.member_id, address)
+        for member_id in self._context.env.shuffle(sorted(due))[: max(0, count)]:
+            address = due[member_id]
+            self._backoffs.setdefault(address.url, DialBackoff()).postpone(now_ms)
+            self._start_attempt(address, self._get_policies(addresses)[parse_address_source(address.source)])
 
     def visit(self, member_id: bytes) -> bool:
         """Connect to a member just long enough to exchange missed gossip; return whether dialing started."""
@@ -165,11 +221,9 @@ class PeerDialer:
         now_ms = self._context.env.monotonic_ms()
         busy_urls = {connection.url for connection in self._gossip.connections} | set(self._dialing) | self.own_urls
         addresses = self._context.database.read(load_peer_addresses)
-        invitation_urls = [
-            entry.url for entry in addresses if parse_address_source(entry.source) is AddressSource.OPERATOR
-        ]
         for address in sorted(
-            (entry for entry in addresses if entry.member_id == member_id), key=self._get_dial_priority
+            (entry for entry in addresses if entry.member_id == member_id and not is_circuit_url(entry.url)),
+            key=self._get_dial_priority,
         ):
             source = parse_address_source(address.source)
             backoff = self._backoffs.get(address.url)
@@ -181,7 +235,7 @@ class PeerDialer:
                 continue
             if backoff is not None and now_ms < backoff.next_ms:
                 continue
-            policy = get_address_policy(source, self._own_url, invitation_urls)
+            policy = self._get_policies(addresses)[source]
             try:
                 policy.check_url(address.url)
             except AddressNotAllowedError as error:
@@ -190,6 +244,12 @@ class PeerDialer:
             self._start_attempt(address, policy, visit=True)
             return True
         return False
+
+    def _get_policies(self, addresses: Sequence[PeerAddressRow]) -> dict[AddressSource, AddressPolicy]:
+        invitation_urls = [
+            entry.url for entry in addresses if parse_address_source(entry.source) is AddressSource.OPERATOR
+        ]
+        return {source: get_address_policy(source, self._own_url, invitation_urls) for source in AddressSource}
 
     def _get_dial_priority(self, address: PeerAddressRow) -> tuple[int, int]:
         """Return an address's sort key for dialing: fewest attempts first, then the least recently tried."""
@@ -235,6 +295,8 @@ class PeerDialer:
             self._blocked.pop(next(iter(self._blocked)))
 
     def _record_failure(self, address: PeerAddressRow) -> None:
+        if is_circuit_url(address.url):
+            return
         if address.member_id is not None and parse_address_source(address.source) is AddressSource.MEMBER:
             failures = self._failures.setdefault(address.member_id, deque(maxlen=MAX_FAILURES))
             failures.append(self._context.env.monotonic_ms())
@@ -263,16 +325,27 @@ def _get_claim(address: PeerAddressRow) -> tuple[AddressSource, bytes | None]:
     return parse_address_source(address.source), address.member_id
 
 
+def record_dial_results(
+    tx: Transaction, verified: list[tuple[str, bytes]], rejections: Counter[str], now_ms: int
+) -> None:
+    """Save which members answered at which URLs, and why other addresses were rejected."""
+    for url, member_id in verified:
+        tx.peers.record_handshake(url, member_id, now_ms)
+    for reason in rejections.elements():
+        tx.meta.record_rejection("address", reason, now_ms)
+
+
 def load_peer_addresses(tx: Transaction) -> list[PeerAddressRow]:
-    """Return all peer addresses from the address table and from members' published contact details.
+    """Return all peer addresses from the address table and from members' published contact details, circuits last.
 
     If several members claim one URL, each claim is kept, so that nobody can displace another's address.
     """
     stored = {address.url: address for address in tx.peers.list_addresses()}
     addresses = list(stored.values())
-    for item in tx.gossip_items.list_by_topic(statements.CONTACT.encode()):
-        contact = statements.decode_statement(item.data)
-        for url in contact.fields["endpoints"]:
+    items = tx.gossip_items.list_by_topic(statements.CONTACT.encode())
+    contacts = [statements.decode_statement(item.data) for item in items]
+    for contact in contacts:
+        for url in list_endpoints(contact):
             stored_address = stored.get(url)
             if stored_address is None:
                 addresses.append(PeerAddressRow(url, contact.member_id, "contact", 0))
@@ -280,7 +353,13 @@ def load_peer_addresses(tx: Transaction) -> list[PeerAddressRow]:
                 addresses.append(
                     PeerAddressRow(url, contact.member_id, stored_address.source, stored_address.last_seen_ms)
                 )
-    return sorted(addresses, key=lambda entry: (-entry.last_seen_ms, entry.url))
+    addresses.sort(key=lambda entry: (-entry.last_seen_ms, entry.url))
+    by_member: defaultdict[bytes | None, list[PeerAddressRow]] = defaultdict(list)
+    for address in addresses:
+        by_member[address.member_id].append(address)
+    for contact in contacts:
+        addresses += list_circuit_addresses(contact, by_member.__getitem__)
+    return addresses
 
 
 def load_contact_names(tx: Transaction) -> dict[bytes, str]:

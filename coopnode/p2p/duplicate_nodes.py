@@ -56,9 +56,11 @@ class DuplicateNodeDetector:
             if other is connection or other.peer != connection.peer or not other.is_open:
                 continue
             if other.instance == connection.instance:
-                # Simultaneous dial: keep the connection opened by the lower member ID.
+                # Simultaneous dial: keep a direct connection, or else the one opened by the lower member ID.
                 has_lower_id = self._host.context.member_id < (connection.peer or b"")
                 loser = connection if (connection.url is not None) != has_lower_id else other
+                if connection.is_circuit != other.is_circuit:
+                    loser = connection if connection.is_circuit else other
                 loser.close(None, "already connected")
                 return loser is not connection
             if await self.is_alive(other):

@@ -124,6 +124,8 @@ class GossipService:
         self.broadcaster = GossipBroadcaster(self._context.env)
         self.duplicate_detector = DuplicateNodeDetector(host)
         self.connections: set[PeerConnection] = set()
+        self.message_handlers: dict[type[messages.WireMessage], Callable[[PeerConnection, Any], None]] = {}
+        """Handlers for the messages of other services. The peer is authenticated but may not be admitted yet."""
         self._rejection_log = RejectionLog(host.write)
         self.closed_traffic: Counter[str] = Counter()  # bytes transferred over closed connections
         self._pending_requests: Counter[PeerConnection] = Counter()
@@ -213,9 +215,7 @@ class GossipService:
     def get_neighbors(self) -> dict[bytes, OverlayConnection]:
         """Return, by member ID, whether each long-lived connection is outbound and whether it is unresponsive."""
         return {
-            peer: OverlayConnection(
-                is_outbound=connection.url is not None, is_unresponsive=connection.session.is_unresponsive
-            )
+            peer: OverlayConnection(connection.is_overlay_outbound, connection.session.is_unresponsive)
             for peer, connection in self.get_connections().items()
             if not connection.is_visit
         }
@@ -263,7 +263,7 @@ class GossipService:
                 "another node of this member answered a connection from this one", connection.instance
             )
             return
-        if connection.url is not None:
+        if connection.url is not None and not connection.is_circuit:  # circuit URLs last only as long as a reservation
             self.verified_addresses.append((connection.url, connection.peer))
         connection.send(await self._host.read(build_status, self._context, connection.peer))
         try:
@@ -288,6 +288,8 @@ class GossipService:
                 self.duplicate_detector.handle_pong(message)
             case DuplicateNodeMessage():
                 await self.duplicate_detector.handle_report(connection, message)
+            case _ if type(message) in self.message_handlers:
+                self.message_handlers[type(message)](connection, message)
             case _:
                 log.debug("%r: ignoring %s", connection, type(message).__name__)
 

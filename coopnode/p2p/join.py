@@ -39,6 +39,7 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import blocks, invitation, statements
 from coopnode.protocol.governance.invitation import InvitationCode
 from coopnode.protocol.limits import MAX_MESSAGE_BYTES, MAX_NAME_BYTES, MAX_STATEMENT_BYTES
+from coopnode.protocol.p2p.circuits import get_direct_url
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Transaction
 from coopnode.storage.tables.peers import PeerAddressRow
@@ -262,7 +263,7 @@ def _save_invitation(tx: Transaction, parsed_invitation: InvitationCode) -> None
     tx.meta.set("invitation", invitation.format_invitation(parsed_invitation).encode())
     tx.meta.set("application", None)
     for endpoint in parsed_invitation.endpoints:
-        tx.peers.add_address(endpoint, None, "invitation")
+        tx.peers.add_address(get_direct_url(endpoint), None, "invitation")
 
 
 async def _join_via(

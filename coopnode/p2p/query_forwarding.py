@@ -35,6 +35,7 @@ from coopnode.protocol.catalog.replica_modes import ReplicaMode, parse_replica_m
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import statements
 from coopnode.protocol.limits import MAX_PROVED_BYTES, MAX_PROVED_ROWS, STREAM_PUBLIC
+from coopnode.protocol.p2p.circuits import is_circuit_url
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Transaction
 from coopnode.storage.tables.peers import PeerAddressRow
@@ -215,8 +216,11 @@ class QueryForwarder:
         if context.membership is None:
             return []
         by_member: dict[bytes, list[PeerAddressRow]] = {}
+        counts: Counter[tuple[bytes | None, bool]] = Counter()
         for address in addresses:
-            if address.member_id is not None:
+            group = address.member_id, is_circuit_url(address.url)  # outdated direct URLs must not displace circuits
+            counts[group] += 1
+            if address.member_id is not None and counts[group] <= MAX_URLS_PER_NODE:
                 by_member.setdefault(address.member_id, []).append(address)
         for peer, connection in connections.items():
             replicas[peer] = connection.replica
@@ -243,13 +247,12 @@ class QueryForwarder:
             key=lambda member_id: (
                 member_id in self._failed_ms,
                 member_id != author,
+                is_circuit_url(by_member[member_id][-1].url),  # spare the relays' traffic
                 member_id not in connections,
                 0 if member_id in connections else -last_seen_ms[member_id],
             )
         )
-        return [
-            ForwardingTarget(member_id, tuple(by_member[member_id][:MAX_URLS_PER_NODE])) for member_id in candidates
-        ]
+        return [ForwardingTarget(member_id, tuple(by_member[member_id])) for member_id in candidates]
 
     async def _query_target(self, target: ForwardingTarget, path: str, verify: ResponseVerifier) -> ForwardedResult:
         """Send a forwarded query to one node and return the verified result. Raises UnusableResponseError."""

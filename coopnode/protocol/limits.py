@@ -17,7 +17,8 @@ MAX_ROTATION_KEYS = 8
 MAX_IDENTITY_STATEMENTS = 256
 MAX_ENDPOINTS = 8
 MAX_ENDPOINT_BYTES = 256
-MAX_RELAYS = 3
+MAX_RELAYS = 3  # Message relays, which store direct messages.
+MAX_CIRCUIT_RELAYS = 3
 MAX_REPLICA_BYTES = 16  # Length of the replica mode's name.
 
 # Records
@@ -77,6 +78,9 @@ IDLE_PING_INTERVAL_MS = 15_000
 IDLE_AFTER_MS = 60_000  # Time without traffic after which a connection is idle.
 SUSPECT_AFTER_MS = 1_500  # A peer is suspect once a ping is unanswered for this long.
 SESSION_TIMEOUT_MS = 45_000
+CIRCUIT_SESSION_TIMEOUT_MS = 20_000  # Shorter, so that a stalled circuit relay is replaced quickly.
+CIRCUIT_TOKEN_BYTES = 16
+CIRCUIT_TOKEN_TTL_MS = 10_000
 FULL_MESH_MEMBERS = 12
 MIN_CONNECTIONS = 4  # With three outbound connections each, nodes average six or more.
 MIN_OUTBOUND_CONNECTIONS = 3

@@ -27,6 +27,7 @@ from coopnode.web.api import (
     cart,
     catalog,
     chain_and_joining,
+    circuits,
     goal_rooms,
     governance,
     peer_messages,
@@ -105,6 +106,7 @@ def create_app(
     app[SHOPPING_SERVICE_KEY], app[METRICS_KEY], app[TUNNEL_APP_KEY] = shopping, metrics, tunnel_app
     app.router.add_get(CHANNEL_PATH, _create_channel_handler(node))
     app.router.add_routes(chain_and_joining.create_routes(node))
+    app.router.add_routes(circuits.create_routes(node))
     app.router.add_routes(webhooks.create_routes(node))
     app.router.add_routes(list(catalog.create_routes(node, cache)))
     app.router.add_routes(list(products.create_routes(node, cache)))

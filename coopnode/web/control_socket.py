@@ -236,7 +236,9 @@ class ControlServer:
         return result
 
     async def _create_invitation(self, request: CreateInvitation) -> CreatedInvitation:
-        request.endpoints = request.endpoints or await self._node.reachability.get_invitation_urls()
+        if not request.endpoints:
+            circuit_urls = list(self._node.relay_client.status.urls)
+            request.endpoints = circuit_urls or await self._node.reachability.get_invitation_urls()
         return await self._node.execute(request)
 
     async def _create_login_link(self, request: CreateLoginLink) -> LoginLink:

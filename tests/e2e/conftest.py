@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -39,11 +40,11 @@ def start_proxied_shops(network: ProxyNetwork, tmp_path: Path) -> Iterator[ShopF
     """Return a factory for nodes that are reachable only through a proxy. `hidden` nodes accept no peers."""
     shops: list[ShopProcess] = []
 
-    def make(*names: str, hidden: tuple[str, ...] = ()) -> list[ShopProcess]:
+    def make(*names: str, hidden: tuple[str, ...] = (), **settings: Any) -> list[ShopProcess]:
         new_shops = [
             ShopProcess.create(tmp_path, name, host="0.0.0.0")  # Advertises no address.
             if name in hidden
-            else ShopProcess.create(tmp_path, name)
+            else ShopProcess.create(tmp_path, name, **settings)
             for name in names
         ]
         shops.extend(new_shops)

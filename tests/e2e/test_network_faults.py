@@ -96,7 +96,7 @@ def assert_full_participation(shops: list[ShopProcess], hidden: list[ShopProcess
 
 
 def test_two_unreachable_nodes_sync_through_third(network: ProxyNetwork, start_proxied_shops: ShopFactory) -> None:
-    shops = start_proxied_shops("ash", "birch", "cedar", hidden=("birch", "cedar"))
+    shops = start_proxied_shops("ash", "birch", "cedar", hidden=("birch", "cedar"), circuit_relay=False)
     create_coop(shops)
     ash, *hidden = shops
     assert_full_participation(shops, hidden)

@@ -105,8 +105,8 @@ def test_crashes_neither_lose_nor_duplicate_orders(start_shop: Callable[[str], S
 
 
 def test_two_unreachable_nodes_trade_through_relay(start_proxied_shops: ShopFactory) -> None:
-    """Messages go to a relay, to which the recipient keeps a connection open."""
-    shops = start_proxied_shops("anna", "bert", "cora", hidden=("bert", "cora"))
+    """Without circuits, messages go to a message relay, to which the recipient keeps a connection open."""
+    shops = start_proxied_shops("anna", "bert", "cora", hidden=("bert", "cora"), circuit_relay=False)
     create_coop(shops)
     _, seller, buyer = shops
     add_stock(seller)

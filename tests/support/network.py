@@ -144,7 +144,7 @@ class LiveCluster:
         site = web.TCPSite(runner, "127.0.0.1", 0)
         await site.start()
         live_node = self.nodes[name] = LiveNode(name, data_dir, node, runner, lock)
-        await node.start(f"http://127.0.0.1:{runner.addresses[0][1]}")
+        await node.start(f"http://{context.config.host}:{runner.addresses[0][1]}")
         return live_node
 
     async def stop(self, name: str) -> None:

@@ -1,16 +1,19 @@
 """The messaging fields of a member's contact statement (signed contact details): addresses, key and relays.
 
-Relays are members that store messages for an offline recipient. They are chosen by rendezvous hashing, which spreads
-members over all eligible relays and keeps choices stable when members join.
+These are message relays: members that store messages for an offline recipient. (Circuit relays, in `p2p.circuits`,
+forward live connections.) They are chosen by rendezvous hashing, which spreads members over all eligible relays and
+keeps choices stable when members join.
 """
 
 from __future__ import annotations
 
 import hashlib
+from functools import partial
 from typing import Any
 
 from coopnode.core.context import NodeContext
 from coopnode.core.publisher import RECOVER_SINCE_KEY
+from coopnode.p2p.circuits.addresses import list_circuit_addresses, list_endpoints
 from coopnode.p2p.messaging import keys
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.statements import SignedStatement
@@ -27,10 +30,16 @@ def get_contact(tx: Transaction, member_id: bytes) -> SignedStatement | None:
 
 
 def get_member_addresses(tx: Transaction, member_id: bytes) -> list[PeerAddressRow]:
-    """Return the addresses of a member's node, most recently seen first."""
+    """Return the addresses of a member's node: the direct ones, most recently seen first, and then its circuits."""
+    contact = get_contact(tx, member_id)
+    circuits = [] if contact is None else list_circuit_addresses(contact, partial(_get_direct_addresses, tx))
+    return _get_direct_addresses(tx, member_id) + circuits
+
+
+def _get_direct_addresses(tx: Transaction, member_id: bytes) -> list[PeerAddressRow]:
     by_url = {address.url: address for address in tx.peers.list_member_addresses(member_id)}
     contact = get_contact(tx, member_id)
-    for url in () if contact is None else contact.fields["endpoints"]:
+    for url in () if contact is None else list_endpoints(contact):
         by_url.setdefault(url, PeerAddressRow(url, member_id, "contact", 0))
     return list(by_url.values())
 

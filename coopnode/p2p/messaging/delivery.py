@@ -81,6 +81,7 @@ class MessageDeliveryService:
         self._run_maintenance = asyncio.Event()
         """Set when the node may publish, so that messages received earlier get handled."""
         self._urls: Sequence[str] = ()
+        self._circuit_relays: Sequence[bytes] = ()
 
     async def announce(self, urls: Sequence[str]) -> None:
         """Publish this node's signed contact details with these URLs, and wake the maintenance task."""
@@ -88,13 +89,21 @@ class MessageDeliveryService:
         await self._publish_contact()
         self._run_maintenance.set()
 
+    async def announce_circuit_relays(self, relays: Sequence[bytes]) -> None:
+        """Publish this node's signed contact details with the members that forward connections to it."""
+        self._circuit_relays = relays
+        await self._publish_contact()
+
     async def _publish_contact(self) -> None:
         context = self._host.context
 
         def publish(tx: Transaction) -> tuple[None, PostCommit]:
             if not context.is_member:
                 return None, PostCommit()
-            return None, context.publish_contact(tx, self._urls, build_messaging_fields(tx, context))
+            fields = build_messaging_fields(tx, context)
+            if self._circuit_relays:
+                fields["circuit_relays"] = list(self._circuit_relays)
+            return None, context.publish_contact(tx, self._urls, fields)
 
         await self._host.run_action(publish)
 

@@ -50,6 +50,11 @@ class ReachabilityService:
         return self.status.is_reachable
 
     @property
+    def accepts_connections(self) -> bool:
+        """Whether the node advertises a URL that is not known to be unreachable. Otherwise it needs a circuit relay."""
+        return bool(self.advertised_urls) and self.is_reachable is not False
+
+    @property
     def status(self) -> ReachabilityStatus:
         """The current state, for display."""
         urls = tuple(self.advertised_urls)

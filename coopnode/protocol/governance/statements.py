@@ -22,6 +22,7 @@ from coopnode.protocol.limits import (
     BALLOT_LIST_PART_IDS,
     MAX_BALLOT_LIST_PARTS,
     MAX_BLOCK_ACTIONS,
+    MAX_CIRCUIT_RELAYS,
     MAX_COMMENTS,
     MAX_COUNT_INDEX,
     MAX_CRITERION_BYTES,
@@ -104,11 +105,14 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
         {
             "name": validation.text(1, MAX_NAME_BYTES),
             "endpoints": validation.array(_validate_endpoint, 0, MAX_ENDPOINTS),
+            # Message relays, which store direct messages while the node is offline.
             "relays": validation.array(_MEMBER, 0, MAX_RELAYS),
         },
         optional={
             "replica": validation.text(1, MAX_REPLICA_BYTES),
             "encryption_key": _HASH,
+            # The members that forward connections to a node behind NAT.
+            "circuit_relays": validation.array(_MEMBER, 0, MAX_CIRCUIT_RELAYS),
             # The node was restored and asks for redelivery of all messages since this time.
             "recover_since_ms": _MS,
         },

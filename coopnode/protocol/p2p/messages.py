@@ -24,6 +24,7 @@ from coopnode.protocol.limits import (
     MAX_STREAM,
     MAX_TRIE_PREFIXES,
 )
+from coopnode.protocol.p2p.circuits import CircuitMessage
 from coopnode.protocol.p2p.message_fields import (
     COLLECTION,
     HANDSHAKE_PROOF,
@@ -417,6 +418,7 @@ WireMessage = (
     | GraftMessage
     | PruneMessage
     | BusyMessage
+    | CircuitMessage
 )
 PeerRequest = ChangesRequest | DeltaRequest | TrieRequest | BlocksRequest | ReconcileRequest | ItemsRequest
 PeerResponse = ChangesResponse | DeltaResponse | TrieResponse | BlocksResponse | ReconcileResponse | ItemsResponse

@@ -28,6 +28,7 @@ class OverlayConnection:
     """The attributes of a connection that peer selection depends on."""
 
     is_outbound: bool
+    """Whether this is one of the direct connections that the node chooses at random and may replace."""
     is_unresponsive: bool = False
 
 
@@ -58,6 +59,15 @@ def select_peers_to_dial(
     # Sample only reachable members, or most attempts would fail when few are reachable.
     candidates = others if reachable is None else others.intersection(reachable)
     return shuffle(sorted(candidates - connections.keys()))[:count]
+
+
+def count_missing_connections(connections: Iterable[OverlayConnection]) -> int:
+    """Return how many more connections a node may open through circuit relays.
+
+    Gossip already flows through the relays' own sessions. Circuits only make up the minimum number of connections, so
+    a relay's load grows with the number of members and not with its square.
+    """
+    return max(0, MIN_CONNECTIONS - sum(not connection.is_unresponsive for connection in connections))
 
 
 def can_accept_connection(member_count: int, connection_count: int) -> bool:

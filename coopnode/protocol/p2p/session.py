@@ -39,7 +39,7 @@ from coopnode.protocol.limits import (
     SESSION_TIMEOUT_MS,
     SUSPECT_AFTER_MS,
 )
-from coopnode.protocol.p2p import messages
+from coopnode.protocol.p2p import circuits, messages
 from coopnode.protocol.p2p.messages import (
     AuthMessage,
     BusyMessage,
@@ -100,6 +100,10 @@ ALLOWED_MESSAGES: dict[SessionState, tuple[type[WireMessage], ...]] = {
         messages.GraftMessage,
         messages.PruneMessage,
         BusyMessage,
+        circuits.ReserveMessage,
+        circuits.ReservationMessage,
+        circuits.ReleaseMessage,
+        circuits.CallerMessage,
         PingMessage,
         PongMessage,
         DuplicateNodeMessage,
@@ -211,6 +215,8 @@ class PeerSession:
         self._last_received_ms = now_ms
         self._last_activity_ms = now_ms
         self._last_ping_ms = now_ms
+        self.timeout_ms = SESSION_TIMEOUT_MS
+        """Silence after which the session is closed. At least two pings are sent within that time."""
         self.is_unresponsive = False
         """Whether a ping is overdue."""
         self.handshake_proof = b""
@@ -312,7 +318,7 @@ class PeerSession:
         deadlines = [deadline for _, deadline in self._in_flight.values()]
         if self._last_ping_ms > self._last_received_ms and not self.is_unresponsive:
             deadlines.append(self._last_ping_ms + SUSPECT_AFTER_MS)
-        return min([*deadlines, self._last_received_ms + SESSION_TIMEOUT_MS, self._next_ping_ms()])
+        return min([*deadlines, self._last_received_ms + self.timeout_ms, self._next_ping_ms()])
 
     def tick(self, now_ms: int) -> list[SessionEvent]:
         """Run timers: send pings, expire requests and close the session on timeout."""
@@ -322,7 +328,7 @@ class PeerSession:
             if now_ms >= self._deadline_ms:
                 return self.close(RejectionReason.TIMED_OUT, "the handshake timed out")
             return []
-        if now_ms >= self._last_received_ms + SESSION_TIMEOUT_MS:
+        if now_ms >= self._last_received_ms + self.timeout_ms:
             return self.close(RejectionReason.TIMED_OUT, "the peer stopped responding")
         events: list[SessionEvent] = []
         if (
@@ -345,9 +351,8 @@ class PeerSession:
     def _next_ping_ms(self) -> int:
         """Return the next ping time. Received messages postpone it, and idle connections are pinged less often."""
         is_idle = self._last_received_ms - self._last_activity_ms >= IDLE_AFTER_MS
-        return max(self._last_received_ms, self._last_ping_ms) + (
-            IDLE_PING_INTERVAL_MS if is_idle else PING_INTERVAL_MS
-        )
+        interval_ms = IDLE_PING_INTERVAL_MS if is_idle else PING_INTERVAL_MS
+        return max(self._last_received_ms, self._last_ping_ms) + min(interval_ms, self.timeout_ms // 3)
 
     def _on_message(self, message: WireMessage, now_ms: int) -> list[SessionEvent]:
         match message:

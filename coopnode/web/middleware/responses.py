@@ -57,7 +57,7 @@ Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 def is_api_request(request: web.Request) -> bool:
     """Return whether the request is for a machine-readable endpoint rather than a web page."""
-    return request.path.startswith(("/api/", "/coop/", "/gossip/"))
+    return request.path.startswith(("/api/", "/coop/", "/gossip/", "/circuit/"))
 
 
 async def add_security_headers(request: web.Request, response: web.StreamResponse) -> None:

@@ -44,7 +44,7 @@ from coopnode.web.workers.proxy_to_node import (
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 DISK_USAGE_TTL_MS = 60_000
 """How long a tenant's measured disk usage is cached."""
-_PEER_PATHS = ("/gossip/", "/coop/")
+_PEER_PATHS = ("/gossip/", "/circuit/", "/coop/")
 _UPLOAD_PATHS = ("/admin/stock", "/admin/feeds")
 _ROOT_RELATIVE_LINK = re.compile(rb'(\s(?:href|src|action|formaction)=")/(?!/)')
 _COOKIE_PATH = re.compile(r"(;\s*Path=)(?:/(?=;|$)|(?=/))", re.IGNORECASE)

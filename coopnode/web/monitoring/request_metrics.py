@@ -31,6 +31,7 @@ KIND_BY_PATH_PREFIX = {
     **dict.fromkeys(("cart", "order"), "checkout"),
     **dict.fromkeys(("room", "calendar", "goal"), "room"),
     **dict.fromkeys(("static", "theme", "image", "images"), "static"),
+    "circuit": "gossip",
     "login": "admin",
     "at": "tenant",
     "webhooks": "webhook",

@@ -239,7 +239,12 @@ STATEMENT_SCHEMAS: dict[str, tuple[dict[str, Validator], list[str]]] = {
     "reconvene": ({"parent": KEY, "updated_at_ms": MS}, []),
 }
 OPTIONAL_FIELDS: dict[str, dict[str, Validator]] = {
-    "contact": {"replica": text_field(1, 16), "encryption_key": KEY, "recover_since_ms": MS},
+    "contact": {
+        "replica": text_field(1, 16),
+        "circuit_relays": array_of(0, 3, MEMBER),
+        "encryption_key": KEY,
+        "recover_since_ms": MS,
+    },
     "application": {"associate": boolean},
     "ballot": {"reason": text_field(1, 2000), "earlier": packed_array(32, 8)},
     "ballot_list": {"base": KEY, "removed_ids": packed_array(32, 500)},

@@ -31,6 +31,7 @@ from tests.conformance.reference.encoding import (
     encode_canonical,
     integer,
     nil_or,
+    one_of,
     packed_array,
     require,
     sha256,
@@ -110,6 +111,10 @@ MESSAGE_SCHEMAS: dict[int, tuple[Validator, ...]] = {
     29: (packed_array(8, 1000),),
     30: (),
     31: (U32, integer(1, 60_000)),
+    34: (),
+    35: (one_of("accepted", "disabled", "not_allowed", "full", "over_quota"),),
+    36: (),
+    37: (binary(16),),
 }
 
 

@@ -500,6 +500,7 @@ FIELD_CASES: dict[str, dict[str, list[tuple[Any, str]]]] = {
             (["https://" + "a" * 249], "out_of_range"),
             ("https://a", "wrong_shape"),
         ],
+        "circuit_relays": [([bytes(20)] * 3, "ok"), ([bytes(20)] * 4, "out_of_range"), ([bytes(19)], "wrong_shape")],
         "relays": [([bytes(20)] * 4, "out_of_range"), ([bytes(19)], "wrong_shape")],
     },
     "proposal": {

@@ -66,6 +66,10 @@ def build_wire_message_vectors() -> list[Vector]:
         "Graft": [29, id_],
         "Prune": [30],
         "Busy": [31, 6, 250],
+        "Reserve": [34],
+        "Reservation": [35, "accepted"],
+        "Release": [36],
+        "Caller": [37, hash_[:16]],
     }
 
     def add_case(name: str, description: str, row: Any, expect: str = "ok") -> None:
@@ -178,6 +182,10 @@ def build_wire_message_vectors() -> list[Vector]:
     add_field_case("Busy", 2, 0, "out_of_range", "no time")
     add_field_case("Busy", 2, 60_000, "ok", "as long as allowed")
     add_field_case("Busy", 2, 60_001, "out_of_range")
+    for status in ("disabled", "not_allowed", "full", "over_quota"):
+        add_field_case("Reservation", 1, status, "ok", status)
+    add_field_case("Reservation", 1, "later", "out_of_range", "unknown status")
+    add_field_case("Caller", 1, bytes(15), "wrong_shape", "too short")
     add_case("non-canonical", "messages need not be canonical", bytes.fromhex("dc0002cc14cf0000000000000001"))
     add_case("number 3", "not known", [3, 1], "unknown_kind")
     add_case("number -1", "not known", [-1], "unknown_kind")

@@ -517,7 +517,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "unit/protocol/p2p/test_session.py::test_traffic_does_not_extend_handshake_timeout",
         ),
         (
-            "        if now_ms >= self._last_received_ms + SESSION_TIMEOUT_MS:",
+            "        if now_ms >= self._last_received_ms + self.timeout_ms:",
             "        if False:",
             "unit/protocol/p2p/test_session.py::test_silent_peer_times_out",
         ),

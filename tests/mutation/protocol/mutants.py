@@ -319,7 +319,7 @@ MUTANTS: tuple[Mutant, ...] = (
         (
             "never close dead sessions",
             "gossip 3",
-            "if now_ms >= self._last_received_ms + SESSION_TIMEOUT_MS:",
+            "if now_ms >= self._last_received_ms + self.timeout_ms:",
             "if False:",
             REQUIRED,
             "violations",

@@ -9,7 +9,7 @@ import msgpack
 import pytest
 
 from coopnode.protocol.errors import RejectionReason
-from coopnode.protocol.p2p import messages
+from coopnode.protocol.p2p import circuits, messages
 from coopnode.protocol.p2p.messages import WireMessage
 from tests.unit.protocol.builders import MemoryCatalog, derive_bytes, make_listings, make_member, raises_rejection
 
@@ -45,6 +45,10 @@ EXAMPLES: list[WireMessage] = [
     messages.GraftMessage(SHORT),
     messages.PruneMessage(),
     messages.BusyMessage(1, 250),
+    circuits.ReserveMessage(),
+    circuits.ReservationMessage("accepted"),
+    circuits.ReleaseMessage(),
+    circuits.CallerMessage(HASH[:16]),
 ]
 """One example of each message type."""
 
@@ -76,7 +80,7 @@ def get_example(kind: type[WireMessage]) -> WireMessage:
 
 def test_every_message_type_has_an_example_and_unique_number() -> None:
     assert {type(sample) for sample in EXAMPLES} == set(get_args(WireMessage)) == set(messages.MESSAGE_TYPES.values())
-    assert len(messages.MESSAGE_TYPES) == len(EXAMPLES) == 24
+    assert len(messages.MESSAGE_TYPES) == len(EXAMPLES) == 28
 
 
 @pytest.mark.parametrize("message", EXAMPLES, ids=lambda sample: type(sample).__name__)

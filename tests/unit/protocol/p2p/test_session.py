@@ -565,6 +565,17 @@ def test_long_idle_connection_is_pinged_less_often() -> None:
     assert session.next_deadline() == IDLE_AFTER_MS + 1 + PING_INTERVAL_MS
 
 
+def test_shorter_timeout_brings_pings_and_the_close_forward() -> None:
+    session = listener_in_state(SessionState.OPEN)
+    session.timeout_ms = 18_000
+    deliver(session, PongMessage(0), IDLE_AFTER_MS)
+    assert session.next_deadline() == IDLE_AFTER_MS + 6_000
+    assert session.tick(IDLE_AFTER_MS + 17_999) == []
+    assert session.next_deadline() == IDLE_AFTER_MS + 18_000
+    drain_sent(session)
+    assert_closed(session, session.tick(IDLE_AFTER_MS + 18_000), RejectionReason.TIMED_OUT)
+
+
 def test_late_pong_marks_peer_suspect_until_next_message() -> None:
     session = listener_in_state(SessionState.OPEN)
     session.tick(PING_INTERVAL_MS)

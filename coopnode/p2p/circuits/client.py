@@ -1,0 +1,272 @@
+"""The relay client: keeps a node behind NAT reachable by holding reservations at two circuit relays.
+
+A reservation lives on the gossip session with the relay. That session has a short timeout, so a relay that stalls is
+replaced just like one that disconnects.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import hashlib
+import logging
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass, field
+from typing import Protocol
+from weakref import WeakSet
+
+import aiohttp
+
+from coopnode.core.context import NodeContext
+from coopnode.p2p.address_policy import AddressNotAllowedError, AddressSource, open_client
+from coopnode.p2p.circuits.server import MAX_CIRCUITS_PER_RESERVATION
+from coopnode.p2p.connection import PeerConnection
+from coopnode.p2p.dialer import DialBackoff, PeerDialer
+from coopnode.p2p.gossip_service import GossipService
+from coopnode.p2p.messaging.addresses_and_relays import get_member_addresses
+from coopnode.p2p.peer_client import PeerClient
+from coopnode.p2p.reachability.service import ReachabilityService
+from coopnode.p2p.secure_socket import ChannelListener, ConnectionOrigin, connect_websocket
+from coopnode.protocol.governance import statements
+from coopnode.protocol.limits import CIRCUIT_TOKEN_TTL_MS
+from coopnode.protocol.p2p.circuits import (
+    CallerMessage,
+    ReleaseMessage,
+    ReservationMessage,
+    ReservationStatus,
+    ReserveMessage,
+    build_accept_url,
+    build_circuit_url,
+)
+from coopnode.storage import Transaction
+from coopnode.storage.tables.peers import PeerAddressRow
+
+log = logging.getLogger(__name__)
+
+WANTED_RELAYS = 2
+POLL_INTERVAL_S = 0.5
+RESERVE_TIMEOUT_MS = 10_000
+"""How long a candidate has to become connected, and again to answer the request for a reservation."""
+MAX_PICKUP_FAILURES = 3
+"""A relay is replaced when this many callers in a row cannot be picked up, for example because of its proxy."""
+
+
+class RelayClientHost(Protocol):
+    """Node services that the relay client needs."""
+
+    context: NodeContext
+    gossiper: GossipService
+    channel_listener: ChannelListener
+    peer_client: PeerClient
+    reachability: ReachabilityService
+
+
+@dataclass(frozen=True, slots=True)
+class RelayClientStatus:
+    """Whether and how this node is reached through circuit relays."""
+
+    is_needed: bool
+    """Whether the node depends on relays because it cannot be reached directly."""
+    relays: tuple[bytes, ...]
+    """The members whose nodes hold a reservation for this one."""
+    urls: tuple[str, ...]
+    """This node's circuit URLs, in the order of *relays*."""
+    refusals: tuple[tuple[bytes, ReservationStatus], ...]
+    """The members whose nodes declined the latest request, and why."""
+
+
+@dataclass(slots=True)
+class RelayLink:
+    """A relay that holds our reservation, or a candidate that is being connected to or asked."""
+
+    deadline_ms: int
+    """Monotonic time at which a candidate is given up."""
+    connection: PeerConnection | None = None
+    """The session on which the reservation was requested."""
+    url: str = ""
+    source: str = AddressSource.MEMBER
+    """Where *url* came from, which selects the address policy."""
+    is_reserved: bool = False
+    pickup_failures: int = 0
+    circuits: set[asyncio.Task[None]] = field(default_factory=set)
+
+
+class CircuitRelayClient:
+    """Reserves circuit relays while the node is not reachable, and picks up the callers that they announce."""
+
+    def __init__(self, host: RelayClientHost) -> None:
+        self._host, self._context = host, host.context
+        self._links: dict[bytes, RelayLink] = {}
+        self._backoffs: dict[bytes, DialBackoff] = {}
+        self._refusals: dict[bytes, ReservationStatus] = {}
+        self._asked: WeakSet[PeerConnection] = WeakSet()
+        """Connections on which a reservation was requested. The backoff does not apply to a new one."""
+        self._announced: tuple[bytes, ...] = ()
+        self._circuits: set[asyncio.Task[None]] = set()
+        self._wake = asyncio.Event()
+        host.gossiper.message_handlers[ReservationMessage] = self._on_reservation
+        host.gossiper.message_handlers[CallerMessage] = self._on_caller
+
+    @property
+    def status(self) -> RelayClientStatus:
+        """The current state."""
+        links = {
+            relay_id: link
+            for relay_id, link in sorted(self._links.items())
+            if link.is_reserved and link.connection is not None and link.connection.is_open
+        }
+        urls = tuple(build_circuit_url(link.url, self._context.member_id) for link in links.values())
+        return RelayClientStatus(self._is_needed, tuple(links), urls, tuple(sorted(self._refusals.items())))
+
+    @property
+    def _is_needed(self) -> bool:
+        # Hosted sellers are left out: a host has many, which would use up the reservations of every relay.
+        is_hosted = bool(self._context.config.hosting_url)
+        return self._context.is_member and not is_hosted and not self._host.reachability.accepts_connections
+
+    async def run(self, dialer: PeerDialer, announce: Callable[[tuple[bytes, ...]], Awaitable[None]]) -> None:
+        """Maintain the reservations, and call *announce* with the relays whenever they change. Never returns."""
+        while True:
+            self._wake.clear()
+            self._update_links(dialer)
+            if (relays := self.status.relays) != self._announced:
+                await announce(relays)
+                self._announced = relays
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(POLL_INTERVAL_S):
+                    await self._wake.wait()
+
+    async def stop(self) -> None:
+        """End all circuits. Call after the gossip service has stopped."""
+        for task in self._circuits:
+            task.cancel()
+        await asyncio.gather(*self._circuits, return_exceptions=True)
+
+    # Reservations
+
+    def _update_links(self, dialer: PeerDialer) -> None:
+        """Drop the relays that have failed, choose candidates to replace them, and ask those that are connected."""
+        now_ms = self._context.env.monotonic_ms()
+        for relay_id, link in list(self._links.items()):
+            is_lost = link.connection is not None and not link.connection.is_open
+            if is_lost or not self._is_needed or (not link.is_reserved and now_ms >= link.deadline_ms):
+                self._drop_relay(relay_id)
+        if not self._is_needed:
+            self._refusals.clear()
+        elif len(self._links) < WANTED_RELAYS:
+            for relay_id in self._list_candidates(now_ms)[: WANTED_RELAYS - len(self._links)]:
+                self._links[relay_id] = RelayLink(now_ms + RESERVE_TIMEOUT_MS)
+        connections = self._get_direct_connections()
+        for relay_id, link in self._links.items():
+            if link.connection is None and relay_id in connections:
+                link.connection, link.deadline_ms = connections[relay_id], now_ms + RESERVE_TIMEOUT_MS
+                link.url, link.source = self._context.database.read(_load_relay_url, relay_id, link.connection.url)
+                link.connection.send(ReserveMessage())
+                self._asked.add(link.connection)
+        dialer.pin_peers(self._links)
+
+    def _list_candidates(self, now_ms: int) -> list[bytes]:
+        """Return the reachable members that may be asked now: connected ones first, then those that failed least.
+
+        Ties are broken by rendezvous hashing, which spreads members over the relays.
+        """
+        own_id, roster = self._context.member_id, self._context.require_membership().roster
+        connections = self._get_direct_connections()
+        backoffs = {
+            member_id: self._backoffs.get(member_id) or DialBackoff()
+            for member_id in self._context.database.read(_load_reachable_members)
+            if member_id != own_id and member_id not in self._links and roster.is_member(member_id)
+        }
+        unasked = {peer for peer, connection in connections.items() if connection not in self._asked}
+        return sorted(
+            (member_id for member_id, backoff in backoffs.items() if member_id in unasked or now_ms >= backoff.next_ms),
+            key=lambda member_id: (
+                member_id not in connections or member_id in self._refusals,
+                backoffs[member_id].wait_ms,
+                hashlib.sha256(own_id + member_id).digest(),
+            ),
+        )
+
+    def _get_direct_connections(self) -> dict[bytes, PeerConnection]:
+        """Return the connections that can carry a reservation, by member ID."""
+        return {
+            peer: connection
+            for peer, connection in self._host.gossiper.get_connections().items()
+            if connection.admitted.is_set() and not connection.is_visit and not connection.is_circuit
+        }
+
+    def _drop_relay(self, relay_id: bytes) -> None:
+        """Give up a relay or candidate with its circuits, and back off before asking it again."""
+        link = self._links.pop(relay_id)
+        if link.is_reserved:
+            log.info("No longer reachable through the circuit relay of %s", relay_id.hex()[:8])
+        if link.connection is not None:
+            link.connection.send(ReleaseMessage())
+            link.connection.mark_reservation(is_held=False)
+        for task in link.circuits:
+            task.cancel()
+        self._backoffs.setdefault(relay_id, DialBackoff()).postpone(self._context.env.monotonic_ms())
+        self._wake.set()
+
+    def _find_link(self, connection: PeerConnection) -> RelayLink | None:
+        """Return the relay that we asked on this connection, or None if its message is unsolicited."""
+        return next((link for link in self._links.values() if link.connection is connection), None)
+
+    def _on_reservation(self, connection: PeerConnection, message: ReservationMessage) -> None:
+        link, relay_id = self._find_link(connection), connection.peer
+        if link is None or relay_id is None:
+            return
+        if message.status != ReservationStatus.ACCEPTED:
+            log.debug("%r declined to relay: %s", connection, message.status)
+            self._refusals[relay_id] = ReservationStatus(message.status)
+            self._drop_relay(relay_id)
+        elif not link.is_reserved:
+            log.info("Reachable through the circuit relay of %s", relay_id.hex()[:8])
+            link.is_reserved = True
+            self._refusals.pop(relay_id, None)
+            connection.mark_reservation(is_held=True)
+            self._wake.set()
+
+    # Circuits
+
+    def _on_caller(self, connection: PeerConnection, message: CallerMessage) -> None:
+        link, relay_id = self._find_link(connection), connection.peer
+        if link is None or relay_id is None or not link.is_reserved:
+            return
+        # The relay enforces the limit. This only stops a malicious one, and allows for circuits that are closing.
+        if len(link.circuits) < 2 * MAX_CIRCUITS_PER_RESERVATION:
+            task = asyncio.create_task(self._serve_circuit(relay_id, link, message.token), name="relayed connection")
+            for tasks in (link.circuits, self._circuits):
+                tasks.add(task)
+                task.add_done_callback(tasks.discard)
+
+    async def _serve_circuit(self, relay_id: bytes, link: RelayLink, token: bytes) -> None:
+        """Pick up a caller and serve it like any inbound connection."""
+        policy = self._host.peer_client.get_policy(PeerAddressRow(link.url, relay_id, link.source, 0))
+        try:
+            policy.check_url(link.url)
+            async with open_client(policy) as client:
+                async with asyncio.timeout(CIRCUIT_TOKEN_TTL_MS / 1000):
+                    url = build_accept_url(link.url, self._context.member_id, token)
+                    websocket = await connect_websocket(client, url)
+                link.pickup_failures = 0
+                self._backoffs.pop(relay_id, None)
+                await self._host.channel_listener.serve(websocket, ConnectionOrigin(relay_id=relay_id))
+        except (AddressNotAllowedError, aiohttp.ClientError, OSError, TimeoutError, ValueError) as error:
+            log.info("Cannot pick up a caller at the circuit relay %s: %s", link.url, type(error).__name__)
+            link.pickup_failures += 1
+            if link.pickup_failures >= MAX_PICKUP_FAILURES and self._links.get(relay_id) is link:
+                self._drop_relay(relay_id)
+
+
+def _load_relay_url(tx: Transaction, relay_id: bytes, dialed_url: str | None) -> tuple[str, str]:
+    """Return a relay's URL and that URL's source. Without *dialed_url*, the relay has dialed us."""
+    url = dialed_url or next((address.url for address in get_member_addresses(tx, relay_id)), "")
+    return url, next((row.source for row in tx.peers.list_addresses() if row.url == url), AddressSource.MEMBER)
+
+
+def _load_reachable_members(tx: Transaction) -> list[bytes]:
+    """Return the members whose contact statements name a URL."""
+    items = tx.gossip_items.list_by_topic(statements.CONTACT.encode())
+    contacts = (statements.decode_statement(item.data) for item in items)
+    return [contact.member_id for contact in contacts if contact.fields["endpoints"]]

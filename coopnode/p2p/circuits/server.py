@@ -1,0 +1,311 @@
+"""The circuit relay: holds reservations for members behind NAT and splices callers to them.
+
+    caller -> relay     opens <circuit URL>/gossip/v1 and sends its first frame
+    relay  -> member    CallerMessage(token), on the member's gossip session
+    member -> relay     opens <circuit URL>/accept/<token>
+    caller <-> member   frames, encrypted end to end
+
+The relay never dials out. Callers are anonymous, because they may be joining, so they are limited by client address and
+by reservation. A *client* is the rate limit key of an IP address, or None for localhost, which has no own limits.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+from collections import Counter
+from collections.abc import Callable, Collection
+from dataclasses import dataclass, field
+from typing import Concatenate, ParamSpec, Protocol, TypeVar
+
+from coopnode.core.context import NodeContext
+from coopnode.p2p.circuits.splice import splice_sockets
+from coopnode.p2p.circuits.traffic import load_traffic, save_traffic
+from coopnode.p2p.connection import PeerConnection
+from coopnode.p2p.gossip_service import GossipService
+from coopnode.p2p.peer_bans import PeerBanList
+from coopnode.p2p.reachability.service import ReachabilityService
+from coopnode.p2p.secure_socket import WebSocket, receive_frame
+from coopnode.protocol.limits import CIRCUIT_TOKEN_BYTES, CIRCUIT_TOKEN_TTL_MS, HANDSHAKE_TIMEOUT_MS, MIB
+from coopnode.protocol.p2p.circuits import (
+    CallerMessage,
+    ReleaseMessage,
+    ReservationMessage,
+    ReservationStatus,
+    ReserveMessage,
+)
+from coopnode.storage import StorageError, Transaction
+
+P = ParamSpec("P")
+T = TypeVar("T")
+log = logging.getLogger(__name__)
+
+CHECK_INTERVAL_S = 1.0
+SAVE_INTERVAL_MS = 60_000
+"""How often the traffic count is saved. A crash forgets at most this much of it."""
+MAX_SILENT_CALLERS = 128
+"""Callers whose first frame has yet to arrive."""
+MAX_CIRCUITS_PER_RESERVATION = 32
+MAX_CIRCUITS_PER_CLIENT = 32
+MAX_CIRCUITS_PER_CLIENT_AND_RESERVATION = 8
+CALL_WINDOW_MS = 60_000
+MAX_CALLS_PER_RESERVATION = 1_200
+"""Per window. Each call makes the member connect to the relay, so this stays well below the relay's rate limit."""
+MAX_CALLS_PER_CLIENT_AND_RESERVATION = 300
+FRAME_OVERHEAD_BYTES = 64
+"""Approximate size of a frame's WebSocket, TCP and IP headers, so that tiny frames count too."""
+
+
+class RelayServerHost(Protocol):
+    """Node services that the relay needs."""
+
+    context: NodeContext
+    gossiper: GossipService
+    peer_bans: PeerBanList
+    reachability: ReachabilityService
+
+    async def write(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
+        """Run *function* in a write transaction."""
+
+
+@dataclass(frozen=True, slots=True)
+class RelayServerStatus:
+    """What this node's circuit relay is doing."""
+
+    is_enabled: bool
+    """Whether the relay is turned on and the node is reachable."""
+    reservations: tuple[bytes, ...]
+    """The members that are reached through this node."""
+    circuit_count: int
+    bytes_this_month: int
+    max_bytes_per_month: int
+
+    @property
+    def is_over_quota(self) -> bool:
+        """Whether the relay serves nobody until next month."""
+        return self.bytes_this_month >= self.max_bytes_per_month
+
+
+@dataclass(eq=False, slots=True)
+class Circuit:
+    """One caller's connection to a member, from the WebSocket upgrade until it ends."""
+
+    member_id: bytes
+    client: str | None
+    callee: asyncio.Future[WebSocket]
+    """The socket that the member opens to pick up the caller."""
+    task: asyncio.Task[None] = field(init=False)
+    """Runs the circuit. Canceling it ends the circuit."""
+
+
+@dataclass(slots=True)
+class Reservation:
+    """A member's right to be called through this relay. It lasts as long as *connection*."""
+
+    connection: PeerConnection
+    circuits: set[Circuit] = field(default_factory=set)
+    calls: Counter[str | None] = field(default_factory=Counter)
+    """Calls in the current window, by client."""
+
+
+class CircuitRelayServer:
+    """Relays connections to the members that hold a reservation here."""
+
+    def __init__(self, host: RelayServerHost) -> None:
+        self._host, self._context = host, host.context
+        self._reservations: dict[bytes, Reservation] = {}
+        self._silent: list[Circuit] = []
+        """Callers whose first frame has yet to arrive, oldest first."""
+        self._tokens: dict[tuple[bytes, bytes], Circuit] = {}
+        """Callers that wait to be picked up, by member ID and token."""
+        self._traffic = self._saved_traffic = self._context.database.read(load_traffic)
+        self._window_start_ms = self._saved_ms = self._context.env.monotonic_ms()
+        host.gossiper.message_handlers[ReserveMessage] = self._on_reserve
+        host.gossiper.message_handlers[ReleaseMessage] = self._on_release
+
+    @property
+    def status(self) -> RelayServerStatus:
+        """The current state."""
+        return RelayServerStatus(
+            self._context.config.circuit_relay and self._host.reachability.accepts_connections,
+            tuple(sorted(self._reservations)),
+            len(self._list_circuits()),
+            self._traffic.roll_over(self._context.env.now_ms()).byte_count,
+            self._context.config.max_circuit_mb_per_month * MIB,
+        )
+
+    async def run(self) -> None:
+        """End the reservations that no longer qualify, and save the traffic count. Never returns."""
+        while True:
+            await asyncio.sleep(CHECK_INTERVAL_S)
+            self._check_reservations()
+            now_ms = self._context.env.monotonic_ms()
+            if now_ms - self._window_start_ms >= CALL_WINDOW_MS:
+                self._window_start_ms = now_ms
+                for reservation in self._reservations.values():
+                    reservation.calls.clear()
+            if now_ms - self._saved_ms >= SAVE_INTERVAL_MS:
+                await self._save_traffic()
+
+    async def stop(self) -> None:
+        """End all circuits and save the traffic count. Call after the gossip service has stopped."""
+        for member_id in list(self._reservations):
+            self._end_reservation(member_id)
+        for circuit in self._silent:
+            circuit.task.cancel()
+        await self._save_traffic()
+
+    # Reservations
+
+    def has_reservation(self, member_id: bytes) -> bool:
+        """Return whether callers can reach the member through this relay."""
+        reservation = self._reservations.get(member_id)
+        return reservation is not None and reservation.connection.is_open
+
+    def _on_reserve(self, connection: PeerConnection, _: ReserveMessage) -> None:
+        member_id = connection.peer
+        if member_id is None:
+            return
+        status = self._check_member(member_id)
+        if member_id not in self._reservations and status is ReservationStatus.ACCEPTED:
+            if len(self._reservations) < self._context.config.max_circuit_members:
+                self._reservations[member_id] = Reservation(connection)
+            else:
+                status = ReservationStatus.FULL
+        if status is ReservationStatus.ACCEPTED:
+            self._reservations[member_id].connection = connection  # the member may have reconnected
+            connection.mark_reservation(is_held=True)
+        connection.send(ReservationMessage(status))
+
+    def _on_release(self, connection: PeerConnection, _: ReleaseMessage) -> None:
+        if connection.peer is not None and connection.peer in self._reservations:
+            self._end_reservation(connection.peer)
+
+    def _check_member(self, member_id: bytes) -> ReservationStatus:
+        """Return whether a member qualifies for a reservation, whether or not one is free."""
+        status = self.status
+        if not status.is_enabled:
+            return ReservationStatus.DISABLED
+        is_in_good_standing = self._context.require_membership().roster.can_sell(member_id)
+        if not is_in_good_standing or member_id in self._host.peer_bans.get_active_bans():
+            return ReservationStatus.NOT_ALLOWED
+        return ReservationStatus.OVER_QUOTA if status.is_over_quota else ReservationStatus.ACCEPTED
+
+    def _check_reservations(self) -> None:
+        for member_id, reservation in list(self._reservations.items()):
+            status = self._check_member(member_id)
+            if status is not ReservationStatus.ACCEPTED or not reservation.connection.is_open:
+                reservation.connection.send(ReservationMessage(status))
+                self._end_reservation(member_id)
+
+    def _end_reservation(self, member_id: bytes) -> None:
+        reservation = self._reservations.pop(member_id)
+        reservation.connection.mark_reservation(is_held=False)
+        for circuit in reservation.circuits:
+            circuit.task.cancel()
+
+    # Circuits
+
+    async def serve_caller(
+        self, websocket: WebSocket, member_id: bytes, client: str | None, on_admitted: Callable[[], None]
+    ) -> None:
+        """Connect a caller to a member, and return when the circuit has ended. Does not close the socket.
+
+        *on_admitted* is called once the circuit counts against the relay's own limits.
+        """
+        circuit = Circuit(member_id, client, asyncio.get_running_loop().create_future())
+        if len(self._silent) >= MAX_SILENT_CALLERS:
+            # Honest callers send their first frame at once, so they are never the oldest for long.
+            evicted = _select_oldest_of_busiest_client(self._silent)
+            self._silent.remove(evicted)
+            evicted.task.cancel()
+        self._silent.append(circuit)
+        circuit.task = asyncio.create_task(self._run_circuit(circuit, websocket, on_admitted), name="circuit")
+        try:
+            await asyncio.wait([circuit.task])
+        finally:
+            circuit.task.cancel()
+            if circuit in self._silent:
+                self._silent.remove(circuit)
+
+    def redeem_token(self, member_id: bytes, token: bytes) -> Circuit | None:
+        """Use up a token and return its waiting circuit. Return None if it is used, expired or someone else's."""
+        return self._tokens.pop((member_id, token), None)
+
+    async def serve_callee(self, websocket: WebSocket, circuit: Circuit) -> None:
+        """Attach the member's socket to a circuit, and return when that has ended. Does not close the socket."""
+        if not circuit.callee.done():  # otherwise the circuit has ended during the WebSocket upgrade
+            circuit.callee.set_result(websocket)
+            await asyncio.wait([circuit.task])
+
+    async def _run_circuit(self, circuit: Circuit, caller: WebSocket, on_admitted: Callable[[], None]) -> None:
+        with contextlib.suppress(ConnectionError, TimeoutError):
+            async with asyncio.timeout(HANDSHAKE_TIMEOUT_MS / 1000):
+                first_frame = await receive_frame(caller)
+            self._silent.remove(circuit)
+            reservation = self._reservations.get(circuit.member_id)
+            if first_frame is None or reservation is None or not self._has_capacity(reservation, circuit.client):
+                return
+            reservation.calls[circuit.client] += 1
+            reservation.circuits.add(circuit)
+            try:
+                on_admitted()
+                callee = await self._call_member(reservation, circuit)
+                self._count_frame(first_frame)
+                await callee.send_bytes(first_frame)
+                await splice_sockets(caller, callee, self._count_frame)
+            finally:
+                reservation.circuits.remove(circuit)
+
+    async def _call_member(self, reservation: Reservation, circuit: Circuit) -> WebSocket:
+        """Announce a caller to the member and return the socket that picks it up. Raises TimeoutError."""
+        token = self._context.env.random_bytes(CIRCUIT_TOKEN_BYTES)
+        self._tokens[circuit.member_id, token] = circuit
+        reservation.connection.send(CallerMessage(token))
+        try:
+            async with asyncio.timeout(CIRCUIT_TOKEN_TTL_MS / 1000):
+                return await circuit.callee
+        finally:
+            self._tokens.pop((circuit.member_id, token), None)
+
+    def _has_capacity(self, reservation: Reservation, client: str | None) -> bool:
+        circuits = self._list_circuits()
+        if (
+            len(circuits) >= self._context.config.max_circuits
+            or len(reservation.circuits) >= MAX_CIRCUITS_PER_RESERVATION
+            or reservation.calls.total() >= MAX_CALLS_PER_RESERVATION
+        ):
+            return False
+        own_circuits = {circuit for circuit in circuits if circuit.client == client}
+        return client is None or (
+            len(own_circuits) < MAX_CIRCUITS_PER_CLIENT
+            and len(own_circuits & reservation.circuits) < MAX_CIRCUITS_PER_CLIENT_AND_RESERVATION
+            and reservation.calls[client] < MAX_CALLS_PER_CLIENT_AND_RESERVATION
+        )
+
+    def _list_circuits(self) -> list[Circuit]:
+        return [circuit for reservation in self._reservations.values() for circuit in reservation.circuits]
+
+    # Traffic
+
+    def _count_frame(self, frame: bytes) -> None:
+        self._traffic = self._traffic.roll_over(self._context.env.now_ms()).add(len(frame) + FRAME_OVERHEAD_BYTES)
+        if self._traffic.byte_count >= self._context.config.max_circuit_mb_per_month * MIB:
+            self._check_reservations()
+
+    async def _save_traffic(self) -> None:
+        traffic, self._saved_ms = self._traffic, self._context.env.monotonic_ms()
+        if traffic == self._saved_traffic:
+            return
+        try:
+            await self._host.write(save_traffic, traffic)
+        except StorageError as error:
+            log.warning("Cannot save the circuit relay's traffic count: %s", error)
+        else:
+            self._saved_traffic = traffic
+
+
+def _select_oldest_of_busiest_client(circuits: Collection[Circuit]) -> Circuit:
+    [(client, _)] = Counter(circuit.client for circuit in circuits).most_common(1)
+    return next(circuit for circuit in circuits if circuit.client == client)
