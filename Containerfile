@@ -4,6 +4,8 @@
 #   podman run --rm -it -v coopnode:/data coopnode init --name 'Your shop'      # prints the recovery key once
 #   podman run -d --name coopnode -v coopnode:/data -p 127.0.0.1:8420:8420 coopnode
 #
+# For HTTPS, also pass -p 80:8080 -p 443:8443, then: podman exec -it coopnode coopnode https enable shop.example
+#
 # To use another base image (Python 3.11 or later, with venv), pass --build-arg BASE=...
 # `make test-image` builds and runs the image. tests/e2e/test_container_image.py replays the steps without a runtime.
 
@@ -12,7 +14,8 @@ FROM $BASE AS builder
 COPY . /source
 RUN python3 -m venv /opt/coopnode
 # Install pinned, hash-checked dependencies.
-RUN /opt/coopnode/bin/pip install --no-cache-dir --disable-pip-version-check --require-hashes --requirement /source/requirements.lock
+RUN /opt/coopnode/bin/pip install --no-cache-dir --disable-pip-version-check --require-hashes \
+    --requirement /source/requirements.lock --requirement /source/requirements-https.lock
 RUN /opt/coopnode/bin/pip install --no-cache-dir --disable-pip-version-check --no-deps /source
 
 FROM $BASE
@@ -20,10 +23,11 @@ FROM $BASE
 RUN useradd --uid 8420 --user-group --no-create-home --home-dir /data --shell /usr/sbin/nologin coopnode \
     && install --directory --mode 700 --owner coopnode --group coopnode /data
 COPY --from=builder /opt/coopnode /opt/coopnode
-ENV PATH="/opt/coopnode/bin:$PATH" COOPNODE_HOME="/data" COOPNODE_HOST="0.0.0.0" COOPNODE_PORT="8420" COOPNODE_DISCOVERY="false"
+ENV PATH="/opt/coopnode/bin:$PATH" COOPNODE_HOME="/data" COOPNODE_HOST="0.0.0.0" COOPNODE_PORT="8420" COOPNODE_DISCOVERY="false" \
+    COOPNODE_HTTP_PORT="8080" COOPNODE_HTTPS_PORT="8443"
 USER 8420
 VOLUME /data
-EXPOSE 8420
+EXPOSE 8420 8080 8443
 # Restart the node if this check fails (docs/operators/monitoring.md). A large database may take minutes to open.
 HEALTHCHECK --interval=60s --timeout=20s --start-period=10m --retries=3 CMD \
     ["python", "-c", "import os, urllib.request; urllib.request.urlopen('http://127.0.0.1:' + os.environ['COOPNODE_PORT'] + '/healthz')"]

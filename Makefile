@@ -175,6 +175,8 @@ vectors: venv ## regenerate protocol/vectors/; a changed vector is a protocol ch
 lock: venv ## upgrade requirements.lock and regenerate the list of dependencies
 	@$(BIN)/python -m pip install --quiet --disable-pip-version-check uv
 	$(BIN)/uv pip compile setup.cfg --quiet --upgrade --universal --python-version 3.11 --generate-hashes --no-header --no-annotate --output-file requirements.lock
+	$(BIN)/uv pip compile setup.cfg --extra https --constraint requirements.lock --quiet --upgrade --universal --python-version 3.11 --generate-hashes --no-header --no-annotate \
+		$$(sed -n 's/^\([a-z0-9.-]*\)==.*/--no-emit-package \1/p' requirements.lock) --output-file requirements-https.lock
 	$(BIN)/python -m tests.tools.dependencies
 
 .PHONY: sbom

@@ -60,6 +60,7 @@ nav:
       - members/group-buys.md
   - Operators:
       - operators/installation.md
+      - operators/https.md
       - operators/command-line.md
       - operators/backups.md
       - operators/monitoring.md

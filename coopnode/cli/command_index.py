@@ -78,6 +78,7 @@ TOPICS = {
     },
     "Administration": {
         "doctor": CommandEntry("doctor:doctor", "Check this node for problems and suggest fixes."),
+        "https": CommandEntry("https:https", "Serve HTTPS with a free certificate that renews itself."),
         "service": CommandEntry("service:service", "Run this node as a systemd service."),
         "backup": CommandEntry("backup:backup", "Back up this node to a single file, even while it runs."),
         "restore": CommandEntry("backup:restore", "Restore a backup into a data directory."),

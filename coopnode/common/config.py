@@ -167,7 +167,7 @@ class NodeConfig:
 def load_config(path: Path) -> NodeConfig:
     """Load and validate the settings. Raises NodeError naming the invalid setting."""
     config = _merge_sources(path)
-    _validate_config(path, config)
+    validate_config(path, config)
     # URLs copied from a browser end in a slash, which peers would reject.
     return replace(config, public_url=config.public_url.rstrip("/"))
 
@@ -215,7 +215,7 @@ def _has_oversized_int(value: Any) -> bool:
     return isinstance(value, int) and value.bit_length() > 64
 
 
-def _validate_config(path: Path, config: NodeConfig) -> None:
+def validate_config(path: Path, config: NodeConfig) -> None:
     """Raise NodeError if a value is invalid."""
     try:
         validation.text(1, MAX_NAME_BYTES)(config.name, "name")

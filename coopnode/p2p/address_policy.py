@@ -31,6 +31,7 @@ from types import SimpleNamespace
 from typing import NoReturn
 
 import aiohttp
+import ifaddr
 from aiohttp.abc import AbstractResolver, ResolveResult
 
 from coopnode.protocol.p2p.circuits import get_direct_url
@@ -147,6 +148,13 @@ def classify_ip(ip: IpAddress) -> AddressKind:
     """Classify *ip*, for example as public or private. If it embeds IPv4 addresses, classify those instead."""
     kinds = [_classify_unwrapped_ip(address) for address in unwrap_ip(ip)]
     return next((kind for kind in kinds if kind is not AddressKind.PUBLIC), AddressKind.PUBLIC)
+
+
+def find_public_ips() -> list[IpAddress]:
+    """Return the public addresses of this machine's network interfaces, IPv4 first."""
+    entries = (entry.ip for adapter in ifaddr.get_adapters() for entry in adapter.ips)
+    ips = (ipaddress.ip_address(entry if isinstance(entry, str) else entry[0]) for entry in entries)
+    return sorted((ip for ip in ips if classify_ip(ip) is AddressKind.PUBLIC), key=lambda ip: ip.version)
 
 
 def _classify_unwrapped_ip(ip: IpAddress) -> AddressKind:

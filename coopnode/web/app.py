@@ -15,6 +15,7 @@ from aiohttp import web
 from aiohttp.typedefs import Middleware
 
 from coopnode.catalog.queries import CatalogCache
+from coopnode.common.https_config import HTTPS_AUTO
 from coopnode.core import high_water_mark
 from coopnode.core.context import NodeContext
 from coopnode.node.hosting.supervisor import TenantSupervisor
@@ -48,6 +49,7 @@ from coopnode.web.middleware.fair_queue import (
     release_slot,
     release_slot_on_prepare,
 )
+from coopnode.web.middleware.plain_http import create_plain_http_middleware
 from coopnode.web.middleware.rate_limit import get_client_address
 from coopnode.web.monitoring import endpoints
 from coopnode.web.monitoring.metrics import MetricsCollector
@@ -88,6 +90,7 @@ def create_app(
         responses.create_rate_limit_middleware(node),
         responses.error_middleware,
         responses.validate_request_middleware,
+        *([create_plain_http_middleware(node)] if node.context.config.https == HTTPS_AUTO else []),
         responses.negotiation_middleware,
         route_by_host,
         response_cache.create_cache_middleware(node, response_cache.ResponseCache()),
@@ -170,13 +173,15 @@ async def serve(
     control = ControlServer(node, shutdown, runner.app[SHOPPING_SERVICE_KEY], supervisor, runner.app[METRICS_KEY])
     background_tasks: list[asyncio.Task[None]] = []
     try:
-        url = await listener.open_from_config(context)
+        node.certificates.load()
+        url = await listener.open_from_config(context, node.certificates)
         await node.start(url)
         worker_pool.start()
         await control.start(context.data_dir)
         supervisor.start(context.config.public_url or node.local_url, context.config.tenant_url_pattern)
         background_tasks += (
             asyncio.create_task(run_notification_scheduler(node), name="notifications"),
+            asyncio.create_task(node.certificates.run(), name="certificates"),
             asyncio.create_task(disk_reserve.maintain_reserve(context.data_dir), name="disk-reserve"),
         )
         shutdown.install_signal_handlers()

@@ -34,6 +34,7 @@ from coopnode.inventory.feeds.run_log import FeedRunResult, FeedTrigger
 from coopnode.inventory.rpc_schemas import BarcodeSuggestion, LookUpBarcode
 from coopnode.node.connectivity import report as connectivity
 from coopnode.node.hosting.supervisor import TenantSupervisor
+from coopnode.node.https.rpc_schemas import RenewCertificate
 from coopnode.node.notifications import scheduler
 from coopnode.node.registry import get_operation
 from coopnode.node.rpc_schemas import (
@@ -120,6 +121,7 @@ class ControlServer:
             GetSyncReport: self._get_sync_report,
             CreateLoginLink: self._create_login_link,
             SendTestNotification: self._send_test_notification,
+            RenewCertificate: lambda request: node.certificates.renew(force=request.force),
             InviteTenant: self._invite_tenant,
             StartTenant: self._start_tenant,
             StopTenant: self._stop_tenant,

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import ssl
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from http.client import HTTPConnection, HTTPException
+from http.client import HTTPConnection, HTTPException, HTTPSConnection
 from urllib.parse import urlsplit
 
 PATHS = ("/", "/api/v1/listings?q=oak", "/api/v1/members")
@@ -22,13 +23,16 @@ class LoadStats:
 
 
 @contextmanager
-def background_load(url: str) -> Iterator[LoadStats]:
+def background_load(url: str, tls: ssl.SSLContext | None = None) -> Iterator[LoadStats]:
     """Send requests from three threads until the block exits. Only one of them uses keep-alive."""
     stats, stop, lock = LoadStats(), threading.Event(), threading.Lock()
     url_parts = urlsplit(url)
 
     def send_requests(*, keep: bool) -> None:
-        connection = HTTPConnection(url_parts.hostname or "", url_parts.port, timeout=TIMEOUT_SECONDS)
+        if tls is None:
+            connection = HTTPConnection(url_parts.netloc, timeout=TIMEOUT_SECONDS)
+        else:
+            connection = HTTPSConnection(url_parts.netloc, timeout=TIMEOUT_SECONDS, context=tls)
         number = 0
         while not stop.is_set():
             path, number = PATHS[number % len(PATHS)], number + 1

@@ -116,17 +116,17 @@ def restart(state: CliContext, *, as_json: bool) -> None:
     if client is None:
         raise NodeError("No node is running in {path}. Start it: `coopnode run`.", path=state.data_dir.path)
     config.load_config(state.data_dir.config)  # report invalid settings while the node is still running
-    previous_mtime_ns = state.data_dir.runtime_file.stat().st_mtime_ns
-    client.execute(RestartNode())
-    url = _wait_for_restart(state.data_dir, client.runtime_info.pid, previous_mtime_ns)
+    url = restart_node(state.data_dir, client)
     if as_json:
         output.print_json({"restarted": True, "url": url})
     else:
         output.print_line(f"The node has restarted: {url}")
 
 
-def _wait_for_restart(data_dir: DataDirectory, pid: int, previous_mtime_ns: int) -> str:
-    """Wait for the restarted node and return its URL. Raises NodeError if it exits instead."""
+def restart_node(data_dir: DataDirectory, running: SocketRpcClient) -> str:
+    """Restart the running node, wait for it and return its URL. Raises NodeError if it exits instead."""
+    pid, previous_mtime_ns = running.runtime_info.pid, data_dir.runtime_file.stat().st_mtime_ns
+    running.execute(RestartNode())
     deadline = time.monotonic() + STOP_TIMEOUT_S
     while time.monotonic() < deadline:
         try:

@@ -119,9 +119,7 @@ def install(
         raise InvalidInputError("Only root can use --as. Without it, the node runs as you.")
     account = (account or DEFAULT_ACCOUNT) if unit.is_system else None
     data_dir = _resolve_data_dir(state, unit, account)
-    definition = ServiceDefinition(
-        _get_program(), data_dir.path.absolute(), account, _get_port(data_dir), passphrase_file
-    )
+    definition = ServiceDefinition(_get_program(), data_dir.path.absolute(), account, passphrase_file)
     if print_only:
         click.echo(definition.render_unit(), nl=False)
         return
@@ -205,12 +203,6 @@ def _get_program() -> tuple[str, ...]:
     """Return the command that starts `coopnode`, independent of PATH."""
     script = Path(sys.executable).with_name("coopnode")
     return (str(script),) if script.exists() else (sys.executable, "-m", "coopnode")
-
-
-def _get_port(data_dir: DataDirectory) -> int:
-    from coopnode.common import config
-
-    return config.load_config(data_dir.config).port
 
 
 def _check_installable(unit: SystemdUnit, data_dir: DataDirectory, definition: ServiceDefinition) -> None:

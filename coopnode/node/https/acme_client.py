@@ -12,9 +12,10 @@ from email.utils import parsedate_to_datetime
 from http import HTTPStatus
 from textwrap import shorten
 
-import josepy
 import requests
 from acme import challenges, client, crypto_util, errors, messages
+from josepy.jwa import ES256
+from josepy.jwk import JWK, JWKEC
 
 from coopnode import __version__
 from coopnode.common.config import NodeConfig
@@ -50,7 +51,7 @@ def request_certificate(
     """
     key, ip = generate_private_key(), parse_ip(host)
     csr = crypto_util.make_csr(key, [host]) if ip is None else crypto_util.make_csr(key, ipaddrs=[ip])
-    jwk = josepy.JWKEC.load(account_key)
+    jwk = JWKEC.load(account_key)
     with _connect(config.acme_directory_url, jwk, env) as authority:
         _log_in(authority, config.acme_accepted_terms)
         try:
@@ -83,10 +84,10 @@ def select_profile(directory: messages.Directory, host: str) -> str | None:
 
 
 @contextmanager
-def _connect(directory_url: str, account_key: josepy.JWK | None, env: Environment) -> Iterator[client.ClientV2]:
+def _connect(directory_url: str, account_key: JWK | None, env: Environment) -> Iterator[client.ClientV2]:
     """Yield a client for the authority, and translate the errors that any request can have."""
     network = client.ClientNetwork(
-        account_key, alg=josepy.ES256, user_agent=f"coopnode/{__version__}", timeout=REQUEST_TIMEOUT_S
+        account_key, alg=ES256, user_agent=f"coopnode/{__version__}", timeout=REQUEST_TIMEOUT_S
     )
     responses: list[requests.Response] = []  # the library's errors omit the status and headers
     network.session.hooks["response"].append(lambda response, **_: responses.append(response))

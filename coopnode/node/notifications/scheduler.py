@@ -1,4 +1,4 @@
-"""Notification scheduler: vote reminders for the operator, and order updates for operator and guests.
+"""Notification scheduler: vote reminders and certificate warnings for the operator, and order updates for all.
 
 Sending runs in the background and never blocks the node. Delivery is at least once: a notification is marked as sent
 after it is accepted, so a crash can repeat it with the same `id`.
@@ -10,15 +10,17 @@ import asyncio
 import logging
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
+from functools import partial
 
 import aiohttp
 
 from coopnode.common import i18n
+from coopnode.common.https_config import HTTPS_AUTO
 from coopnode.common.i18n import _, format_datetime
 from coopnode.core.context import NodeContext
 from coopnode.governance.operator_alerts import get_alerts, get_term_end_warning
 from coopnode.governance.views import GovernanceView
-from coopnode.node.notifications import orders
+from coopnode.node.notifications import certificate, orders
 from coopnode.node.notifications.channels import (
     NotificationChannel,
     NotificationDeliveryError,
@@ -35,7 +37,7 @@ from coopnode.storage.tables.notifications import DeliveryChannel
 log = logging.getLogger(__name__)
 SENT_META_KEYS = {DeliveryChannel.WEBHOOK: "sent_webhook_reminders", DeliveryChannel.EMAIL: "sent_email_reminders"}
 """Keys in `meta` that hold the IDs of reminders already sent for open polls."""
-VOTES_POLL_INTERVAL_S, ORDERS_POLL_INTERVAL_S = 60.0, 5.0
+VOTES_POLL_INTERVAL_S, ORDERS_POLL_INTERVAL_S, CERTIFICATE_POLL_INTERVAL_S = 60.0, 5.0, 5.0
 FIRST_RETRY_MS, MAX_RETRY_MS = 60_000, 3_600_000
 
 
@@ -134,11 +136,15 @@ ORDER_SOURCE = NotificationSource(orders.get_due_notifications, orders.mark_sent
 
 async def run_notification_scheduler(node: NodeRuntime, poll_interval_s: float | None = None) -> None:
     """Send due notifications on all configured channels until canceled. Returns at once if there are none."""
+    sources = [VOTE_SOURCE, ORDER_SOURCE]
+    if node.context.config.https == HTTPS_AUTO:
+        get_due = partial(certificate.get_due_warnings, node.certificates)
+        sources.append(NotificationSource(get_due, certificate.mark_warning_sent, CERTIFICATE_POLL_INTERVAL_S))
     jar = aiohttp.DummyCookieJar()
     # Separate tasks, so a slow server does not delay other channels.
     async with aiohttp.ClientSession(cookie_jar=jar) as client, asyncio.TaskGroup() as group:
         for channel in get_configured_channels(node.context, client):
-            for source in (VOTE_SOURCE, ORDER_SOURCE):
+            for source in sources:
                 interval_s = source.poll_interval_s if poll_interval_s is None else poll_interval_s
                 group.create_task(_run_channel(node, channel, source, interval_s))
 

@@ -91,7 +91,7 @@ class ConnectionLimiter:
         self._env = env
         self._max_per_client = max_per_client
         file_limit = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
-        self._max_total = max_total if file_limit == resource.RLIM_INFINITY else min(max_total, file_limit // 2)
+        self.max_total = max_total if file_limit == resource.RLIM_INFINITY else min(max_total, file_limit // 2)
         self._active_requests: dict[web.RequestHandler, web.Request] = {}
         self._progress: dict[web.RequestHandler, ConnectionProgress] = {}
 
@@ -161,6 +161,8 @@ class ConnectionLimiter:
         for connection in connections:
             if connection.transport is None:
                 continue
+            if connection.ssl_context is not None and connection.transport.is_closing():
+                continue  # asyncio times these out, and their other methods may raise AttributeError
             progress = previous.get(connection) or ConnectionProgress(
                 _get_client_key(_get_peer_address(connection), self.proxies), now_ms
             )
@@ -174,7 +176,7 @@ class ConnectionLimiter:
             # Proxies (client None) serve many users and are exempt.
             while client is not None and len(client_connections) > self._max_per_client:
                 aborted += self._abort_one(client_connections)
-        for _ in range(sum(map(len, by_client.values())) - self._max_total):
+        for _ in range(sum(map(len, by_client.values())) - self.max_total):
             aborted += self._abort_one(max(by_client.values(), key=len))
         return aborted
 

@@ -65,6 +65,8 @@ def check_csrf_token(session_token: str, form: Mapping[str, object]) -> None:
 
 def is_https(request: web.Request, public_url: str) -> bool:
     """Return whether the browser uses HTTPS, in which case cookies are marked Secure."""
+    if request.secure:
+        return True
     if not public_url.startswith("https://"):
         return False
     # Form posts carry an Origin header. Otherwise rely on the Host header or the presence of a proxy.

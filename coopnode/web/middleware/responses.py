@@ -33,6 +33,8 @@ MAX_BODY_BYTES = 256 * 1024
 MAX_URL_BYTES = 16_384
 """Large enough for the longest allowed search in any script."""
 SERVER_NAME = "coopnode"
+HSTS_POLICY = f"max-age={180 * 86_400}"
+"""RFC 6797. Without includeSubDomains, because the operator's other hosts may lack HTTPS."""
 HTTP_PROBLEMS = {
     404: ("not_found", Message("Page not found.")),
     405: ("method_not_allowed", Message("Method not allowed. See the Allow header for the supported methods.")),
@@ -66,6 +68,8 @@ async def add_security_headers(request: web.Request, response: web.StreamRespons
         return
     response.headers["Server"] = SERVER_NAME
     response.headers["X-Content-Type-Options"] = "nosniff"
+    if request.secure:  # behind a reverse proxy, that decision is the proxy's
+        response.headers["Strict-Transport-Security"] = HSTS_POLICY
     response.headers.setdefault("Referrer-Policy", "no-referrer")  # pages set their own, which their forms need
     if is_api_request(request):
         response.headers["Access-Control-Allow-Origin"] = "*"

@@ -586,6 +586,22 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
+        "coopnode/web/middleware/tls_handshakes.py",
+        (
+            "max(self._pending, key=lambda client: len(self._pending[client]))",
+            "next(iter(self._pending))",
+            "unit/web/middleware/test_tls_handshakes.py::test_stalled_handshakes_displace_only_their_own_client",
+        ),
+    ),
+    *_in_file(
+        "coopnode/node/https/manager.py",
+        (
+            "retry.host == self._host and",
+            "False and",
+            "unit/node/https/test_manager.py::test_retry_after_holds_across_restarts",
+        ),
+    ),
+    *_in_file(
         "coopnode/web/listener.py",
         (
             "            if not self.admit(address[0]):",
@@ -616,7 +632,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "unit/web/middleware/test_connection_limits.py::test_per_client_limit_closes_idle_connections_first",
         ),
         (
-            "        for _ in range(sum(map(len, by_client.values())) - self._max_total):",
+            "        for _ in range(sum(map(len, by_client.values())) - self.max_total):",
             "        for _ in range(0):",
             "unit/web/middleware/test_connection_limits.py::test_global_limit_closes_connections_of_largest_client",
         ),

@@ -30,7 +30,7 @@ def make_services(home: Path) -> dict[str, ServiceDefinition]:
     program, secret = (sys.executable, "-m", "coopnode"), home.parent / "passphrase"
     return {
         "machine": ServiceDefinition(program, home, "coopnode"),
-        "sealed": ServiceDefinition(program, home, "coopnode", port=443, passphrase_file=secret),
+        "sealed": ServiceDefinition(program, home, "coopnode", passphrase_file=secret),
         "own": ServiceDefinition(program, home),
         "own-sealed": ServiceDefinition(program, home, passphrase_file=secret),
     }
@@ -54,15 +54,13 @@ def test_system_units_have_low_exposure_score(tmp_path: Path, kind: str) -> None
     assert re.search(r"Overall exposure level for coopnode.service: [01]\.\d", output)
 
 
-def test_bind_capability_is_granted_only_for_privileged_port(tmp_path: Path) -> None:
-    units_by_port = {
-        port: ServiceDefinition(("/coopnode",), tmp_path, "coopnode", port=port).render_unit() for port in (0, 80, 8420)
-    }
-    assert {port: "CAP_NET_BIND_SERVICE" in unit for port, unit in units_by_port.items()} == {
-        0: False,
-        80: True,
-        8420: False,
-    }
+def test_only_capability_is_binding_low_ports_in_system_units(tmp_path: Path) -> None:
+    services = make_services(tmp_path)
+    assert re.findall(r"^\w*Capabilit.*", services["machine"].render_unit(), re.M) == [
+        "CapabilityBoundingSet=CAP_NET_BIND_SERVICE",
+        "AmbientCapabilities=CAP_NET_BIND_SERVICE",
+    ]
+    assert "Capabilit" not in services["own"].render_unit()
 
 
 def test_paths_are_escaped(tmp_path: Path) -> None:

@@ -9,6 +9,9 @@ import pytest
 
 from coopnode.common.errors import NodeError
 from coopnode.web import listener
+from coopnode.web.listener import PortRole
+
+ANY_LOCAL_PORT = {PortRole.MAIN: ("127.0.0.1", 0)}
 
 
 def pass_socket(patch: pytest.MonkeyPatch, sock: socket.socket, name: str = "coopnode.socket", pid: int = 0) -> None:
@@ -19,36 +22,47 @@ def pass_socket(patch: pytest.MonkeyPatch, sock: socket.socket, name: str = "coo
     patch.setenv("LISTEN_FDNAMES", name)
 
 
-@pytest.mark.parametrize("name", ["coopnode.socket", listener.RESTART_FD_NAME])
+@pytest.mark.parametrize("name", ["coopnode.socket", PortRole.MAIN.restart_name])
 def test_inherited_socket_is_adopted_once(monkeypatch: pytest.MonkeyPatch, name: str) -> None:
     free = socket.create_server(("127.0.0.1", 0))
     port = free.getsockname()[1]
     pass_socket(monkeypatch, free, name)
-    (taken,) = listener._get_inherited_sockets("127.0.0.1", 0)
+    ((_, taken),) = listener._get_inherited_sockets(ANY_LOCAL_PORT)[PortRole.MAIN]
     with taken:
         assert taken.getsockname()[1] == port
         assert not taken.get_inheritable()
-    assert listener._get_inherited_sockets("127.0.0.1", 0) == []
+    assert listener._get_inherited_sockets(ANY_LOCAL_PORT) == {}
     assert "LISTEN_FDS" not in os.environ, "child processes must not inherit the variables"
 
 
 def test_socket_for_another_process_is_ignored(monkeypatch: pytest.MonkeyPatch) -> None:
     with socket.create_server(("127.0.0.1", 0)) as other:
         pass_socket(monkeypatch, other.dup(), pid=1)
-        assert listener._get_inherited_sockets("127.0.0.1", 0) == []
+        assert listener._get_inherited_sockets(ANY_LOCAL_PORT) == {}
         os.close(listener.LISTEN_FDS_START)
 
 
 def test_socket_is_not_reused_after_address_change(monkeypatch: pytest.MonkeyPatch) -> None:
     for host, port in (("127.0.0.1", 1), ("127.0.0.2", 0), ("no such host", 0)):
-        pass_socket(monkeypatch, socket.create_server(("127.0.0.1", 0)), listener.RESTART_FD_NAME)
-        assert listener._get_inherited_sockets(host, port) == []
+        pass_socket(monkeypatch, socket.create_server(("127.0.0.1", 0)), PortRole.MAIN.restart_name)
+        assert listener._get_inherited_sockets({PortRole.MAIN: (host, port)}) == {}
+
+
+def test_socket_named_https_by_systemd_is_used_only_while_https_is_on(monkeypatch: pytest.MonkeyPatch) -> None:
+    pass_socket(monkeypatch, socket.create_server(("127.0.0.1", 0)), "https")
+    inherited = listener._get_inherited_sockets(ANY_LOCAL_PORT | {PortRole.HTTPS: ("", 443)})
+    ((name, sock),) = inherited.pop(PortRole.HTTPS)
+    assert (name, inherited) == ("https", {})
+    pass_socket(monkeypatch, sock, "https")
+    assert listener._get_inherited_sockets(ANY_LOCAL_PORT) == {}
+    with pytest.raises(OSError, match="Bad file descriptor"):
+        os.fstat(listener.LISTEN_FDS_START)
 
 
 def test_non_tcp_socket_is_rejected(monkeypatch: pytest.MonkeyPatch) -> None:
     pass_socket(monkeypatch, socket.socket(socket.AF_UNIX, socket.SOCK_STREAM))
     with pytest.raises(NodeError, match="Check ListenStream"):
-        listener._get_inherited_sockets("127.0.0.1", 0)
+        listener._get_inherited_sockets(ANY_LOCAL_PORT)
 
 
 def _connect(port: socket.socket) -> socket.socket:

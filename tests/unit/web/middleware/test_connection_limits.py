@@ -30,6 +30,7 @@ class FakeConnection:
     address: str = "192.0.2.1"
     unsent: int = 0
     is_closed: bool = False
+    ssl_context: None = None
     transport: Any = field(init=False)
 
     def __post_init__(self) -> None:

@@ -1,0 +1,127 @@
+"""A node that serves HTTPS itself, against Pebble. tests/browser/test_https.py covers turning it on and ordering."""
+
+from __future__ import annotations
+
+import socket
+import ssl
+from collections.abc import Iterator
+from contextlib import ExitStack, closing
+from email import message_from_bytes, policy
+from http.client import HTTPConnection
+from pathlib import Path
+
+import pytest
+from aiosmtpd.controller import Controller
+from aiosmtpd.smtp import Envelope
+
+from tests.e2e.background_load import background_load
+from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_until, write_stock_csv
+from tests.e2e.test_restart import wait_for_responses
+from tests.support.pebble import LOCALHOST, TERMS_URL, PebbleAuthority, find_unused_ports, running_pebble
+
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
+
+
+class MailServer:
+    """Collects the text of each email."""
+
+    def __init__(self) -> None:
+        (self.port,) = find_unused_ports(1)
+        self.texts: list[str] = []
+
+    async def handle_DATA(self, _server: object, _session: object, envelope: Envelope) -> str:  # noqa: N802
+        self.texts.append(message_from_bytes(envelope.original_content or b"", policy=policy.default).get_content())
+        return "250 OK"
+
+
+@pytest.fixture
+def mail() -> Iterator[MailServer]:
+    server = MailServer()
+    controller = Controller(server, LOCALHOST, server.port, ready_timeout=60)
+    controller.start()
+    yield server
+    controller.stop()
+
+
+@pytest.fixture
+def pebble(tmp_path: Path) -> Iterator[PebbleAuthority]:
+    with running_pebble(tmp_path / "pebble") as authority:
+        yield authority
+
+
+@pytest.fixture
+def shops(tmp_path: Path, pebble: PebbleAuthority, mail: MailServer) -> Iterator[list[ShopProcess]]:
+    """A node with HTTPS but no domain name, and a node that advertises no address and so must dial the first."""
+    anna = ShopProcess.create(
+        tmp_path,
+        "anna",
+        https="auto",
+        public_url=f"https://{LOCALHOST}:{pebble.https_port}",
+        acme_accepted_terms=TERMS_URL,
+        email="anna@shop.test",
+        smtp_server=f"{LOCALHOST}:{mail.port}",
+        **pebble.node_settings,
+    )
+    shops = [anna, ShopProcess.create(tmp_path, "bert", host="0.0.0.0")]
+    with ExitStack() as stack:
+        for shop in shops:
+            shop.command_prefix = pebble.command_prefix
+            stack.callback(shop.kill)
+        start_all(shops)
+        yield shops
+
+
+def get_served_certificate(port: int, tls: ssl.SSLContext) -> bytes | None:
+    with (
+        socket.create_connection((LOCALHOST, port), 60) as raw,
+        tls.wrap_socket(raw, server_hostname=LOCALHOST) as sock,
+    ):
+        return sock.getpeercert(binary_form=True)
+
+
+def request_plain(port: int, method: str, path: str) -> tuple[int, str | None]:
+    with closing(HTTPConnection(LOCALHOST, port, timeout=60)) as connection:
+        connection.request(method, path, headers={"Host": "evil.example"})
+        with connection.getresponse() as response:
+            return response.status, response.headers["Location"]
+
+
+def test_https_survives_renewal_restart_and_an_unreachable_authority(
+    shops: list[ShopProcess], pebble: PebbleAuthority, mail: MailServer, tmp_path: Path
+) -> None:
+    anna, bert = shops
+    url, tls = f"https://{LOCALHOST}:{pebble.https_port}", ssl.create_default_context(cafile=pebble.root_pem)
+    wait_until(lambda: "Obtained a certificate" in (anna.home / "log.txt").read_text(), "the first certificate")
+    first = get_served_certificate(pebble.https_port, tls)
+
+    # The plain port serves no page and redirects only to the configured address.
+    assert request_plain(pebble.http_port, "GET", "/admin?a=%20b") == (308, f"{url}/admin?a=%20b")
+    assert request_plain(pebble.http_port, "POST", "/login") == (308, f"{url}/login")
+    assert request_plain(pebble.http_port, "GET", "/.well-known/acme-challenge/unknown") == (404, None)
+
+    # A peer joins and replicates over wss.
+    create_coop(shops)
+    anna.cli("stock", "import", str(write_stock_csv(tmp_path / "stock.csv", 30)))
+    wait_until(lambda: bert.get("/api/v1/listings?q=oak")["total"] == 30, "the listings to arrive")
+    assert bert.query_rows("SELECT DISTINCT url FROM peer_addresses") == [(url,)]
+
+    with background_load(url, tls) as stats:
+        wait_for_responses(stats)
+        assert anna.cli_json("https", "renew", "--force")["state"] == "valid"
+        second = get_served_certificate(pebble.https_port, tls)
+        assert second != first
+        wait_for_responses(stats)
+        assert mail.texts == []
+
+        pebble.stop()
+        failed = anna.try_cli("https", "renew", "--force")
+        assert (failed.returncode, "does not respond" in failed.stderr) == (1, True), failed.stderr
+        anna.cli("restart")
+        wait_for_responses(stats)
+    assert stats.failures == []
+    assert get_served_certificate(pebble.https_port, tls) == second
+    warning = wait_until(lambda: mail.texts, "the warning")[0]
+    assert "Check this machine's internet connection" in warning
+    assert "The current certificate is valid until" in warning
+    anna.stop()
+    assert "Traceback" not in (anna.home / "log.txt").read_text()

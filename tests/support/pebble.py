@@ -1,0 +1,143 @@
+"""Pebble, Let's Encrypt's test certificate authority, with its DNS server. Challenges are really validated."""
+
+from __future__ import annotations
+
+import json
+import os
+import random
+import shutil
+import socket
+import ssl
+import subprocess
+import urllib.request
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from datetime import UTC, datetime, timedelta
+from ipaddress import ip_address
+from pathlib import Path
+from typing import Any
+
+import pytest
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
+
+from tests.e2e.shop_process import wait_until
+
+LOCALHOST = "127.0.0.1"
+TERMS_URL = "data:text/plain,Do%20what%20thou%20wilt"
+"""The terms of service in Pebble's directory."""
+
+
+def find_unused_ports(count: int) -> list[int]:
+    """Return ports below the ephemeral range, so that no other test's connection takes one before it is bound."""
+    ports: list[int] = []
+    for port in random.SystemRandom().sample(range(15_000, 32_000), 200):
+        with suppress(OSError), socket.create_server((LOCALHOST, port)):
+            ports.append(port)
+    return ports[:count]
+
+
+def create_self_signed_pem() -> bytes:
+    """Return a key and a self-signed certificate for 127.0.0.1."""
+    key, now = ec.generate_private_key(ec.SECP256R1()), datetime.now(UTC)
+    name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "test server")])
+    certificate = (
+        x509.CertificateBuilder(name, name, key.public_key(), 1, now - timedelta(days=1), now + timedelta(days=30))
+        .add_extension(x509.SubjectAlternativeName([x509.IPAddress(ip_address(LOCALHOST))]), critical=False)
+        .sign(key, hashes.SHA256())
+    )
+    pem = serialization.Encoding.PEM
+    key_pem = key.private_bytes(pem, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
+    return key_pem + certificate.public_bytes(pem)
+
+
+class PebbleAuthority:
+    """A certificate authority that resolves every name to 127.0.0.1 and validates challenges on `http_port`."""
+
+    def __init__(self, path: Path) -> None:
+        self._path = path
+        self._acme_port, self._admin_port, self._dns_port, self._dns_admin_port, self.http_port, self.https_port = (
+            find_unused_ports(6)
+        )
+        self.directory_url = f"https://{LOCALHOST}:{self._acme_port}/dir"
+        self.server_pem = path / "server.pem"
+        """The certificate of the authority's own API."""
+        self.root_pem = path / "root.pem"
+        """The root of the certificates that it issues."""
+        self._processes: list[subprocess.Popen[bytes]] = []
+
+    @property
+    def node_settings(self) -> dict[str, Any]:
+        """The settings that make a node use this authority once HTTPS is on."""
+        return {
+            "https_host": LOCALHOST,
+            "http_port": self.http_port,
+            "https_port": self.https_port,
+            "acme_directory_url": self.directory_url,
+        }
+
+    @property
+    def command_prefix(self) -> list[str]:
+        """Makes a node trust the authority's API and the certificates that it issues."""
+        return ["env", f"REQUESTS_CA_BUNDLE={self.server_pem}", f"SSL_CERT_FILE={self.root_pem}"]
+
+    def start(self) -> None:
+        """Start both servers and download the root certificate."""
+        self.server_pem.write_bytes(create_self_signed_pem())
+        config = {
+            "listenAddress": f"{LOCALHOST}:{self._acme_port}",
+            "managementListenAddress": f"{LOCALHOST}:{self._admin_port}",
+            "certificate": str(self.server_pem),
+            "privateKey": str(self.server_pem),
+            "httpPort": self.http_port,
+            "domainBlocklist": ["blocked.test"],
+        }
+        (self._path / "config.json").write_text(json.dumps({"pebble": config}))
+        dns = f"{LOCALHOST}:{self._dns_port}"
+        unused = ("-http01=", "-https01=", "-tlsalpn01=", "-defaultIPv6=")
+        self._launch("pebble-challtestsrv", f"-dns01={dns}", f"-management={LOCALHOST}:{self._dns_admin_port}", *unused)
+        self._launch("pebble", "-strict", f"-config={self._path / 'config.json'}", f"-dnsserver={dns}")
+        for port in (self._dns_port, self._dns_admin_port, self._acme_port, self._admin_port):
+            wait_until(lambda port=port: self._is_listening(port), "Pebble to start")  # type: ignore[misc]
+        tls = ssl.create_default_context(cafile=self.server_pem)
+        with urllib.request.urlopen(f"https://{LOCALHOST}:{self._admin_port}/roots/0", context=tls) as response:
+            self.root_pem.write_bytes(response.read())
+
+    def stop(self) -> None:
+        """Stop both servers."""
+        while self._processes:
+            process = self._processes.pop()
+            process.kill()
+            process.wait()
+
+    def set_address(self, host: str, address: str) -> None:
+        """Replace the A record of `host`."""
+        body = json.dumps({"host": host, "addresses": [address]}).encode()
+        for action in ("clear-a", "add-a"):
+            urllib.request.urlopen(f"http://{LOCALHOST}:{self._dns_admin_port}/{action}", body).close()
+
+    def _launch(self, *command: str) -> None:
+        # By default Pebble delays validations, rejects nonces and reuses authorizations, all at random.
+        variables = {"PEBBLE_VA_NOSLEEP": "1", "PEBBLE_WFE_NONCEREJECT": "0", "PEBBLE_AUTHZREUSE": "0"}
+        with (self._path / "log.txt").open("ab") as log:
+            self._processes.append(subprocess.Popen(command, stdout=log, stderr=log, env=os.environ | variables))
+
+    def _is_listening(self, port: int) -> bool:
+        assert all(process.poll() is None for process in self._processes), (self._path / "log.txt").read_text()
+        with socket.socket() as sock:
+            return sock.connect_ex((LOCALHOST, port)) == 0
+
+
+@contextmanager
+def running_pebble(path: Path) -> Iterator[PebbleAuthority]:
+    """Run an authority with its files in the new directory `path`. Skips the test if Pebble is not installed."""
+    if shutil.which("pebble-challtestsrv") is None:
+        pytest.skip("requires Pebble (Debian package pebble)")
+    path.mkdir()
+    authority = PebbleAuthority(path)
+    try:
+        authority.start()
+        yield authority
+    finally:
+        authority.stop()
