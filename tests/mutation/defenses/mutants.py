@@ -592,6 +592,52 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "next(iter(self._pending))",
             "unit/web/middleware/test_tls_handshakes.py::test_stalled_handshakes_displace_only_their_own_client",
         ),
+        (
+            "ssl_handshake_timeout=HANDSHAKE_TIMEOUT_S",
+            "ssl_handshake_timeout=3_600",
+            "unit/web/middleware/test_tls_handshakes.py::test_stalled_handshake_times_out",
+        ),
+    ),
+    *_in_file(
+        "coopnode/web/middleware/connection_limits.py",
+        (
+            "if connection.ssl_context is not None and",
+            "if False and",
+            "unit/web/middleware/test_tls_handshakes.py::test_limiter_handles_idle_and_half_closed_tls_connections",
+        ),
+    ),
+    *_in_file(
+        "coopnode/web/middleware/responses.py",
+        ("    if request.secure:", "    if False:", "browser/test_https.py::test_guest_orders_over_https"),
+    ),
+    *_in_file(
+        "coopnode/web/middleware/plain_http.py",
+        (
+            "address[1] != config.http_port",
+            "True",
+            "unit/web/test_https_ports.py::test_plain_port_serves_no_page_before_the_first_certificate",
+        ),
+        (
+            "{config.public_url}",
+            "https://{request.host}",
+            "e2e/test_https.py::test_https_survives_renewal_restart_and_an_unreachable_authority",
+        ),
+    ),
+    *_in_file(
+        "coopnode/node/backup.py",
+        (
+            'INCLUDED_FILES = ("keys.json",',
+            'INCLUDED_FILES = ("tls/certificate.pem", "keys.json",',
+            "unit/cli/test_https.py::test_backup_omits_tls_keys_and_restore_keeps_them",
+        ),
+    ),
+    *_in_file(
+        "coopnode/node/https/store.py",
+        (
+            "            self._write(candidate, pem)",
+            "            self._write(candidate, pem)\n            self._write(self.certificate_path, pem)",
+            "unit/node/https/test_manager.py::test_unusable_certificate_never_replaces_the_stored_one",
+        ),
     ),
     *_in_file(
         "coopnode/node/https/manager.py",
