@@ -61,6 +61,7 @@ nav:
   - Operators:
       - operators/installation.md
       - operators/https.md
+      - operators/behind-a-router.md
       - operators/command-line.md
       - operators/backups.md
       - operators/monitoring.md
@@ -68,6 +69,7 @@ nav:
       - operators/hosting.md
   - Concepts:
       - concepts/architecture.md
+      - concepts/connectivity.md
       - concepts/ranking.md
       - concepts/threat-model.md
   - Reference:

@@ -62,11 +62,15 @@ def print_json(value: Any, *, indent: int | None = 2) -> None:
 
 def _render_messages(value: Any) -> Any:
     """Return a copy of `value` in which each `Message`, at any depth, is replaced with its text."""
+    from dataclasses import fields, is_dataclass
+
     from msgspec import Struct, structs
 
     def render(item: Any) -> Any:
         if isinstance(item, Struct):
             return structs.replace(item, **render(structs.asdict(item)))
+        if is_dataclass(item) and not isinstance(item, Message):
+            return render({field.name: getattr(item, field.name) for field in fields(item)})
         if isinstance(item, dict):
             return {key: render(child) for key, child in item.items()}
         if isinstance(item, list | tuple):

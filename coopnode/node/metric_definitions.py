@@ -67,6 +67,22 @@ class ConnectivityMetrics(Struct):
     cut_off_s: Annotated[
         float, _metric("coopnode_cut_off_seconds", "Time for which no other member has been connected, or 0.")
     ]
+    reachable_members: Annotated[int, _metric("coopnode_reachable_members", "Members that advertise a direct address.")]
+    is_public_url_broken: Annotated[
+        bool, _metric("coopnode_public_url_broken", "1 if other members cannot reach the configured public URL.")
+    ]
+    relays: Annotated[int, _metric("coopnode_circuit_relays", "Relays through which this node is reachable.")]
+    relayed_members: Annotated[int, _metric("coopnode_relay_members", "Members for which this node relays.")]
+    relayed_circuits: Annotated[int, _metric("coopnode_relay_circuits", "Connections that this node is relaying.")]
+    relayed_bytes: Annotated[int, _metric("coopnode_relay_month_bytes", "Bytes relayed in this calendar month.")]
+    max_relayed_bytes: Annotated[int, _metric("coopnode_relay_month_limit_bytes", "Monthly limit on relayed bytes.")]
+    certificate_expiry_s: Annotated[
+        float,
+        _metric("coopnode_certificate_expiry_timestamp_seconds", "When the node's own certificate expires, or 0."),
+    ]
+    has_certificate_problem: Annotated[
+        bool, _metric("coopnode_certificate_problem", "1 if the certificate has expired or cannot be obtained.")
+    ]
 
 
 class NodeMetrics(Struct):

@@ -33,6 +33,7 @@ from coopnode.inventory.feeds.rpc_schemas import AcceptFeedChanges, AddFeed, Fee
 from coopnode.inventory.feeds.run_log import FeedRunResult, FeedTrigger
 from coopnode.inventory.rpc_schemas import BarcodeSuggestion, LookUpBarcode
 from coopnode.node.connectivity import report as connectivity
+from coopnode.node.connectivity.findings import describe_invitation_problem
 from coopnode.node.hosting.supervisor import TenantSupervisor
 from coopnode.node.https.rpc_schemas import RenewCertificate
 from coopnode.node.notifications import scheduler
@@ -238,10 +239,14 @@ class ControlServer:
         return result
 
     async def _create_invitation(self, request: CreateInvitation) -> CreatedInvitation:
-        if not request.endpoints:
-            circuit_urls = list(self._node.relay_client.status.urls)
-            request.endpoints = circuit_urls or await self._node.reachability.get_invitation_urls()
-        return await self._node.execute(request)
+        node = self._node
+        if request.endpoints:
+            return await node.execute(request)
+        request.endpoints = list(node.relay_client.status.urls) or await node.reachability.get_invitation_urls()
+        result, report = await node.execute(request), await connectivity.get_report(node)
+        assert report.peer_access is not None
+        result.warning = describe_invitation_problem(report.peer_access, result.warning)
+        return result
 
     async def _create_login_link(self, request: CreateLoginLink) -> LoginLink:
         """Create an admin login link. Access to this socket already grants full control."""

@@ -37,6 +37,46 @@ groups:
           summary: No other member has been connected for ten minutes, so stock and orders are not exchanged.
           description: "Check the internet connection, then ask the other members. `coopnode doctor` has details."
 
+      - alert: PublicUrlBroken
+        expr: coopnode_public_url_broken == 1
+        for: 15m
+        labels: { severity: page }
+        annotations:
+          summary: Other members cannot reach the node at its public URL, so buyers probably cannot either.
+          description: Check the DNS record, the firewall and the reverse proxy.
+
+      - alert: NodeUnreachable
+        expr: coopnode_peer_access{state="unreachable"} == 1
+        for: 30m
+        labels: { severity: ticket }
+        annotations:
+          summary: Other members cannot connect to the node, either directly or through a relay.
+          description: "`coopnode doctor` gives the reason."
+
+      - alert: SingleReachableMember
+        expr: coopnode_reachable_members < 2 and coopnode_members > 2
+        for: 30m
+        labels: { severity: ticket }
+        annotations:
+          summary: Fewer than two members are reachable, so one failure cuts everybody off.
+          description: Make another node reachable, by port mapping or on a server.
+
+      - alert: CertificateProblem
+        expr: coopnode_certificate_problem == 1
+        for: 30m
+        labels: { severity: page }
+        annotations:
+          summary: The HTTPS certificate has expired or cannot be obtained.
+          description: "`coopnode doctor` gives the reason. Fix it, then run `coopnode https renew`."
+
+      - alert: RelayTrafficNearLimit
+        expr: coopnode_relay_month_bytes > 0.9 * coopnode_relay_month_limit_bytes
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: The relay has used 90% of its monthly traffic.
+          description: Raise the `max_circuit_mb_per_month` setting, or members behind routers will lose this relay.
+
       - alert: HighErrorRate
         expr: >
           sum by (instance) (rate(coopnode_http_requests_total{status=~"5.."}[10m]))

@@ -66,7 +66,8 @@ def create_coop(state: CliContext, name: str, charter: str, *, as_json: bool) ->
 @pass_state
 def create_invitation(state: CliContext, uses: int, days: int, *, as_json: bool) -> None:
     """Create an invitation to send to a new member."""
-    result = state.execute(CreateInvitation(uses=uses, days=days))
+    with state.open_client() as client:
+        result, is_running = client.execute(CreateInvitation(uses=uses, days=days)), client.is_running
     if as_json:
         output.print_json(result)
         return
@@ -74,10 +75,12 @@ def create_invitation(state: CliContext, uses: int, days: int, *, as_json: bool)
     output.print_note(
         f"Valid for {audience}, for {output.pluralize(days, 'day')}; it points to {', '.join(result.endpoints)}."
     )
-    if result.is_loopback_only:
+    if result.warning is not None:
+        output.print_note(str(result.warning))
+    if not is_running:
         output.print_note(
-            "That address only works on this machine. To invite someone elsewhere, set 'public_url' in this "
-            "node's settings first."
+            "This node is not running, and the invitation works only while it is. Behind a router, run `coopnode run` "
+            "first and invite again, so that the invitation includes the node's relays or its public address."
         )
     if result.admission == "vote":
         output.print_note("This co-op admits members by vote. Run `coopnode coop applications` to list applicants.")

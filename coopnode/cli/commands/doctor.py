@@ -102,6 +102,7 @@ def _run_checks(
     env, client = Environment(), SocketRpcClient.find(data_dir)
     report = run_checks(data_dir, env, key_passphrase, timeout_s)
     findings, is_disconnected = list(report.results), report.has_other_members
+    peer_access = None
     if client is None:
         findings.append(note_result("node", "The node is not running.", "Start it with `coopnode run`."))
         if report.cut_off_since_ms is not None:
@@ -114,6 +115,7 @@ def _run_checks(
         else:
             assert status.runtime is not None
             is_disconnected = status.connectivity.members.state == "connecting"
+            peer_access = status.connectivity.peer_access
             findings.append(ok_result("node", f"The node is running at {status.runtime.url}."))
             findings += [error_result("node", alert.text, "") for alert in status.alerts]
             findings += [note_result("node", text) for text in status.runtime.warnings]
@@ -123,7 +125,10 @@ def _run_checks(
     except NodeError:
         return report, findings, is_disconnected  # already reported by the data directory checks
     member_id = None if report.keys is None else report.keys.identity.member_id
-    findings += check_network(config, member_id, report.peer_urls, env, is_running=client is not None)
+    is_confirmed = peer_access is not None and peer_access.state == "direct"
+    findings += check_network(
+        config, member_id, report.peer_urls, env, is_running=client is not None, is_confirmed=is_confirmed
+    )
     return report, findings, is_disconnected
 
 

@@ -7,6 +7,7 @@ import msgspec
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import MemberSchema
 from coopnode.common.errors import InvalidInputError
+from coopnode.common.i18n import Message
 from coopnode.core.charter_presets import CHARTER_PRESETS
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
@@ -54,9 +55,21 @@ def create_invitation(
         raise InvalidInputError("An invitation must allow 1 to 100 uses.")
     urls = request.endpoints or get_own_endpoints(context)
     text, post_commit = context.create_invitation(tx, request.uses, request.days, urls)
-    is_loopback_only = all(classify_url(url) is AddressKind.LOOPBACK for url in urls)
     admission = parameters.get_choice_parameter(context.require_membership().roster.policy, "admission")
-    return CreatedInvitation(text, request.uses, request.days, urls, admission, is_loopback_only), post_commit
+    return CreatedInvitation(text, request.uses, request.days, urls, admission, _check_urls(urls)), post_commit
+
+
+def _check_urls(urls: list[str]) -> Message | None:
+    """Return a warning if none of an invitation's URLs can be reached from the internet."""
+    kinds = set(map(classify_url, urls))
+    if AddressKind.PUBLIC in kinds:
+        return None
+    scope = Message("on this machine") if kinds == {AddressKind.LOOPBACK} else Message("on the local network")
+    return Message(
+        "That address only works {scope}. To invite someone elsewhere, set port_mapping = \"on\" or 'public_url' in "
+        "this node's settings first, or ask a reachable member to send the invitation.",
+        scope=scope,
+    )
 
 
 async def join_coop(context: NodeContext, request: JoinCoop) -> JoinResult:

@@ -7,6 +7,7 @@ from typing import Literal
 from msgspec import Struct
 
 from coopnode.catalog.schemas import MemberSchema
+from coopnode.common.i18n import Message
 from coopnode.common.rpc import RpcRequest
 from coopnode.governance.schemas import MembershipSchema, TellersResponse
 
@@ -37,8 +38,8 @@ class CreatedInvitation(Struct):
     endpoints: list[str]
     admission: str
     """How the co-op admits members: "invitation" or "vote"."""
-    is_loopback_only: bool
-    """Whether the endpoints can be reached only from this machine."""
+    warning: Message | None
+    """Why the recipient may be unable to use the invitation."""
 
 
 class CreateInvitation(RpcRequest[CreatedInvitation], tag="coop.invite"):

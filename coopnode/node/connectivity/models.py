@@ -8,17 +8,24 @@ from msgspec import Struct
 
 from coopnode.catalog.rpc_schemas import NamedMember
 from coopnode.common.i18n import Message
+from coopnode.node.https.models import CertificateStatus
 
 Severity = Literal["ok", "note", "error"]
+Topic = Literal["members", "peer_access", "buyer_access", "certificate", "relay"]
 ConnectionState = Literal["alone", "connecting", "connected", "cut_off", "stopped"]
 """`alone` means that there is nobody to connect to: the node is the co-op's only member, or not a member."""
+PeerAccessState = Literal["direct", "local", "relayed", "hosted", "unreachable", "unknown"]
+"""`local` means directly, but only from this machine or its local network."""
+BuyerAccessState = Literal["https", "http", "local", "other_sites"]
+"""Whether the node's own site is public, with or without HTTPS. If not, buyers use the other members' sites."""
 
 
 class ConnectivityFinding(Struct, frozen=True):
     """One statement about the node's connectivity."""
 
+    topic: Topic
     code: str
-    """A stable identifier, such as `cut_off`."""
+    """A stable identifier within the topic, such as `cut_off`."""
     severity: Severity
     text: Message
     advice: Message | None = None
@@ -35,9 +42,63 @@ class MemberConnections(Struct, frozen=True):
     """When the last connection ended. A stopped node reports this if it was cut off when it stopped."""
 
 
+class ReachableMembers(Struct, frozen=True):
+    """The members, including this one, that advertise a direct address. All others depend on them."""
+
+    count: int
+    only_member: NamedMember | None
+    """Set if *count* is 1."""
+
+
+class RelayRefusal(Struct, frozen=True):
+    """A member whose node declined to relay for this one."""
+
+    member: NamedMember
+    reason: str
+    """A `ReservationStatus` value."""
+
+
+class PeerAccess(Struct, frozen=True):
+    """How other members' nodes can connect to this one."""
+
+    state: PeerAccessState
+    urls: list[str] = []
+    """The direct URLs that the node advertises, or that of its host."""
+    port_mapping: str | None = None
+    """PCP, NAT-PMP or UPnP while the router forwards a port at the node's request."""
+    relays: list[NamedMember] = []
+    relay_refusals: list[RelayRefusal] = []
+    is_public_url_broken: bool = False
+    """Whether other members have tried the configured `public_url` in vain."""
+    problem: Message | None = None
+    """Why there is no direct access, and what to do about it."""
+
+
+class BuyerAccess(Struct, frozen=True):
+    """How buyers can reach this member's shop."""
+
+    state: BuyerAccessState
+    url: str | None = None
+
+
+class RelayUsage(Struct, frozen=True):
+    """What this node relays for other members."""
+
+    is_enabled: bool
+    members: list[NamedMember]
+    circuits: int
+    bytes_this_month: int
+    max_bytes_per_month: int
+
+
 class ConnectivityReport(Struct, frozen=True):
-    """A node's connectivity."""
+    """A node's connectivity. The optional parts are None while the node is stopped."""
 
     members: MemberConnections
     findings: list[ConnectivityFinding]
-    """The facts above in plain words."""
+    """The other fields in plain words."""
+    reachable_members: ReachableMembers | None = None
+    peer_access: PeerAccess | None = None
+    buyer_access: BuyerAccess | None = None
+    certificate: CertificateStatus | None = None
+    relay: RelayUsage | None = None

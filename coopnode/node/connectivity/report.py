@@ -2,32 +2,177 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from coopnode.catalog.queries import CatalogReader
+from coopnode.common.config import NodeConfig
 from coopnode.core.context import NodeContext
 from coopnode.node.connectivity import findings
-from coopnode.node.connectivity.models import ConnectionState, ConnectivityReport, MemberConnections
+from coopnode.node.connectivity.models import (
+    BuyerAccess,
+    ConnectionState,
+    ConnectivityReport,
+    MemberConnections,
+    PeerAccess,
+    PeerAccessState,
+    ReachableMembers,
+    RelayRefusal,
+    RelayUsage,
+)
+from coopnode.node.https.models import CertificateState, CertificateStatus
+from coopnode.p2p.address_policy import AddressKind, classify_url
+from coopnode.p2p.circuits.client import RelayClientStatus
+from coopnode.p2p.circuits.server import RelayServerStatus
 from coopnode.p2p.cut_off import count_other_members, get_cut_off_since_ms
+from coopnode.p2p.reachability.status import ReachabilityStatus
+from coopnode.protocol.governance import statements
 from coopnode.storage import Transaction
 
 if TYPE_CHECKING:
     from coopnode.node.runtime import NodeRuntime
 
 
+@dataclass(frozen=True, slots=True)
+class NetworkSnapshot:
+    """The state of a running node's network components at one point in time."""
+
+    site_url: str
+    """The URL at which the web pages listen. Its host may be a wildcard."""
+    connected: list[bytes]
+    cut_off_since_ms: int | None
+    reachability: ReachabilityStatus
+    relay_client: RelayClientStatus
+    relay_server: RelayServerStatus
+    certificate: CertificateStatus
+
+
 def get_stored_report(tx: Transaction, context: NodeContext) -> ConnectivityReport:
     """Return what is known without a running node: whether it was cut off when it stopped."""
     members = MemberConnections("stopped", [], count_other_members(context), get_cut_off_since_ms(tx))
-    return ConnectivityReport(members, findings.describe_connections(members))
+    return ConnectivityReport(members, list(findings.describe_connections(members)))
 
 
 async def get_report(node: NodeRuntime) -> ConnectivityReport:
-    """Return the connectivity of a running node. Must be called on the event loop, which owns that state."""
-    since_ms, member_ids = node.cut_off_monitor.check(), node.cut_off_monitor.list_connected_members()
-    other_members = count_other_members(node.context)
-    state: ConnectionState = (
-        "alone" if not other_members else "connected" if member_ids else "cut_off" if since_ms else "connecting"
+    """Return the connectivity of a running node."""
+    return await node.read(build_report, node.context, take_snapshot(node))
+
+
+def take_snapshot(node: NodeRuntime) -> NetworkSnapshot:
+    """Capture the state of the network components. Must be called on the event loop, which owns that state."""
+    return NetworkSnapshot(
+        site_url=node.url,
+        connected=node.cut_off_monitor.list_connected_members(),
+        cut_off_since_ms=node.cut_off_monitor.check(),
+        reachability=node.reachability.status,
+        relay_client=node.relay_client.status,
+        relay_server=node.relay_server.status,
+        certificate=node.certificates.status,
     )
-    connected = await node.read(lambda tx: list(map(CatalogReader(tx, node.context).get_named_member, member_ids)))
-    members = MemberConnections(state, connected, other_members, since_ms)
-    return ConnectivityReport(members, findings.describe_connections(members))
+
+
+def build_report(tx: Transaction, context: NodeContext, snapshot: NetworkSnapshot) -> ConnectivityReport:
+    """Interpret a snapshot and resolve the members' names."""
+    catalog, server = CatalogReader(tx, context), snapshot.relay_server
+    members = _get_connections(context, snapshot, catalog)
+    peer_access = _get_peer_access(context.config, snapshot, catalog)
+    buyer_access = _get_buyer_access(context.config, snapshot, peer_access)
+    member_ids = _list_reachable_members(tx, context, peer_access)
+    only_member = catalog.get_named_member(member_ids[0]) if len(member_ids) == 1 else None
+    reachable = ReachableMembers(len(member_ids), only_member)
+    relay = RelayUsage(
+        is_enabled=server.is_enabled,
+        members=list(map(catalog.get_named_member, server.reservations)),
+        circuits=server.circuit_count,
+        bytes_this_month=server.bytes_this_month,
+        max_bytes_per_month=server.max_bytes_per_month,
+    )
+    return ConnectivityReport(
+        members=members,
+        findings=[
+            *findings.describe_connections(members),
+            *findings.describe_reachable_members(reachable, members.other_members),
+            *findings.describe_peer_access(peer_access),
+            *findings.describe_buyer_access(buyer_access),
+            *findings.describe_certificate(snapshot.certificate),
+            *findings.describe_relay_usage(relay),
+        ],
+        reachable_members=reachable,
+        peer_access=peer_access,
+        buyer_access=buyer_access,
+        certificate=snapshot.certificate,
+        relay=relay,
+    )
+
+
+def _get_connections(context: NodeContext, snapshot: NetworkSnapshot, catalog: CatalogReader) -> MemberConnections:
+    other_members = count_other_members(context)
+    state: ConnectionState
+    if not other_members:
+        state = "alone"
+    elif snapshot.connected:
+        state = "connected"
+    else:
+        state = "connecting" if snapshot.cut_off_since_ms is None else "cut_off"
+    connected = list(map(catalog.get_named_member, snapshot.connected))
+    return MemberConnections(state, connected, other_members, snapshot.cut_off_since_ms)
+
+
+def _get_peer_access(config: NodeConfig, snapshot: NetworkSnapshot, catalog: CatalogReader) -> PeerAccess:
+    if config.hosting_url:
+        return PeerAccess("hosted", [config.hosting_url])
+    direct, client = snapshot.reachability, snapshot.relay_client
+    state: PeerAccessState
+    if direct.is_reachable and direct.is_local:
+        state = "local"
+    elif direct.is_reachable:
+        # A node that is cut off cannot have its address checked, and the last confirmation may no longer hold.
+        state = "direct" if snapshot.cut_off_since_ms is None else "unknown"
+    elif client.relays:
+        state = "relayed"
+    else:
+        state = "unknown" if direct.is_reachable is None else "unreachable"
+    return PeerAccess(
+        state=state,
+        urls=list(direct.urls),
+        port_mapping=None if direct.mapping_protocol is None else direct.mapping_protocol.value,
+        relays=list(map(catalog.get_named_member, client.relays)),
+        relay_refusals=[
+            RelayRefusal(catalog.get_named_member(member_id), reason.value) for member_id, reason in client.refusals
+        ],
+        is_public_url_broken=direct.is_reachable is False and bool(config.public_url) and _is_public(config.public_url),
+        problem=direct.problem,
+    )
+
+
+def _get_buyer_access(config: NodeConfig, snapshot: NetworkSnapshot, peer_access: PeerAccess) -> BuyerAccess:
+    url = config.public_url or snapshot.site_url
+    if classify_url(url) is AddressKind.UNSPECIFIED and peer_access.state in ("direct", "unknown") and peer_access.urls:
+        url = peer_access.urls[0]  # the pages listen on every address, including the one that the node discovered
+    if not _is_public(url):
+        return BuyerAccess("other_sites") if classify_url(url) is AddressKind.UNSPECIFIED else BuyerAccess("local", url)
+    is_certificate_unusable = snapshot.certificate.state in (CertificateState.MISSING, CertificateState.EXPIRED)
+    if peer_access.is_public_url_broken or is_certificate_unusable:
+        return BuyerAccess("other_sites", url)
+    return BuyerAccess("https" if url.startswith("https://") else "http", url)
+
+
+def _list_reachable_members(tx: Transaction, context: NodeContext, own_access: PeerAccess) -> list[bytes]:
+    """Return the members that advertise a direct URL and need no relay. Local URLs count only if nobody has others."""
+    if context.membership is None:
+        return []
+    contacts = (
+        statements.decode_statement(item.data) for item in tx.gossip_items.list_by_topic(statements.CONTACT.encode())
+    )
+    urls_by_member: dict[bytes, list[str]] = {
+        contact.member_id: contact.fields["endpoints"]
+        for contact in contacts
+        if context.membership.roster.is_member(contact.member_id) and not contact.fields.get("circuit_relays")
+    }
+    urls_by_member[context.member_id] = own_access.urls if own_access.state in ("direct", "local", "unknown") else []
+    public = [member_id for member_id, urls in urls_by_member.items() if any(map(_is_public, urls))]
+    return public or [member_id for member_id, urls in urls_by_member.items() if urls]
+
+
+def _is_public(url: str) -> bool:
+    return classify_url(url) is AddressKind.PUBLIC

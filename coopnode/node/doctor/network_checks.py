@@ -18,6 +18,7 @@ from urllib.parse import urlsplit
 
 from coopnode.common.config import NodeConfig
 from coopnode.common.environment import Environment
+from coopnode.common.https_config import HTTPS_AUTO
 from coopnode.node.doctor.models import CheckResult, error_result, note_result, ok_result
 
 TIMEOUT_S = 5.0
@@ -25,6 +26,7 @@ MAX_PEERS = 3
 MAX_RESPONSE_BYTES = 256 * 1024
 CERTIFICATE_WARNING_MS = 14 * 24 * 3600 * 1000
 """A certificate should be renewed at least this long before it expires."""
+RENEWAL_ADVICE = "Renew the certificate, usually in the reverse proxy in front of this node."
 MAX_CLOCK_SKEW_MS = 2 * 60 * 1000
 """The tolerated difference from peers' clocks."""
 
@@ -41,13 +43,22 @@ class ProbeResult:
 
 
 def check_network(
-    config: NodeConfig, own_id: bytes | None, urls: Iterable[str], env: Environment, *, is_running: bool
+    config: NodeConfig,
+    own_id: bytes | None,
+    urls: Iterable[str],
+    env: Environment,
+    *,
+    is_running: bool,
+    is_confirmed: bool = False,
 ) -> Iterator[CheckResult]:
-    """Probe our public URL (if the node is running) and a few peers."""
+    """Probe our public URL (if the node is running) and a few peers.
+
+    `is_confirmed` means that other members have reached this node directly.
+    """
     if not config.public_url:
-        yield ok_result("address", "This node has no public address and uses outbound connections only.")
+        yield ok_result("address", "No `public_url` is set, so there is none to check.")
     elif is_running:
-        yield from _check_public_url(config.public_url, own_id, env)
+        yield from _check_public_url(config, own_id, env, is_confirmed=is_confirmed)
     if not is_running:
         yield from _check_port(config)
     offsets_ms, tried = [], 0
@@ -86,18 +97,24 @@ def _check_port(config: NodeConfig) -> Iterator[CheckResult]:
             yield note_result("port", message, advice)
 
 
-def _check_public_url(url: str, own_id: bytes | None, env: Environment) -> Iterator[CheckResult]:
+def _check_public_url(
+    config: NodeConfig, own_id: bytes | None, env: Environment, *, is_confirmed: bool
+) -> Iterator[CheckResult]:
+    # The connectivity report covers a certificate that the node manages, whose lifetime may be only a few days.
+    url, is_managed = config.public_url, config.https == HTTPS_AUTO
     try:
         probe = probe_node(url)
     except ssl.SSLCertVerificationError as error:
         message = f"Browsers and other nodes do not trust the certificate of {url}: {error.verify_message}."
-        yield error_result(
-            "certificate", message, "Renew the certificate, usually in the reverse proxy in front of this node."
-        )
+        yield error_result("certificate", message, "Run `coopnode https renew`." if is_managed else RENEWAL_ADVICE)
     except (OSError, HTTPException, ValueError) as error:
         message = f"No node responds at this node's public address {url}: {_describe_error(error)}."
-        advice = "Check the router, firewall and proxy, or correct `public_url` in the settings."
-        yield error_result("address", message, advice)
+        if is_confirmed:
+            advice = "Other members have reached it recently. Many routers do not allow this from inside their network."
+            yield note_result("address", message, advice)
+        else:
+            advice = "Check the router, firewall and proxy, or correct `public_url` in the settings."
+            yield error_result("address", message, advice)
     else:
         if own_id is not None and probe.member != own_id.hex():
             message = f"Another member's node responds at {url}."
@@ -105,16 +122,15 @@ def _check_public_url(url: str, own_id: bytes | None, env: Environment) -> Itera
                 "address", message, "Correct `public_url` in the settings, or the proxy's upstream address."
             )
         else:
-            yield ok_result("address", f"This node is reachable at {url}.")
+            yield ok_result("address", f"This node responds at {url} when called from this machine.")
         if (
-            probe.certificate_expires_ms is not None
+            not is_managed
+            and probe.certificate_expires_ms is not None
             and probe.certificate_expires_ms - env.now_ms() < CERTIFICATE_WARNING_MS
         ):
             days = (probe.certificate_expires_ms - env.now_ms()) // (24 * 3600 * 1000)
             message = f"The certificate of {url} expires in {days} days."
-            yield error_result(
-                "certificate", message, "Renew the certificate, usually in the reverse proxy in front of this node."
-            )
+            yield error_result("certificate", message, RENEWAL_ADVICE)
 
 
 def _describe_error(error: Exception) -> str:

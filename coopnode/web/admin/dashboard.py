@@ -62,7 +62,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await admin.render_page(request, "admin/dashboard.html", build)
 
     async def show_health(request: web.Request) -> web.StreamResponse:
-        """Show peer connections and replication status in non-technical terms."""
+        """Show connectivity and replication status in non-technical terms."""
         report = await connectivity.get_report(node)
         snapshot = peer_status.take_snapshot(node)
         unready_reasons = await request.app[READINESS_KEY].get_unready_reasons()
@@ -78,7 +78,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "warnings": [*unready_reasons, *status.warnings],
                 "faults": status.faults,
                 "restrictions": [*restrictions.throttled, *restrictions.banned],
-                "url": node.context.config.public_url or node.url,
                 "is_hosted": bool(node.context.config.hosting_url),
             }
 

@@ -9,6 +9,7 @@ import asyncio
 import os
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from typing import get_args
 
 import msgspec
 
@@ -19,7 +20,7 @@ from coopnode.common.metrics import MetricFamily
 from coopnode.core.context import NodeContext
 from coopnode.governance.views import GovernanceView
 from coopnode.node.connectivity import report as connectivity
-from coopnode.node.connectivity.models import ConnectivityReport
+from coopnode.node.connectivity.models import BuyerAccessState, ConnectivityReport, PeerAccessState
 from coopnode.node.metric_definitions import ConnectivityMetrics, DatabaseMetrics, NodeMetrics, ProcessMetrics
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.sync import progress
@@ -82,7 +83,7 @@ class MetricsCollector:
             ),
             *_to_metric_families(metrics.database),
             *_to_metric_families(metrics.process),
-            *_to_metric_families(_get_connectivity_metrics(report, node.context.env.now_ms())),
+            *_get_connectivity_series(report, node.context.env.now_ms()),
             MetricFamily(
                 "coopnode_rejected_items_total",
                 "counter",
@@ -117,9 +118,32 @@ def _to_metric_families(metrics: DatabaseMetrics | ProcessMetrics | Connectivity
         )
 
 
-def _get_connectivity_metrics(report: ConnectivityReport, now_ms: int) -> ConnectivityMetrics:
+def _get_connectivity_series(report: ConnectivityReport, now_ms: int) -> Iterator[MetricFamily]:
+    peers, buyers, relay, certificate = report.peer_access, report.buyer_access, report.relay, report.certificate
+    assert peers and buyers and relay and certificate and report.reachable_members, "the node is running"  # noqa: PT018
     since_ms = report.members.cut_off_since_ms
-    return ConnectivityMetrics(cut_off_s=0 if since_ms is None else max(1, now_ms - since_ms) / 1000)
+    metrics = ConnectivityMetrics(
+        cut_off_s=0 if since_ms is None else max(1, now_ms - since_ms) / 1000,
+        reachable_members=report.reachable_members.count,
+        is_public_url_broken=peers.is_public_url_broken,
+        relays=len(peers.relays),
+        relayed_members=len(relay.members),
+        relayed_circuits=relay.circuits,
+        relayed_bytes=relay.bytes_this_month,
+        max_relayed_bytes=relay.max_bytes_per_month,
+        certificate_expiry_s=(certificate.expires_at_ms or 0) / 1000,
+        has_certificate_problem=any(
+            finding.topic == "certificate" and finding.severity == "error" for finding in report.findings
+        ),
+    )
+    yield from _to_metric_families(metrics)
+    for name, help_text, states, current in (
+        ("coopnode_peer_access", "1 for the way in which members reach this node.", PeerAccessState, peers.state),
+        ("coopnode_buyer_access", "1 for the way in which buyers reach this shop.", BuyerAccessState, buyers.state),
+    ):
+        yield MetricFamily(
+            name, "gauge", help_text, [({"state": state}, state == current) for state in get_args(states)]
+        )
 
 
 def _read_database_metrics(tx: Transaction, context: NodeContext) -> DatabaseMetrics:
