@@ -43,7 +43,7 @@ from coopnode.p2p.cut_off import CutOffMonitor
 from coopnode.p2p.dialer import PeerDialer, record_dial_results
 from coopnode.p2p.gossip_service import GossipService, IncomingItem
 from coopnode.p2p.join import poll_for_admission
-from coopnode.p2p.mdns import MdnsDiscovery
+from coopnode.p2p.mdns import MdnsDiscovery, save_hint
 from coopnode.p2p.messaging import recovery
 from coopnode.p2p.messaging.delivery import MessageDeliveryService
 from coopnode.p2p.peer_bans import PeerBanList
@@ -476,7 +476,7 @@ class NodeRuntime:
             task.add_done_callback(self._address_tasks.discard)
 
     async def _save_discovered_address(self, url: str, member_id: bytes) -> None:
-        await self.write(lambda tx: tx.peers.add_address(url, member_id, "zeroconf"))
+        await self.write(save_hint, self.context, self.peer_client.get_policy("zeroconf"), url, member_id)
         if self._dialer is not None:
             self._dialer.wake()
 

@@ -19,6 +19,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.ingest.pipeline import IngestResult, IngestStatus, get_object_id
 from coopnode.core.local_coop_state import get_recorded_identity_id
 from coopnode.core.publisher import PublisherPhase
+from coopnode.p2p.admission import close_unless_admitted, require_latest_key
 from coopnode.p2p.broadcast import GossipBroadcaster
 from coopnode.p2p.connection import NoResponseError, PeerConnection
 from coopnode.p2p.duplicate_nodes import DuplicateNodeDetector
@@ -33,8 +34,6 @@ from coopnode.p2p.sync.retention import find_lagging_heads
 from coopnode.p2p.sync.scheduler import SyncScheduler
 from coopnode.protocol.catalog import head
 from coopnode.protocol.catalog.replica_modes import parse_replica_mode
-from coopnode.protocol.crypto import identity
-from coopnode.protocol.crypto.identity import MemberIdentity
 from coopnode.protocol.errors import InternalError, ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_REQUESTS_IN_FLIGHT, REQUEST_TIMEOUT_MS
 from coopnode.protocol.p2p import messages
@@ -70,8 +69,6 @@ log = logging.getLogger(__name__)
 
 VISIT_IDLE_TIMEOUT_S = 1.0
 """A visit (a connection for a single exchange) ends once the peer has sent no request for this long."""
-ADMISSION_TIMEOUT_S = 60.0
-"""How long a connection may stay open before the peer is confirmed as a member."""
 IncomingItem = tuple[ItemKind, bytes]
 
 
@@ -179,12 +176,15 @@ class GossipService:
         return connection
 
     def get_connections(self) -> dict[bytes, PeerConnection]:
-        """Return the open connections by member ID."""
+        """Return the open connections to current members, by ID. Anyone can authenticate with a new identity."""
         return {
             connection.peer: connection
             for connection in self.connections
-            if connection.peer is not None and connection.is_open
+            if connection.peer is not None and connection.is_open and self._is_member(connection)
         }
+
+    def _is_member(self, connection: PeerConnection) -> bool:
+        return connection.peer is not None and self._context.require_membership().roster.is_member(connection.peer)
 
     async def sync_with_peer(self, connection: PeerConnection) -> bool:
         """Catch up with a peer; return whether the exchange completed."""
@@ -198,10 +198,16 @@ class GossipService:
         return connection.is_open
 
     async def broadcast_status(self) -> None:
-        """Tell all peers our latest governance block, after a new one was finalized."""
-        for peer, connection in self.get_connections().items():
-            if connection in self.broadcaster:
-                connection.send(await self._host.read(build_status, self._context, peer))
+        """Tell all peers our latest governance block, and revoke the admission of those that it removed."""
+        admitted = [connection for connection in self.connections if connection in self.broadcaster]
+        for connection in admitted:
+            if not self._is_member(connection):  # stays connected just long enough to fetch that block
+                self.broadcaster.remove(connection)
+                connection.admitted.clear()
+                self._spawn(close_unless_admitted(connection), "revoke admission")
+        for connection in admitted:
+            assert connection.peer is not None
+            connection.send(await self._host.read(build_status, self._context, connection.peer))
 
     async def stop(self) -> None:
         """Close all connections and cancel their tasks."""
@@ -231,7 +237,7 @@ class GossipService:
     ) -> None:
         match event:
             case SessionOpened():
-                self._spawn(self._on_opened(connection, event), "open")
+                self._on_opened(connection, event)
             case MessageReceived():
                 await self._on_message(connection, event.message)
             case PeerUnresponsive():
@@ -248,35 +254,33 @@ class GossipService:
         for other in self.connections - {connection}:
             other.probe()
 
-    async def _on_opened(self, connection: PeerConnection, opened: SessionOpened) -> None:
-        """Send our status to an authenticated peer and wait until it is confirmed as a member."""
+    def _on_opened(self, connection: PeerConnection, opened: SessionOpened) -> None:
+        """Record who the peer is, before any of its further messages is handled."""
         try:
-            self._check_identity(opened.identity)
+            require_latest_key(self._context.require_membership(), opened.identity)
             self._host.peer_bans.require_not_banned(opened.identity.member_id)
         except ProtocolError as rejection:
             connection.close(rejection.reason, rejection.detail)
             return
         connection.peer, connection.instance = opened.identity.member_id, opened.instance
         connection.opened_ms = self._context.env.now_ms()
-        if connection.peer == self._context.member_id:
+        self._spawn(self._start_admission(connection, connection.peer), "open")
+
+    async def _start_admission(self, connection: PeerConnection, peer: bytes) -> None:
+        """Send our status to an authenticated peer and wait until it is confirmed as a member."""
+        if peer == self._context.member_id:
             await self._host.halt_publishing(
                 "another node of this member answered a connection from this one", connection.instance
             )
             return
-        if connection.url is not None and not connection.is_circuit:  # circuit URLs last only as long as a reservation
-            self.verified_addresses.append((connection.url, connection.peer))
-        connection.send(await self._host.read(build_status, self._context, connection.peer))
-        try:
-            async with asyncio.timeout(ADMISSION_TIMEOUT_S):
-                await connection.admitted.wait()
-        except TimeoutError:
-            connection.close(RejectionReason.TIMED_OUT, "the peer did not send its status")
+        connection.send(await self._host.read(build_status, self._context, peer))
+        await close_unless_admitted(connection)
 
     async def _on_message(self, connection: PeerConnection, message: messages.WireMessage) -> None:
         match message:
             case StatusMessage():
                 self._spawn(self._on_status(connection, message), "status")
-            case PushMessage():
+            case PushMessage() if self._is_member(connection):  # catch-up covers what a new member pushes too early
                 await self._ingest_received(
                     connection, ReceivedItems(message.identities, message.statements, message.heads), pushed=True
                 )
@@ -302,12 +306,14 @@ class GossipService:
                 await self._fetch_blocks(connection)
             if connection.admitted.is_set():
                 return  # not the initial status, only the announcement of a block
-            if not self._context.require_membership().roster.is_member(connection.peer):
+            if not self._is_member(connection):
                 if self._context.require_membership().roster.slot < status.slot:
                     connection.close(None, "could not catch up with the chain")
                 else:
                     connection.close(RejectionReason.NOT_MEMBER, "this member is not on the local roster")
                 return
+            if connection.url is not None and not connection.is_circuit:  # a circuit URL ends with its reservation
+                self.verified_addresses.append((connection.url, connection.peer))
             if not await self.duplicate_detector.resolve_duplicates(
                 connection, [other for other in self.connections if other in self.broadcaster]
             ):
@@ -455,20 +461,6 @@ class GossipService:
             await self._fetch_blocks(connection)
         except (NoResponseError, ProtocolError) as error:
             log.debug("Cannot fetch blocks from %r to resolve an unknown author: %s", connection, error)
-
-    def _check_identity(self, peer_identity: MemberIdentity) -> None:
-        """Reject a peer that authenticates with a key that its member has replaced, since it may be stolen."""
-        known_identity = self._context.require_membership().get_identity(peer_identity.member_id)
-        if known_identity is None:
-            return
-        recorded_id = get_recorded_identity_id(self._context.require_membership().roster, peer_identity.member_id)
-        if (
-            identity.resolve_identity(
-                {*known_identity.log, *peer_identity.log}, peer_identity.member_id, recorded_id
-            ).current.key
-            != peer_identity.current.key
-        ):
-            raise ProtocolError(RejectionReason.BAD_SIGNATURE, "the session key is not the member's latest key")
 
     def _spawn(self, coroutine: Coroutine[Any, Any, Any], name: str) -> None:
         if self._is_stopped:  # connections emit buffered events until they close, when the database may be closed

@@ -157,7 +157,7 @@ async def _fetch_public_genesis(client: PeerClient, address: PeerAddressRow) -> 
     This is the only request to a node outside the tunnel. It reveals nothing that is not public, and the caller must
     not trust the response. Raises PeerRequestError.
     """
-    policy = client.get_policy(address)
+    policy = client.get_policy(address.source)
     try:
         policy.check_url(address.url)
         async with (

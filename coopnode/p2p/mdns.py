@@ -1,7 +1,7 @@
 """Peer discovery on the local network with mDNS/DNS-SD (zeroconf).
 
-Discovered addresses are only hints. If multicast is unavailable, the node logs that once and uses its other address
-sources.
+Anyone on the local network can announce any address for any member, so discovered addresses are only hints. If
+multicast is unavailable, the node logs that once and uses its other address sources.
 """
 
 from __future__ import annotations
@@ -16,10 +16,16 @@ import ifaddr
 from zeroconf import InterfaceChoice, IPVersion, ServiceStateChange, Zeroconf
 from zeroconf.asyncio import AsyncServiceBrowser, AsyncServiceInfo, AsyncZeroconf
 
+from coopnode.core.context import NodeContext
+from coopnode.p2p.address_policy import AddressNotAllowedError, AddressPolicy
+from coopnode.storage import Transaction
+
 log = logging.getLogger(__name__)
 
 SERVICE_TYPE = "_coopnode._tcp.local."
 RESOLVE_TIMEOUT_MS = 3_000
+MAX_HINTS_PER_MEMBER = 8
+"""Unconfirmed addresses kept for one member. All IDs that are not on the roster count as one member."""
 
 
 class MdnsDiscovery:
@@ -105,3 +111,27 @@ def parse_advertised_member(properties: dict[str, str | None], coop_prefix: str)
     except ValueError:
         return None
     return member_id if properties.get("coop") == coop_prefix and len(member_id) == 20 else None
+
+
+def save_hint(tx: Transaction, context: NodeContext, policy: AddressPolicy, url: str, member_id: bytes) -> None:
+    """Store an announced address if *policy* allows it. It can replace other hints, but no other address."""
+    try:
+        policy.check_url(url)
+    except AddressNotAllowedError as error:
+        # Storing it would subject a member's public URL to the policy for mDNS, which forbids dialing it.
+        log.debug("Ignoring %s from mDNS: %s", url, error)
+        return
+    addresses = tx.peers.list_addresses()
+    if any(address.url == url and not address.is_hint for address in addresses):
+        return
+    members = set(context.require_membership().roster.current)
+    rivals = [
+        address.url
+        for address in addresses
+        if address.is_hint
+        and address.url != url
+        and (address.member_id == member_id if member_id in members else address.member_id not in members)
+    ]
+    for evicted_url in context.env.shuffle(rivals)[MAX_HINTS_PER_MEMBER - 1 :]:
+        tx.peers.delete_address(evicted_url)
+    tx.peers.add_address(url, member_id, "zeroconf")

@@ -106,7 +106,10 @@ class _TunnelConnector(aiohttp.BaseConnector):
     """A pool of tunnels."""
 
     async def _create_connection(
-        self, req: aiohttp.ClientRequest, traces: list[Trace], timeout: aiohttp.ClientTimeout
+        self,
+        req: aiohttp.ClientRequest,
+        traces: list[Trace],
+        timeout: aiohttp.ClientTimeout,  # noqa: ASYNC109  # aiohttp's signature; the caller enforces it
     ) -> ResponseHandler:
         protocol = self._factory()
         await _open_tunnel.get()(protocol)
@@ -135,9 +138,9 @@ class PeerClient:
         """Close the client."""
         await self.close()
 
-    def get_policy(self, address: PeerAddressRow) -> AddressPolicy:
-        """Return the address policy that applies to *address*."""
-        return get_address_policy(parse_address_source(address.source), self.own_url, self.invitation_urls)
+    def get_policy(self, source: str) -> AddressPolicy:
+        """Return the address policy for addresses from *source*, a label as in `PeerAddressRow`."""
+        return get_address_policy(parse_address_source(source), self.own_url, self.invitation_urls)
 
     async def close(self) -> None:
         """Close all tunnels. Later requests fail."""
@@ -156,11 +159,11 @@ class PeerClient:
     ) -> TunnelResponse:
         """Send a request to each of a member's addresses in turn and return the first response with status 200.
 
-        Raises the PeerRequestError of the last address. See `request` for the other arguments.
+        Unconfirmed mDNS addresses come last. Raises the last PeerRequestError. See `request` for the arguments.
         """
         coop_id = self._context.require_membership().coop_id
         last_error: PeerRequestError = PeerUnreachableError("the node has no known address")
-        for address in addresses:
+        for address in sorted(addresses, key=lambda address: address.is_hint):
             try:
                 target = TunnelTarget(address, coop_id, member_id)
                 return (await self.request(target, path, body, max_bytes=max_bytes, timeout_s=timeout_s)).require_ok()
@@ -230,7 +233,7 @@ class PeerClient:
 
     async def _open_tunnel(self, target: TunnelTarget, protocol: asyncio.Protocol) -> None:
         """Dial *target*, check who answers, and connect *protocol* to the channel."""
-        url, policy = target.address.url, self.get_policy(target.address)
+        url, policy = target.address.url, self.get_policy(target.address.source)
         policy.check_url(url)
         async with AsyncExitStack() as resources:
             client = await resources.enter_async_context(open_client(policy, self._lookup))

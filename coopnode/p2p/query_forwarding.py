@@ -217,7 +217,7 @@ class QueryForwarder:
             return []
         by_member: dict[bytes, list[PeerAddressRow]] = {}
         counts: Counter[tuple[bytes | None, bool]] = Counter()
-        for address in addresses:
+        for address in sorted(addresses, key=lambda address: address.is_hint):
             group = address.member_id, is_circuit_url(address.url)  # outdated direct URLs must not displace circuits
             counts[group] += 1
             if address.member_id is not None and counts[group] <= MAX_URLS_PER_NODE:

@@ -32,7 +32,7 @@ async def tunnel_session(
     coop_id = context.require_membership().coop_id
 
     class Connector(aiohttp.BaseConnector):
-        async def _create_connection(self, req: Any, traces: Any, timeout: Any) -> ResponseHandler:
+        async def _create_connection(self, *_: Any, **__: Any) -> ResponseHandler:
             socket = await dial_channel(outer, url, coop_id, ChannelService.HTTP, context.env)
             await socket.receive()
             protocol = self._factory()

@@ -17,6 +17,11 @@ class PeerAddressRow:
     source: str
     last_seen_ms: int
 
+    @property
+    def is_hint(self) -> bool:
+        """Whether the address comes from mDNS, where anyone can announce one, and no member has answered there yet."""
+        return self.source == "zeroconf" and not self.last_seen_ms
+
 
 class PeerTable:
     """Access to the `peer_addresses` and `peer_cursors` tables."""
@@ -34,6 +39,10 @@ class PeerTable:
             " ELSE excluded.source END",
             (url, member_id, source),
         )
+
+    def delete_address(self, url: str) -> None:
+        """Delete a stored URL."""
+        self._connection.execute("DELETE FROM peer_addresses WHERE url = ?", (url,))
 
     def record_handshake(self, url: str, member_id: bytes, now_ms: int) -> None:
         """Record that *member_id* authenticated at *url*."""

@@ -114,7 +114,8 @@ def create_cache_middleware(node: NodeRuntime, cache: ResponseCache) -> Middlewa
 
     @web.middleware
     async def serve_cached(request: web.Request, handler: Handler) -> web.StreamResponse:
-        if not is_cacheable_request(request):
+        # The tunnel shares this cache with the public port, but has fewer routes.
+        if request.match_info.http_exception is not None or not is_cacheable_request(request):
             return await handler(request)
         language = "" if responses.is_api_request(request) else templates.get_request_language(request)
         key = request.rel_url.raw_path_qs, request.headers.get(hdrs.ACCEPT, ""), language

@@ -304,6 +304,84 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
+        "coopnode/p2p/peer_client.py",
+        (
+            "        elif proof.member_id != target.listener:",
+            "        elif False:",
+            "unit/p2p/test_peer_client.py::test_request_is_not_sent_to_another_member",
+        ),
+        (
+            "            if not membership.roster.is_member(proof.member_id):",
+            "            if False:",
+            "unit/p2p/test_peer_client.py::test_invitation_is_sent_only_to_a_member",
+        ),
+        (
+            "() if known is None else known.log",
+            "()",
+            "unit/p2p/test_peer_client.py::test_tunnel_is_reused_until_the_listeners_key_is_replaced",
+        ),
+    ),
+    *_in_file(
+        "coopnode/protocol/p2p/tunnel.py",
+        (
+            "    signing.verify_object(signed, TUNNEL_DOMAIN, coop_id, listener.current.key)",
+            "    pass",
+            "unit/p2p/test_peer_client.py::test_attacker_in_the_middle_cannot_pass_on_the_proof",
+        ),
+    ),
+    *_in_file(
+        "coopnode/p2p/join.py",
+        (
+            "        if not context.database.read(_has_signed_for, context, coop_id):",
+            "        if False:",
+            "unit/p2p/test_peer_client.py::test_chain_is_restored_only_for_the_coop_that_we_signed_for",
+        ),
+    ),
+    *_in_file(
+        "coopnode/p2p/mdns.py",
+        (
+            "    if any(address.url == url and not address.is_hint for address in addresses):",
+            "    if False:",
+            "unit/p2p/test_mdns.py::test_announcements_cannot_displace_known_addresses_or_fill_the_table",
+        ),
+    ),
+    *_in_file(
+        "coopnode/p2p/gossip_service.py",
+        (
+            "connection.is_open and self._is_member(connection)",
+            "connection.is_open",
+            "unit/p2p/test_admission.py::test_stranger_is_not_synced_with_and_cannot_push",
+        ),
+        (
+            "                connection.admitted.clear()",
+            "                pass",
+            "unit/p2p/test_admission.py::test_member_that_leaves_loses_its_open_connection",
+        ),
+    ),
+    *_in_file(
+        "coopnode/web/tunnel_server.py",
+        (
+            " and route.resource.canonical in SHARED_PATHS",
+            ' and "{" not in route.resource.canonical',
+            "unit/web/test_tunnel_server.py::test_tunnel_serves_only_what_peers_need",
+        ),
+        (
+            "route.path, reject_plaintext)",
+            "route.path, route.handler)",
+            "unit/web/test_tunnel_server.py::test_messages_and_applications_are_rejected_in_plaintext",
+        ),
+        (
+            "        app[IS_TUNNEL_KEY] = True",
+            "        pass",
+            "unit/web/test_tunnel_server.py::test_rate_limit_applies_to_the_real_client_or_the_relay",
+        ),
+        (
+            'server(), client or "")',
+            "server())",
+            "unit/web/test_tunnel_server.py::test_tunnels_beyond_a_clients_limit_are_closed",
+        ),
+    ),
+    *_in_file(
         "coopnode/p2p/messaging/recovery.py",
         (
             'LAST_COUNTED_KEY = "last_counted_message"',

@@ -10,6 +10,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+import aiohttp
 import pytest
 import pytest_asyncio
 
@@ -96,14 +97,13 @@ async def test_nodes_converge_and_offline_node_catches_up(cluster: LiveCluster) 
 
 async def test_simultaneous_dials_leave_one_connection(cluster: LiveCluster) -> None:
     anna, bert = await cluster.create_coop("anna", "bert")
-    client = anna.node._client
-    assert client is not None
 
     async def connect(source: LiveNode, other: LiveNode) -> None:
         context, url = source.node.context, other.node.url
         coop_id = context.require_membership().coop_id
-        socket = await dial_channel(client, url, coop_id, ChannelService.GOSSIP, context.env)
-        await source.node.gossiper.run_connection(socket, url=url)
+        async with aiohttp.ClientSession() as client:
+            socket = await dial_channel(client, url, coop_id, ChannelService.GOSSIP, context.env)
+            await source.node.gossiper.run_connection(socket, url=url)
 
     calls = [
         asyncio.create_task(connect(source, other)) for source, other in ((anna, bert), (bert, anna)) for _ in range(2)

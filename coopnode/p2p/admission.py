@@ -1,0 +1,32 @@
+"""Checks between a gossip session's handshake and the peer's admission as a member."""
+
+from __future__ import annotations
+
+import asyncio
+
+from coopnode.core.local_coop_state import CoopMembership, get_recorded_identity_id
+from coopnode.p2p.connection import PeerConnection
+from coopnode.protocol.crypto.identity import MemberIdentity, resolve_identity
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+
+ADMISSION_TIMEOUT_S = 60.0
+"""How long a connection may stay open before the peer is confirmed as a member."""
+
+
+def require_latest_key(membership: CoopMembership, peer: MemberIdentity) -> None:
+    """Raise ProtocolError (bad_signature) if the peer's member has replaced the key it used, which may be stolen."""
+    known = membership.get_identity(peer.member_id)
+    if known is None:
+        return
+    recorded_id = get_recorded_identity_id(membership.roster, peer.member_id)
+    if resolve_identity({*known.log, *peer.log}, peer.member_id, recorded_id).current.key != peer.current.key:
+        raise ProtocolError(RejectionReason.BAD_SIGNATURE, "the session key is not the member's latest key")
+
+
+async def close_unless_admitted(connection: PeerConnection) -> None:
+    """Wait until the peer is admitted, and close the connection if that takes too long."""
+    try:
+        async with asyncio.timeout(ADMISSION_TIMEOUT_S):
+            await connection.admitted.wait()
+    except TimeoutError:
+        connection.close(RejectionReason.TIMED_OUT, "the peer did not send its status")

@@ -1,0 +1,34 @@
+"""A completed handshake alone earns a peer nothing: it must be on the roster, and stay there."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from coopnode.governance.members.rpc_schemas import LeaveCoop
+from coopnode.protocol.p2p.messages import PingMessage, PongMessage, PushMessage
+from tests.support.network import connect_peer, honest_responder, run_cluster, wait_until
+from tests.support.rpc import rpc
+
+
+async def test_stranger_is_not_synced_with_and_cannot_push(tmp_path: Path) -> None:
+    async with run_cluster(tmp_path) as cluster:
+        (anna,) = await cluster.create_coop("anna")
+        stranger = (await cluster.start("mallory")).context
+        bundle = anna.context.database.read(lambda tx: tx.blocks.get_genesis())
+        assert bundle is not None
+        stranger.write(stranger.import_genesis, bundle, anna.context.require_membership().coop_id)
+        async with connect_peer(stranger, anna, honest_responder(stranger), send_status=False) as peer:
+            await peer.send(PushMessage([bytes(100)], [], []), PingMessage(1))
+            await wait_until(lambda: peer.get_received(PongMessage) or peer.closed, "for the pong")
+            assert anna.node.get_connections() == {}, "anti-entropy sends its items to any of these"
+            assert (peer.closed, anna.get_rejections()) == (None, {})
+
+
+async def test_member_that_leaves_loses_its_open_connection(tmp_path: Path) -> None:
+    async with run_cluster(tmp_path) as cluster:
+        anna, bert = await cluster.create_coop("anna", "bert")
+        broadcaster = anna.node.gossiper.broadcaster
+        await wait_until(lambda: any(connection in broadcaster for connection in anna.get_open_connections()))
+        await bert.run_operation(rpc(LeaveCoop))
+        await wait_until(lambda: not bert.context.is_member, "for bert to learn of the block")
+        await wait_until(lambda: not anna.get_open_connections(), "for the connection to close")
