@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-import contextlib
-import socket
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Any
 
 import pytest
 import pytest_asyncio
@@ -14,7 +12,9 @@ import pytest_asyncio
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.core.context import NodeContext, open_context
-from coopnode.governance.rpc_schemas import CommentOnProposal, CreateProposal
+from coopnode.core.post_commit import PostCommit
+from coopnode.governance.rpc_schemas import CreateProposal
+from coopnode.governance.service import add_comment
 from coopnode.p2p import connection as p2p_connection
 from coopnode.p2p.connection import SEND_HIGH_WATER_BYTES, PeerConnection
 from coopnode.protocol.limits import MAX_COMMENTS, MAX_REQUESTS_IN_FLIGHT, MAX_RESPONSE_BYTES, MIB
@@ -24,14 +24,21 @@ from coopnode.protocol.p2p.messages import (
     PingMessage,
     PongMessage,
     ReconcileRequest,
-    encode_wire_message,
 )
+from coopnode.protocol.p2p.session import MESSAGE_OVERHEAD_BYTES
+from coopnode.storage import Transaction
 from tests.support.network import LiveNode, ScriptedPeer, connect_peer, honest_responder, run_cluster, wait_until
 from tests.support.rpc import rpc
 
 REQUEST_COUNT = 2 * MAX_REQUESTS_IN_FLIGHT
 """The maximum number of pending requests a node accepts."""
 TEXT = "x" * 8_000
+MAX_BACKLOG_BYTES = SEND_HIGH_WATER_BYTES + 3 * MAX_RESPONSE_BYTES
+"""Two responses may be in progress when a third fills the buffer."""
+
+
+def post_comment(tx: Transaction, context: NodeContext, poll: str) -> tuple[None, PostCommit]:
+    return None, add_comment(tx, context, bytes.fromhex(poll), TEXT)
 
 
 @pytest_asyncio.fixture
@@ -39,10 +46,10 @@ async def node_and_peer(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Asyn
     """Yield a node with more data than fits in one response, and the context of an offline member."""
     async with run_cluster(tmp_path) as cluster:
         anna, bert = await cluster.create_coop("anna", "bert")
-        for number in range(2 * MAX_RESPONSE_BYTES // len(TEXT)):
+        for number in range(MAX_RESPONSE_BYTES // len(TEXT) + 10):
             if number % MAX_COMMENTS == 0:
                 poll = (await anna.run_operation(rpc(CreateProposal), title=f"{number}", window_ms=3_600_000))["id"]
-            await anna.run_operation(rpc(CommentOnProposal), proposal=poll, text=TEXT)
+            await anna.run_operation(post_comment, poll=poll)
         await wait_until(lambda: anna.get_frontier() == bert.get_frontier(), "for convergence")
         await cluster.stop("bert")
         context, lock = open_context(DataDirectory(cluster.path / "bert"), Environment(), None)
@@ -53,23 +60,37 @@ async def node_and_peer(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Asyn
         lock.release()
 
 
-def shrink_send_buffer(anna: LiveNode) -> PeerConnection:
-    """Shrink the kernel send buffer so that the backlog stays visible in the application."""
+@contextmanager
+def stalled_writes(anna: LiveNode) -> Iterator[None]:
+    """Give the node's sockets the signal that asyncio gives when the peer has stopped reading.
+
+    Merely not reading is unreliable, because the kernel may grow its buffers until they hold all responses.
+    """
+    assert anna.runner.server is not None
+    protocols = anna.runner.server.connections
+    for protocol in protocols:
+        assert protocol.transport is not None
+        protocol.transport.set_write_buffer_limits(high=2**30)  # so that asyncio does not signal as well
+        protocol.pause_writing()
+    try:
+        yield
+    finally:
+        for protocol in protocols:
+            if protocol.writing_paused:
+                protocol.resume_writing()
+
+
+async def wait_for_admission(peer: ScriptedPeer, anna: LiveNode) -> PeerConnection:
+    """Return the node's connection to the peer once the node has started to catch up with it."""
+    await wait_until(
+        lambda: peer.get_received(ChangesRequest) or peer.get_received(ReconcileRequest), "for the node's first request"
+    )
     (connection,) = anna.get_open_connections()
-    raw: Any = connection._socket.get_extra_info("socket")
-    raw.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 65_536)
     return connection
 
 
-async def request_without_reading(peer: ScriptedPeer, anna: LiveNode, count: int) -> PeerConnection:
-    connection = shrink_send_buffer(anna)
-    peer.reading.clear()
+async def request_full_responses(peer: ScriptedPeer, count: int) -> None:
     await peer.send_requests(*[ChangesRequest(0, bytes(8), 0, bytes(32))] * count)
-    return connection
-
-
-async def skip_pacing(_: PeerConnection) -> None:
-    """Read the next message without delay."""
 
 
 def count_full_responses(peer: ScriptedPeer) -> int:
@@ -89,21 +110,19 @@ async def test_send_buffer_is_bounded_and_drains_when_peer_reads(
     before = PeerConnection._update_backpressure
     monkeypatch.setattr(PeerConnection, "_update_backpressure", record_peak)
     async with connect_peer(context, anna, honest_responder(context)) as peer:
-        await wait_until(
-            lambda: peer.get_received(ChangesRequest) or peer.get_received(ReconcileRequest),
-            "for the node's first request",
-        )
-        connection = await request_without_reading(peer, anna, REQUEST_COUNT)
-        await wait_until(lambda: connection.is_full, "for a full send buffer")
-        gate = anna.node.gossiper.request_limiter
-        await wait_until(lambda: (gate._active, gate.queued_count) == (0, 0), "for the limiter to drain")
-        assert connection.unsent_bytes < SEND_HIGH_WATER_BYTES + 3 * MAX_RESPONSE_BYTES
-        assert anna.node.gossiper._pending_requests[connection] > 0, "the remaining responses are not built yet"
-        peer.reading.set()
+        connection = await wait_for_admission(peer, anna)
+        limiter, pending = anna.node.gossiper.request_limiter, anna.node.gossiper._pending_requests
+        with stalled_writes(anna):
+            await request_full_responses(peer, REQUEST_COUNT)
+            await wait_until(lambda: connection.is_full, "for a full send buffer")
+            await wait_until(
+                lambda: (limiter._active, limiter.queued_count) == (0, 0) and pending[connection] >= REQUEST_COUNT - 3,
+                "for the remaining requests to wait outside the limiter",
+            )
+            assert connection.unsent_bytes < MAX_BACKLOG_BYTES
         await wait_until(lambda: count_full_responses(peer) == REQUEST_COUNT, "for all responses")
         assert peer.closed is None
-    # Two responses may be in progress when the third fills the buffer.
-    assert peaks[-1] < SEND_HIGH_WATER_BYTES + 3 * MAX_RESPONSE_BYTES < 32 * MIB
+    assert peaks[-1] < MAX_BACKLOG_BYTES < 32 * MIB
 
 
 async def test_send_buffer_grows_without_limit_if_bound_is_disabled(
@@ -113,35 +132,30 @@ async def test_send_buffer_grows_without_limit_if_bound_is_disabled(
     anna, context = node_and_peer
     monkeypatch.setattr(p2p_connection, "SEND_HIGH_WATER_BYTES", 10**9)
     async with connect_peer(context, anna, honest_responder(context)) as peer:
-        await wait_until(
-            lambda: peer.get_received(ChangesRequest) or peer.get_received(ReconcileRequest),
-            "for the node's first request",
-        )
-        connection = await request_without_reading(peer, anna, REQUEST_COUNT)
-        await wait_until(
-            lambda: connection.unsent_bytes > SEND_HIGH_WATER_BYTES + 3 * MAX_RESPONSE_BYTES,
-            "for the buffer to exceed the bound",
-        )
+        connection = await wait_for_admission(peer, anna)
+        with stalled_writes(anna):
+            await request_full_responses(peer, REQUEST_COUNT)
+            await wait_until(
+                lambda: connection.unsent_bytes > REQUEST_COUNT * MAX_RESPONSE_BYTES > MAX_BACKLOG_BYTES,
+                "for all responses to be buffered",
+            )
 
 
 async def test_peer_that_floods_without_reading_is_disconnected(
     node_and_peer: tuple[LiveNode, NodeContext], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     anna, context = node_and_peer
-    monkeypatch.setattr(p2p_connection, "MAX_UNSENT_BYTES", SEND_HIGH_WATER_BYTES + 3 * MAX_RESPONSE_BYTES)
+    pong_count = 200
     async with connect_peer(context, anna, honest_responder(context)) as peer:
-        await wait_until(
-            lambda: peer.get_received(ChangesRequest) or peer.get_received(ReconcileRequest),
-            "for the node's first request",
-        )
-        connection = await request_without_reading(peer, anna, 4)
-        # With pacing, the pings would be read so slowly that the kernel could buffer all the pongs.
-        monkeypatch.setattr(connection, "_pace", skip_pacing)
-        await wait_until(lambda: connection.is_full, "for a full send buffer")
-        ping = encode_wire_message(PingMessage(1))
-        with contextlib.suppress(ConnectionError):  # the connection may close while sending
-            while connection.is_open:
-                await peer.send_bytes(ping)
+        connection = await wait_for_admission(peer, anna)
+        with stalled_writes(anna):
+            await request_full_responses(peer, 1)
+            await wait_until(lambda: connection.is_full, "for a full send buffer")
+            limit = connection.unsent_bytes + pong_count * MESSAGE_OVERHEAD_BYTES
+            monkeypatch.setattr(p2p_connection, "MAX_UNSENT_BYTES", limit)
+            with suppress(ConnectionError):  # the connection may close while sending
+                await peer.send(*map(PingMessage, range(2 * pong_count)))
+            await wait_until(lambda: not connection.is_open, "for the disconnection")
     await wait_until(lambda: anna.get_rejections().get("too_many") == 1, "for the rejection count")
 
 
