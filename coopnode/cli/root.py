@@ -12,6 +12,7 @@ import click
 
 from coopnode.cli.command_index import ENTRIES, TOPICS, LazyCommands
 from coopnode.cli.errors import report_errors
+from coopnode.common.garbage_collector import reduce_collections
 
 if TYPE_CHECKING:
     from click.shell_completion import CompletionItem
@@ -39,6 +40,7 @@ class RootGroup(click.Group):
 
     def main(self, *args: Any, **kwargs: Any) -> Any:
         """Run the CLI, replacing characters that the terminal cannot encode."""
+        reduce_collections()
         for stream in (sys.stdout, sys.stderr):
             reconfigure = getattr(stream, "reconfigure", None)
             if reconfigure is not None:

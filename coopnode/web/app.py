@@ -7,7 +7,6 @@ The routes defined here skip Host, Origin and cookie checks. Most are public and
 from __future__ import annotations
 
 import asyncio
-import gc
 from collections.abc import Awaitable, Callable
 from functools import partial
 
@@ -15,6 +14,7 @@ from aiohttp import web
 from aiohttp.typedefs import Middleware
 
 from coopnode.catalog.queries import CatalogCache
+from coopnode.common.garbage_collector import reduce_collections
 from coopnode.common.https_config import HTTPS_AUTO
 from coopnode.core import high_water_mark
 from coopnode.core.context import NodeContext
@@ -162,9 +162,7 @@ async def serve(
 
     Returns the still-open listener if the node should restart, otherwise None.
     """
-    # Replication allocates millions of short-lived, acyclic lists and dicts. At the default threshold of 700 the
-    # garbage collector would keep scanning them for nothing.
-    gc.set_threshold(20_000, 20, 50)
+    reduce_collections()
     node, shutdown = NodeRuntime(context), ShutdownController()
     worker_pool, supervisor = WorkerPool(node), TenantSupervisor(context.data_dir, context.env)
     runner = create_runner(node, worker_pool, supervisor, shutdown_timeout_s=SHUTDOWN_TIMEOUT_S)

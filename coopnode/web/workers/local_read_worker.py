@@ -7,7 +7,6 @@ changes on stdin. It exits when stdin closes, so it never outlives the node.
 from __future__ import annotations
 
 import asyncio
-import gc
 import logging
 import signal
 import sys
@@ -22,6 +21,7 @@ from coopnode.common import config as config_module
 from coopnode.common import logging as logging_module
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
+from coopnode.common.garbage_collector import reduce_collections
 from coopnode.core.context import NodeContext
 from coopnode.core.keystore import MemberKeys
 from coopnode.node.runtime import NodeRuntime
@@ -99,7 +99,7 @@ async def follow_node(node: NodeRuntime, pipe: asyncio.StreamReader) -> None:
 
 async def run_worker() -> None:
     """Serve requests until the node exits."""
-    gc.set_threshold(20_000, 20, 50)
+    reduce_collections()
     loop = asyncio.get_running_loop()
     loop.add_signal_handler(signal.SIGINT, lambda: None)  # Ctrl-C also reaches the node, which stops its workers
     pipe = asyncio.StreamReader()

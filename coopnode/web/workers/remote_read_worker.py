@@ -8,7 +8,6 @@ loses none.
 from __future__ import annotations
 
 import asyncio
-import gc
 import logging
 import shutil
 import signal
@@ -28,6 +27,7 @@ from coopnode.common.config import NodeConfig
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
+from coopnode.common.garbage_collector import reduce_collections
 from coopnode.core.context import NodeContext
 from coopnode.core.keystore import MemberKeys
 from coopnode.node.runtime import NodeRuntime
@@ -187,7 +187,7 @@ def create_app(worker: RemoteWorker) -> web.Application:
 
 async def serve(data_dir: DataDirectory, config: NodeConfig, node_url: str, on_ready: Callable[[str], None]) -> None:
     """Run a worker until it is stopped. Raises NodeError or StorageError on a fatal error."""
-    gc.set_threshold(20_000, 20, 50)
+    reduce_collections()
     worker = await asyncio.to_thread(RemoteWorker, data_dir, config, node_url)
     runner = create_limited_runner(create_app(worker), config, worker.node.context.env, SHUTDOWN_TIMEOUT_S)
     await runner.setup()

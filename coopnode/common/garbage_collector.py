@@ -1,0 +1,14 @@
+"""Garbage collector settings for coopnode's processes."""
+
+from __future__ import annotations
+
+import gc
+
+
+def reduce_collections() -> None:
+    """Make the cyclic garbage collector run less often. Call it early, before importing most modules.
+
+    Imports create many long-lived objects, and replication millions of acyclic lists and dicts. At the default
+    threshold of 700 allocations, the collector would keep scanning them for nothing.
+    """
+    gc.set_threshold(20_000, 20, 50)
