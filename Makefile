@@ -18,6 +18,10 @@ export PYTHONDONTWRITEBYTECODE :=
 
 BIN := $(VENV)/bin
 PYTEST := $(BIN)/python -m pytest
+# Work stealing keeps all workers busy to the end, although a few tests take far longer than the rest.
+PARALLEL := --numprocesses=$(WORKERS) --dist=worksteal $(if $(CI),--durations=25)
+# A test that runs at low priority may get no CPU time for minutes.
+BATCH_TIMEOUT := --timeout=1500
 PROTOCOL_TESTS := tests/unit/protocol tests/conformance/vectors
 
 .PHONY: help
@@ -63,11 +67,23 @@ run: $(VENV)/installed-runtime ## run your own node (ARGS='--port 8421')
 
 .PHONY: test
 test: lint typecheck ## lint, types, fast unit tests, test vectors and a few end-to-end tests
-	$(PYTEST) --numprocesses=$(WORKERS) -m 'not slow and not long' $(ARGS)
+	$(PYTEST) $(PARALLEL) -m 'not slow and not long' $(ARGS)
 
+# Tests of real processes mostly wait. The batch tests use that idle time, at a priority too low to delay them.
 .PHONY: test-all
-test-all: coverage ## the tests that `make test` leaves out, including protocol coverage (half an hour)
-	$(PYTEST) --numprocesses=$(WORKERS) -m 'slow and not long' $(PROTOCOL_TESTS:%=--ignore=%) $(ARGS)
+test-all: venv ## the tests that `make test` leaves out, including protocol coverage (20 minutes)
+	@mkdir -p build
+	@nice -n 15 $(MAKE) --no-print-directory coverage test-batch >build/test-batch.log 2>&1 & \
+	$(MAKE) --no-print-directory test-realtime; status=$$?; \
+	wait $$! || status=$$?; cat build/test-batch.log; exit $$status
+
+.PHONY: test-realtime
+test-realtime: venv ## the slow tests that use real timers, sockets or processes
+	$(PYTEST) $(PARALLEL) -m 'slow and not batch and not long' $(PROTOCOL_TESTS:%=--ignore=%) $(ARGS)
+
+.PHONY: test-batch
+test-batch: venv ## the slow tests that only compute
+	$(PYTEST) $(PARALLEL) $(BATCH_TIMEOUT) -m 'batch and not long' $(ARGS)
 
 .PHONY: lint
 lint: venv ## check style, formatting and import contracts
@@ -83,7 +99,7 @@ typecheck: venv ## run mypy in strict mode
 coverage: venv ## run the protocol tests and require 100% branch coverage of coopnode/protocol
 	@mkdir -p build/coverage
 	@$(BIN)/coverage erase
-	$(BIN)/coverage run -m pytest --numprocesses=$(WORKERS) $(PROTOCOL_TESTS)
+	$(BIN)/coverage run -m pytest $(PARALLEL) $(BATCH_TIMEOUT) $(PROTOCOL_TESTS)
 	@$(BIN)/coverage combine --quiet
 	$(BIN)/coverage report
 
@@ -103,7 +119,7 @@ test-long: venv ## tests that take minutes each or need an idle machine
 
 .PHONY: test-postgres
 test-postgres: venv ## the unit, end-to-end and browser tests on PostgreSQL (half an hour)
-	$(PYTEST) --numprocesses=$(WORKERS) --postgresql -m 'not long' tests/unit tests/e2e tests/browser $(ARGS)
+	$(PYTEST) $(PARALLEL) --postgresql -m 'not long' tests/unit tests/e2e tests/browser $(ARGS)
 
 .PHONY: test-image
 test-image: venv ## build and smoke-test the container image (requires root, debootstrap and buildah)

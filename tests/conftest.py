@@ -6,8 +6,11 @@ sets REQUIRE_ALL=1, which turns skips into failures so that they cannot hide unt
 
 from __future__ import annotations
 
+import gc
 import os
+import shutil
 import signal
+import tempfile
 import threading
 from collections.abc import Generator, Iterator
 from functools import cache
@@ -15,12 +18,18 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from hypothesis import settings
+
+from coopnode.common.garbage_collector import reduce_collections
 
 TESTS_DIR = Path(__file__).resolve().parent
 E2E_DIR = TESTS_DIR / "e2e"
 SHARED_DIR = Path(__file__).resolve().parents[2] / "shared"
 """Optional directory next to the repository with published vectors and real exports."""
 REQUIRE_ALL = os.environ.get("REQUIRE_ALL") == "1"
+TMPFS_DIR = Path("/dev/shm")
+MIN_TMPFS_BYTES = 10 * 2**30
+"""Free space for the temporary files of a full run."""
 
 SLOW_PATHS = (
     "browser",
@@ -72,6 +81,21 @@ FAST_PATHS = (
     "unit/governance/test_voting.py",
 )
 """Exceptions to `SLOW_PATHS`."""
+BATCH_PATHS = (
+    "faults/consensus",
+    "unit/core",
+    "unit/goal_rooms",
+    "unit/governance",
+    "unit/simulator",
+    "unit/storage/tables",
+    "unit/storage/trie",
+    "unit/treasury",
+)
+"""Where slow, synchronous tests use no real timers, so that they can run in the CPU time that others leave."""
+
+# Hypothesis fails an example that takes over 200 ms, which any example can on a busy machine.
+settings.register_profile("no_deadline", settings.default, deadline=None)
+settings.load_profile("no_deadline")
 
 
 def get_skip_failure(report: pytest.TestReport | pytest.CollectReport) -> str | None:
@@ -133,30 +157,50 @@ def discard_redirected_databases(request: pytest.FixtureRequest) -> Iterator[Non
         open_database.discard()
 
 
-def pytest_configure() -> None:
-    """Restore the SIGINT handler, which shells disable for background jobs and subprocesses inherit."""
+def pytest_configure(config: pytest.Config) -> None:
+    reduce_collections()
+    _use_tmpfs(config)
+    # Shells disable SIGINT for background jobs, and subprocesses would inherit that.
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN and threading.current_thread() is threading.main_thread():
         signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
+def _use_tmpfs(config: pytest.Config) -> None:
+    """Keep `tmp_path` in memory unless --basetemp is given. On a disk, fsync doubles the time of database tests.
+
+    No test relies on a real disk: those for power loss replay recorded writes.
+    """
+    if config.option.basetemp or not os.access(TMPFS_DIR, os.W_OK):
+        return
+    if shutil.disk_usage(TMPFS_DIR).free < MIN_TMPFS_BYTES or os.statvfs(TMPFS_DIR).f_flag & os.ST_NOEXEC:
+        return
+    directory = config.option.basetemp = tempfile.mkdtemp(prefix="pytest-", dir=TMPFS_DIR)
+    config.add_cleanup(lambda: shutil.rmtree(directory, ignore_errors=True))
+
+
+def pytest_collection_finish() -> None:
+    """Spare the garbage collector from scanning the test modules and items again and again."""
+    gc.collect()
+    gc.freeze()
+
+
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Add the e2e and slow markers by path, and deselect SQLite-only tests under --postgresql."""
+    """Add the e2e, slow and batch markers by path, and deselect SQLite-only tests under --postgresql."""
     if config.getoption("--postgresql"):
         config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker("on_file")])
         items[:] = [item for item in items if not item.get_closest_marker("on_file")]
     for item in items:
         if E2E_DIR in item.path.parents:
             item.add_marker(pytest.mark.e2e)
-        if _is_slow(item.path):
+        if _is_under(item.path, SLOW_PATHS) and not _is_under(item.path, FAST_PATHS):
             item.add_marker(pytest.mark.slow)
+            if _is_under(item.path, BATCH_PATHS) and not item.get_closest_marker("asyncio"):
+                item.add_marker(pytest.mark.batch)
 
 
 @cache
-def _is_slow(path: Path) -> bool:
-    def is_under(names: tuple[str, ...]) -> bool:
-        return any(path.is_relative_to(TESTS_DIR / name) for name in names)
-
-    return is_under(SLOW_PATHS) and not is_under(FAST_PATHS)
+def _is_under(path: Path, names: tuple[str, ...]) -> bool:
+    return any(path.is_relative_to(TESTS_DIR / name) for name in names)
 
 
 @pytest.hookimpl(wrapper=True)
