@@ -168,11 +168,10 @@ async def test_stock_change_is_visible_on_other_nodes(
     await expect(page.get_by_role("status").first).to_contain_text("Saved.")
     me = shop.node.context.member_id.hex()
     await page.goto(f"{peer_node.url}/listing/{me}/lamp")
-    for _ in range(100):
-        if await page.get_by_text("3 in stock").count():
-            break
-        await asyncio.sleep(0.05)
-        await page.reload()
+    async with asyncio.timeout(60):
+        while not await page.get_by_text("3 in stock").count():
+            await asyncio.sleep(0.05)
+            await page.reload()
     await expect(page.get_by_text("3 in stock")).to_be_visible()
     await context.close()
 

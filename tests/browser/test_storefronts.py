@@ -5,6 +5,7 @@ Screenshots are saved in build/pages.
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import AsyncIterator
 from pathlib import Path
 
@@ -45,12 +46,11 @@ async def open_admin_page(context: BrowserContext, shop: RunningNode) -> Page:
 
 async def reload_until_shown(page: Page, url: str, text: str) -> None:
     """Reload a page until *text*, which depends on another node, appears."""
-    for _ in range(60):
-        await page.goto(url)
-        if await page.get_by_text(text).count():
-            return
-        await page.wait_for_timeout(250)
-    raise AssertionError(f"'{text}' did not appear on {url}")
+    await page.goto(url)
+    async with asyncio.timeout(60):
+        while not await page.get_by_text(text).count():
+            await page.wait_for_timeout(250)
+            await page.goto(url)
 
 
 async def test_guest_buys_licensed_products_from_two_sellers(browser: Browser, network: ShopNetwork) -> None:

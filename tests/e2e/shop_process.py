@@ -170,8 +170,9 @@ class ShopProcess:
         return {member["member"]: member["state_root"] for member in members if member["complete"]}
 
     def get_status(self) -> Any:
-        """Return the output of `coopnode status`."""
-        return self.cli_json("status")
+        """Return the output of `coopnode status`. Tests poll this, so it starts a CLI process only if it must."""
+        node = SocketRpcClient.find(DataDirectory(self.home))
+        return self.cli_json("status") if node is None else node.send("status", {}, timeout_s=None)
 
     def query_rows(self, sql: str) -> list[Any]:
         """Run a read-only SQL query on the node's database."""

@@ -15,7 +15,7 @@ import pytest
 from playwright.async_api import Browser, Page, expect
 
 from tests.browser.conftest import browser as browser  # Shared with the browser tests.
-from tests.e2e.shop_process import ShopProcess, create_coop, wait_for_sync, wait_until
+from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_for_sync, wait_until
 from tests.e2e.test_governance import wait_for_proposal_state
 from tests.e2e.test_order_messaging import wait_for_relays
 
@@ -126,6 +126,9 @@ async def test_all_nodes_agree_on_fees_and_patronage_refunds(
         seller.rpc("order.submit_action", order=order["id"], action="complete")
     year = datetime.now(UTC) + timedelta(days=365)
     treasurer.rpc("treasury.record", kind="contribution", amount="250", name=SPONSOR, until=f"{year:%Y-%m-%d}")
+    for seller in (mill, dairy):  # A node publishes its sales at startup, but later checks only once a minute.
+        seller.kill()
+    start_all([mill, dairy])
     expected_sales = {"mill": 10_000, "dairy": 10_000}
     wait_until(
         lambda: all(get_sales_by_member(shop) == expected_sales for shop in shops),

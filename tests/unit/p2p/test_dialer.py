@@ -138,7 +138,8 @@ async def test_contact_cannot_make_public_node_dial_loopback(
     forge: Callable[[int], tuple[str, dict[str, list[str]]]],
     arrives: bool,
 ) -> None:
-    monkeypatch.setattr(p2p_dialer, "DIAL_TIMEOUT_S", 0.5)
+    if not arrives:  # an unroutable address may fail only by timing out
+        monkeypatch.setattr(p2p_dialer, "DIAL_TIMEOUT_S", 0.5)
     url, names = forge(canary_server.port)
     harness.dns.update(names)
     harness.announce(url)
@@ -251,7 +252,7 @@ async def test_one_dial_attempt_per_member_at_a_time(harness: DialerHarness) -> 
         for _ in range(3):
             harness.net.clock.tick(1)
             dialer.dial_missing_peers()
-            await asyncio.sleep(0.05)
+            await wait_until(lambda: first.calls + other.calls, "for the first attempt")
         assert (first.calls + other.calls, len(dialer._dialing)) == (1, 1)
         release.set()
         await wait_until(lambda: not dialer._dialing, "for the first attempt to finish")

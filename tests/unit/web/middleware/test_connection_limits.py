@@ -161,6 +161,7 @@ async def test_incomplete_request_times_out(tmp_path: Path, monkeypatch: pytest.
         with contextlib.suppress(ConnectionResetError):
             assert await reader.read() == b""  # closed without a response
         writer.close()
+        monkeypatch.undo()  # the next request must not race the short timeout
         assert (await node.get("/api/v1/status")).status == 200
     coop.close()
 

@@ -19,8 +19,8 @@ from tests.support.rpc import rpc
 from tests.unit.goal_rooms.room_environment import GOAL, RoomEnvironment, create_environment
 from tests.unit.web.api.test_governance import serve_member
 from tests.unit.web.harness import RunningNode, wait_until
-from tests.unit.web.notifications.test_orders import FakeSmtpServer, let_scheduler_run, mail_settings, smtp
-from tests.unit.web.notifications.test_scheduler import WebhookInbox, inbox
+from tests.unit.web.notifications.test_orders import FakeSmtpServer, mail_settings, smtp
+from tests.unit.web.notifications.test_scheduler import WebhookInbox, inbox, let_scheduler_run
 
 __all__ = ["inbox", "smtp"]
 SECRETS = ("bakery", "Energy", "Halve", "price", "Gil")

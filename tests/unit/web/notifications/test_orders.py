@@ -30,7 +30,7 @@ from tests.unit.sales import order_environment
 from tests.unit.sales.order_environment import OrderEnvironment
 from tests.unit.web.api.test_governance import serve_member
 from tests.unit.web.harness import RunningNode, wait_until
-from tests.unit.web.notifications.test_scheduler import WebhookInbox, inbox
+from tests.unit.web.notifications.test_scheduler import WebhookInbox, inbox, let_scheduler_run
 
 __all__ = ["inbox"]
 PASSWORD = "seven brown loaves"
@@ -103,12 +103,6 @@ async def running_notifier(market: OrderEnvironment, name: str = "anna") -> Asyn
             task.cancel()
             with suppress(asyncio.CancelledError):
                 await task
-
-
-async def let_scheduler_run(node: RunningNode) -> None:
-    for _ in range(5):
-        await node.node.read(lambda _: None)
-        await asyncio.sleep(0.02)
 
 
 async def test_seller_is_notified_once_per_channel(

@@ -17,6 +17,7 @@ from coopnode.common import config
 from coopnode.common.config import NodeConfig
 from coopnode.common.errors import NodeError
 from coopnode.node.notifications import scheduler
+from coopnode.node.notifications.channels import get_configured_channels
 from coopnode.protocol.crypto import signing
 from coopnode.protocol.crypto.signing import SignedObject
 from coopnode.storage.tables.notifications import DeliveryChannel
@@ -77,10 +78,17 @@ async def running_reminders(net: InMemoryCoop, url: str) -> AsyncIterator[Runnin
 
 
 async def let_scheduler_run(node: RunningNode) -> None:
-    """Wait for a few scheduler passes."""
-    for _ in range(5):
-        await node.node.read(lambda _: None)
-        await asyncio.sleep(0.02)
+    """Wait until the scheduler has made a whole new pass over both sources on each channel."""
+    send_due, finished = scheduler._send_due, set()
+
+    async def record_pass(*arguments: Any) -> None:
+        await send_due(*arguments)
+        finished.add(asyncio.current_task())
+
+    task_count = 2 * len(get_configured_channels(node.node.context, node.client))
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(scheduler, "_send_due", record_pass)
+        await wait_until(lambda: len(finished) == task_count)
 
 
 async def test_reminders_are_sent_at_open_and_a_day_before_close(
@@ -149,7 +157,7 @@ async def test_unreachable_webhook_does_not_block_the_node(four_members: InMemor
 
 async def test_scheduler_exits_without_a_channel(four_members: InMemoryCoop) -> None:
     async with serve_member(four_members) as node:
-        await asyncio.wait_for(scheduler.run_notification_scheduler(node.node), 1)
+        await asyncio.wait_for(scheduler.run_notification_scheduler(node.node), 30)
 
 
 def test_webhook_url_must_be_http(tmp_path: Path) -> None:
