@@ -167,6 +167,7 @@ simulations: venv ## run the network simulations with up to 10,000 nodes (half a
 	@for scenario in 'single --nodes 100' 'many --nodes 100' 'burst --nodes 100' \
 		'crash --nodes 1000 --share 0.3' 'crash --nodes 1000 --share 0.5' 'crash --nodes 1000 --share 0.8' \
 		'crash --nodes 1000 --share 0.9' 'crash --nodes 1000 --share 0.95' 'byzantine --nodes 300' \
+		'on-path --nodes 100' 'relays' \
 		'partition --nodes 100 --minutes 60' 'anti-entropy --nodes 1000' 'reconnect --nodes 10002 --stored-heads 10000' \
 		'cost --nodes 200 --members 5000' 'random --nodes 10000 --items 20 --warmup-items 20'; do \
 		echo "== $$scenario =="; $(BIN)/coopnode simulate --seed 7 --scenario $$scenario $(ARGS) || exit 1; \

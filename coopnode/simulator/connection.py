@@ -10,6 +10,7 @@ from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
+from coopnode.protocol.limits import CIRCUIT_SESSION_TIMEOUT_MS
 from coopnode.protocol.p2p.catchup import CatchUpExchange, SyncCheckpoint
 from coopnode.protocol.p2p.messages import PeerRequest
 from coopnode.protocol.p2p.session import PeerSession, SessionState
@@ -38,9 +39,11 @@ class SimulatedConnection:
         "ended",
         "endpoint",
         "exchanges",
+        "holds_reservation",
         "inbox",
         "instance",
         "is_admitted",
+        "is_circuit",
         "is_visit",
         "last_request_us",
         "opened_us",
@@ -58,6 +61,11 @@ class SimulatedConnection:
         self.endpoint = endpoint
         self.session = session
         self.is_visit = visit
+        self.is_circuit = endpoint.relay is not None
+        if self.is_circuit:
+            session.timeout_ms = CIRCUIT_SESSION_TIMEOUT_MS
+        self.holds_reservation = False
+        """Whether one side is a circuit relay for the other."""
         self.peer: bytes | None = None
         self.peer_number = endpoint.remote.host.number
         self.instance: bytes | None = None
@@ -86,6 +94,16 @@ class SimulatedConnection:
     def is_outbound(self) -> bool:
         """Whether this node dialed the connection."""
         return self.endpoint.is_outbound
+
+    @property
+    def is_overlay_outbound(self) -> bool:
+        """Whether this is one of the direct connections that the node chooses at random and may replace."""
+        return self.endpoint.is_outbound and not self.is_circuit and not self.holds_reservation
+
+    def mark_reservation(self) -> None:
+        """Record that this connection holds a reservation at a circuit relay, which shortens its timeout."""
+        self.holds_reservation = True
+        self.session.timeout_ms = CIRCUIT_SESSION_TIMEOUT_MS
 
     @property
     def is_open(self) -> bool:

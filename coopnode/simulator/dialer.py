@@ -37,8 +37,8 @@ class SimulatedDialer:
         self.next_visit_us = NEVER_US
         self._dialing: dict[int, bool] = {}
         """Dials in progress, by node number. True marks a short-lived connection for anti-entropy."""
-        self._backoffs: dict[int, tuple[int, int]] = {}
-        """By node number: the earliest next attempt and the following backoff."""
+        self._backoffs: dict[tuple[int, int | None], tuple[int, int]] = {}
+        """By node number and relay: the earliest next attempt and the following backoff."""
 
     def start(self, *, anti_entropy: bool) -> None:
         """Dial now and, with *anti_entropy*, schedule periodic catch-ups."""
@@ -64,7 +64,7 @@ class SimulatedDialer:
     def on_closed(self, connection: SimulatedConnection) -> None:
         """Handle a closed peer connection. If it had stayed open for long, reset the reconnect backoff."""
         if connection.is_outbound and self._node.scheduler.now_us - connection.opened_us > MAX_BACKOFF_US:
-            self._backoffs.pop(connection.peer_number, None)
+            self._backoffs.pop((connection.peer_number, connection.endpoint.relay), None)
         if not connection.is_visit:
             self.schedule_dial()
 
@@ -90,19 +90,19 @@ class SimulatedDialer:
             self._dial(self._node.env.coop.number_by_id[member_id], visit=False)
         self.next_dial_us = now_us + POLL_INTERVAL_US if target_peers else NEVER_US
 
-    def _dial(self, number: int, *, visit: bool) -> bool:
+    def _dial(self, number: int, *, visit: bool, relay: int | None = None) -> bool:
         """Dial a node unless it is already dialed, unreachable or backing off; return whether it was dialed."""
         now_us = self._node.scheduler.now_us
-        if number in self._dialing or not self._node.network.reachable[number]:
+        if number in self._dialing or (relay is None and not self._node.network.reachable[number]):
             return False
         if any(connection.is_outbound and connection.peer_number == number for connection in self._node.connections):
             return False
-        next_us, wait_us = self._backoffs.get(number, (0, INITIAL_BACKOFF_US))
+        next_us, wait_us = self._backoffs.get((number, relay), (0, INITIAL_BACKOFF_US))
         if now_us < next_us:
             return False
-        self._backoffs[number] = (now_us + wait_us, min(2 * wait_us, MAX_BACKOFF_US))
+        self._backoffs[number, relay] = (now_us + wait_us, min(2 * wait_us, MAX_BACKOFF_US))
         self._dialing[number] = visit
-        self._node.network.dial(self._node, number, self._on_dial_failed)
+        self._node.network.dial(self._node, number, self._on_dial_failed, relay=relay)
         return True
 
     def _on_dial_failed(self, number: int) -> None:

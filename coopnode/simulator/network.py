@@ -9,6 +9,7 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Callable
 from dataclasses import dataclass
+from itertools import pairwise
 from random import Random
 from struct import pack
 from typing import Protocol
@@ -78,8 +79,10 @@ class ConnectionEndpoint:
         "host",
         "in_flight_bytes",
         "incarnation",
+        "is_cut",
         "is_outbound",
         "pipe",
+        "relay",
         "remote",
         "wants_writable",
     )
@@ -92,6 +95,10 @@ class ConnectionEndpoint:
         self.incarnation = host.incarnation
         self.delay_us = delay_us
         self.remote: ConnectionEndpoint = self
+        self.relay: int | None = None
+        """The number of the circuit relay that the connection runs through, if any."""
+        self.is_cut = False
+        """Whether the relay no longer forwards anything."""
         self.connection: object = None
         self.arrives_us = 0
         """Arrival time of the last message in flight to the other side."""
@@ -100,6 +107,16 @@ class ConnectionEndpoint:
         self.closed = False
         self.blocked_batches: list[list[bytes] | None] | None = None
         """Message batches held back by a network partition. A None entry stands for closing the connection."""
+
+
+@dataclass(frozen=True, slots=True)
+class _DialAttempt:
+    dialer: NetworkHost
+    incarnation: int
+    number: int
+    relay: int | None
+    delay_us: int
+    on_failed: Callable[[int], None]
 
 
 @dataclass(slots=True)
@@ -111,6 +128,8 @@ class NetworkTraffic:
     wire_bytes: int = 0
     channel_bytes: int = 0
     """The part of `wire_bytes` that the encrypted channel adds: key agreements, lengths and tags."""
+    relayed_bytes: int = 0
+    """Wire bytes that circuit relays sent a second time."""
     packets: int = 0
     lost_packets: int = 0
     broken: int = 0
@@ -152,6 +171,8 @@ class SimulatedNetwork:
         """Message bytes sent between the sides since the last partition began."""
         self.reachable = [True] * nodes
         """False for nodes that accept no inbound connections."""
+        self.reservations: dict[tuple[int, int], list[ConnectionEndpoint]] = {}
+        """The ends of the circuits of each reservation, by the node numbers of the relay and its member."""
         self._random = random
         self._latency_us = latency_ms * 1_000
         self._bandwidth_bps = bandwidth_bps
@@ -171,59 +192,63 @@ class SimulatedNetwork:
 
     # Dialing
 
-    def dial(self, dialer: NetworkHost, number: int, on_failed: Callable[[int], None]) -> None:
-        """Dial node *number*. Both hosts are notified on success; *on_failed* is called on failure.
+    def dial(
+        self, dialer: NetworkHost, number: int, on_failed: Callable[[int], None], *, relay: int | None = None
+    ) -> None:
+        """Dial node *number*, directly or through a circuit *relay*. Notifies both hosts, or calls *on_failed*.
 
-        TCP, WebSocket and the key agreement take one round trip each.
+        TCP, WebSocket and the key agreement take one round trip each. So they do on both legs of a circuit, where the
+        relay's token travels in place of the first frame.
         """
         self.traffic.dials += 1
-        delay_us = self._draw_latency_us(dialer.number, number)
-        self.scheduler.call_later(
-            5 * delay_us, self._on_dial_arrived, (dialer, dialer.incarnation, number, delay_us, on_failed)
-        )
+        route = (dialer.number, number) if relay is None else (dialer.number, relay, number)
+        delay_us = sum(self._draw_latency_us(*leg) for leg in pairwise(route))
+        attempt = _DialAttempt(dialer, dialer.incarnation, number, relay, delay_us, on_failed)
+        self.scheduler.call_later(5 * delay_us, self._on_dial_arrived, attempt)
 
-    def _on_dial_arrived(self, attempt: tuple[NetworkHost, int, int, int, Callable[[int], None]]) -> None:
-        dialer, incarnation, number, delay_us, on_failed = attempt
-        host = self.hosts[number]
-        if not host.is_up or not self.reachable[number] or self._is_partitioned(dialer.number, number):
-            self.traffic.failed_dials += 1
-            self.dials_to_unreachable += not self.reachable[number]
-            # A machine whose node is down refuses immediately; otherwise the dial times out.
-            is_refused = (
-                not host.is_up
-                and host.refuses_connections
-                and self.reachable[number]
-                and not self._is_partitioned(dialer.number, number)
-            )
-            self.scheduler.call_later(
-                delay_us if is_refused else DIAL_TIMEOUT_US, self._fail_dial, (dialer, incarnation, number, on_failed)
-            )
-        elif dialer.is_up and dialer.incarnation == incarnation:
-            for sender, size in zip((dialer.number, number), KEY_AGREEMENT_BYTES, strict=True):
-                self._count_traffic(sender, 0, size, frames=1)
-            pipes = self.open_channel()
-            if pipes is None:
-                self.traffic.failed_dials += 1
-                self.scheduler.call_later(delay_us, self._fail_dial, (dialer, incarnation, number, on_failed))
-                return
-            local, remote = (
-                ConnectionEndpoint(dialer, pipes[0], dialed=True, delay_us=delay_us),
-                ConnectionEndpoint(host, pipes[1], dialed=False, delay_us=delay_us),
-            )
-            local.remote, remote.remote = remote, local
-            self._endpoints[dialer.number].append(local)
-            self._endpoints[number].append(remote)
-            host.on_connected(remote)
-            self.scheduler.call_later(delay_us, self._complete_dial, local)
+    def _on_dial_arrived(self, attempt: _DialAttempt) -> None:
+        dialer, number, relay = attempt.dialer, attempt.number, attempt.relay
+        first_hop = self.hosts[number if relay is None else relay]
+        has_route = self.reachable[first_hop.number] and not self._is_partitioned(dialer.number, number)
+        if has_route and self.hosts[number].is_up and (relay is None or (relay, number) in self.reservations):
+            if dialer.is_up and dialer.incarnation == attempt.incarnation:
+                self._connect(attempt)
+            return
+        self.dials_to_unreachable += not self.reachable[first_hop.number]
+        # A relay without the reservation, or a machine whose node is down, refuses; otherwise the dial times out.
+        is_refused = has_route and (first_hop.is_up or first_hop.refuses_connections)
+        self.scheduler.call_later(attempt.delay_us if is_refused else DIAL_TIMEOUT_US, self._fail_dial, attempt)
 
-    def _complete_dial(self, local: ConnectionEndpoint) -> None:
-        if not local.closed and local.host.is_up and local.host.incarnation == local.incarnation:
+    def _connect(self, attempt: _DialAttempt) -> None:
+        dialer, number, delay_us = attempt.dialer, attempt.number, attempt.delay_us
+        for sender, size in zip((dialer.number, number), KEY_AGREEMENT_BYTES, strict=True):
+            self._count_traffic(sender, 0, size, frames=1)
+        pipes = self.open_channel()
+        if pipes is None:
+            self.scheduler.call_later(delay_us, self._fail_dial, attempt)
+            return
+        local = ConnectionEndpoint(dialer, pipes[0], dialed=True, delay_us=delay_us)
+        remote = ConnectionEndpoint(self.hosts[number], pipes[1], dialed=False, delay_us=delay_us)
+        local.remote, remote.remote = remote, local
+        if attempt.relay is not None:
+            local.relay = remote.relay = attempt.relay
+            self.reservations[attempt.relay, number] += [local, remote]
+        self._endpoints[dialer.number].append(local)
+        self._endpoints[number].append(remote)
+        remote.host.on_connected(remote)
+        self.scheduler.call_later(delay_us, self._complete_dial, (local, attempt))
+
+    def _complete_dial(self, dialed: tuple[ConnectionEndpoint, _DialAttempt]) -> None:
+        local, attempt = dialed
+        if local.closed:
+            self._fail_dial(attempt)
+        elif local.host.is_up and local.host.incarnation == local.incarnation:
             local.host.on_connected(local)
 
-    def _fail_dial(self, attempt: tuple[NetworkHost, int, int, Callable[[int], None]]) -> None:
-        dialer, incarnation, number, on_failed = attempt
-        if dialer.is_up and dialer.incarnation == incarnation:
-            on_failed(number)
+    def _fail_dial(self, attempt: _DialAttempt) -> None:
+        self.traffic.failed_dials += 1
+        if attempt.dialer.is_up and attempt.dialer.incarnation == attempt.incarnation:
+            attempt.on_failed(attempt.number)
 
     # Messages
 
@@ -242,6 +267,9 @@ class SimulatedNetwork:
             and self._last_partition_sides[number] != self._last_partition_sides[endpoint.remote.host.number]
         ):
             self.cross_partition_bytes += size
+        if endpoint.relay is not None and not endpoint.is_cut:
+            self.traffic.relayed_bytes += wire_bytes
+            self.sent_bytes[endpoint.relay] += wire_bytes
         endpoint.in_flight_bytes += size
         self._transmit(endpoint, batch, wire_bytes, packets)
 
@@ -328,8 +356,8 @@ class SimulatedNetwork:
             endpoint.in_flight_bytes -= sum(map(len, batch))
             if endpoint.wants_writable and endpoint.in_flight_bytes <= SOCKET_BUFFER_BYTES:
                 self.scheduler.call_later(endpoint.delay_us, self._notify_writable, endpoint)
-        if not host.is_up:
-            return  # dropped silently: the host is down
+        if not host.is_up or endpoint.is_cut:
+            return  # dropped silently: the host or the relay is down
         if remote.closed or host.incarnation != remote.incarnation:
             # The host has restarted or closed the connection, so it responds with a reset.
             if not endpoint.closed:
@@ -395,6 +423,15 @@ class SimulatedNetwork:
             if resets:
                 self.scheduler.call_later(endpoint.delay_us, self._reset, endpoint.remote)
         self._endpoints[host.number].clear()
+        for relay, member in [pair for pair in self.reservations if pair[0] == host.number]:
+            self.end_reservation(relay, member, resets=resets)
+
+    def end_reservation(self, relay: int, member: int, *, resets: bool) -> None:
+        """End a reservation and its circuits. Without *resets*, they just go silent."""
+        for endpoint in self.reservations.pop((relay, member), ()):
+            endpoint.is_cut = True
+            if resets:
+                self.scheduler.call_later(endpoint.delay_us // 2, self._reset, endpoint)
 
     def partition(self, sides: list[int], *, one_way: bool = False) -> None:
         """Block traffic between nodes on different sides; with *one_way*, only from side 0 to side 1."""

@@ -110,7 +110,7 @@ class SimulatedNode:
         self.ingest = IngestPipeline(self.member.member_id, self.now_ms, env.coop.cache.get_head_functions())
         self.ingest.membership = env.coop.membership
         self.writer = self._create_ingest_writer()
-        self.dialer = SimulatedDialer(self)
+        self.dialer = self._create_dialer()
         self.sync = self._create_sync()
         instance = env.coop.derive_bytes("instance", self.number, self.incarnation)[:8]
         self._local_peer = LocalPeer(env.coop.coop_id, self.member.identity, self.member.seed, instance)
@@ -121,6 +121,9 @@ class SimulatedNode:
 
     def _create_ingest_writer(self) -> SimulatedWriter:
         return SimulatedWriter(self)
+
+    def _create_dialer(self) -> SimulatedDialer:
+        return SimulatedDialer(self)
 
     def _create_sync(self) -> SimulatedSync:
         return SimulatedSync(self)
@@ -201,7 +204,8 @@ class SimulatedNode:
     def on_disconnected(self, endpoint: ConnectionEndpoint) -> None:
         """Handle a connection that the peer closed or that broke."""
         connection = endpoint.connection
-        assert isinstance(connection, SimulatedConnection)
+        if not isinstance(connection, SimulatedConnection):
+            return  # the dial was not complete, and is reported as failed
         if connection.blocked and connection.inbox:
             connection.ended = True  # buffered messages are still processed
             return
@@ -227,9 +231,7 @@ class SimulatedNode:
     def get_neighbors(self) -> dict[bytes, OverlayConnection]:
         """Return the state of each long-lived peer connection by member ID, excluding anti-entropy connections."""
         return {
-            peer: OverlayConnection(
-                is_outbound=connection.is_outbound, is_unresponsive=connection.session.is_unresponsive
-            )
+            peer: OverlayConnection(connection.is_overlay_outbound, connection.session.is_unresponsive)
             for peer, connection in self.get_connections().items()
             if not connection.is_visit
         }

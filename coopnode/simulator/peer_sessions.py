@@ -84,6 +84,8 @@ class SimulatedSync:
             if other.instance == connection.instance:
                 has_lower_id = self._node.member.member_id < connection.peer
                 loser = connection if connection.is_outbound != has_lower_id else other
+                if connection.is_circuit != other.is_circuit:
+                    loser = connection if connection.is_circuit else other
                 self._node.close(loser, None, "already connected")
                 if loser is connection:
                     return

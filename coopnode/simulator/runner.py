@@ -15,7 +15,7 @@ from coopnode.simulator.cluster import SimulatedCluster
 from coopnode.simulator.invariants import check_invariants
 from coopnode.simulator.metrics import SimulationMetrics
 from coopnode.simulator.parameters import InvalidSimulationError, SimulationParameters, validate_parameters
-from coopnode.simulator.scenarios import broadcast, byzantine, chaos, faults, on_path, soak, steady_state
+from coopnode.simulator.scenarios import broadcast, byzantine, chaos, faults, on_path, relay_failure, soak, steady_state
 from coopnode.simulator.scheduler import EventScheduler
 
 SimulationResult = dict[str, Any]
@@ -60,6 +60,13 @@ SCENARIOS: dict[str, SimulationScenario] = {
             "churn", "nodes leave and rejoin continuously", faults.run_churn, share=0.3, items=100, interval_ms=1_000
         ),
         _define_scenario("nat", "a share of the nodes accepts no inbound connections", faults.run_nat, share=0.5),
+        _define_scenario(
+            "relays",
+            "a share of the nodes is behind NAT, and their circuit relays fail",
+            relay_failure.run_relay_failure,
+            nodes=12,
+            share=0.75,
+        ),
         _define_scenario(
             "on-path",
             "an attacker on every connection tampers with a share of the frames",

@@ -25,6 +25,7 @@ SHORT_SCENARIOS: tuple[tuple[str, dict[str, object]], ...] = (
     ("random", {"nodes": 30, "items": 20, "warmup_items": 30}),
     ("violations", {}),
     ("on-path", {"nodes": 8, "items": 20, "share": 0.05}),
+    ("relays", {"nodes": 8, "items": 12, "share": 0.7}),
     ("reconnect", {"nodes": 1_202, "stored_heads": 1_200}),
     ("byzantine", {"nodes": 40, "items": 10, "warmup_items": 20}),
     ("crash", {"nodes": 60, "items": 20, "warmup_items": 60}),

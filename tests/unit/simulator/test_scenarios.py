@@ -14,6 +14,7 @@ import pytest
 from coopnode.common.environment import Environment
 from coopnode.protocol.catalog import head
 from coopnode.protocol.crypto.noise import CipherState
+from coopnode.protocol.limits import SESSION_TIMEOUT_MS
 from coopnode.protocol.p2p.session import PeerSession
 from coopnode.simulator import runner
 from coopnode.simulator.cluster import SimulatedCluster
@@ -49,6 +50,7 @@ SMALL_OVERRIDES: dict[str, dict[str, object]] = {
     "partition": {"nodes": 30, "items": 10, "warmup_items": 20, "minutes": 2.0},
     "churn": {"nodes": 30, "items": 30, "warmup_items": 20},
     "nat": {"nodes": 30, "items": 10, "warmup_items": 30},
+    "relays": {"nodes": 8, "items": 12, "share": 0.7},
     "on-path": {"nodes": 8, "items": 20, "share": 0.05},
     "byzantine": {"nodes": 40, "items": 10, "warmup_items": 20},
     "chaos": {"nodes": 8, "items": 10, "warmup_items": 8, "minutes": 0.3},
@@ -147,6 +149,20 @@ def test_nodes_behind_nat_send_and_receive() -> None:
     for node in cluster.nodes:
         if not cluster.network.reachable[node.number]:
             assert all(connection.is_outbound for connection in node.connections), "it has no inbound connections"
+
+
+def test_nodes_behind_nat_replace_failed_relays() -> None:
+    metrics = run_and_check("relays", **SMALL_OVERRIDES["relays"])["scenario_metrics"]
+    assert (metrics["unreachable_nodes"], metrics["relays"]) == (5, 3)
+    assert metrics["circuits_after_failover"] >= 8, "with one relay left, each node needs three circuits"
+    assert metrics["relayed_bytes"] > 0
+
+
+def test_silent_relay_is_replaced_late_without_the_short_timeout(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Control for the `relays` scenario."""
+    monkeypatch.setattr("coopnode.simulator.connection.CIRCUIT_SESSION_TIMEOUT_MS", SESSION_TIMEOUT_MS)
+    params = apply_overrides(runner.get_default_parameters("relays"), SMALL_OVERRIDES["relays"])
+    assert runner.check_scenario(params)[1] == ["Replacing the failed relays took more than 30 s."]
 
 
 def test_anti_entropy_converges_without_broadcast() -> None:
@@ -262,6 +278,7 @@ def test_byzantine_nodes_cannot_forge_or_suppress_items(kind: str) -> None:
         ("byzantine", {"kinds": "forge,gossip"}, "Unknown Byzantine node kind 'gossip'"),
         ("reconnect", {"nodes": 10, "stored_heads": 20}, "requires 22 nodes"),
         ("violations", {"nodes": 20}, "a full mesh of exactly 12 nodes"),
+        ("relays", {"nodes": 4}, "requires a node behind NAT and two relays"),
         ("nonsense", {}, "Unknown scenario 'nonsense'"),
     ],
 )
