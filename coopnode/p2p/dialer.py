@@ -147,7 +147,13 @@ class PeerDialer:
                 {entry.member_id for entry in addresses if entry.member_id is not None}.difference(banned),
             )
         )
-        target_peers.update(self._pinned_peers.difference(self._gossip.get_neighbors()))
+        # A pinned peer that has called us through a circuit is dialed too; the direct session then replaces that one.
+        direct_peers = {
+            connection.peer
+            for connection in self._gossip.connections
+            if connection.is_open and not connection.is_visit and not connection.is_circuit
+        }
+        target_peers.update(self._pinned_peers.difference(direct_peers))
         target_peers.difference_update(banned)
         open_urls = {connection.url for connection in self._gossip.connections if connection.is_open}
         busy_urls = {connection.url for connection in self._gossip.connections} | set(self._dialing) | self.own_urls

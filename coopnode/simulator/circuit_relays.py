@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from coopnode.p2p.circuits.client import WANTED_RELAYS
+from coopnode.p2p.circuits.client import RESERVE_TIMEOUT_MS, WANTED_RELAYS
 from coopnode.protocol.governance import statements
 from coopnode.protocol.p2p.circuits import ReservationMessage, ReservationStatus, ReserveMessage
 from coopnode.protocol.p2p.messages import WireMessage
@@ -24,25 +24,38 @@ class CircuitNode(SimulatedNode):
 
     def _reset_volatile_state(self) -> None:
         super()._reset_volatile_state()
-        self._asked: set[SimulatedConnection] = set()
-        """The connections on which this node has requested a reservation."""
+        self._asked: dict[SimulatedConnection, int] = {}
+        """The connections on which this node has requested a reservation, and until when it waits for the answer."""
         self._announced: list[bytes] = []
 
     def _create_dialer(self) -> SimulatedDialer:
         return _CircuitDialer(self)
 
-    def update_reservations(self) -> None:
-        """Ask connected members until enough relays hold a reservation, and publish which ones do."""
-        candidates = [
-            connection
+    def update_reservations(self) -> list[int]:
+        """Ask connected members to relay and publish which ones do. Return the members to dial if those are too few."""
+        now_ms = self.monotonic_ms()
+        self._asked = {
+            connection: deadline_ms
+            for connection, deadline_ms in self._asked.items()
+            if connection.is_open and (connection.holds_reservation or now_ms < deadline_ms)
+        }
+        direct = {
+            connection.peer_number: connection
             for connection in self.connections
-            if connection.is_admitted
-            and not (connection.is_visit or connection.is_circuit or connection in self._asked)
-            and self.network.reachable[connection.peer_number]
-        ]
-        for connection in self.env.random.sample(candidates, min(len(candidates), WANTED_RELAYS - len(self._asked))):
-            self._asked.add(connection)
-            self.send(connection, ReserveMessage())
+            if connection.is_admitted and not connection.is_visit and not connection.is_circuit
+        }
+        members = [number for number, is_reachable in enumerate(self.network.reachable) if is_reachable]
+        self.env.random.shuffle(members)
+        for connection in filter(None, map(direct.get, members)):
+            if len(self._asked) < WANTED_RELAYS and not (
+                connection in self._asked or connection.session.is_unresponsive
+            ):
+                self._asked[connection] = now_ms + RESERVE_TIMEOUT_MS
+                self.send(connection, ReserveMessage())
+        self._announce_relays()
+        return [number for number in members if number not in direct][: WANTED_RELAYS - len(self._asked)]
+
+    def _announce_relays(self) -> None:
         relays = sorted(peer for peer, connection in self.get_connections().items() if connection.holds_reservation)
         if relays != self._announced:
             self._announced = relays
@@ -77,7 +90,6 @@ class CircuitNode(SimulatedNode):
                 super()._on_message(connection, message)
 
     def _on_closed(self, connection: SimulatedConnection, closed: SessionClosed) -> None:
-        self._asked.discard(connection)
         if connection.holds_reservation and self.network.reachable[self.number]:
             self.network.end_reservation(self.number, connection.peer_number, resets=True)
         super()._on_closed(connection, closed)
@@ -95,7 +107,8 @@ class _CircuitDialer(SimulatedDialer):
         node = self._circuit_node
         self.next_dial_us = node.scheduler.now_us + POLL_INTERVAL_US
         if not node.network.reachable[node.number]:
-            node.update_reservations()
+            for number in node.update_reservations():
+                self._dial(number, visit=False)
         pending = sum(not node.network.reachable[number] for number in self._dialing)
         missing = count_missing_connections(node.get_neighbors().values()) - pending
         if missing <= 0:

@@ -27,7 +27,14 @@ MESSAGE_GROUPS = {
         "BlocksResponse",
     ),
     "ping": ("PingMessage", "PongMessage"),
-    "session": ("HelloMessage", "AuthMessage", "CloseMessage", "DuplicateNodeMessage"),
+    "session": (
+        "HelloMessage",
+        "AuthMessage",
+        "CloseMessage",
+        "DuplicateNodeMessage",
+        "ReserveMessage",
+        "ReservationMessage",
+    ),
 }
 """Message kinds by purpose. Pushes are counted separately, as payload or duplicates."""
 

@@ -192,7 +192,8 @@ class CircuitRelayClient:
         return {
             peer: connection
             for peer, connection in self._host.gossiper.get_connections().items()
-            if connection.admitted.is_set() and not connection.is_visit and not connection.is_circuit
+            if connection.admitted.is_set()
+            and not (connection.is_visit or connection.is_circuit or connection.session.is_unresponsive)
         }
 
     def _drop_relay(self, relay_id: bytes) -> None:

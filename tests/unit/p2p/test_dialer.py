@@ -154,6 +154,22 @@ async def test_contact_cannot_make_public_node_dial_loopback(
     assert canary_server.calls == (1 if arrives else 0)  # the other addresses are not routable on this machine
 
 
+@pytest.mark.parametrize("is_circuit", [False, True])
+async def test_pinned_peer_is_dialed_if_it_is_only_connected_through_a_circuit(
+    harness: DialerHarness, canary_server: CanaryServer, monkeypatch: pytest.MonkeyPatch, is_circuit: bool
+) -> None:
+    """A reservation needs a direct session, so a relay that calls first must not keep the node from dialing it."""
+    bert_id = harness.net["bert"].context.member_id
+    inbound = SimpleNamespace(peer=bert_id, url=None, is_open=True, is_visit=False, is_circuit=is_circuit)
+    monkeypatch.setattr(harness.gossip, "connections", [inbound])
+    monkeypatch.setattr(harness.gossip, "get_neighbors", lambda: {bert_id: OverlayConnection(is_outbound=False)})
+    harness.announce(f"http://127.0.0.1:{canary_server.port}")
+    dialer = harness.create_dialer(LOOPBACK_URL)
+    dialer.pin_peers([bert_id])
+    await harness.run_dialer(dialer)
+    assert canary_server.calls == int(is_circuit)
+
+
 async def test_legacy_loopback_notations_are_rejected(harness: DialerHarness, canary_server: CanaryServer) -> None:
     hosts = ("127.1", "2130706433", "0x7f000001", "0177.0.0.1", "127.0.0.1.")
     harness.announce(*(f"http://{host}:{canary_server.port}" for host in hosts))
