@@ -7,13 +7,16 @@ from typing import Any
 
 import pytest
 
+from coopnode.protocol.p2p.messages import PongMessage
 from coopnode.simulator import runner
+from coopnode.simulator.cluster import SimulatedCluster
 from coopnode.simulator.connection import SimulatedConnection
 from coopnode.simulator.gossip_ingest import SimulatedWriter
 from coopnode.simulator.node import SimulatedNode
 from coopnode.simulator.parameters import SimulationParameters, apply_overrides
 from coopnode.simulator.peer_sessions import SimulatedSync
 from coopnode.simulator.scenarios.chaos import MAX_DUPLICATE_RATE, draw_fault_profile
+from coopnode.simulator.scheduler import SECOND
 
 SEEDS = range(20)
 
@@ -51,14 +54,29 @@ def test_fault_rates_are_seeded_and_bounded() -> None:
     assert {profile.byzantine_nodes for profile in profiles} == set(range(7)), "up to a third of 20 nodes"
 
 
+def count_duplicate_reports_after_stale_pong() -> int:
+    """Restart a node whose last pong is delayed until its peer probes the old connection."""
+    cluster = SimulatedCluster(SimulationParameters("chaos", nodes=2, loss=0.0))
+    cluster.start()
+    restarted = cluster.nodes[1]
+    (connection,) = restarted.connections
+    now_us = cluster.scheduler.now_us
+    connection.endpoint.arrives_us = now_us + 3 * SECOND
+    connection.endpoint.remote.arrives_us = now_us + 4 * SECOND  # otherwise the probe is reset first
+    restarted.send(connection, PongMessage(1))
+    restarted.flush()
+    restarted.crash(resets=False)
+    restarted.start()
+    cluster.run_for(10)
+    return cluster.recorder.duplicate_node_reports
+
+
 def test_stale_pong_does_not_cause_false_duplicate_report(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Regression for seed 36 of `make faults`: a late pong arrived after the node had restarted."""
-    parameters = apply_overrides(runner.get_default_parameters("chaos"), {"seed": 36, "nodes": 8, "minutes": 0.5})
-    assert get_violations(parameters) == []
+    assert count_duplicate_reports_after_stale_pong() == 0
     monkeypatch.setattr(
         SimulatedConnection, "probe_nonce", property(lambda self: AnyNumber(), lambda self, number: None)
     )
-    assert get_violations(parameters) == ["1 nodes were falsely reported as duplicates."]
+    assert count_duplicate_reports_after_stale_pong() == 1
 
 
 @pytest.mark.parametrize(
