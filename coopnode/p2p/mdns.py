@@ -132,6 +132,6 @@ def save_hint(tx: Transaction, context: NodeContext, policy: AddressPolicy, url:
         and address.url != url
         and (address.member_id == member_id if member_id in members else address.member_id not in members)
     ]
-    for evicted_url in context.env.shuffle(rivals)[MAX_HINTS_PER_MEMBER - 1 :]:
+    for evicted_url in rivals[MAX_HINTS_PER_MEMBER - 1 :]:
         tx.peers.delete_address(evicted_url)
     tx.peers.add_address(url, member_id, "zeroconf")

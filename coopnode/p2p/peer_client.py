@@ -16,7 +16,6 @@ from contextvars import ContextVar
 from dataclasses import dataclass
 from enum import Enum, auto
 from functools import partial
-from http import HTTPStatus
 from typing import Self
 
 import aiohttp
@@ -93,7 +92,7 @@ class TunnelResponse:
 
     def require_ok(self) -> Self:
         """Return this response. Raises PeerRequestError unless its status is 200."""
-        if self.status != HTTPStatus.OK:
+        if self.status != 200:
             raise PeerRequestError(f"the node responded with status {self.status}")
         return self
 

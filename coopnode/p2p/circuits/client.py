@@ -39,7 +39,6 @@ from coopnode.protocol.p2p.circuits import (
     build_circuit_url,
 )
 from coopnode.storage import Transaction
-from coopnode.storage.tables.peers import PeerAddressRow
 
 log = logging.getLogger(__name__)
 
@@ -243,7 +242,7 @@ class CircuitRelayClient:
 
     async def _serve_circuit(self, relay_id: bytes, link: RelayLink, token: bytes) -> None:
         """Pick up a caller and serve it like any inbound connection."""
-        policy = self._host.peer_client.get_policy(PeerAddressRow(link.url, relay_id, link.source, 0))
+        policy = self._host.peer_client.get_policy(link.source)
         try:
             policy.check_url(link.url)
             async with open_client(policy) as client:
