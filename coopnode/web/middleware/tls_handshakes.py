@@ -70,14 +70,16 @@ class TlsAcceptor:
 
     async def _shake_hands(self, client: str | None, connection: socket.socket, context: ssl.SSLContext) -> None:
         try:
-            with suppress(OSError):  # scanners and plain HTTP clients; asyncio closes the connection
-                await asyncio.get_running_loop().connect_accepted_socket(
-                    self._protocol_factory,
-                    connection,
-                    ssl=context,
-                    ssl_handshake_timeout=HANDSHAKE_TIMEOUT_S,
-                    ssl_shutdown_timeout=CLOSE_TIMEOUT_S,
-                )
+            await asyncio.get_running_loop().connect_accepted_socket(
+                self._protocol_factory,
+                connection,
+                ssl=context,
+                ssl_handshake_timeout=HANDSHAKE_TIMEOUT_S,
+                ssl_shutdown_timeout=CLOSE_TIMEOUT_S,
+            )
+        except OSError as error:  # a scanner or a plain HTTP client; asyncio has closed the connection
+            # The traceback closes a reference cycle, which would keep 90 kB of buffers until a garbage collection.
+            error.__traceback__ = None
         finally:
             self._remove(client, connection)
 

@@ -671,6 +671,11 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "unit/web/middleware/test_tls_handshakes.py::test_stalled_handshakes_displace_only_their_own_client",
         ),
         (
+            "error.__traceback__ = None",
+            "pass",
+            "unit/web/middleware/test_tls_handshakes.py::test_failed_handshake_is_freed_without_garbage_collection",
+        ),
+        (
             "ssl_handshake_timeout=HANDSHAKE_TIMEOUT_S",
             "ssl_handshake_timeout=3_600",
             "unit/web/middleware/test_tls_handshakes.py::test_stalled_handshake_times_out",

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import gc
 import socket
 import ssl
+import weakref
 from collections.abc import AsyncIterator
 from contextlib import ExitStack
 from pathlib import Path
@@ -81,6 +83,20 @@ async def test_stalled_handshakes_displace_only_their_own_client(port: TlsPort) 
 async def test_stalled_handshake_times_out(port: TlsPort, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(tls_handshakes, "HANDSHAKE_TIMEOUT_S", 0.01)
     assert await is_closed(port.connect(ATTACKER))
+
+
+@pytest.mark.parametrize("data", [b"", b"GET / HTTP/1.1\r\n\r\n"])
+async def test_failed_handshake_is_freed_without_garbage_collection(port: TlsPort, data: bytes) -> None:
+    port.context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
+    context = weakref.ref(port.context)  # the connection's TLS state refers to it
+    gc.disable()
+    try:
+        with port.connect(ATTACKER) as client:
+            client.sendall(data)
+        port.context = None
+        await wait_until(lambda: context() is None)
+    finally:
+        gc.enable()
 
 
 async def test_connection_is_closed_without_a_certificate(port: TlsPort) -> None:
