@@ -41,7 +41,16 @@ PROTOCOL_IMPORTS = {
     "zlib",
 }
 IMPURE_BUILTINS = {"open", "print", "input", "exec", "eval", "__import__", "breakpoint", "id", "hash"}
-OPTIONAL_OR_INDIRECT_LIBRARIES = {"acme", "josepy", "markupsafe", "ortools", "pg8000", "requests", "yarl"}
+OPTIONAL_OR_INDIRECT_LIBRARIES = {
+    "acme",
+    "josepy",
+    "async_upnp_client",
+    "markupsafe",
+    "ortools",
+    "pg8000",
+    "requests",
+    "yarl",
+}
 IMPORT_NAMES = {"pillow": "PIL", "opening-hours-py": "opening_hours", "markdown-it-py": "markdown_it"}
 SQL = re.compile(
     r"\b(SELECT\s.+\sFROM|INSERT\s+(OR\s+\w+\s+)?INTO|UPDATE\s+\w+\s+SET|DELETE\s+FROM|CREATE\s+(TABLE|INDEX))\b", re.S

@@ -51,6 +51,8 @@ _INTEGER_RANGES = {
     "guest_retention_days": (1, MAX_GUEST_RETENTION_DAYS),
 }
 """The minimum and maximum of each bounded setting."""
+_PORT_MAPPING = ("on", "off", "ask")
+_CHOICES = {"port_mapping": _PORT_MAPPING, "language": LANGUAGES, "log_format": LOG_FORMATS, "log_level": LOG_LEVELS}
 SECRET_SETTINGS = frozenset({"smtp_password", "database_url"})
 """Settings whose values never appear in messages."""
 
@@ -67,6 +69,8 @@ class NodeConfig:
     """Port to listen on; 0 picks a free one."""
     public_url: str = ""
     """Public URL of this node, if it differs from host and port, for example behind a proxy."""
+    port_mapping: str = "ask"
+    """Whether to have the router open a port for other members: "on", "off", or "ask" (off until answered)."""
     discovery: bool = True
     """Discover other members on the local network (zeroconf)."""
     circuit_relay: bool = True
@@ -151,6 +155,16 @@ class NodeConfig:
     """Log format: "text" or "json"."""
     log_level: str = "info"
     """Minimum log level: "debug", "info", "warning" or "error"."""
+
+    @property
+    def uses_port_mapping(self) -> bool:
+        """Whether the node asks the router to open a port. An operator who sets `public_url` has seen to that."""
+        return self.port_mapping == "on" and not self.public_url
+
+    @property
+    def is_peer_only(self) -> bool:
+        """Whether port mapping makes the node listen on all addresses, while `host` keeps its web pages local."""
+        return self.uses_port_mapping and self.host in ("127.0.0.1", "localhost", "::1")
 
     @property
     def hosting_url(self) -> str:
@@ -243,13 +257,6 @@ def validate_config(path: Path, config: NodeConfig) -> None:
         raise NodeError(
             "{setting} is invalid: {reason}.", setting=_describe_source(path, "trusted_proxies"), reason=error
         ) from error
-    if config.language not in LANGUAGES:
-        raise NodeError(
-            "{setting} must be one of {languages}, not {language!r}.",
-            setting=_describe_source(path, "language"),
-            languages=", ".join(LANGUAGES),
-            language=config.language,
-        )
     if config.email and not is_email_address(config.email):
         raise NodeError(
             "{setting} must be an address such as shop@example.org, not {email!r}.",
@@ -265,7 +272,7 @@ def validate_config(path: Path, config: NodeConfig) -> None:
                 setting=_describe_source(path, name),
                 value=getattr(config, name),
             )
-    _validate_monitoring(path, config)
+    _validate_choices(path, config)
     if config.tenant_url_pattern and not _TENANT_URL_PATTERN.fullmatch(config.tenant_url_pattern):
         raise NodeError(
             "{setting} must look like https://*.shops.example, not {tenant_url_pattern!r}.",
@@ -454,9 +461,9 @@ def _validate_replica(path: Path, config: NodeConfig) -> None:
         ) from error
 
 
-def _validate_monitoring(path: Path, config: NodeConfig) -> None:
-    """Validate the logging and metrics settings."""
-    for name, allowed in (("log_format", LOG_FORMATS), ("log_level", LOG_LEVELS)):
+def _validate_choices(path: Path, config: NodeConfig) -> None:
+    """Validate the settings that have a fixed set of values, and the metrics settings."""
+    for name, allowed in _CHOICES.items():
         if getattr(config, name) not in allowed:
             raise NodeError(
                 "{setting} must be one of {allowed}, not {value!r}.",

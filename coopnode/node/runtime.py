@@ -94,7 +94,7 @@ class NodeRuntime:
         self.gossiper = GossipService(self)
         self.channel_listener = ChannelListener(context)
         self.channel_listener.handlers[ChannelService.GOSSIP] = self.gossiper.run_connection
-        self.reachability = ReachabilityService(self)
+        self.channel_listener.handlers[ChannelService.DIAL_BACK] = self.gossiper.dial_back.answer
         self.relay_server, self.relay_client = CircuitRelayServer(self), CircuitRelayClient(self)
         self.peer_client = PeerClient(context)
         self.forwarder = QueryForwarder(self, self.peer_client)
@@ -102,6 +102,7 @@ class NodeRuntime:
         self.feeds = FeedScheduler(self)
         self.certificates = CertificateManager(context.data_dir, context.config, context.env)
         self.delivery_loop = MessageDeliveryService(self, self.peer_client)
+        self.reachability = ReachabilityService(self, self.delivery_loop.announce)
         self.url = ""
         self.failed: asyncio.Future[None] | None = None
         self._writer = ThreadPoolExecutor(1, "writer")
@@ -127,6 +128,7 @@ class NodeRuntime:
         anti_entropy = AntiEntropy(self.context, self.gossiper, self._dialer.visit)
         await self.indexer.start(self._run_on_writer)
         await self._trim_replica()
+        await self.reachability.start()
         for name, work in (
             ("batches", self._run_ingest_loop),
             ("tick", self._run_tick_loop),
@@ -134,6 +136,7 @@ class NodeRuntime:
             ("broadcast", self.gossiper.broadcaster.run_timer),
             ("dial", self._dialer.run),
             ("cut-off", self.cut_off_monitor.run),
+            ("reachability", self.reachability.run),
             ("relay server", self.relay_server.run),
             ("relay client", partial(self.relay_client.run, self._dialer, self.delivery_loop.announce_circuit_relays)),
             ("anti-entropy", anti_entropy.run),
@@ -179,8 +182,8 @@ class NodeRuntime:
         """Start the activities that require a co-op, such as sync and discovery. Idempotent."""
         await self.run_action(lambda tx: (None, self.context.process_pending(tx)))
         invited = await self.read(load_invitation_urls)
-        self.peer_client.invitation_urls = self.reachability.invitation_urls = invited
-        await self.delivery_loop.announce(self.reachability.advertised_urls)
+        self.peer_client.invitation_urls = invited
+        await self.reachability.announce_urls(invited)
         membership = self.context.membership
         if membership is None or not self.context.is_member:
             return
@@ -188,7 +191,7 @@ class NodeRuntime:
             self.sync_scheduler.schedule(head, None)
         if self._discovery is None and self.context.config.discovery:
             self._discovery = MdnsDiscovery(
-                membership.coop_id, self.context.member_id, self.url, self._on_peer_discovered
+                membership.coop_id, self.context.member_id, self.reachability.listen_url, self._on_peer_discovered
             )
             await self._discovery.start()
 

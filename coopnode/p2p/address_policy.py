@@ -220,6 +220,8 @@ class AddressPolicy:
     kinds: frozenset[AddressKind]
     strict: bool = True
     """Whether URLs must be in strict form."""
+    only_ip: IpAddress | None = None
+    """If set, no other address is allowed."""
 
     def check_url(self, url: str) -> None:
         """Raise AddressNotAllowedError if the URL can be rejected without resolving it."""
@@ -237,6 +239,8 @@ class AddressPolicy:
         kind = classify_ip(ip)
         if kind not in self.kinds:
             raise AddressNotAllowedError(f"{ip} is {kind}")
+        if self.only_ip not in (None, ip):
+            raise AddressNotAllowedError(f"{ip} is not {self.only_ip}")
 
 
 def get_address_policy(source: AddressSource, own_url: str, invitation_urls: Iterable[str] = ()) -> AddressPolicy:

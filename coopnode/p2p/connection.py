@@ -15,6 +15,7 @@ from typing import TypeVar
 import aiohttp
 
 from coopnode.common.environment import Environment
+from coopnode.p2p.address_policy import IpAddress, parse_ip
 from coopnode.p2p.secure_socket import ChannelError, ConnectionOrigin, SecureSocket
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.errors import RejectionReason
@@ -125,6 +126,16 @@ class PeerConnection:
     def is_open(self) -> bool:
         """Whether the handshake is complete and the connection is still open."""
         return self.session.state is SessionState.OPEN
+
+    @property
+    def remote_address(self) -> IpAddress | None:
+        """The peer's IP address, or None if the connection is relayed."""
+        if self.is_circuit:
+            return None
+        if self.origin is not None:
+            return parse_ip(self.origin.address or "")
+        peer_name = self._socket.websocket.get_extra_info("peername")
+        return parse_ip(peer_name[0]) if peer_name else None
 
     @property
     def is_overlay_outbound(self) -> bool:

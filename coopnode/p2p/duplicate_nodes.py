@@ -61,8 +61,10 @@ class DuplicateNodeDetector:
                 loser = connection if (connection.url is not None) != has_lower_id else other
                 if connection.is_circuit != other.is_circuit:
                     loser = connection if connection.is_circuit else other
+                if loser is connection and not await self.is_alive(other):
+                    loser = other  # the peer has reconnected, for example from a new address, before we noticed
                 loser.close(None, "already connected")
-                return loser is not connection
+                return connection.is_open
             if await self.is_alive(other):
                 log.warning("Member %s has two live nodes", (connection.peer or b"").hex())
                 for recipient, duplicate in ((connection, other), (other, connection)):

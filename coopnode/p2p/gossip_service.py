@@ -25,6 +25,7 @@ from coopnode.p2p.connection import NoResponseError, PeerConnection
 from coopnode.p2p.duplicate_nodes import DuplicateNodeDetector
 from coopnode.p2p.peer_bans import PeerBanList
 from coopnode.p2p.quota_throttle import QuotaThrottle
+from coopnode.p2p.reachability.dial_back import DialBackService
 from coopnode.p2p.rejection_counts import RejectionLog
 from coopnode.p2p.request_handlers import build_status, handle_request, indicates_rollback
 from coopnode.p2p.request_limiter import PeerRequestLimiter, QueueFullError
@@ -38,6 +39,7 @@ from coopnode.protocol.errors import InternalError, ProtocolError, RejectionReas
 from coopnode.protocol.limits import MAX_REQUESTS_IN_FLIGHT, REQUEST_TIMEOUT_MS
 from coopnode.protocol.p2p import messages
 from coopnode.protocol.p2p.catchup import ReceivedItems
+from coopnode.protocol.p2p.dial_back import DialBackRequest
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.protocol.p2p.messages import (
     BlocksRequest,
@@ -120,6 +122,7 @@ class GossipService:
         self.request_limiter: PeerRequestLimiter[PeerConnection] = PeerRequestLimiter(host.context.env)
         self.broadcaster = GossipBroadcaster(self._context.env)
         self.duplicate_detector = DuplicateNodeDetector(host)
+        self.dial_back = DialBackService(host.context)
         self.connections: set[PeerConnection] = set()
         self.message_handlers: dict[type[messages.WireMessage], Callable[[PeerConnection, Any], None]] = {}
         """Handlers for the messages of other services. The peer is authenticated but may not be admitted yet."""
@@ -410,6 +413,9 @@ class GossipService:
             return
         if isinstance(request, BlocksRequest):  # always served, since membership is determined from the blocks
             connection.send(await self._host.read(handle_request, request))
+            return
+        if isinstance(request, DialBackRequest):
+            connection.send(await self.dial_back.serve_request(connection, request))
             return
         try:
             async with self.request_limiter.acquire(connection):

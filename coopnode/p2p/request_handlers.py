@@ -15,12 +15,12 @@ from coopnode.protocol.p2p.messages import (
     BlocksResponse,
     ChangesRequest,
     ChangesResponse,
+    DataRequest,
+    DataResponse,
     DeltaRequest,
     DeltaResponse,
     ItemsRequest,
     ItemsResponse,
-    PeerRequest,
-    PeerResponse,
     ReconcileRequest,
     StatusMessage,
     TrieRequest,
@@ -31,7 +31,7 @@ from coopnode.storage.tables.catalogs import StreamState
 from coopnode.storage.tables.gossip_items import MAX_SEQ
 
 
-def handle_request(tx: Transaction, request: PeerRequest) -> PeerResponse:
+def handle_request(tx: Transaction, request: DataRequest) -> DataResponse:
     """Return the response to a peer's request."""
     match request:
         case ChangesRequest():

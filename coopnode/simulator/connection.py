@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 
 from coopnode.protocol.limits import CIRCUIT_SESSION_TIMEOUT_MS
 from coopnode.protocol.p2p.catchup import CatchUpExchange, SyncCheckpoint
-from coopnode.protocol.p2p.messages import PeerRequest
+from coopnode.protocol.p2p.messages import DataRequest, PeerRequest
 from coopnode.protocol.p2p.session import PeerSession, SessionState
 from coopnode.simulator.network import ConnectionEndpoint
 
@@ -81,7 +81,7 @@ class SimulatedConnection:
         self.ended = False
         """Whether the connection has closed while buffered messages are still being read."""
         self.inbox: deque[bytes] = deque()
-        self.queued_requests: list[PeerRequest] = []
+        self.queued_requests: list[DataRequest] = []
         self.answering = 0
         self.exchanges: dict[int, SimulatedCatchUp] = {}
         """Keyed by the ID of the request in flight."""

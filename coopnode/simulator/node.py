@@ -17,10 +17,10 @@ from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.protocol.p2p.messages import (
+    DataRequest,
     DuplicateNodeMessage,
     GraftMessage,
     HaveMessage,
-    PeerRequest,
     PongMessage,
     PruneMessage,
     PushMessage,
@@ -287,7 +287,7 @@ class SimulatedNode:
                     connection.probe(True)
             case DuplicateNodeMessage():
                 self.recorder.duplicate_node_reports += 1
-            case _ if isinstance(message, PeerRequest):
+            case _ if isinstance(message, DataRequest):
                 self.sync.on_request(connection, message)
 
     def handle_control_message(

@@ -16,6 +16,7 @@ from coopnode.protocol.p2p.catchup import ReceivedItems
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.protocol.p2p.messages import (
     BlocksRequest,
+    DataRequest,
     DuplicateNodeMessage,
     PeerRequest,
     PeerResponse,
@@ -151,7 +152,7 @@ class SimulatedSync:
             member_count, sum(connection in self._node.broadcast for connection in self._node.connections)
         )
 
-    def on_request(self, connection: SimulatedConnection, request: PeerRequest) -> None:
+    def on_request(self, connection: SimulatedConnection, request: DataRequest) -> None:
         connection.last_request_us = self._node.scheduler.now_us
         if connection.is_visit and connection.visit_end_us < NEVER_US:
             connection.visit_end_us = connection.last_request_us + VISIT_IDLE_TIMEOUT_US
@@ -163,7 +164,7 @@ class SimulatedSync:
             return
         self._respond(connection, request)
 
-    def _respond(self, connection: SimulatedConnection, request: PeerRequest) -> None:
+    def _respond(self, connection: SimulatedConnection, request: DataRequest) -> None:
         self._node.send(connection, handle_request(self._node.tx.as_transaction(), request))
 
     # Catch-up

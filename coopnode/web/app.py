@@ -49,6 +49,7 @@ from coopnode.web.middleware.fair_queue import (
     release_slot,
     release_slot_on_prepare,
 )
+from coopnode.web.middleware.peer_only import peer_only_middleware
 from coopnode.web.middleware.plain_http import create_plain_http_middleware
 from coopnode.web.middleware.rate_limit import get_client_address
 from coopnode.web.monitoring import endpoints
@@ -128,6 +129,8 @@ def create_app(
     tunnel_only_routes = [chain_and_joining.create_application_route(node), *peer_messages.create_routes(node)]
     tunnel_app.router.add_routes([*tunnel_only_routes, *tunnel_server.select_shared_routes(app)])
     app.router.add_routes(tunnel_server.create_plaintext_rejections(tunnel_only_routes))
+    if node.context.config.is_peer_only:
+        app.middlewares.insert(middlewares.index(responses.error_middleware), peer_only_middleware)
     return app
 
 

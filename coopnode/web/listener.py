@@ -33,6 +33,7 @@ from coopnode.web.middleware.tls_handshakes import TlsAcceptor
 
 log = logging.getLogger(__name__)
 LAST_PORT_META_KEY = "last_port"
+ANY_IPV4_ADDRESS = "0.0.0.0"  # noqa: S104  # used only with the operator's consent to port mapping
 LISTEN_FDS_START = 3
 """First inherited file descriptor (sd_listen_fds(3)). Our own restart uses the same convention."""
 ACCEPT_GRACE_S = 0.01
@@ -133,16 +134,21 @@ class PublicListener:
         node.
         """
         config = context.config
-        addresses = {PortRole.MAIN: (config.host, config.port)}
+        host = ANY_IPV4_ADDRESS if config.is_peer_only else config.host
+        addresses = {PortRole.MAIN: (host, config.port)}
         if config.https == HTTPS_AUTO:
             addresses[PortRole.HTTP] = config.https_host, config.http_port
             addresses[PortRole.HTTPS] = config.https_host, config.https_port
         self._inherited = _get_inherited_sockets(addresses)
         last_port = context.database.read(lambda tx: tx.meta.get_int(LAST_PORT_META_KEY))
-        url = await self._open_main(config.host, config.port, preferred=last_port)
+        url = await self._open_main(host, config.port, preferred=last_port)
         context.database.write(lambda tx: tx.meta.set_int(LAST_PORT_META_KEY, self._runner.addresses[0][1]))
         if config.https == HTTPS_AUTO:
             await self._open_https(config, certificates)
+        if config.is_peer_only:
+            with suppress(NodeError):  # the machine has no IPv6, or the socket was inherited
+                await self._open_main("::", self._runner.addresses[0][1], preferred=0)
+            url = url.replace(ANY_IPV4_ADDRESS, "127.0.0.1")
         return url
 
     async def open(self, host: str, port: int) -> str:

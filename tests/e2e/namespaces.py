@@ -12,6 +12,7 @@ import shutil
 import subprocess
 import tempfile
 from functools import cache
+from ipaddress import IPv4Address
 from pathlib import Path
 from typing import Literal
 
@@ -35,8 +36,10 @@ table inet filter {
     }
     chain postrouting_miniupnpd {
     }
+    chain drop_pcp {
+    }
     chain input {
-        type filter hook input priority 0; iifname "eth0" ct state new drop
+        type filter hook input priority 0; jump drop_pcp; iifname "eth0" ct state new drop
     }
     chain forward {
         type filter hook forward priority 0; jump miniupnpd; iifname "eth0" ct state new drop
@@ -200,8 +203,10 @@ class NatRouter(VirtualBridge):
             self.close()
             raise
 
-    def start_miniupnpd(self, protocol: Literal["pcp", "upnp"], *, reported_address: str | None = None) -> None:
-        """Offer port mapping by PCP and NAT-PMP, or by UPnP. Skip the test first if MINIUPNPD is None.
+    def start_miniupnpd(
+        self, protocol: Literal["pcp", "nat-pmp", "upnp"], *, reported_address: str | None = None
+    ) -> None:
+        """Offer port mapping by one protocol ("pcp" includes NAT-PMP). Skip the test first if MINIUPNPD is None.
 
         With `reported_address`, the router lies about its external address. miniupnpd refuses private ones.
         """
@@ -212,12 +217,15 @@ class NatRouter(VirtualBridge):
             "ext_ifname": "eth0",
             "ext_ip": reported_address or self.address,
             "listening_ip": "bridge",
-            "enable_natpmp": "yes" if protocol == "pcp" else "no",
+            "enable_natpmp": "no" if protocol == "upnp" else "yes",
             "enable_upnp": "yes" if protocol == "upnp" else "no",
             "secure_mode": "yes",
             "uuid": "3d3cec3a-8cf0-11e0-98ee-001a6bd2d07b",
         }
         (directory / "conf").write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
+        self.run("nft", "flush chain inet filter drop_pcp")
+        if protocol == "nat-pmp":  # miniupnpd has one switch for both; the first byte of a request is its version
+            self.run("nft", "add rule inet filter drop_pcp udp dport 5351 @th,64,8 2 drop")
         (directory / "pid").unlink(missing_ok=True)
         command = [MINIUPNPD, "-d", "-4", "-f", str(directory / "conf"), "-P", str(directory / "pid")]
         with (directory / "log").open("ab") as log:
@@ -238,6 +246,8 @@ class NatRouter(VirtualBridge):
         """Move to a new external address. Masqueraded connections break without notice."""
         self.run("ip", "address", "flush", "dev", "eth0")
         self.address = self._upstream.allocate_address()
+        # With the same MAC address, stale ARP entries would keep the old IP address working.
+        self.run("ip", "link", "set", "eth0", "address", "02:00:" + IPv4Address(self.address).packed.hex(":"))
         self._upstream.assign_address(self, self.address)
 
     def close(self) -> None:

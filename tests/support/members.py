@@ -45,7 +45,7 @@ from coopnode.protocol.p2p.messages import (
     BlocksRequest,
     BlocksResponse,
     ChangesRequest,
-    PeerRequest,
+    DataRequest,
     PeerResponse,
     TrieResponse,
 )
@@ -432,7 +432,7 @@ class InMemoryCoop:
         self.deliver_all()
         return outcomes
 
-    def request(self, name: str, message: PeerRequest) -> PeerResponse:
+    def request(self, name: str, message: DataRequest) -> PeerResponse:
         return self.members[name].context.database.read(handle_request, message)
 
     def fetch_blocks(self, name: str, via: str) -> None:
@@ -513,7 +513,7 @@ def _save_cursor(tx: Transaction, peer: bytes, nonce: bytes, cursor: int) -> Non
     tx.peers.set_cursor(peer, nonce, cursor)
 
 
-def _sync_trie(tx: Transaction, head: SignedHead, send_request: Callable[[PeerRequest], PeerResponse]) -> None:
+def _sync_trie(tx: Transaction, head: SignedHead, send_request: Callable[[DataRequest], PeerResponse]) -> None:
     stream_state = tx.catalogs.get_or_create_stream(head.stream)
     walk = TrieSync(
         head,

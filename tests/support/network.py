@@ -330,7 +330,7 @@ def honest_responder(context: NodeContext) -> Responder:
     """Return a responder that answers from the database, as an honest node does."""
 
     def reply(message: WireMessage) -> WireMessage | None:
-        if isinstance(message, messages.PeerRequest):
+        if isinstance(message, messages.DataRequest):
             return context.database.read(handle_request, message)
         return None
 

@@ -47,6 +47,13 @@ class CreatedNode(Struct):
 @click.option(
     "--port", default=8420, show_default=True, type=click.IntRange(0, 65535), help="Listen port; 0 picks a free one."
 )
+@click.option(
+    "--port-mapping",
+    type=click.Choice(["on", "off", "ask"]),
+    default="ask",
+    show_default=True,
+    help="Have the router open a port for other members. With 'ask', the first `coopnode run` on a terminal asks.",
+)
 @click.option("--currency", default="EUR", show_default=True, help="Default currency (ISO 4217).")
 @click.option(
     "--passphrase",
@@ -78,6 +85,7 @@ def init(
     name: str,
     host: str,
     port: int,
+    port_mapping: str,
     currency: str,
 ) -> None:
     """Create a node: data directory, keys and settings.
@@ -98,7 +106,9 @@ def init(
         return
     key_passphrase = get_new_passphrase() if encrypt else None
     check_sheet_path(sheet)
-    node = create_node(state.data_dir, key_passphrase, name=name, host=host, port=port, currency=currency)
+    node = create_node(
+        state.data_dir, key_passphrase, name=name, host=host, port=port, port_mapping=port_mapping, currency=currency
+    )
     if sheet is not None:
         write_recovery_sheet(sheet, RecoverySheet(name, node.member, node.recovery_key))
     if as_json:
@@ -137,7 +147,7 @@ def _import_archive(data_dir: DataDirectory, archive: Path, code: str | None, *,
     overrides = {
         name: value
         for name, value in click_context.params.items()
-        if name in ("name", "host", "port", "currency")
+        if name in ("name", "host", "port", "port_mapping", "currency")
         and click_context.get_parameter_source(name) is ParameterSource.COMMANDLINE
     }
     config = replace(config_module.load_config(data_dir.config), **overrides)

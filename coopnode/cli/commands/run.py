@@ -10,7 +10,7 @@ import threading
 import time
 from contextlib import suppress
 from dataclasses import replace
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -22,6 +22,7 @@ from coopnode.common.errors import NodeError
 from coopnode.node.rpc_schemas import RestartNode, StopNode
 
 if TYPE_CHECKING:
+    from coopnode.common.config import NodeConfig
     from coopnode.node.runtime import NodeRuntime
 
 STOP_TIMEOUT_S = 60.0
@@ -30,11 +31,18 @@ STOP_TIMEOUT_S = 60.0
 @click.command()
 @click.option("--host", help="Listen address. Overrides the setting.")
 @click.option("--port", type=click.IntRange(0, 65535), help="Listen port; 0 picks a free one. Overrides the setting.")
+@click.option(
+    "--port-mapping",
+    type=click.Choice(["on", "off"]),
+    help="Have the router open a port for other members. Overrides the setting.",
+)
 @click.option("--with-stdin", is_flag=True, help="Stop when standard input closes. For use by parent processes.")
 @click.option("--verbose", is_flag=True, help="Log at debug level. Overrides 'log_level'.")
 @with_examples("coopnode run --port 8420")
 @pass_state
-def run(state: CliContext, host: str | None, port: int | None, *, with_stdin: bool, verbose: bool) -> None:
+def run(
+    state: CliContext, host: str | None, port: int | None, port_mapping: str | None, *, with_stdin: bool, verbose: bool
+) -> None:
     """Run the node until Ctrl-C or `coopnode stop`."""
     import asyncio
 
@@ -49,12 +57,14 @@ def run(state: CliContext, host: str | None, port: int | None, *, with_stdin: bo
     if not isinstance(client, LocalRpcClient):
         raise NodeError("The node in {path} is already running. See `coopnode status`.", path=state.data_dir.path)
     context = client.context
-    context.config = replace(
-        context.config, host=host or context.config.host, port=context.config.port if port is None else port
-    )
-    if with_stdin:
-        threading.Thread(target=_stop_on_stdin_eof, name="stdin", daemon=True).start()
+    overrides: dict[str, Any] = {"host": host or None, "port": port, "port_mapping": port_mapping}
+    context.config = replace(context.config, **{name: value for name, value in overrides.items() if value is not None})
     try:
+        if with_stdin:
+            threading.Thread(target=_stop_on_stdin_eof, name="stdin", daemon=True).start()
+        elif context.config.port_mapping == "ask" and not context.config.public_url and _can_prompt():
+            context.config = replace(context.config, port_mapping=_ask_about_port_mapping(context.config))
+            config_module.update_setting(state.data_dir.config, "port_mapping", context.config.port_mapping)
         handover = asyncio.run(serve(context, on_ready=_report_ready))
     finally:
         client.close()
@@ -62,6 +72,29 @@ def run(state: CliContext, host: str | None, port: int | None, *, with_stdin: bo
         output.print_note("Restarting the node.")
         handover.exec_restart()
     output.print_note("The node has stopped.")
+
+
+def _can_prompt() -> bool:
+    """Return whether someone is at the terminal. A background job or a restarting node must not wait for input."""
+    try:
+        return os.isatty(2) and os.tcgetpgrp(0) == os.getpgrp() and "LISTEN_PID" not in os.environ
+    except OSError:  # standard input is not this process's terminal
+        return False
+
+
+def _ask_about_port_mapping(config: NodeConfig) -> str:
+    """Ask for consent to open a port, and return the value for the `port_mapping` setting."""
+    exposure = (
+        "The port serves only other members' nodes; your shop and admin pages stay on this machine."
+        if replace(config, port_mapping="on").is_peer_only
+        else f"Because 'host' is {config.host}, the port also exposes your shop and the admin login, without HTTPS."
+    )
+    output.print_note(
+        "Other members can connect to this node directly if your router opens a port to the Internet for it while "
+        f"it runs. Otherwise they need a relay through a member that is reachable. {exposure} Your answer is saved "
+        "as the 'port_mapping' setting."
+    )
+    return "on" if click.confirm("Ask the router to open a port?", err=True) else "off"
 
 
 def _report_ready(node: NodeRuntime) -> None:

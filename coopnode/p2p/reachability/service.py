@@ -1,14 +1,48 @@
-"""Decides which URLs this node advertises, and whether other members can connect to it."""
+"""Decides which URLs this node advertises, and whether other members can connect to it.
+
+The configured URL (`public_url` or the listen address) is always advertised. Discovered URLs (a port mapping, or a
+public address of this machine) are advertised only while dial-backs confirm them. Loopback and private URLs are never
+checked, so a co-op on one machine or one LAN sends no dial-backs.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import Protocol
+import asyncio
+import hashlib
+import logging
+import socket
+from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass
+from typing import Concatenate, ParamSpec, Protocol, TypeVar
+from urllib.parse import urlsplit
 
 from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
-from coopnode.p2p.address_policy import AddressKind, classify_url, filter_advertised_urls
+from coopnode.p2p.address_policy import (
+    AddressKind,
+    AddressSource,
+    classify_ip,
+    classify_url,
+    filter_advertised_urls,
+    get_address_policy,
+)
+from coopnode.p2p.connection import PeerConnection
+from coopnode.p2p.gossip_service import GossipService
+from coopnode.p2p.messaging.addresses_and_relays import get_contact
+from coopnode.p2p.reachability.gateway import get_source_address
+from coopnode.p2p.reachability.pcp import NONCE_BYTES
+from coopnode.p2p.reachability.port_mapper import POLL_INTERVAL_S, PortMapper
 from coopnode.p2p.reachability.status import ReachabilityStatus
+from coopnode.protocol.p2p.dial_back import DialBackOutcome, DialBackVerdict, tally_outcomes
+from coopnode.storage import StorageUnavailableError, Transaction
+
+P = ParamSpec("P")
+T = TypeVar("T")
+log = logging.getLogger(__name__)
+TICK_INTERVAL_S = 1.0
+FIRST_RETRY_MS = 5_000
+RECHECK_INTERVAL_MS = 300_000
+"""The time between checks of a working URL, and the longest back-off for one that does not work."""
 
 
 class ReachabilityHost(Protocol):
@@ -22,32 +56,91 @@ class ReachabilityHost(Protocol):
     def url(self) -> str:
         """The URL of the node's HTTP server."""
 
+    @property
+    def gossiper(self) -> GossipService:
+        """The connections to other members."""
+
+    async def read(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
+        """Run *function* on a reader thread."""
+
+
+@dataclass(slots=True)
+class UrlCheck:
+    """What dial-backs have shown about one public URL, and when to check it again."""
+
+    is_trusted: bool = False
+    """Whether the URL counts as working until members say otherwise: it is configured, or worked in the last run."""
+    verdict: DialBackVerdict = DialBackVerdict(None, has_quorum=False)  # noqa: RUF009  # frozen
+    is_other_address: bool = False
+    """Whether members see this node at another address than the URL's."""
+    asked: frozenset[bytes] = frozenset()
+    due_ms: int = 0
+    retry_ms: int = FIRST_RETRY_MS
+
+    @property
+    def is_usable(self) -> bool:
+        """Whether the URL is believed to work."""
+        return self.is_trusted if self.verdict.is_reachable is None else self.verdict.is_reachable
+
+    def is_due(self, members: frozenset[bytes], now_ms: int) -> bool:
+        """Return whether to ask *members* now. Without a quorum, every member that connects is asked at once."""
+        return bool(members) and (now_ms >= self.due_ms or not (self.verdict.has_quorum or members <= self.asked))
+
+    def record(self, outcomes: Sequence[DialBackOutcome], members: frozenset[bytes], now_ms: int) -> None:
+        """Record the result of asking *members*. If all have declined, the previous verdict stands."""
+        verdict = tally_outcomes(outcomes)
+        self.asked = members
+        if verdict.is_reachable is not None:
+            self.verdict = verdict
+            self.is_other_address = DialBackOutcome.FAILED not in outcomes and not verdict.is_reachable
+        if verdict.is_reachable:
+            self.due_ms, self.retry_ms = now_ms + RECHECK_INTERVAL_MS, FIRST_RETRY_MS
+        else:
+            self.due_ms, self.retry_ms = now_ms + self.retry_ms, min(2 * self.retry_ms, RECHECK_INTERVAL_MS)
+
 
 class ReachabilityService:
-    """Owns the list of advertised URLs."""
+    """Finds and checks this node's URLs. *announce* publishes them in the contact statement."""
 
-    def __init__(self, host: ReachabilityHost) -> None:
-        self._host = host
-        self.invitation_urls: Sequence[str] = ()
-        """The URLs in the invitation that this node joined with."""
+    def __init__(self, host: ReachabilityHost, announce: Callable[[Sequence[str]], Awaitable[None]]) -> None:
+        self._host, self._context = host, host.context
+        self._announce = announce
+        self._announced_urls: list[str] = []
+        self._invitation_urls: Sequence[str] = ()
+        self._checks: dict[str, UrlCheck] = {}
+        self._mapper: PortMapper | None = None
+        self._has_searched = asyncio.Event()
+        """Set once the first search for addresses has ended."""
+        self._has_internet_peers = False
+
+    @property
+    def listen_url(self) -> str:
+        """The URL of the socket on which this node accepts peers. Its host may be a wildcard."""
+        return f"http://0.0.0.0:{self._port}" if self._context.config.is_peer_only else self._host.url
 
     @property
     def own_url(self) -> str:
         """The URL that tells the address policy what kind of network this node is on."""
-        config = self._host.context.config
-        return (not config.hosting_url and config.public_url) or self._host.url
+        config = self._context.config
+        return (not config.hosting_url and config.public_url) or self.listen_url
 
     @property
     def advertised_urls(self) -> list[str]:
         """The URLs for this node's contact statement; empty if it only dials out."""
-        if self._host.context.config.hosting_url or classify_url(self.own_url) is AddressKind.UNSPECIFIED:
-            return []
-        return filter_advertised_urls([self.own_url], self.invitation_urls)
+        configured = filter_advertised_urls(self._configured_urls, self._invitation_urls)
+        return list(dict.fromkeys([*configured, *(url for url, check in self._checks.items() if check.is_usable)]))
 
     @property
     def is_reachable(self) -> bool | None:
         """Whether other members can connect to this node without a relay; None if that is not known yet."""
-        return self.status.is_reachable
+        checks = self._checks.values()
+        if any(check.verdict.is_reachable for check in checks) or (self._is_local and not self._has_internet_peers):
+            return True
+        # A discovered URL that no member is able to check is never advertised, so it is of no use.
+        is_pending = any(
+            check.verdict.is_reachable is None and (check.is_trusted or not check.asked) for check in checks
+        )
+        return None if is_pending or self._is_search_pending else False
 
     @property
     def accepts_connections(self) -> bool:
@@ -57,15 +150,188 @@ class ReachabilityService:
     @property
     def status(self) -> ReachabilityStatus:
         """The current state, for display."""
-        urls = tuple(self.advertised_urls)
-        if not urls:
-            return ReachabilityStatus(False, problem=Message("This node has no public address."))
-        is_local = classify_url(urls[0]) is not AddressKind.PUBLIC
-        return ReachabilityStatus(True, urls, is_local)
+        mapping = None if self._mapper is None else self._mapper.mapping
+        return ReachabilityStatus(
+            is_reachable=self.is_reachable,
+            urls=tuple(self.advertised_urls),
+            is_local=self._is_local,
+            is_peer_only=self._context.config.is_peer_only,
+            mapping_protocol=None if mapping is None else mapping.protocol,
+            problem=None if self.is_reachable else self._describe_problem(),
+        )
 
     async def get_invitation_urls(self) -> list[str]:
-        """Return the URLs at which a new member should contact this node."""
-        is_usable = (
-            not self._host.context.config.hosting_url and classify_url(self.own_url) is not AddressKind.UNSPECIFIED
-        )
-        return [self.own_url] if is_usable else []
+        """Return the URLs at which a new member should contact this node.
+
+        They include discovered URLs that are not verified yet, because a founder has nobody to ask.
+        """
+        if self._is_search_pending:
+            await self._has_searched.wait()
+        unrefuted = [url for url, check in self._checks.items() if check.verdict.is_reachable is not False]
+        return list(dict.fromkeys([*unrefuted, *self._configured_urls]))
+
+    async def start(self) -> None:
+        """Load the initial URLs. Call it once the HTTP server is listening, before `announce_urls` and `run`."""
+        urls = self._configured_urls
+        if self._should_search:
+            # Keeping the last run's URLs spares the co-op two contact statements for every restart.
+            contact = await self._host.read(get_contact, self._context.member_id)
+            urls += [] if contact is None else contact.fields["endpoints"]
+        self._checks = {url: UrlCheck(is_trusted=True) for url in urls if classify_url(url) is AddressKind.PUBLIC}
+
+    async def announce_urls(self, invitation_urls: Sequence[str]) -> None:
+        """Publish the advertised URLs. *invitation_urls* are those of the invitation that this node joined with."""
+        self._invitation_urls = invitation_urls
+        self._host.gossiper.dial_back.policy = get_address_policy(AddressSource.MEMBER, self.own_url, invitation_urls)
+        urls = self.advertised_urls
+        await self._announce(urls)
+        self._announced_urls = urls
+
+    async def run(self) -> None:
+        """Keep the URLs current until canceled, then remove the port mapping."""
+        search = asyncio.create_task(self._search_addresses(), name="address search")
+        try:
+            while True:
+                await asyncio.sleep(TICK_INTERVAL_S)
+                if search.done():
+                    search.result()  # an unexpected error must not go unnoticed
+                await self.check_due_urls()
+        finally:
+            search.cancel()
+            await asyncio.wait([search])
+            if self._mapper is not None:
+                await self._mapper.close()
+
+    async def check_due_urls(self) -> None:
+        """Request the dial-backs that are due, and publish the advertised URLs if they have changed."""
+        connections = self._get_direct_connections()
+        self._has_internet_peers = self._has_internet_peers or any(map(_is_from_internet, connections.values()))
+        members, env = frozenset(connections), self._context.env
+        for url, check in list(self._checks.items()):
+            if not check.is_due(members, env.monotonic_ms()):
+                continue
+            # Members that have dialed this node come first: they can also check a URL that leads through a CDN.
+            shuffled = (connections[member_id] for member_id in env.shuffle(sorted(members)))
+            outcomes = await self._host.gossiper.dial_back.check_url(
+                url, sorted(shuffled, key=lambda connection: connection.url is not None)
+            )
+            previous = check.verdict.is_reachable
+            check.record(outcomes, members, env.monotonic_ms())
+            if check.verdict.is_reachable is not previous:
+                log.info("Other members %s reach this node at %s", "can" if check.is_usable else "cannot", url)
+        if self.advertised_urls != self._announced_urls:
+            try:
+                await self.announce_urls(self._invitation_urls)
+            except StorageUnavailableError as error:  # the next call tries again
+                log.debug("Cannot publish this node's URLs: %s", error)
+
+    # Discovery
+
+    async def _search_addresses(self) -> None:
+        """Keep the discovered URLs current. Returns at once if the settings leave nothing to discover."""
+        if self._context.config.uses_port_mapping:
+            # A nonce that survives a crash lets the next run take over the mapping.
+            nonce = hashlib.sha256(b"coopnode/pcp-nonce" + self._context.keys.signing_seed).digest()[:NONCE_BYTES]
+            self._mapper = PortMapper(self._port, nonce, self._context.env)
+        external_address = None
+        while self._should_search:
+            delay_s, urls = POLL_INTERVAL_S, self._find_public_urls()
+            if self._mapper is not None and not _has_public_address(socket.AF_INET):
+                delay_s = await self._mapper.refresh()
+                if mapping := self._mapper.mapping:
+                    urls.insert(0, mapping.url)
+                    if external_address not in (None, mapping.external_address):
+                        self._reconnect()
+                    external_address = mapping.external_address
+            urls = [url for url in (*self._configured_urls, *urls) if classify_url(url) is AddressKind.PUBLIC]
+            self._checks = {url: self._checks.get(url) or UrlCheck() for url in urls}
+            self._has_searched.set()
+            await asyncio.sleep(delay_s)
+
+    def _find_public_urls(self) -> list[str]:
+        """Return a URL for each of this machine's public addresses on which the node listens."""
+        host, is_dual_stack = urlsplit(self.listen_url).hostname, self._context.config.is_peer_only
+        urls = []
+        for family, wildcard, template in ((socket.AF_INET, "0.0.0.0", "{}"), (socket.AF_INET6, "::", "[{}]")):  # noqa: S104
+            if (is_dual_stack or host == wildcard) and _has_public_address(family):
+                urls.append(f"http://{template.format(get_source_address(family))}:{self._port}")
+        return urls
+
+    def _reconnect(self) -> None:
+        """Close all connections. They broke when the router's address changed, but would take long to time out."""
+        for connection in list(self._host.gossiper.connections):
+            connection.close(None, "this node's public address has changed")
+
+    # State
+
+    @property
+    def _port(self) -> int:
+        return urlsplit(self._host.url).port or 80
+
+    @property
+    def _configured_urls(self) -> list[str]:
+        has_url = not self._context.config.hosting_url and classify_url(self.own_url) is not AddressKind.UNSPECIFIED
+        return [self.own_url] if has_url else []
+
+    @property
+    def _should_search(self) -> bool:
+        config = self._context.config
+        return config.uses_port_mapping or not (config.hosting_url or self._configured_urls)
+
+    @property
+    def _is_search_pending(self) -> bool:
+        return self._should_search and not self._has_searched.is_set()
+
+    @property
+    def _is_local(self) -> bool:
+        urls = self.advertised_urls
+        return bool(urls) and all(classify_url(url) is not AddressKind.PUBLIC for url in urls)
+
+    def _get_direct_connections(self) -> dict[bytes, PeerConnection]:
+        return {
+            member_id: connection
+            for member_id, connection in self._host.gossiper.get_connections().items()
+            if connection.admitted.is_set() and not connection.is_visit and connection.remote_address is not None
+        }
+
+    def _describe_problem(self) -> Message:
+        config = self._context.config
+        if config.hosting_url:
+            return Message("This node is reached through its host, {url}.", url=config.hosting_url)
+        if self._is_search_pending:
+            return Message("This node is looking for its public address.")
+        if self._mapper is not None and self._mapper.problem is not None:
+            return self._mapper.problem
+        if not self._checks:
+            if config.public_url:
+                return Message("'public_url' is {url}, which only works on the local network.", url=config.public_url)
+            return Message(
+                'This node has no public address. Set port_mapping = "on" to have the router open a port, or set '
+                "'public_url'."
+            )
+        url, check = next(iter(self._checks.items()))
+        if check.verdict.is_reachable is None:
+            return Message("No other member has been able to check {url} yet.", url=url)
+        if config.public_url:
+            return Message(
+                "Other members cannot reach this node at {url}. Correct 'public_url', or check the DNS record, the "
+                "firewall and the reverse proxy.",
+                url=url,
+            )
+        if check.is_other_address:
+            return Message(
+                "This node's address should be {url}, but its connections come from another one. The router reports "
+                "a wrong address, or there is a second router or a VPN. This node needs a relay.",
+                url=url,
+            )
+        return Message("Other members cannot reach this node at {url}. Check the firewall and the router.", url=url)
+
+
+def _has_public_address(family: socket.AddressFamily) -> bool:
+    address = get_source_address(family)
+    return address is not None and classify_ip(address) is AddressKind.PUBLIC
+
+
+def _is_from_internet(connection: PeerConnection) -> bool:
+    address = connection.remote_address
+    return address is not None and classify_ip(address) is AddressKind.PUBLIC

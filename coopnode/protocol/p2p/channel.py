@@ -25,6 +25,7 @@ class ChannelService(StrEnum):
 
     GOSSIP = "gossip"
     HTTP = "http"
+    DIAL_BACK = "dial-back"
 
 
 _SERVICES = {service.encode(): service for service in ChannelService}

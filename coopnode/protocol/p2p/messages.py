@@ -25,6 +25,7 @@ from coopnode.protocol.limits import (
     MAX_TRIE_PREFIXES,
 )
 from coopnode.protocol.p2p.circuits import CircuitMessage
+from coopnode.protocol.p2p.dial_back import DialBackRequest, DialBackResponse
 from coopnode.protocol.p2p.message_fields import (
     COLLECTION,
     HANDSHAKE_PROOF,
@@ -418,10 +419,14 @@ WireMessage = (
     | GraftMessage
     | PruneMessage
     | BusyMessage
+    | DialBackRequest
+    | DialBackResponse
     | CircuitMessage
 )
-PeerRequest = ChangesRequest | DeltaRequest | TrieRequest | BlocksRequest | ReconcileRequest | ItemsRequest
-PeerResponse = ChangesResponse | DeltaResponse | TrieResponse | BlocksResponse | ReconcileResponse | ItemsResponse
+DataRequest = ChangesRequest | DeltaRequest | TrieRequest | BlocksRequest | ReconcileRequest | ItemsRequest
+DataResponse = ChangesResponse | DeltaResponse | TrieResponse | BlocksResponse | ReconcileResponse | ItemsResponse
+PeerRequest = DataRequest | DialBackRequest
+PeerResponse = DataResponse | DialBackResponse
 RESPONSE_TYPES: dict[type[PeerRequest], type[PeerResponse]] = {
     ChangesRequest: ChangesResponse,
     DeltaRequest: DeltaResponse,
@@ -429,6 +434,7 @@ RESPONSE_TYPES: dict[type[PeerRequest], type[PeerResponse]] = {
     BlocksRequest: BlocksResponse,
     ReconcileRequest: ReconcileResponse,
     ItemsRequest: ItemsResponse,
+    DialBackRequest: DialBackResponse,
 }
 
 MESSAGE_TYPES: dict[int, Callable[..., WireMessage]] = {kind.number: kind for kind in get_args(WireMessage)}

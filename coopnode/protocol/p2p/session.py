@@ -40,6 +40,7 @@ from coopnode.protocol.limits import (
     SUSPECT_AFTER_MS,
 )
 from coopnode.protocol.p2p import circuits, messages
+from coopnode.protocol.p2p.dial_back import DialBackRequest, DialBackResponse
 from coopnode.protocol.p2p.messages import (
     AuthMessage,
     BusyMessage,
@@ -96,6 +97,8 @@ ALLOWED_MESSAGES: dict[SessionState, tuple[type[WireMessage], ...]] = {
         messages.ReconcileResponse,
         messages.ItemsRequest,
         messages.ItemsResponse,
+        DialBackRequest,
+        DialBackResponse,
         messages.HaveMessage,
         messages.GraftMessage,
         messages.PruneMessage,

@@ -12,11 +12,11 @@ from coopnode.protocol.p2p.items import GossipItem
 from coopnode.protocol.p2p.messages import (
     ChangesRequest,
     ChangesResponse,
+    DataRequest,
     GraftMessage,
     HaveMessage,
     ItemsRequest,
     ItemsResponse,
-    PeerRequest,
     PruneMessage,
     PushMessage,
 )
@@ -91,7 +91,7 @@ class _WithholdingIngest(SimulatedWriter):
 class _WithholdingSync(SimulatedSync):
     """Answers catch-up requests as if it had no new gossip."""
 
-    def _respond(self, connection: SimulatedConnection, request: PeerRequest) -> None:
+    def _respond(self, connection: SimulatedConnection, request: DataRequest) -> None:
         nonce = self._node.tx.meta.get("store_nonce") or bytes(8)
         if isinstance(request, ChangesRequest):
             seq = self._node.tx.gossip_items.get_last_seq()
@@ -134,7 +134,7 @@ class _CensoringIngest(_WithholdingIngest):
 class _CensoringSync(SimulatedSync):
     """Answers catch-up requests correctly, except that it omits one censored member's catalog updates."""
 
-    def _respond(self, connection: SimulatedConnection, request: PeerRequest) -> None:
+    def _respond(self, connection: SimulatedConnection, request: DataRequest) -> None:
         response = handle_request(self._node.tx.as_transaction(), request)
         if isinstance(response, ChangesResponse | ItemsResponse):
             env = self._node.env

@@ -5,11 +5,21 @@ from __future__ import annotations
 import hashlib
 
 from coopnode.protocol.p2p.channel import ChannelInitiator, ChannelService, accept_channel
+from coopnode.protocol.p2p.dial_back import compute_dial_back_proof
 from tests.conformance.adapters.base import VectorInput, VectorOutput, unhex
 
 
 def _summarize(strings: list[bytes]) -> list[list[object]]:
     return [[len(data), hashlib.sha256(data).hexdigest()] for data in strings]
+
+
+def op_dial_back(inputs: VectorInput) -> VectorOutput:
+    """Compute the proofs that the two ends of a dial-back send."""
+    secret, handshake_hash = unhex(inputs["secret"]), unhex(inputs["handshake_hash"])
+    return {
+        role: compute_dial_back_proof(secret, handshake_hash, is_dialer=role == "dialer").hex()
+        for role in ("dialer", "listener")
+    }
 
 
 def op_channel(inputs: VectorInput) -> VectorOutput:

@@ -95,7 +95,7 @@ def op_channel(inputs: VectorInput) -> VectorOutput:
         require(decrypt(payload_key, 0, second[32:], digest) == b"", "trailing")
     else:
         first = peer_frame
-        require(first[32:] in (b"gossip", b"http"), "unknown_kind")
+        require(first[32:] in (b"gossip", b"http", b"dial-back"), "unknown_kind")
         payload_key, receive_key, send_key = mix_keys(secret, first[:32])
         digest = hash_until_payload(coop, first, derive_public_key(secret))
         second = own_frame = derive_public_key(secret) + encrypt(payload_key, 0, b"", digest)

@@ -111,6 +111,8 @@ MESSAGE_SCHEMAS: dict[int, tuple[Validator, ...]] = {
     29: (packed_array(8, 1000),),
     30: (),
     31: (U32, integer(1, 60_000)),
+    32: (U32, text_field(1, 256), binary(16)),
+    33: (U32, one_of("reached", "failed", "other_address", "declined")),
     34: (),
     35: (one_of("accepted", "disabled", "not_allowed", "full", "over_quota"),),
     36: (),
@@ -156,7 +158,7 @@ def op_session(inputs: VectorInput) -> VectorOutput:
         if state == "closed":
             continue
         entry = parse_message(data)
-        allowed = {"hello": (1, 23), "proof": (2, 23), "open": range(10, 28)}[state]
+        allowed = {"hello": (1, 23), "proof": (2, 23), "open": range(10, 34)}[state]
         require(entry[0] in allowed, "unexpected_message")
         if entry[0] == 23:
             state = "closed"
@@ -178,10 +180,15 @@ def op_session(inputs: VectorInput) -> VectorOutput:
             waiting = {number: request[0] + 1 for number, request in enumerate(requests, 1)}
         elif entry[0] == 20:
             sent.append(encode_canonical([21, entry[1]]))
-        elif entry[0] in (13, 15, 17, 19, 25, 27):
+        elif entry[0] in (13, 15, 17, 19, 25, 27, 33):
             require(waiting.pop(entry[1], None) == entry[0], "unsolicited")
             answered += not inputs.get("late")
     return {"state": state, "sent": [entry.hex() for entry in sent], "answered": answered}
+
+
+def op_dial_back(inputs: VectorInput) -> VectorOutput:
+    prefix = b"coopnode/dial-back/1" + unhex(inputs["secret"]) + unhex(inputs["handshake_hash"])
+    return {role: sha256(prefix + role.encode()).hex() for role in ("dialer", "listener")}
 
 
 def op_invitation(inputs: VectorInput) -> VectorOutput:

@@ -102,6 +102,7 @@ def _build_listener_vectors() -> list[Vector]:
             [first, *encrypt_pieces(make_piece(b"bread"))],
             send=(b"salt".hex(),),
         ),
+        _make_case("listener, dial-back", "a known service", [key + b"dial-back"]),
         _make_case("listener, http", "the service changes the handshake hash", [key + b"http"]),
         _make_case("frame 1 empty", "no key", [b""], "truncated"),
         _make_case("frame 1 too short", "31 bytes", [key[:31]], "truncated"),

@@ -57,6 +57,7 @@ FILES: dict[str, tuple[str, str, Callable[[], list[Vector]]]] = {
     "heads": ("catalog.md 3", "heads and their precedence", catalog.build_head_vectors),
     "channel": ("transport.md 1", "the encrypted channel", channel.build_channel_vectors),
     "tunnel": ("transport.md 2", "the listener's proof in an HTTP tunnel", tunnel.build_tunnel_vectors),
+    "dial_back": ("transport.md 3", "dial-back proofs", wire.build_dial_back_vectors),
     "wire_messages": ("gossip.md 3.1", "wire messages", wire.build_wire_message_vectors),
     "reconciliation": ("gossip.md 6.2", "set reconciliation", wire.build_reconciliation_vectors),
     "sessions": ("gossip.md 2, 3, 7", "handshakes, requests and duplicate nodes", wire.build_session_vectors),

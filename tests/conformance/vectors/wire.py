@@ -66,6 +66,8 @@ def build_wire_message_vectors() -> list[Vector]:
         "Graft": [29, id_],
         "Prune": [30],
         "Busy": [31, 6, 250],
+        "DialBackRequest": [32, 7, "http://203.0.113.7:8420", hash_[:16]],
+        "DialBackResponse": [33, 7, "reached"],
         "Reserve": [34],
         "Reservation": [35, "accepted"],
         "Release": [36],
@@ -178,6 +180,12 @@ def build_wire_message_vectors() -> list[Vector]:
     add_field_case("Have", 1, bytes(8 * 1001), "out_of_range")
     add_field_case("Graft", 1, b"", "ok", "no names")
     add_field_case("Graft", 1, bytes(8 * 1001), "out_of_range")
+    add_field_case("DialBackRequest", 2, "", "out_of_range", "no URL")
+    add_field_case("DialBackRequest", 2, "a" * 257, "out_of_range")
+    add_field_case("DialBackRequest", 3, bytes(15), "wrong_shape", "short secret")
+    for word in ("failed", "other_address", "declined"):
+        add_field_case("DialBackResponse", 2, word, "ok", word)
+    add_field_case("DialBackResponse", 2, "maybe", "out_of_range", "unknown outcome")
     add_field_case("Busy", 1, 2**32, "out_of_range")
     add_field_case("Busy", 2, 0, "out_of_range", "no time")
     add_field_case("Busy", 2, 60_000, "ok", "as long as allowed")
@@ -200,6 +208,16 @@ def build_wire_message_vectors() -> list[Vector]:
     vectors.append(make_vector("very deep", "2000 lists", "message", "too_deep", data="91*2000 c0"))
     vectors.append(make_vector("too large", "a byte more than 2 MiB", "message", "too_large", data="00*2097153"))
     return vectors
+
+
+def build_dial_back_vectors() -> list[Vector]:
+    secret = make_bytes("dial-back secret", 16).hex()
+    return [
+        make_vector(
+            name, "the proofs of both ends", "dial_back", "ok", secret=secret, handshake_hash=make_bytes(name, 32).hex()
+        )
+        for name in ("one channel", "another channel")
+    ]
 
 
 def build_reconciliation_vectors() -> list[Vector]:

@@ -694,6 +694,73 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ("    if request.secure:", "    if False:", "browser/test_https.py::test_guest_orders_over_https"),
     ),
     *_in_file(
+        "coopnode/common/config.py",
+        (
+            'self.port_mapping == "on"',
+            'self.port_mapping != "off"',
+            "e2e/test_port_mapping.py::test_operator_is_asked_once_and_only_on_a_terminal",
+        ),
+    ),
+    *_in_file(
+        "coopnode/web/middleware/peer_only.py",
+        (
+            "request.path.startswith(PEER_PATH_PREFIXES)",
+            "True",
+            "e2e/test_port_mapping.py::test_shops_behind_routers_form_a_coop_and_recover",
+        ),
+    ),
+    *_in_file(
+        "coopnode/p2p/reachability/service.py",
+        (
+            "in self._checks.items() if check.is_usable",
+            "in self._checks.items()",
+            "e2e/test_port_mapping.py::test_shops_behind_routers_form_a_coop_and_recover",
+        ),
+    ),
+    *_in_file(
+        "coopnode/p2p/reachability/port_mapper.py",
+        (
+            "if problem := _find_problem(mapping):",
+            "if problem := None:",
+            "unit/p2p/reachability/test_port_mapper.py::test_unusable_mapping_is_removed_and_explained",
+        ),
+    ),
+    *_in_file(
+        "coopnode/p2p/reachability/gateway.py",
+        (
+            "sender == str(route.gateway) and ",
+            "",
+            "unit/p2p/reachability/test_port_mapper.py::test_garbage_and_replies_from_other_hosts_are_ignored",
+        ),
+    ),
+    *_in_file(
+        "coopnode/p2p/reachability/upnp.py",
+        (
+            "except Exception as error:",
+            "except OSError as error:",
+            "unit/p2p/reachability/test_port_mapper.py::test_hostile_upnp_device_is_survived",
+        ),
+        (", only_ip=gateway", "", "unit/p2p/reachability/test_port_mapper.py::test_upnp_contacts_only_the_gateway"),
+    ),
+    *_in_file(
+        "coopnode/p2p/reachability/dial_back.py",
+        (
+            "only_ip=address",
+            "only_ip=None",
+            "unit/p2p/reachability/test_dial_back.py::test_only_the_requesters_address_is_dialed",
+        ),
+        (
+            " or not self._acquire_quota(connection.peer)",
+            "",
+            "unit/p2p/reachability/test_dial_back.py::test_dial_backs_are_rate_limited_per_member",
+        ),
+        (
+            " and not has_arrived",
+            " and False",
+            "unit/p2p/reachability/test_dial_back.py::test_one_lying_member_does_not_decide",
+        ),
+    ),
+    *_in_file(
         "coopnode/web/middleware/plain_http.py",
         (
             "address[1] != config.http_port",

@@ -28,10 +28,10 @@ from coopnode.protocol.limits import MAX_COMMENTS, MAX_INT, MAX_RECON_REQUESTS
 from coopnode.protocol.p2p.channel import ChannelService
 from coopnode.protocol.p2p.messages import (
     ChangesRequest,
+    DataRequest,
     DeltaRequest,
     DuplicateNodeMessage,
     ItemsRequest,
-    PeerRequest,
     PeerResponse,
     PingMessage,
     PongMessage,
@@ -570,7 +570,7 @@ def record_requests(monkeypatch: pytest.MonkeyPatch) -> list[tuple[WireMessage, 
     """Return a list that records every (request, response) pair handled by any node."""
     exchanges: list[tuple[WireMessage, WireMessage]] = []
 
-    def record(tx: Transaction, request: PeerRequest) -> PeerResponse:
+    def record(tx: Transaction, request: DataRequest) -> PeerResponse:
         response = handle_request(tx, request)
         exchanges.append((request, response))
         return response

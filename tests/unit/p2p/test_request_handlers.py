@@ -9,14 +9,14 @@ from coopnode.protocol.p2p.messages import (
     BlocksResponse,
     ChangesRequest,
     ChangesResponse,
+    DataRequest,
     DeltaRequest,
     DeltaResponse,
-    PeerRequest,
 )
 from tests.support.members import InMemoryCoop
 
 
-def send_request(net: InMemoryCoop, request: PeerRequest) -> object:
+def send_request(net: InMemoryCoop, request: DataRequest) -> object:
     return net["anna"].context.database.read(handle_request, request)
 
 

@@ -10,6 +10,7 @@ import pytest
 
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.p2p import circuits, messages
+from coopnode.protocol.p2p.dial_back import DialBackRequest, DialBackResponse
 from coopnode.protocol.p2p.messages import WireMessage
 from tests.unit.protocol.builders import MemoryCatalog, derive_bytes, make_listings, make_member, raises_rejection
 
@@ -45,6 +46,8 @@ EXAMPLES: list[WireMessage] = [
     messages.GraftMessage(SHORT),
     messages.PruneMessage(),
     messages.BusyMessage(1, 250),
+    DialBackRequest(1, "http://203.0.113.7:8420", bytes(16)),
+    DialBackResponse(1, "reached"),
     circuits.ReserveMessage(),
     circuits.ReservationMessage("accepted"),
     circuits.ReleaseMessage(),
@@ -80,7 +83,7 @@ def get_example(kind: type[WireMessage]) -> WireMessage:
 
 def test_every_message_type_has_an_example_and_unique_number() -> None:
     assert {type(sample) for sample in EXAMPLES} == set(get_args(WireMessage)) == set(messages.MESSAGE_TYPES.values())
-    assert len(messages.MESSAGE_TYPES) == len(EXAMPLES) == 28
+    assert len(messages.MESSAGE_TYPES) == len(EXAMPLES) == 30
 
 
 @pytest.mark.parametrize("message", EXAMPLES, ids=lambda sample: type(sample).__name__)
