@@ -76,6 +76,7 @@ class PeerConnection:
         next_message: Callable[[PeerConnection], WireMessage | None],
         pace: Callable[[PeerConnection], Awaitable[None]],
         origin: ConnectionOrigin | None = None,
+        on_authenticated: Callable[[PeerConnection], None] | None = None,
     ) -> None:
         self.session = session
         self.url = url
@@ -88,6 +89,8 @@ class PeerConnection:
         """Whether one side is a circuit relay for the other."""
         if self.is_circuit:
             session.timeout_ms = CIRCUIT_SESSION_TIMEOUT_MS
+        self.on_authenticated = on_authenticated
+        """Called once the peer is known, before our status is sent. It may close the connection."""
         self.is_visit = visit
         """Whether we opened this connection for a single catch-up exchange."""
         self.last_request_ms = env.monotonic_ms()

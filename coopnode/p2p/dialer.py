@@ -2,7 +2,8 @@
 
 Addresses come from the invitation, contact statements (members' signed contact details), mDNS and inbound connections.
 None is trusted: the address policy limits what may be dialed, and the handshake proves who answered. A member's contact
-statement causes at most one attempt at a time and four failed attempts per minute.
+statement causes at most one attempt at a time and four failed attempts per minute. Anyone on the LAN can forge mDNS
+announcements, so those addresses are tried last.
 
 Direct addresses come first. A circuit is dialed only to make up the minimum number of connections, and only through a
 relay that is connected at that URL, so circuits need no failure limit beyond their backoff.
@@ -14,6 +15,7 @@ import asyncio
 import logging
 from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Iterable, Sequence
+from contextlib import closing
 from dataclasses import dataclass
 
 import aiohttp
@@ -31,6 +33,7 @@ from coopnode.p2p.address_policy import (
 )
 from coopnode.p2p.circuits.addresses import list_circuit_addresses, list_endpoints
 from coopnode.p2p.gossip_service import GossipService
+from coopnode.p2p.mdns_guard import MdnsConnectionGuard
 from coopnode.p2p.secure_socket import dial_channel
 from coopnode.protocol.governance import statements
 from coopnode.protocol.p2p.channel import ChannelService
@@ -50,7 +53,7 @@ BLOCKED_TTL_MS = 3_600_000
 MAX_BLOCKED_ADDRESSES = 10_000
 MAX_FAILURES = 4
 FAILURE_WINDOW_MS = 60_000
-"""Window in which one member's published addresses may cause at most MAX_FAILURES failed attempts."""
+"""Window in which one member's addresses from one source may cause at most MAX_FAILURES failed attempts."""
 
 
 @dataclass(slots=True)
@@ -87,7 +90,7 @@ class PeerDialer:
         self._backoffs: dict[str, DialBackoff] = {}
         self._dialing: dict[str, DialAttempt] = {}
         self._blocked: dict[tuple[str, AddressSource], int] = {}
-        self._failures: dict[bytes, deque[int]] = {}
+        self._failures: dict[tuple[AddressSource, bytes | None], deque[int]] = {}
         self._pinned_peers: frozenset[bytes] = frozenset()
         self._wake = asyncio.Event()
         self._has_stopped = False
@@ -194,6 +197,7 @@ class PeerDialer:
             attempt.address.member_id: url
             for url, attempt in self._dialing.items()
             if attempt.address.member_id not in neighbors
+            and (is_circuit_url(url) or not attempt.address.is_hint)  # anyone can forge hints
         }
         # Direct addresses get one attempt before the circuits; their later retries hold nothing up.
         awaited = {
@@ -257,10 +261,10 @@ class PeerDialer:
         ]
         return {source: get_address_policy(source, self._own_url, invitation_urls) for source in AddressSource}
 
-    def _get_dial_priority(self, address: PeerAddressRow) -> tuple[int, int]:
-        """Return an address's sort key for dialing: fewest attempts first, then the least recently tried."""
+    def _get_dial_priority(self, address: PeerAddressRow) -> tuple[int, int, int]:
+        """Return an address's sort key for dialing: by trust, then fewest attempts, then the least recently tried."""
         backoff = self._backoffs.get(address.url) or DialBackoff()
-        return backoff.wait_ms, backoff.next_ms
+        return _rank_by_trust(address), backoff.wait_ms, backoff.next_ms
 
     def _start_attempt(self, address: PeerAddressRow, policy: AddressPolicy, *, visit: bool = False) -> None:
         task = asyncio.create_task(self._dial(address, policy, visit=visit), name=f"dial {address.url}")
@@ -269,6 +273,7 @@ class PeerDialer:
 
     async def _dial(self, address: PeerAddressRow, policy: AddressPolicy, *, visit: bool) -> None:
         url, coop_id = address.url, self._context.require_membership().coop_id
+        is_from_mdns = parse_address_source(address.source) is AddressSource.MDNS
         # Use a separate client, so that connections and DNS results are never shared between policies.
         async with open_client(policy, self._lookup) as client:
             try:
@@ -280,14 +285,20 @@ class PeerDialer:
                 return
             except (aiohttp.ClientError, OSError, TimeoutError, ValueError) as error:
                 log.debug("Cannot connect to %s: %s", url, error)
-                self._record_failure(address)
+                if not is_from_mdns:  # a node announces all its interfaces, and most may be unreachable
+                    self._record_failure(address)
                 return
             started_ms = self._context.env.monotonic_ms()
-            connection = await self._gossip.run_connection(socket, url=url, visit=visit)
+            with closing(MdnsConnectionGuard(self._gossip)) as guard:
+                connection = await self._gossip.run_connection(
+                    socket, url=url, visit=visit, on_authenticated=guard.start if is_from_mdns else None
+                )
         if connection.peer is None or connection.peer != (address.member_id or connection.peer):
             self._record_failure(address)
         elif self._context.env.monotonic_ms() - started_ms > MAX_BACKOFF_MS:
             self._backoffs.pop(url, None)  # the connection was stable: reset the backoff
+        elif is_from_mdns:  # a series of stalled connections must leave the member time to dial us
+            self._record_failure(address)
 
     # Failure tracking
 
@@ -303,14 +314,12 @@ class PeerDialer:
     def _record_failure(self, address: PeerAddressRow) -> None:
         if is_circuit_url(address.url):
             return
-        if address.member_id is not None and parse_address_source(address.source) is AddressSource.MEMBER:
-            failures = self._failures.setdefault(address.member_id, deque(maxlen=MAX_FAILURES))
+        if address.member_id is not None and parse_address_source(address.source) is not AddressSource.OPERATOR:
+            failures = self._failures.setdefault(_get_claim(address), deque(maxlen=MAX_FAILURES))
             failures.append(self._context.env.monotonic_ms())
 
     def _has_too_many_failures(self, address: PeerAddressRow) -> bool:
-        if address.member_id is None or parse_address_source(address.source) is not AddressSource.MEMBER:
-            return False
-        return len(self._failures.get(address.member_id, ())) >= MAX_FAILURES
+        return len(self._failures.get(_get_claim(address), ())) >= MAX_FAILURES
 
     def _prune_expired(self, addresses: Sequence[PeerAddressRow], now_ms: int) -> None:
         """Drop expired per-address dial state, so that frequently changing addresses cannot exhaust memory."""
@@ -319,11 +328,11 @@ class PeerDialer:
             del self._backoffs[url]
         for key in [key for key, until_ms in self._blocked.items() if until_ms <= now_ms]:
             del self._blocked[key]
-        for member_id, failures in list(self._failures.items()):
+        for claim, failures in list(self._failures.items()):
             while failures and failures[0] + FAILURE_WINDOW_MS <= now_ms:
                 failures.popleft()
             if not failures:
-                del self._failures[member_id]
+                del self._failures[claim]
 
 
 def _get_claim(address: PeerAddressRow) -> tuple[AddressSource, bytes | None]:
@@ -331,12 +340,20 @@ def _get_claim(address: PeerAddressRow) -> tuple[AddressSource, bytes | None]:
     return parse_address_source(address.source), address.member_id
 
 
+def _rank_by_trust(address: PeerAddressRow) -> int:
+    """Return a sort key that puts mDNS addresses last, and among them the unverified ones."""
+    return (parse_address_source(address.source) is AddressSource.MDNS) + address.is_hint
+
+
 def record_dial_results(
     tx: Transaction, verified: list[tuple[str, bytes]], rejections: Counter[str], now_ms: int
 ) -> None:
     """Save which members answered at which URLs, and why other addresses were rejected."""
+    # An mDNS address that was evicted in the meantime must not come back with a more trusted source.
+    known_urls = {address.url for address in load_peer_addresses(tx)}
     for url, member_id in verified:
-        tx.peers.record_handshake(url, member_id, now_ms)
+        if url in known_urls:
+            tx.peers.record_handshake(url, member_id, now_ms)
     for reason in rejections.elements():
         tx.meta.record_rejection("address", reason, now_ms)
 
@@ -344,7 +361,8 @@ def record_dial_results(
 def load_peer_addresses(tx: Transaction) -> list[PeerAddressRow]:
     """Return all peer addresses from the address table and from members' published contact details, circuits last.
 
-    If several members claim one URL, each claim is kept, so that nobody can displace another's address.
+    If one URL is claimed by several members, or also by mDNS, each claim is kept, so that nobody can displace another's
+    address.
     """
     stored = {address.url: address for address in tx.peers.list_addresses()}
     addresses = list(stored.values())
@@ -353,13 +371,13 @@ def load_peer_addresses(tx: Transaction) -> list[PeerAddressRow]:
     for contact in contacts:
         for url in list_endpoints(contact):
             stored_address = stored.get(url)
-            if stored_address is None:
+            if stored_address is None or parse_address_source(stored_address.source) is AddressSource.MDNS:
                 addresses.append(PeerAddressRow(url, contact.member_id, "contact", 0))
             elif stored_address.member_id != contact.member_id:
                 addresses.append(
                     PeerAddressRow(url, contact.member_id, stored_address.source, stored_address.last_seen_ms)
                 )
-    addresses.sort(key=lambda entry: (-entry.last_seen_ms, entry.url))
+    addresses.sort(key=lambda entry: (-entry.last_seen_ms, _rank_by_trust(entry), entry.url))
     by_member: defaultdict[bytes | None, list[PeerAddressRow]] = defaultdict(list)
     for address in addresses:
         by_member[address.member_id].append(address)

@@ -61,11 +61,11 @@ class DuplicateNodeDetector:
                 loser = connection if (connection.url is not None) != has_lower_id else other
                 if connection.is_circuit != other.is_circuit:
                     loser = connection if connection.is_circuit else other
-                if loser is connection and not await self.is_alive(other):
+                if loser is connection and not await self.is_alive(other, PROBE_TIMEOUT_S):
                     loser = other  # the peer has reconnected, for example from a new address, before we noticed
                 loser.close(None, "already connected")
                 return connection.is_open
-            if await self.is_alive(other):
+            if await self.is_alive(other, PROBE_TIMEOUT_S):
                 log.warning("Member %s has two live nodes", (connection.peer or b"").hex())
                 for recipient, duplicate in ((connection, other), (other, connection)):
                     recipient.send(
@@ -77,7 +77,7 @@ class DuplicateNodeDetector:
             other.close(RejectionReason.TIMED_OUT, "replaced by a newer instance of this node")
         return True
 
-    async def is_alive(self, connection: PeerConnection) -> bool:
+    async def is_alive(self, connection: PeerConnection, timeout_s: float) -> bool:
         """Ping a peer and return whether it answers this ping in time."""
         nonce = int.from_bytes(self._host.context.env.random_bytes(6), "big")
         pong_received = self._pongs[nonce] = asyncio.Event()
@@ -85,7 +85,7 @@ class DuplicateNodeDetector:
             PingMessage(nonce)
         )  # a fresh nonce, since a pong to an older ping may still arrive from a dead instance
         try:
-            async with asyncio.timeout(PROBE_TIMEOUT_S):
+            async with asyncio.timeout(timeout_s):
                 return await pong_received.wait()
         except TimeoutError:
             return False

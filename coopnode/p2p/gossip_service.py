@@ -142,6 +142,7 @@ class GossipService:
         *,
         url: str | None = None,
         visit: bool = False,
+        on_authenticated: Callable[[PeerConnection], None] | None = None,
     ) -> PeerConnection:
         """Run an inbound connection from *origin*, or an outbound one to *url*, until it closes.
 
@@ -166,6 +167,7 @@ class GossipService:
             next_message=self.broadcaster.next_message,
             pace=self._host.throttle.pace_connection,
             origin=origin,
+            on_authenticated=on_authenticated,
         )
         self.connections.add(connection)
         try:
@@ -267,6 +269,8 @@ class GossipService:
             return
         connection.peer, connection.instance = opened.identity.member_id, opened.instance
         connection.opened_ms = self._context.env.now_ms()
+        if connection.on_authenticated is not None:
+            connection.on_authenticated(connection)
         self._spawn(self._start_admission(connection, connection.peer), "open")
 
     async def _start_admission(self, connection: PeerConnection, peer: bytes) -> None:

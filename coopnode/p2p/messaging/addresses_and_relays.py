@@ -13,6 +13,7 @@ from typing import Any
 
 from coopnode.core.context import NodeContext
 from coopnode.core.publisher import RECOVER_SINCE_KEY
+from coopnode.p2p.address_policy import AddressSource, parse_address_source
 from coopnode.p2p.circuits.addresses import list_circuit_addresses, list_endpoints
 from coopnode.p2p.messaging import keys
 from coopnode.protocol.governance import statements
@@ -21,6 +22,9 @@ from coopnode.protocol.limits import MAX_RELAYS
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Transaction
 from coopnode.storage.tables.peers import PeerAddressRow
+
+MAX_MDNS_ATTEMPTS = 3
+"""Addresses are tried in turn, so forged announcements could otherwise delay a message for a long time."""
 
 
 def get_contact(tx: Transaction, member_id: bytes) -> SignedStatement | None:
@@ -37,11 +41,14 @@ def get_member_addresses(tx: Transaction, member_id: bytes) -> list[PeerAddressR
 
 
 def _get_direct_addresses(tx: Transaction, member_id: bytes) -> list[PeerAddressRow]:
-    by_url = {address.url: address for address in tx.peers.list_member_addresses(member_id)}
+    """Return a member's direct addresses, ending with a few of those that mDNS has announced."""
+    stored = tx.peers.list_member_addresses(member_id)
+    discovered = [address for address in stored if parse_address_source(address.source) is AddressSource.MDNS]
+    by_url = {address.url: address for address in stored if address not in discovered}
     contact = get_contact(tx, member_id)
     for url in () if contact is None else list_endpoints(contact):
         by_url.setdefault(url, PeerAddressRow(url, member_id, "contact", 0))
-    return list(by_url.values())
+    return [*by_url.values(), *discovered[:MAX_MDNS_ATTEMPTS]]
 
 
 def build_messaging_fields(tx: Transaction, context: NodeContext) -> dict[str, Any]:

@@ -264,7 +264,35 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
+        "coopnode/p2p/connection.py",
+        (
+            '            log.info("%r closed: %s", self, error)',
+            "            self.close(RejectionReason.FORGED)",
+            "e2e/test_interception.py::test_tampered_frames_blame_nobody",
+        ),
+    ),
+    *_in_file(
         "coopnode/p2p/dialer.py",
+        (
+            "return _rank_by_trust(address), backoff",
+            "return 0, backoff",
+            "unit/p2p/test_dialer.py::test_mdns_flood_does_not_delay_known_addresses",
+        ),
+        (
+            " or parse_address_source(stored_address.source) is AddressSource.MDNS",
+            "",
+            "unit/p2p/test_dialer.py::test_mdns_cannot_hide_signed_address",
+        ),
+        (
+            "        if url in known_urls:",
+            "        if True:",
+            "unit/p2p/test_dialer.py::test_evicted_mdns_address_does_not_return_as_verified",
+        ),
+        (
+            "        elif is_from_mdns:",
+            "        elif False:",
+            "unit/p2p/test_dialer.py::test_short_lived_mdns_connections_are_limited",
+        ),
         (
             "            stored_address = stored.get(url)\n",
             "            stored_address = stored.get(url)\n"
@@ -379,6 +407,19 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             'server(), client or "")',
             "server())",
             "unit/web/test_tunnel_server.py::test_tunnels_beyond_a_clients_limit_are_closed",
+        ),
+    ),
+    *_in_file(
+        "coopnode/p2p/mdns_guard.py",
+        (
+            'connection.close(None, "the connection is stalled")',
+            "pass",
+            "unit/p2p/test_mdns_guard.py::test_stalled_connection_is_replaced",
+        ),
+        (
+            'connection.close(None, "already connected")',
+            "pass",
+            "unit/p2p/test_mdns_guard.py::test_impostor_cannot_displace_direct_connection",
         ),
     ),
     *_in_file(
@@ -578,6 +619,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "                self._handshake_hash,\n",
             "",
             "unit/protocol/p2p/test_session.py::test_proof_cannot_be_replayed_in_another_session",
+            "e2e/test_interception.py::test_mdns_impostor_reads_nothing",
         ),
         (
             "                signer.value,\n",

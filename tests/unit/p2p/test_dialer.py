@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections import Counter
 from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -16,13 +17,15 @@ from aiohttp import web
 from coopnode.node import runtime
 from coopnode.p2p import dialer as p2p_dialer
 from coopnode.p2p.connection import PeerConnection
-from coopnode.p2p.dialer import PeerDialer
+from coopnode.p2p.dialer import PeerDialer, load_peer_addresses, record_dial_results
 from coopnode.p2p.gossip_service import GossipService
+from coopnode.p2p.messaging.addresses_and_relays import MAX_MDNS_ATTEMPTS, get_member_addresses
 from coopnode.p2p.secure_socket import ChannelListener, ConnectionOrigin, SecureSocket, accept_websocket
 from coopnode.protocol.governance import statements
 from coopnode.protocol.p2p.channel import ChannelService
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.protocol.p2p.overlay import OverlayConnection
+from coopnode.storage.tables.peers import PeerAddressRow
 from tests.support.members import InMemoryCoop, MemberNode, create_data_dir, sign_statement
 from tests.support.network import CanaryServer, run_canary, run_cluster, wait_until
 
@@ -42,7 +45,9 @@ class FakeGossipService:
     def get_neighbors(self) -> dict[bytes, OverlayConnection]:
         return {}
 
-    async def run_connection(self, socket: SecureSocket, *, url: str, visit: bool = False) -> PeerConnection:
+    async def run_connection(
+        self, socket: SecureSocket, *, url: str, visit: bool, on_authenticated: object
+    ) -> PeerConnection:
         self.opened.append(("visit " if visit else "") + url)
         await socket.close()
         return cast(PeerConnection, SimpleNamespace(peer=self.peer, url=url))
@@ -88,6 +93,16 @@ class DialerHarness:
 
     def add_address(self, url: str, source: str) -> None:
         self.anna.context.write(lambda tx: tx.peers.add_address(url, None, source))
+
+    def discover(self, url: str, member_id: bytes) -> None:
+        self.anna.context.write(lambda tx: tx.peers.add_address(url, member_id, "zeroconf"))
+
+    async def accept_channel(self, request: web.Request) -> web.StreamResponse:
+        listener = ChannelListener(self.net["cora"].context)
+        listener.handlers[ChannelService.GOSSIP] = lambda socket, _: socket.receive()
+        websocket = await accept_websocket(request)
+        await listener.serve(websocket, ConnectionOrigin())
+        return websocket
 
     async def run_dialer(self, dialer: PeerDialer, seconds: float = 0) -> None:
         """Advance the clock, run the dialer once and wait for its attempts to finish."""
@@ -311,16 +326,8 @@ async def test_claiming_another_members_address_does_not_block_it(
 ) -> None:
     """bert announces cora's address. It is still dialed for cora after bert's attempts are used up."""
     monkeypatch.setattr(p2p_dialer, "FAILURE_WINDOW_MS", 10**9)  # bert's limit never resets in this test
-
-    async def handle_socket(request: web.Request) -> web.StreamResponse:
-        listener = ChannelListener(harness.net["cora"].context)
-        listener.handlers[ChannelService.GOSSIP] = lambda socket, _: socket.receive()
-        websocket = await accept_websocket(request)
-        await listener.serve(websocket, ConnectionOrigin())
-        return websocket
-
     harness.gossip.peer = harness.net["cora"].member_id
-    async with run_canary(handle_socket) as cora:
+    async with run_canary(harness.accept_channel) as cora:
         url = f"http://127.0.0.1:{cora.port}"
         harness.announce(url, member="cora")
         harness.announce(url)
@@ -328,7 +335,7 @@ async def test_claiming_another_members_address_does_not_block_it(
         for _ in range(12):
             await harness.run_dialer(dialer, 70)
         assert len(harness.gossip.opened) == 12
-        assert set(dialer._failures) <= {harness.net["bert"].member_id}
+        assert {member_id for _, member_id in dialer._failures} <= {harness.net["bert"].member_id}
 
 
 async def test_memory_is_bounded_under_changing_addresses(
@@ -343,3 +350,54 @@ async def test_memory_is_bounded_under_changing_addresses(
     assert len(dialer._backoffs) <= 8
     await harness.run_dialer(dialer, 3600)
     assert len(dialer._blocked) <= 8
+
+
+# Forged mDNS announcements
+
+
+async def test_mdns_flood_does_not_delay_known_addresses(harness: DialerHarness, canary_server: CanaryServer) -> None:
+    """Forged addresses are always new, and so have had fewer attempts than those that have failed once."""
+    bert = harness.net["bert"].member_id
+    dialer = harness.create_dialer(LOOPBACK_URL)
+    harness.dns.update({f"{name}.localhost": ["127.0.0.1"] for name in ("signed", "verified")})
+    verified_url = f"http://verified.localhost:{canary_server.port}"
+    harness.announce(f"http://signed.localhost:{canary_server.port}")
+    harness.discover(verified_url, bert)
+    harness.anna.context.write(record_dial_results, [(verified_url, bert)], Counter(), 1)
+    for number in range(3):
+        for seconds in (60, 0):
+            harness.dns[f"forged{number}-{seconds}.localhost"] = []
+            harness.discover(f"http://forged{number}-{seconds}.localhost:8420", bert)
+            await harness.run_dialer(dialer, seconds)
+    assert harness.lookups == ["signed.localhost", "verified.localhost"] * 3
+
+
+async def test_mdns_cannot_hide_signed_address(harness: DialerHarness) -> None:
+    """Announcing a signed address must not rank it among the announced ones."""
+    bert, url = harness.net["bert"].member_id, "http://10.0.1.2:8420"
+    harness.announce(url)
+    for number in range(10):
+        harness.discover(f"http://10.0.0.{number}:8420", bert)
+    harness.discover(url, bert)
+    read = harness.anna.context.database.read
+    assert (
+        read(load_peer_addresses)[0] == read(get_member_addresses, bert)[0] == PeerAddressRow(url, bert, "contact", 0)
+    )
+    assert len(read(get_member_addresses, bert)) == 1 + MAX_MDNS_ATTEMPTS
+
+
+async def test_evicted_mdns_address_does_not_return_as_verified(harness: DialerHarness) -> None:
+    context, url = harness.anna.context, "http://10.0.0.1:8420"
+    context.write(record_dial_results, [(url, harness.net["bert"].member_id)], Counter(), 1)
+    assert url not in {address.url for address in context.database.read(load_peer_addresses)}
+
+
+async def test_short_lived_mdns_connections_are_limited(harness: DialerHarness) -> None:
+    harness.gossip.peer = bert = harness.net["bert"].member_id
+    dialer = harness.create_dialer(LOOPBACK_URL)
+    async with run_canary(harness.accept_channel) as impostor:
+        for number in range(10):
+            harness.dns[f"forged{number}.localhost"] = ["127.0.0.1"]
+            harness.discover(f"http://forged{number}.localhost:{impostor.port}", bert)
+            await harness.run_dialer(dialer, 1)
+    assert len(harness.gossip.opened) == 4

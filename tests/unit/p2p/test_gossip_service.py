@@ -543,11 +543,10 @@ async def test_stale_pong_does_not_satisfy_liveness_probe(
     await wait_for_convergence(anna, bert)
     gossip = anna.node.gossiper
     connection = gossip.get_connections()[bert.context.member_id]
-    assert await gossip.duplicate_detector.is_alive(connection), "the peer answers the probe"
-    monkeypatch.setattr("coopnode.p2p.duplicate_nodes.PROBE_TIMEOUT_S", 0.1)
+    assert await gossip.duplicate_detector.is_alive(connection, 30), "the peer answers the probe"
     monkeypatch.setattr(connection, "send", lambda message: None)
     alive, _ = await asyncio.gather(
-        gossip.duplicate_detector.is_alive(connection), gossip._on_message(connection, PongMessage(0))
+        gossip.duplicate_detector.is_alive(connection, 0.1), gossip._on_message(connection, PongMessage(0))
     )
     assert not alive
 
