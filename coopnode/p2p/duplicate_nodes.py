@@ -61,10 +61,11 @@ class DuplicateNodeDetector:
                 loser = connection if (connection.url is not None) != has_lower_id else other
                 if connection.is_circuit != other.is_circuit:
                     loser = connection if connection.is_circuit else other
-                if loser is connection and not await self.is_alive(other, PROBE_TIMEOUT_S):
-                    loser = other  # the peer has reconnected, for example from a new address, before we noticed
                 loser.close(None, "already connected")
-                return connection.is_open
+                # The peer may have reconnected from a new address. Make room for its next attempt.
+                if loser is connection and not await self.is_alive(other, PROBE_TIMEOUT_S):
+                    other.close(None, "the connection was lost")
+                return loser is not connection
             if await self.is_alive(other, PROBE_TIMEOUT_S):
                 log.warning("Member %s has two live nodes", (connection.peer or b"").hex())
                 for recipient, duplicate in ((connection, other), (other, connection)):

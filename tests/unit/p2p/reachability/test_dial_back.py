@@ -135,7 +135,7 @@ async def test_wrong_public_url_stays_advertised_but_is_reported(cluster: LiveCl
     assert "Correct 'public_url'" in str(status.problem)
 
 
-async def test_session_from_a_new_address_replaces_the_dead_one(
+async def test_session_from_a_new_address_reveals_the_dead_one(
     cluster: LiveCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(duplicate_nodes, "PROBE_TIMEOUT_S", 0.1)
@@ -148,10 +148,8 @@ async def test_session_from_a_new_address_replaces_the_dead_one(
         await wait_until(lambda: old.get_received(ChangesRequest), "for the old session to be admitted")
         (old_connection,) = listener.get_open_connections()
         monkeypatch.setattr(old_connection, "send", lambda _: None)  # packets to the old address are lost
-        async with connect_peer(mover.context, listener, honest_responder(mover.context)) as new:
-            await wait_until(lambda: new.closed or new.get_received(ChangesRequest), "for a decision")
-            assert new.closed is None
-            assert not old_connection.is_open
+        async with connect_peer(mover.context, listener, honest_responder(mover.context)):
+            await wait_until(lambda: not old_connection.is_open, "for the dead session to be closed")
 
 
 def test_url_is_usable_only_while_verified() -> None:
