@@ -35,8 +35,10 @@ PROTOCOL_IMPORTS = {
     "functools",
     "hashlib",
     "heapq",
+    "hmac",
     "itertools",
     "math",
+    "re",
     "typing",
     "zlib",
 }

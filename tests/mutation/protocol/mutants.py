@@ -335,8 +335,8 @@ MUTANTS: tuple[Mutant, ...] = (
         (
             "ping active connections",
             "gossip 5",
-            "return max(self._last_received_ms, self._last_ping_ms) + (",
-            "return self._last_ping_ms + (",
+            "return max(self._last_received_ms, self._last_ping_ms) + min(",
+            "return self._last_ping_ms + min(",
             OPTIONAL,
             "violations",
         ),

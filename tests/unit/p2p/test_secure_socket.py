@@ -74,7 +74,7 @@ async def test_invalid_peers_are_disconnected(echo: EchoNode, monkeypatch: pytes
         await websocket.send_bytes(make_sessions()[0].data_to_send()[0])
         close = await websocket.receive(TIMEOUT_S)
     assert (close.type, close.data) == (aiohttp.WSMsgType.CLOSE, aiohttp.WSCloseCode.PROTOCOL_ERROR)
-    assert "Encryption is required" in close.extra
+    assert "Encryption is required" in str(close.extra)
 
     with pytest.raises(ChannelError, match="another co-op"):
         await dial_channel(echo.client, echo.url, OTHER_COOP, ChannelService.GOSSIP, Environment())
