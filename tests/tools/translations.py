@@ -34,6 +34,7 @@ MESSAGE_SOURCES = tuple(
         "governance",
         "inventory",
         "node",
+        "p2p/reachability",
         "sales",
         "shopping",
         "treasury",
@@ -51,6 +52,7 @@ KEYWORDS = {
     "translate_html_plural": (1, 2),
 }
 ERROR_CONSTRUCTORS = (
+    "CertificateError",
     "FeedSourceError",
     "FileStillChangingError",
     "ImportInProgressError",
@@ -78,6 +80,7 @@ ERROR_SOURCES = (
     "coopnode/governance/service.py",
     "coopnode/inventory",
     "coopnode/node/hosting/supervisor.py",
+    "coopnode/node/https",
     "coopnode/sales",
     "coopnode/shopping",
     "coopnode/treasury",
