@@ -158,7 +158,7 @@ class NodeConfig:
 
     @property
     def uses_port_mapping(self) -> bool:
-        """Whether the node asks the router to open a port. An operator who sets `public_url` has seen to that."""
+        """Whether the node asks the router to open `port`. With `public_url`, peers use that address instead."""
         return self.port_mapping == "on" and not self.public_url
 
     @property

@@ -19,6 +19,7 @@ from coopnode.common.https_config import HTTPS_AUTO
 from coopnode.core import high_water_mark
 from coopnode.core.context import NodeContext
 from coopnode.node.hosting.supervisor import TenantSupervisor
+from coopnode.node.https.router_ports import RouterPorts
 from coopnode.node.notifications.scheduler import run_notification_scheduler
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.secure_socket import CHANNEL_PATH, ConnectionOrigin, accept_websocket
@@ -170,12 +171,15 @@ async def serve(
     worker_pool, supervisor = WorkerPool(node), TenantSupervisor(context.data_dir, context.env)
     runner = create_runner(node, worker_pool, supervisor, shutdown_timeout_s=SHUTDOWN_TIMEOUT_S)
     await runner.setup()
-    listener = PublicListener(runner)
+    listener, router_ports = PublicListener(runner), RouterPorts(context)
+    node.certificates.get_router_problem = router_ports.get_problem
     control = ControlServer(node, shutdown, runner.app[SHOPPING_SERVICE_KEY], supervisor, runner.app[METRICS_KEY])
     background_tasks: list[asyncio.Task[None]] = []
     try:
         node.certificates.load()
         url = await listener.open_from_config(context, node.certificates)
+        if node.certificates.port_problem is None:  # never expose another program that has the ports
+            router_ports.start()
         await node.start(url)
         worker_pool.start()
         await control.start(context.data_dir)
@@ -202,6 +206,7 @@ async def serve(
         await runner.app[TUNNEL_SERVER_KEY].stop()  # or draining would wait for idle tunnels
         await drain_connections(runner)
         await runner.cleanup()
+        await router_ports.stop(keep_mappings=shutdown.should_restart)
         await supervisor.stop()
         await control.stop(context.data_dir)
         await worker_pool.stop()

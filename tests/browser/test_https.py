@@ -83,6 +83,7 @@ async def test_guest_orders_over_https(
 
         async with await launch_browser(playwright, trusting_home) as browser:
             page = await browser.new_page()
+            page.set_default_timeout(60_000)
             response = await page.goto(f"{http_url}/?q=oak")
             assert response is not None
             assert page.url == f"{https_url}/?q=oak"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import socket
 import ssl
+import sys
 from collections.abc import Iterator
 from contextlib import ExitStack, closing
 from email import message_from_bytes, policy
@@ -15,9 +16,17 @@ from aiosmtpd.controller import Controller
 from aiosmtpd.smtp import Envelope
 
 from tests.e2e.background_load import background_load
+from tests.e2e.namespaces import MINIUPNPD, MINIUPNPD_SKIP_REASON, VirtualBridge, get_skip_reason
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_until, write_stock_csv
 from tests.e2e.test_restart import wait_for_responses
-from tests.support.pebble import LOCALHOST, TERMS_URL, PebbleAuthority, find_unused_ports, running_pebble
+from tests.support.pebble import (
+    DOWNLOAD_SCRIPT,
+    LOCALHOST,
+    TERMS_URL,
+    PebbleAuthority,
+    find_unused_ports,
+    running_pebble,
+)
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 
@@ -125,3 +134,35 @@ def test_https_survives_renewal_restart_and_an_unreachable_authority(
     assert "The current certificate is valid until" in warning
     anna.stop()
     assert "Traceback" not in (anna.home / "log.txt").read_text()
+
+
+@pytest.mark.skipif(MINIUPNPD is None, reason=MINIUPNPD_SKIP_REASON)
+def test_router_forwards_the_http_and_https_ports(tmp_path: Path) -> None:
+    if skip_reason := get_skip_reason():
+        pytest.skip(skip_reason)
+    with ExitStack() as stack:
+        internet = stack.enter_context(closing(VirtualBridge()))
+        outsider, router = internet.add_host(), internet.add_router()
+        pebble = stack.enter_context(running_pebble(tmp_path / "pebble", outsider.address, outsider.command_prefix))
+        router.start_miniupnpd("pcp")
+        wait_until(lambda: ":5351" in router.run("ss", "--udp", "--all", "--numeric"), "the router to listen")
+        shop = ShopProcess.create(
+            tmp_path,
+            "anna",
+            https="auto",
+            port_mapping="on",
+            public_url=f"https://{router.address}",
+            http_port=8080,
+            https_port=8443,
+            acme_directory_url=pebble.directory_url,
+            acme_accepted_terms=TERMS_URL,
+        )
+        shop.command_prefix = [*router.add_host().command_prefix, *pebble.command_prefix]
+        stack.callback(shop.kill)
+        shop.start()
+        assert shop.rpc("https.renew")["problem"] is None
+        # The request is redirected from port 80 to port 443.
+        outsider.run(sys.executable, "-c", DOWNLOAD_SCRIPT, f"http://{router.address}/healthz", str(pebble.root_pem))
+        assert len(router.list_mappings()) == 2
+        shop.stop()
+        assert router.list_mappings() == []

@@ -7,10 +7,10 @@ import os
 import random
 import shutil
 import socket
-import ssl
 import subprocess
+import sys
 import urllib.request
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from datetime import UTC, datetime, timedelta
 from ipaddress import ip_address
@@ -27,6 +27,10 @@ from tests.e2e.shop_process import wait_until
 LOCALHOST = "127.0.0.1"
 TERMS_URL = "data:text/plain,Do%20what%20thou%20wilt"
 """The terms of service in Pebble's directory."""
+DOWNLOAD_SCRIPT = """
+import ssl, sys, urllib.request
+print(urllib.request.urlopen(sys.argv[1], context=ssl.create_default_context(cafile=sys.argv[2])).read().decode())
+"""
 
 
 def find_unused_ports(count: int) -> list[int]:
@@ -38,13 +42,13 @@ def find_unused_ports(count: int) -> list[int]:
     return ports[:count]
 
 
-def create_self_signed_pem() -> bytes:
-    """Return a key and a self-signed certificate for 127.0.0.1."""
+def create_self_signed_pem(address: str = LOCALHOST) -> bytes:
+    """Return a key and a self-signed certificate for an IP address."""
     key, now = ec.generate_private_key(ec.SECP256R1()), datetime.now(UTC)
     name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "test server")])
     certificate = (
         x509.CertificateBuilder(name, name, key.public_key(), 1, now - timedelta(days=1), now + timedelta(days=30))
-        .add_extension(x509.SubjectAlternativeName([x509.IPAddress(ip_address(LOCALHOST))]), critical=False)
+        .add_extension(x509.SubjectAlternativeName([x509.IPAddress(ip_address(address))]), critical=False)
         .sign(key, hashes.SHA256())
     )
     pem = serialization.Encoding.PEM
@@ -53,14 +57,17 @@ def create_self_signed_pem() -> bytes:
 
 
 class PebbleAuthority:
-    """A certificate authority that resolves every name to 127.0.0.1 and validates challenges on `http_port`."""
+    """A certificate authority that resolves every name to 127.0.0.1 and validates challenges on `http_port`.
 
-    def __init__(self, path: Path) -> None:
-        self._path = path
+    With `namespace_prefix` it runs in a network namespace, listens on `address` and validates on port 80.
+    """
+
+    def __init__(self, path: Path, address: str, namespace_prefix: Sequence[str]) -> None:
+        self._path, self._address, self._namespace_prefix = path, address, namespace_prefix
         self._acme_port, self._admin_port, self._dns_port, self._dns_admin_port, self.http_port, self.https_port = (
             find_unused_ports(6)
         )
-        self.directory_url = f"https://{LOCALHOST}:{self._acme_port}/dir"
+        self.directory_url = f"https://{address}:{self._acme_port}/dir"
         self.server_pem = path / "server.pem"
         """The certificate of the authority's own API."""
         self.root_pem = path / "root.pem"
@@ -84,13 +91,13 @@ class PebbleAuthority:
 
     def start(self) -> None:
         """Start both servers and download the root certificate."""
-        self.server_pem.write_bytes(create_self_signed_pem())
+        self.server_pem.write_bytes(create_self_signed_pem(self._address))
         config = {
-            "listenAddress": f"{LOCALHOST}:{self._acme_port}",
-            "managementListenAddress": f"{LOCALHOST}:{self._admin_port}",
+            "listenAddress": f"{self._address}:{self._acme_port}",
+            "managementListenAddress": f"{self._address}:{self._admin_port}",
             "certificate": str(self.server_pem),
             "privateKey": str(self.server_pem),
-            "httpPort": self.http_port,
+            "httpPort": 80 if self._namespace_prefix else self.http_port,
             "domainBlocklist": ["blocked.test"],
         }
         (self._path / "config.json").write_text(json.dumps({"pebble": config}))
@@ -100,9 +107,9 @@ class PebbleAuthority:
         self._launch("pebble", "-strict", f"-config={self._path / 'config.json'}", f"-dnsserver={dns}")
         for port in (self._dns_port, self._dns_admin_port, self._acme_port, self._admin_port):
             wait_until(lambda port=port: self._is_listening(port), "Pebble to start")  # type: ignore[misc]
-        tls = ssl.create_default_context(cafile=self.server_pem)
-        with urllib.request.urlopen(f"https://{LOCALHOST}:{self._admin_port}/roots/0", context=tls) as response:
-            self.root_pem.write_bytes(response.read())
+        url = f"https://{self._address}:{self._admin_port}/roots/0"
+        command = [*self._namespace_prefix, sys.executable, "-c", DOWNLOAD_SCRIPT, url, str(self.server_pem)]
+        self.root_pem.write_bytes(subprocess.check_output(command))
 
     def stop(self) -> None:
         """Stop both servers."""
@@ -121,21 +128,24 @@ class PebbleAuthority:
         # By default Pebble delays validations, rejects nonces and reuses authorizations, all at random.
         variables = {"PEBBLE_VA_NOSLEEP": "1", "PEBBLE_WFE_NONCEREJECT": "0", "PEBBLE_AUTHZREUSE": "0"}
         with (self._path / "log.txt").open("ab") as log:
-            self._processes.append(subprocess.Popen(command, stdout=log, stderr=log, env=os.environ | variables))
+            arguments = [*self._namespace_prefix, *command]
+            self._processes.append(subprocess.Popen(arguments, stdout=log, stderr=log, env=os.environ | variables))
 
     def _is_listening(self, port: int) -> bool:
         assert all(process.poll() is None for process in self._processes), (self._path / "log.txt").read_text()
-        with socket.socket() as sock:
-            return sock.connect_ex((LOCALHOST, port)) == 0
+        sockets = Path(f"/proc/{self._processes[0].pid}/net/tcp").read_text()  # those of the process's namespace
+        return f":{port:04X} 00000000:0000 0A" in sockets
 
 
 @contextmanager
-def running_pebble(path: Path) -> Iterator[PebbleAuthority]:
+def running_pebble(
+    path: Path, address: str = LOCALHOST, namespace_prefix: Sequence[str] = ()
+) -> Iterator[PebbleAuthority]:
     """Run an authority with its files in the new directory `path`. Skips the test if Pebble is not installed."""
     if shutil.which("pebble-challtestsrv") is None:
         pytest.skip("requires Pebble (Debian package pebble)")
     path.mkdir()
-    authority = PebbleAuthority(path)
+    authority = PebbleAuthority(path, address, namespace_prefix)
     try:
         authority.start()
         yield authority

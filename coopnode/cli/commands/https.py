@@ -48,6 +48,8 @@ def enable(state: CliContext, address: str | None, *, accept_terms: bool) -> Non
         variable = config_module.ENV_PREFIX + name.upper()
         if os.environ.get(variable, value) != value:
             raise NodeError("{variable} overrides the settings. Remove it from the environment.", variable=variable)
+    if config.port_mapping == "on":
+        output.print_note("The node will ask the router to open your shop and the admin login to the Internet.")
     terms_url = _ask_for_terms(config, accept_terms=accept_terms)
     for name, value in {"acme_accepted_terms": terms_url, **settings}.items():  # valid after each step
         config_module.update_setting(path, name, value)

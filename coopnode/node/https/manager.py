@@ -6,7 +6,7 @@ import asyncio
 import logging
 import ssl
 import threading
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from concurrent.futures import Future
 from importlib.util import find_spec
 
@@ -44,6 +44,8 @@ class CertificateManager:
         """The response to each pending HTTP-01 challenge, by token."""
         self.port_problem: Message | None = None
         """Why the HTTP or HTTPS port could not be opened. No certificate is requested while this is set."""
+        self.get_router_problem: Callable[[], Awaitable[Message | None]] | None = None
+        """Waits until the router has been asked to forward the ports, and returns why it does not."""
         self._config, self._env = config, env
         self._host = get_certificate_host(config)
         self._store = CertificateStore(data_dir, config.acme_directory_url)
@@ -73,7 +75,7 @@ class CertificateManager:
                 consequence = Message("The certificate has expired, so browsers and peers refuse to connect.")
         problem = self.port_problem or (None if self._retry is None else self._retry.problem)
         if problem is not None and consequence is not None:
-            problem = Message("{consequence} {problem}", consequence=consequence, problem=problem)
+            problem = _join(consequence, problem)
         next_attempt_at_ms = None if self.port_problem else max(self._get_due_ms(), self._env.now_ms())
         return CertificateStatus(state, self._host, expires_at_ms, next_attempt_at_ms, problem)
 
@@ -131,12 +133,14 @@ class CertificateManager:
     async def _attempt(self) -> None:
         if self.port_problem is not None:
             return
+        # The request is made in any case, since the operator may have forwarded the ports by hand.
+        router_problem = None if self.get_router_problem is None else await self.get_router_problem()
         try:
             self._certificate, self._unusable_reason = await _run_in_daemon_thread(self._obtain), None
             if self._env.now_ms() >= self._certificate.renew_at_ms:  # without a back-off this would loop
                 raise CertificateError("The new certificate is already due for renewal. Correct this machine's clock.")
         except CertificateError as error:
-            self._retry = self._get_next_retry(error)
+            self._retry = self._get_next_retry(error, router_problem)
             log.warning("Could not obtain a certificate for %s: %s", self._host, self.status.problem)
         else:
             self._retry = None
@@ -171,12 +175,17 @@ class CertificateManager:
         self._unsaved_pem = None
         return certificate
 
-    def _get_next_retry(self, error: CertificateError) -> RetryState:
+    def _get_next_retry(self, error: CertificateError, router_problem: Message | None) -> RetryState:
         previous_count = 0 if self._retry is None else self._retry.failure_count
         now_ms = self._env.now_ms()
         not_before_ms = now_ms + min(error.retry_after_ms, MAX_RETRY_AFTER_MS) if error.retry_after_ms else 0
         retry_at_ms = max(now_ms + min(FIRST_RETRY_MS << previous_count, MAX_RETRY_MS), not_before_ms)
-        return RetryState(self._host, previous_count + 1, error.message, retry_at_ms, not_before_ms)
+        problem = error.message if router_problem is None else _join(error.message, router_problem)
+        return RetryState(self._host, previous_count + 1, problem, retry_at_ms, not_before_ms)
+
+
+def _join(first: Message, second: Message) -> Message:
+    return Message("{first} {second}", first=first, second=second)
 
 
 async def _run_in_daemon_thread(function: Callable[[], ServerCertificate]) -> ServerCertificate:

@@ -46,7 +46,10 @@ class _Lease:
 
 
 class PortMapper:
-    """Maintains a mapping to the local TCP *port*. *nonce* identifies it to a PCP router."""
+    """Maintains a mapping to the local TCP *port*. *nonce* identifies it to a PCP router.
+
+    With *required_port*, only that external port is accepted.
+    """
 
     def __init__(
         self,
@@ -54,7 +57,10 @@ class PortMapper:
         nonce: bytes,
         env: Environment,
         find_route: Callable[[], GatewayRoute | None] = find_gateway_route,
+        *,
+        required_port: int | None = None,
     ) -> None:
+        self._required_port = required_port
         self._find_route = find_route
         self._port, self._nonce, self._env = port, nonce, env
         self._lease: _Lease | None = None
@@ -121,7 +127,9 @@ class PortMapper:
 
     async def _request_lease(self, route: GatewayRoute, clients: Sequence[GatewayClient]) -> _Lease:
         # Asking for the same external port again keeps the URL stable.
-        external_port = self._port if self._lease is None else self._lease.mapping.external_port
+        external_port = (
+            (self._required_port or self._port) if self._lease is None else self._lease.mapping.external_port
+        )
         failure: Exception = UnsupportedProtocolError()
         for client in clients:
             try:
@@ -131,14 +139,14 @@ class PortMapper:
             except PortMappingError as error:
                 failure = error
                 continue
-            if problem := _find_problem(mapping):
+            if problem := _find_problem(mapping, self._required_port):
                 await _remove_mapping(client, mapping)
                 raise PortMappingError(problem)
             return _Lease(route, client, mapping, self._env.monotonic_ms() + min(mapping.lease_s, LEASE_S) * 1000 // 2)
         raise failure
 
 
-def _find_problem(mapping: PortMapping) -> Message | None:
+def _find_problem(mapping: PortMapping, required_port: int | None) -> Message | None:
     """Return why other members could not use a mapping, if there is a reason."""
     kind = classify_ip(mapping.external_address)
     if kind in (AddressKind.PRIVATE, AddressKind.CARRIER_NAT):
@@ -146,6 +154,11 @@ def _find_problem(mapping: PortMapping) -> Message | None:
             "The router's own address, {address}, is not public: it is behind another router or the provider's NAT. "
             "This node needs a relay, unless the provider can give you a public address.",
             address=mapping.external_address,
+        )
+    if required_port not in (None, mapping.external_port):
+        return Message(
+            "The router does not give port {port} to this node. Forward it to this machine in the router's settings.",
+            port=required_port,
         )
     with suppress(AddressNotAllowedError):
         parse_strict_url(mapping.url)

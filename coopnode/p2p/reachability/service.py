@@ -230,13 +230,11 @@ class ReachabilityService:
     async def _search_addresses(self) -> None:
         """Keep the discovered URLs current. Returns at once if the settings leave nothing to discover."""
         if self._context.config.uses_port_mapping:
-            # A nonce that survives a crash lets the next run take over the mapping.
-            nonce = hashlib.sha256(b"coopnode/pcp-nonce" + self._context.keys.signing_seed).digest()[:NONCE_BYTES]
-            self._mapper = PortMapper(self._port, nonce, self._context.env)
+            self._mapper = PortMapper(self._port, derive_pcp_nonce(self._context), self._context.env)
         external_address = None
         while self._should_search:
             delay_s, urls = POLL_INTERVAL_S, self._find_public_urls()
-            if self._mapper is not None and not _has_public_address(socket.AF_INET):
+            if self._mapper is not None and not has_public_address(socket.AF_INET):
                 delay_s = await self._mapper.refresh()
                 if mapping := self._mapper.mapping:
                     urls.insert(0, mapping.url)
@@ -253,7 +251,7 @@ class ReachabilityService:
         host, is_dual_stack = urlsplit(self.listen_url).hostname, self._context.config.is_peer_only
         urls = []
         for family, wildcard, template in ((socket.AF_INET, "0.0.0.0", "{}"), (socket.AF_INET6, "::", "[{}]")):  # noqa: S104
-            if (is_dual_stack or host == wildcard) and _has_public_address(family):
+            if (is_dual_stack or host == wildcard) and has_public_address(family):
                 urls.append(f"http://{template.format(get_source_address(family))}:{self._port}")
         return urls
 
@@ -327,7 +325,13 @@ class ReachabilityService:
         return Message("Other members cannot reach this node at {url}. Check the firewall and the router.", url=url)
 
 
-def _has_public_address(family: socket.AddressFamily) -> bool:
+def derive_pcp_nonce(context: NodeContext) -> bytes:
+    """Return this node's PCP nonce. It survives a crash, so the next run can take over the mappings."""
+    return hashlib.sha256(b"coopnode/pcp-nonce" + context.keys.signing_seed).digest()[:NONCE_BYTES]
+
+
+def has_public_address(family: socket.AddressFamily) -> bool:
+    """Return whether this machine reaches the Internet without NAT."""
     address = get_source_address(family)
     return address is not None and classify_ip(address) is AddressKind.PUBLIC
 

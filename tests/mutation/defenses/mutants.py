@@ -762,7 +762,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/p2p/reachability/port_mapper.py",
         (
-            "if problem := _find_problem(mapping):",
+            "if problem := _find_problem(mapping, self._required_port):",
             "if problem := None:",
             "unit/p2p/reachability/test_port_mapper.py::test_unusable_mapping_is_removed_and_explained",
         ),

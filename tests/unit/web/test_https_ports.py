@@ -57,7 +57,7 @@ async def test_plain_port_serves_no_page_before_the_first_certificate(tmp_path: 
 
 async def test_port_in_use_is_reported_once_a_day(tmp_path: Path) -> None:
     with socket.create_server((LOCALHOST, 0)) as other:
-        async with listening_node(tmp_path, *find_unused_ports(1), other.getsockname()[1]) as node:
+        async with listening_node(tmp_path, find_unused_ports(1)[0], other.getsockname()[1]) as node:
             arguments = node.context, "", DeliveryChannel.EMAIL
             (warning,) = await node.read(lambda tx: certificate.get_due_warnings(node.certificates, tx, *arguments))
             assert f"probably a web server, is using port {other.getsockname()[1]}" in warning.body["text"]

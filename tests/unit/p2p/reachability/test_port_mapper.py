@@ -189,3 +189,12 @@ def test_default_gateway_has_the_lowest_metric() -> None:
     wired = "eth0\t00000000\tFE01A8C0\t0003\t0\t0\t100\t00000000\t0\t0\t0\n"
     assert parse_default_gateway(header + local + wireless + wired) == IPv4Address("192.168.1.254")
     assert parse_default_gateway(header + local) is None
+
+
+async def test_other_port_than_the_required_one_is_given_back(router: ScriptedRouter) -> None:
+    mapper = PortMapper(8420, NONCE, Environment(), lambda: GatewayRoute(LOOPBACK, LOOPBACK), required_port=443)
+    router.respond = lambda _: [make_pcp_response(port=1024)]
+    await mapper.refresh()
+    assert router.requests[0][42:44] == (443).to_bytes(2, "big")
+    assert (mapper.mapping, get_pcp_lifetimes(router)) == (None, [3600, 0])
+    assert "does not give port 443" in str(mapper.problem)

@@ -1,0 +1,62 @@
+"""Has the router forward the HTTP and HTTPS ports, if the operator allows port mapping."""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+from urllib.parse import urlsplit
+
+from coopnode.common.https_config import HTTPS_AUTO
+from coopnode.common.i18n import Message
+from coopnode.core.context import NodeContext
+from coopnode.p2p.reachability.port_mapper import PortMapper
+from coopnode.p2p.reachability.service import derive_pcp_nonce, has_public_address
+
+CHALLENGE_PORT, DEFAULT_HTTPS_PORT = 80, 443
+"""An authority always validates HTTP-01 challenges on port 80 (RFC 8555, 8.3)."""
+
+
+class RouterPorts:
+    """The mappings of port 80 and of the port in `public_url`. There are none unless both settings are on."""
+
+    def __init__(self, context: NodeContext) -> None:
+        config = context.config
+        self._mappers: list[PortMapper] = []
+        self._tasks: list[asyncio.Task[None]] = []
+        if config.https == HTTPS_AUTO and config.port_mapping == "on" and not has_public_address(socket.AF_INET):
+            public_port = urlsplit(config.public_url).port or DEFAULT_HTTPS_PORT
+            self._mappers = [
+                PortMapper(port, derive_pcp_nonce(context), context.env, required_port=external_port)
+                for port, external_port in ((config.http_port, CHALLENGE_PORT), (config.https_port, public_port))
+            ]
+        self._first_requests: list[asyncio.Task[float]] = []
+
+    def start(self) -> None:
+        """Request the mappings and keep them current in the background."""
+        self._first_requests = [asyncio.create_task(mapper.refresh(), name="router-port") for mapper in self._mappers]
+        self._tasks = [
+            asyncio.create_task(_keep_mapped(mapper, first_request), name="router-port")
+            for mapper, first_request in zip(self._mappers, self._first_requests, strict=True)
+        ]
+
+    async def get_problem(self) -> Message | None:
+        """Wait for the router's first answers, and return why a port is not mapped, if one is not."""
+        if self._first_requests:
+            await asyncio.wait(self._first_requests)
+        return next((mapper.problem for mapper in self._mappers if mapper.problem is not None), None)
+
+    async def stop(self, *, keep_mappings: bool) -> None:
+        """Stop renewing. With `keep_mappings`, buyers can still connect while the node restarts."""
+        tasks = [*self._first_requests, *self._tasks]
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)
+        if not keep_mappings:
+            await asyncio.gather(*(mapper.close() for mapper in self._mappers))
+
+
+async def _keep_mapped(mapper: PortMapper, first_request: asyncio.Task[float]) -> None:
+    delay_s = await first_request
+    while True:
+        await asyncio.sleep(delay_s)
+        delay_s = await mapper.refresh()
