@@ -1,0 +1,190 @@
+"""Nodes without a public address: how they choose and replace circuit relays, and which circuits they open."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, suppress
+from dataclasses import dataclass, field, replace
+from functools import partial
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from coopnode.common import environment
+from coopnode.governance.members.rpc_schemas import CreateInvitation
+from coopnode.governance.rpc_schemas import CastBallot, CreateProposal, GetProposal, SuspendEffect
+from coopnode.node import runtime
+from coopnode.p2p import connection as p2p_connection
+from coopnode.p2p import dialer
+from coopnode.p2p.circuits import client
+from coopnode.p2p.messaging.addresses_and_relays import get_member_addresses
+from coopnode.protocol.p2p import overlay
+from coopnode.protocol.p2p.circuits import CallerMessage, ReleaseMessage, ReservationStatus, is_circuit_url
+from tests.support.network import TIMEOUT_S, LiveNode, run_cluster, wait_until
+
+HIDDEN: dict[str, Any] = {"host": "0.0.0.0"}
+"""Settings with which a node advertises no address."""
+
+
+@pytest.fixture(autouse=True)
+def fast_timers(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(runtime, "TICK_INTERVAL_S", 0.2)
+    monkeypatch.setattr(dialer, "POLL_INTERVAL_S", 0.1)
+    monkeypatch.setattr(client, "POLL_INTERVAL_S", 0.1)
+
+
+async def invite(inviter: LiveNode, *urls: str) -> str:
+    """Return an invitation. It names every relay, because hidden nodes dial no loopback URL from anywhere else."""
+    return (await inviter.node.execute(CreateInvitation(uses=9, endpoints=list(urls)))).invitation
+
+
+def get_relays(node: LiveNode) -> set[bytes]:
+    return set(node.node.relay_client.status.relays)
+
+
+def get_circuit_urls(node: LiveNode) -> list[str]:
+    """Return the URLs of the gossip circuits that a node has dialed."""
+    urls = [connection.url for connection in node.get_open_connections() if connection.admitted.is_set()]
+    return [url for url in urls if url is not None and is_circuit_url(url)]
+
+
+@dataclass
+class StallingProxy:
+    """A TCP proxy that can stop forwarding while it keeps its connections open."""
+
+    url: str = ""
+    target_port: int = 0
+    is_stalled: bool = False
+    tasks: set[asyncio.Task[Any] | None] = field(default_factory=set)
+
+    async def handle(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        self.tasks.add(asyncio.current_task())
+        try:
+            upstream_reader, upstream_writer = await asyncio.open_connection("127.0.0.1", self.target_port)
+            await asyncio.gather(self._copy(reader, upstream_writer), self._copy(upstream_reader, writer))
+        except ConnectionError:
+            pass
+        finally:
+            writer.close()
+
+    async def _copy(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        with suppress(ConnectionError):
+            while data := await reader.read(65_536):
+                if not self.is_stalled:
+                    writer.write(data)
+        writer.close()
+
+
+@asynccontextmanager
+async def run_proxy() -> AsyncIterator[StallingProxy]:
+    """Run a proxy. The nodes on both sides must stop before it does."""
+    proxy = StallingProxy()
+    async with await asyncio.start_server(proxy.handle, "127.0.0.1", 0) as server:
+        proxy.url = f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}"
+        yield proxy
+    await asyncio.gather(*filter(None, proxy.tasks))
+
+
+async def test_stalled_and_stopped_relays_are_replaced(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(p2p_connection, "CIRCUIT_SESSION_TIMEOUT_MS", 3_000)
+    async with run_proxy() as proxy, run_cluster(tmp_path) as cluster:
+        (anna,) = await cluster.create_coop("anna", settings={"anna": {"public_url": proxy.url}})
+        proxy.target_port = anna.runner.addresses[0][1]
+        bert = await cluster.join("bert", await invite(anna, proxy.url), circuit_relay=False)
+        invitation = await invite(anna, proxy.url, bert.node.url)
+        hidden = dora, emil = [await cluster.join(name, invitation, **HIDDEN) for name in ("dora", "emil")]
+
+        def is_circuit_open(relay_url: str) -> bool:
+            return any(url.startswith(f"{relay_url}/") for node in hidden for url in get_circuit_urls(node))
+
+        await wait_until(lambda: is_circuit_open(proxy.url), "for a circuit through anna")
+        refusal = ((bert.context.member_id, ReservationStatus.DISABLED),)
+        await wait_until(lambda: dora.node.relay_client.status.refusals == refusal, "for bert to decline")
+        bert.context.config = replace(bert.context.config, circuit_relay=True)
+        await wait_until(lambda: all(len(get_relays(node)) == 2 for node in hidden), "for two relays each")
+
+        proxy.is_stalled = True
+        await wait_until(lambda: is_circuit_open(bert.node.url), "for a circuit through bert")
+        await wait_until(lambda: get_relays(emil) == {bert.context.member_id}, "for anna to be given up")
+        await wait_until(
+            lambda: (
+                [row.url for row in dora.context.database.read(get_member_addresses, emil.context.member_id)]
+                == list(emil.node.relay_client.status.urls)
+            ),
+            "for the new contact statement",
+        )
+
+        proxy.is_stalled = False
+        await cluster.stop("bert")
+        await wait_until(lambda: all(get_relays(node) == {anna.context.member_id} for node in hidden), "for anna")
+        await wait_until(lambda: is_circuit_open(proxy.url), "for a circuit through anna again")
+        assert not any(node.node.peer_bans.get_active_bans() for node in cluster.nodes.values())
+
+
+async def test_relays_stay_connected_without_a_full_mesh_and_circuits_only_fill_gaps(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The overlay is scaled down until it wants a single connection, so only the relay client asks for a second."""
+    for name, value in (("FULL_MESH_MEMBERS", 1), ("MIN_OUTBOUND_CONNECTIONS", 0), ("MIN_CONNECTIONS", 1)):
+        monkeypatch.setattr(overlay, name, value)
+    async with run_cluster(tmp_path) as cluster:
+        anna, bert = await cluster.create_coop("anna", "bert")
+        invitation = await invite(anna, anna.node.url, bert.node.url)
+        for name in ("dora", "emil"):
+            node = await cluster.join(name, invitation, **HIDDEN)
+            # An invitation's URLs are dialed unconditionally until it is known who answers there.
+            await wait_until(partial(knows_all_addresses, node), "for the handshakes to be saved")
+        hidden = dora, emil = [await cluster.restart(name) for name in ("dora", "emil")]
+        await wait_until(lambda: all(len(get_relays(node)) == 2 for node in hidden), "for two relays each")
+        await wait_until(
+            lambda: len(dora.context.database.read(get_member_addresses, emil.context.member_id)) == 2,
+            "for emil's circuit URLs",
+        )
+        assert dora.node._dialer is not None
+        dora.node._dialer.dial_missing_peers()
+        assert not any(map(is_circuit_url, dora.node._dialer._dialing))
+        assert not any(neighbor.is_outbound for neighbor in dora.node.gossiper.get_neighbors().values())
+        monkeypatch.setattr(overlay, "MIN_CONNECTIONS", 3)
+        await wait_until(lambda: emil.context.member_id in dora.node.get_connections(), "for a circuit")
+
+
+def knows_all_addresses(node: LiveNode) -> bool:
+    return all(row.member_id for row in node.context.database.read(lambda tx: tx.peers.list_addresses()))
+
+
+async def test_relay_whose_callers_cannot_be_picked_up_is_dropped(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with run_cluster(tmp_path) as cluster:
+        anna, bert = await cluster.create_coop("anna", "bert", settings={"bert": HIDDEN})
+        await wait_until(lambda: get_relays(bert), "for a reservation")
+        connection = anna.node.get_connections()[bert.context.member_id]
+        released = asyncio.Event()
+        monkeypatch.setitem(anna.node.gossiper.message_handlers, ReleaseMessage, lambda *_: released.set())
+        for _ in range(client.MAX_PICKUP_FAILURES):
+            connection.send(CallerMessage(bytes(16)))
+        await wait_until(released.is_set, "for bert to give up the reservation")
+        await wait_until(lambda: get_relays(bert), "for another attempt after the backoff")
+
+
+async def test_suspended_member_loses_its_reservation(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    async with run_cluster(tmp_path) as cluster:
+        anna, bert = await cluster.create_coop("anna", "bert", settings={"bert": HIDDEN})
+        await wait_until(lambda: get_relays(bert), "for a reservation")
+        effect = SuspendEffect(member=bert.context.member_id.hex(), for_ms=24 * 3_600_000)
+        proposal = await anna.node.execute(CreateProposal(title="Suspend Bert", effect=effect, window_ms=600_000))
+        async with asyncio.timeout(TIMEOUT_S):
+            while (await anna.node.execute(GetProposal(proposal=proposal.id))).state != "open":
+                await asyncio.sleep(0.05)
+        await anna.node.execute(CastBallot(proposal=proposal.id, choice="yes"))
+        await wait_until(lambda: anna.get_frontier() == bert.get_frontier(), "for the ballot to arrive")
+        later = SimpleNamespace(time_ns=lambda: time.time_ns() + 600 * 10**9, monotonic_ns=time.monotonic_ns)
+        monkeypatch.setattr(environment, "time", later)
+        refusal = ((anna.context.member_id, ReservationStatus.NOT_ALLOWED),)
+        await wait_until(lambda: bert.node.relay_client.status.refusals == refusal, "for the reservation to end")
+        assert anna.node.relay_server.status.reservations == ()
+        assert anna.context.member_id in bert.node.get_connections(), "a suspended member still takes part in gossip"
