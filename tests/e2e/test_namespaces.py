@@ -10,7 +10,6 @@ from types import MappingProxyType
 
 import pytest
 
-from coopnode.protocol.p2p.circuits import is_circuit_url
 from tests.e2e.namespaces import VirtualBridge, VirtualHost, get_skip_reason
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_for_sync, wait_until
 from tests.e2e.test_network_faults import (
@@ -161,7 +160,6 @@ def test_hosts_behind_nat_participate_fully(start_on_hosts: StartOnHosts) -> Non
         host.block_inbound_connections()
     create_coop(shops)
     assert_full_participation(shops, shops[1:])
-    addresses = shops[0].rpc("peers")["addresses"]
-    addressed_members = {address["member"] for address in addresses if not is_circuit_url(address["url"])}
+    addressed_members = {address["member"] for address in shops[0].rpc("peers")["addresses"]}
     assert addressed_members.isdisjoint(shop.rpc("status")["member"] for shop in shops[1:])
     wait_until(lambda: all(len(get_connected_peers(shop)) == 2 for shop in shops), "a circuit between the two")

@@ -116,6 +116,16 @@ class LiveNode:
         return None if head is None else head.version
 
 
+async def _stop_accepting(runner: web.AppRunner) -> None:
+    """Let connections that were just accepted finish their setup. asyncio leaks them if the server closes first."""
+    for site in runner.sites:
+        assert isinstance(site._server, asyncio.Server)
+        for listener in site._server.sockets:
+            asyncio.get_running_loop().remove_reader(listener.fileno())
+    for _ in range(3):  # the setup takes two iterations of the event loop
+        await asyncio.sleep(0)
+
+
 def _is_member(live_node: LiveNode) -> bool:
     return live_node.context.is_member
 
@@ -150,6 +160,7 @@ class LiveCluster:
     async def stop(self, name: str) -> None:
         live_node = self.nodes.pop(name)
         await live_node.node.stop()
+        await _stop_accepting(live_node.runner)
         await live_node.runner.cleanup()
         live_node.lock.release()
 

@@ -266,7 +266,11 @@ def _load_relay_url(tx: Transaction, relay_id: bytes, dialed_url: str | None) ->
 
 
 def _load_reachable_members(tx: Transaction) -> list[bytes]:
-    """Return the members whose contact statements name a URL."""
+    """Return the members whose contact statements name a URL and do not depend on relays themselves."""
     items = tx.gossip_items.list_by_topic(statements.CONTACT.encode())
     contacts = (statements.decode_statement(item.data) for item in items)
-    return [contact.member_id for contact in contacts if contact.fields["endpoints"]]
+    return [
+        contact.member_id
+        for contact in contacts
+        if contact.fields["endpoints"] and not contact.fields.get("circuit_relays")
+    ]

@@ -250,6 +250,58 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
+        "coopnode/p2p/circuits/server.py",
+        (
+            "return self._tokens.pop((member_id, token), None)",
+            "return self._tokens.get((member_id, token))",
+            "unit/p2p/circuits/test_relay_server.py::test_replayed_foreign_and_expired_tokens_are_rejected",
+        ),
+        (
+            "if len(self._silent) >= MAX_SILENT_CALLERS:",
+            "if False:",
+            "unit/p2p/circuits/test_relay_server.py::test_silent_callers_are_bounded_and_never_reach_the_member",
+        ),
+        (
+            " or not self._has_capacity(reservation, circuit.client)",
+            "",
+            "unit/p2p/circuits/test_relay_server.py::test_circuits_are_limited_per_address_per_reservation_and_in_total",
+        ),
+        (
+            "await self._host.write(save_traffic, traffic)",
+            "pass",
+            "unit/p2p/circuits/test_relay_server.py::test_monthly_quota_ends_circuits_and_survives_a_restart",
+        ),
+        (
+            "roster.can_sell(member_id)",
+            "roster.is_member(member_id)",
+            "unit/p2p/circuits/test_relay_client.py::test_suspended_member_loses_its_reservation",
+        ),
+    ),
+    *_in_file(
+        "coopnode/p2p/circuits/splice.py",
+        (
+            "asyncio.timeout(STALL_TIMEOUT_S)",
+            "asyncio.timeout(None)",
+            "unit/p2p/circuits/test_relay_server.py::test_stalled_and_idle_circuits_are_closed",
+        ),
+    ),
+    *_in_file(
+        "coopnode/p2p/connection.py",
+        (
+            "CIRCUIT_SESSION_TIMEOUT_MS if is_held or self.is_circuit else ",
+            "",
+            "unit/p2p/circuits/test_relay_client.py::test_stalled_and_stopped_relays_are_replaced",
+        ),
+    ),
+    *_in_file(
+        "coopnode/p2p/address_policy.py",
+        (
+            "        host, _ = parse_strict_url(get_direct_url(url))\n        if",
+            "        host, _ = parse_strict_url(url)\n        if",
+            "unit/p2p/test_dialer.py::test_circuit_urls_grant_no_access_beyond_the_relays_own_url",
+        ),
+    ),
+    *_in_file(
         "coopnode/p2p/address_policy.py",
         (
             "    if ip in _NAT64:",

@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 from types import SimpleNamespace
-from typing import cast
+from typing import Any, cast
 
 import pytest
 import pytest_asyncio
@@ -20,9 +20,11 @@ from coopnode.p2p.connection import PeerConnection
 from coopnode.p2p.dialer import PeerDialer, load_peer_addresses, record_dial_results
 from coopnode.p2p.gossip_service import GossipService
 from coopnode.p2p.messaging.addresses_and_relays import MAX_MDNS_ATTEMPTS, get_member_addresses
+from coopnode.p2p.peer_client import PeerClient, PeerRequestError
 from coopnode.p2p.secure_socket import ChannelListener, ConnectionOrigin, SecureSocket, accept_websocket
 from coopnode.protocol.governance import statements
 from coopnode.protocol.p2p.channel import ChannelService
+from coopnode.protocol.p2p.circuits import build_circuit_url
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.protocol.p2p.overlay import OverlayConnection
 from coopnode.storage.tables.peers import PeerAddressRow
@@ -77,7 +79,7 @@ class DialerHarness:
         self.lookups.append(name)
         return self.dns[name]
 
-    def announce(self, *endpoints: str, member: str = "bert") -> None:
+    def announce(self, *endpoints: str, member: str = "bert", **fields: Any) -> None:
         """Deliver a member's contact statement."""
         self.revision += 1
         data = sign_statement(
@@ -87,6 +89,7 @@ class DialerHarness:
             name=member,
             endpoints=list(endpoints),
             relays=[],
+            **fields,
         )
         (outcome,) = self.anna.ingest(ItemKind.STATEMENT, data)
         assert outcome.reason is None
@@ -253,6 +256,26 @@ async def test_public_node_skips_and_counts_loopback_contacts(tmp_path: Path, mo
         assert "address" not in bert.get_rejections()
         await anna.add_listing("flour", "of anna")
         await wait_until(lambda: bert.get_roots().get(anna.context.member_id), "for the catalog")
+
+
+async def test_circuit_urls_grant_no_access_beyond_the_relays_own_url(
+    harness: DialerHarness, canary_server: CanaryServer
+) -> None:
+    """bert names cora as his relay, and cora advertises a loopback URL. Circuit URLs in `endpoints` are ignored."""
+    url, bert_id = f"http://127.0.0.1:{canary_server.port}", harness.net["bert"].member_id
+    harness.announce(url, member="cora")
+    harness.announce(build_circuit_url(url, bytes(20)), circuit_relays=[harness.net["cora"].member_id])
+    for addresses in (
+        harness.anna.context.database.read(get_member_addresses, bert_id),
+        [row for row in harness.anna.context.database.read(p2p_dialer.load_peer_addresses) if row.member_id == bert_id],
+    ):
+        assert [(row.url, row.source) for row in addresses] == [(f"{url}/circuit/{bert_id.hex()}", "contact")]
+    async with PeerClient(harness.anna.context, PUBLIC_URL) as client:
+        with pytest.raises(PeerRequestError, match="is loopback"):
+            await client.request_member(bert_id, addresses, "/", max_bytes=1, timeout_s=30)
+    assert canary_server.calls == 0
+    await harness.run_dialer(harness.create_dialer(LOOPBACK_URL))
+    assert canary_server.calls == 1, "only the relay is dialed until there is a connection to it"
 
 
 # Rate limits

@@ -20,8 +20,9 @@ from coopnode.governance.rpc_schemas import CastBallot, CreateProposal, GetPropo
 from coopnode.node import runtime
 from coopnode.p2p import connection as p2p_connection
 from coopnode.p2p import dialer
-from coopnode.p2p.circuits import client
+from coopnode.p2p.circuits import client, server
 from coopnode.p2p.messaging.addresses_and_relays import get_member_addresses
+from coopnode.protocol.governance.blocks import compute_coop_id
 from coopnode.protocol.p2p import overlay
 from coopnode.protocol.p2p.circuits import CallerMessage, ReleaseMessage, ReservationStatus, is_circuit_url
 from tests.support.network import TIMEOUT_S, LiveNode, run_cluster, wait_until
@@ -32,6 +33,7 @@ HIDDEN: dict[str, Any] = {"host": "0.0.0.0"}
 
 @pytest.fixture(autouse=True)
 def fast_timers(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(server, "CHECK_INTERVAL_S", 0.1)
     monkeypatch.setattr(runtime, "TICK_INTERVAL_S", 0.2)
     monkeypatch.setattr(dialer, "POLL_INTERVAL_S", 0.1)
     monkeypatch.setattr(client, "POLL_INTERVAL_S", 0.1)
@@ -83,8 +85,8 @@ class StallingProxy:
 async def run_proxy() -> AsyncIterator[StallingProxy]:
     """Run a proxy. The nodes on both sides must stop before it does."""
     proxy = StallingProxy()
-    async with await asyncio.start_server(proxy.handle, "127.0.0.1", 0) as server:
-        proxy.url = f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}"
+    async with await asyncio.start_server(proxy.handle, "127.0.0.1", 0) as listener:
+        proxy.url = f"http://127.0.0.1:{listener.sockets[0].getsockname()[1]}"
         yield proxy
     await asyncio.gather(*filter(None, proxy.tasks))
 
@@ -117,6 +119,12 @@ async def test_stalled_and_stopped_relays_are_replaced(tmp_path: Path, monkeypat
             ),
             "for the new contact statement",
         )
+
+        addresses = dora.context.database.read(get_member_addresses, emil.context.member_id)
+        response = await dora.node.peer_client.request_member(
+            emil.context.member_id, addresses, "/coop/v1/genesis", max_bytes=2**20, timeout_s=TIMEOUT_S
+        )
+        assert compute_coop_id(response.body) == dora.context.require_membership().coop_id
 
         proxy.is_stalled = False
         await cluster.stop("bert")
