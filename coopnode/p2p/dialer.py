@@ -141,22 +141,19 @@ class PeerDialer:
     def _dial_direct(self, addresses: Sequence[PeerAddressRow], now_ms: int) -> None:
         membership = self._context.require_membership()
         banned = set(self.get_banned_peers())
+        # A circuit does not count here, so that it is replaced as soon as a direct connection is possible.
+        relayed = {connection.peer for connection in self._gossip.connections if connection.is_circuit}
+        neighbors = {peer: entry for peer, entry in self._gossip.get_neighbors().items() if peer not in relayed}
         target_peers = set(
             select_peers_to_dial(
                 self._context.member_id,
                 membership.roster.current,
-                self._gossip.get_neighbors(),
+                neighbors,
                 self._context.env.shuffle,
                 {entry.member_id for entry in addresses if entry.member_id is not None}.difference(banned),
             )
         )
-        # A pinned peer that has called us through a circuit is dialed too; the direct session then replaces that one.
-        direct_peers = {
-            connection.peer
-            for connection in self._gossip.connections
-            if connection.is_open and not connection.is_visit and not connection.is_circuit
-        }
-        target_peers.update(self._pinned_peers.difference(direct_peers))
+        target_peers.update(self._pinned_peers.difference(neighbors))
         target_peers.difference_update(banned)
         open_urls = {connection.url for connection in self._gossip.connections if connection.is_open}
         busy_urls = {connection.url for connection in self._gossip.connections} | set(self._dialing) | self.own_urls

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from coopnode.common.config import load_config
 from coopnode.p2p.messaging.addresses_and_relays import get_member_addresses
 from coopnode.protocol.p2p.circuits import get_direct_url, is_circuit_url
 from coopnode.storage.engines import open_read_only
@@ -68,7 +69,8 @@ def get_member_id(shop: ShopProcess) -> str:
 
 def count_circuit_urls(shop: ShopProcess, member: ShopProcess) -> int:
     """Return through how many relays `shop` could reach `member`."""
-    with open_read_only(shop.home / "node.db") as tx:
+    database_url = load_config(shop.home / "config.toml").database_url
+    with open_read_only(shop.home / "node.db", database_url) as tx:
         addresses = get_member_addresses(tx, bytes.fromhex(get_member_id(member)))
     return sum(is_circuit_url(address.url) for address in addresses)
 
