@@ -14,7 +14,8 @@ from coopnode.p2p.messaging.addresses_and_relays import get_member_addresses
 from coopnode.protocol.p2p.circuits import get_direct_url, is_circuit_url
 from coopnode.storage.engines import open_read_only
 from tests.e2e.namespaces import VirtualBridge, get_skip_reason
-from tests.e2e.shop_process import ShopProcess, get_proposal_state, start_all, wait_for_sync, wait_until
+from tests.e2e.shop_process import ShopProcess, start_all, wait_for_sync, wait_until
+from tests.e2e.test_governance import wait_for_proposal_state
 from tests.e2e.test_network_faults import add_listing, assert_no_misbehavior, count_search_results, count_votes
 from tests.e2e.test_order_messaging import (
     INITIAL_STOCK,
@@ -100,6 +101,13 @@ def test_shops_behind_double_nat_trade_vote_and_survive_the_loss_of_relays(shops
     join(dogwood, invitation["invitation"])
     wait_until(lambda: list_relays_in_use(hidden) == {ash.url}, "a circuit between the shops")
 
+    # A vote opens. The public node is not a quorum on its own, so every block needs a teller behind NAT.
+    wait_until(lambda: ash.rpc("coop.tellers")["quorum"] >= 2, "the shops to be tellers")
+    proposal = dogwood.rpc("vote.propose", title="Deliver by bicycle?", window_ms=10_000)["id"]
+    wait_for_proposal_state(members, proposal, "open")
+    for shop in members:
+        shop.rpc("vote.cast", proposal=proposal, choice="no" if shop is ash else "yes")
+
     # Stock, and an order between the two.
     add_stock(cedar)
     wait_until(lambda: count_search_results(dogwood, "flour") == 1, "the listing")
@@ -107,13 +115,9 @@ def test_shops_behind_double_nat_trade_vote_and_survive_the_loss_of_relays(shops
     wait_for_order_sync(dogwood, cedar, order)
     assert get_stock_quantity(cedar) == INITIAL_STOCK - 2
 
-    # A vote. The public node is not a quorum on its own, so every block needs a teller behind NAT.
-    wait_until(lambda: ash.rpc("coop.tellers")["quorum"] >= 2, "the shops to be tellers")
-    proposal = dogwood.rpc("vote.propose", title="Deliver by bicycle?", window_ms=3_600_000)["id"]
-    for shop in members:
-        wait_until(lambda shop=shop: get_proposal_state(shop, proposal) == "open", "the vote to be open")  # type: ignore[misc]
-        shop.rpc("vote.cast", proposal=proposal, choice="no" if shop is ash else "yes")
-    wait_until(lambda: all(count_votes(shop, proposal) == [2, 1] for shop in members), "the ballots")
+    # The tellers close and count the vote.
+    wait_for_proposal_state(members, proposal, "enacted", "passed")
+    assert [count_votes(shop, proposal) for shop in members] == [[2, 1]] * 3
     assert_no_misbehavior(members)
 
     # A second relay takes over when the first is killed.
