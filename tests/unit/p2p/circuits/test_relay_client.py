@@ -26,6 +26,7 @@ from coopnode.protocol.governance.blocks import compute_coop_id
 from coopnode.protocol.p2p import overlay
 from coopnode.protocol.p2p.circuits import CallerMessage, ReleaseMessage, ReservationStatus, is_circuit_url
 from tests.support.network import TIMEOUT_S, LiveNode, run_cluster, wait_until
+from tests.support.rpc import rpc
 
 HIDDEN: dict[str, Any] = {"host": "0.0.0.0"}
 """Settings with which a node advertises no address."""
@@ -185,9 +186,12 @@ async def test_suspended_member_loses_its_reservation(tmp_path: Path, monkeypatc
         await wait_until(lambda: get_relays(bert), "for a reservation")
         effect = SuspendEffect(member=bert.context.member_id.hex(), for_ms=24 * 3_600_000)
         proposal = await anna.node.execute(CreateProposal(title="Suspend Bert", effect=effect, window_ms=600_000))
-        async with asyncio.timeout(TIMEOUT_S):
-            while (await anna.node.execute(GetProposal(proposal=proposal.id))).state != "open":
-                await asyncio.sleep(0.05)
+
+        def is_open() -> bool:
+            view, _ = anna.context.database.read(rpc(GetProposal), anna.context, proposal=proposal.id)
+            return bool(view["state"] == "open")
+
+        await wait_until(is_open, "for the vote to open")
         await anna.node.execute(CastBallot(proposal=proposal.id, choice="yes"))
         await wait_until(lambda: anna.get_frontier() == bert.get_frontier(), "for the ballot to arrive")
         later = SimpleNamespace(time_ns=lambda: time.time_ns() + 600 * 10**9, monotonic_ns=time.monotonic_ns)
