@@ -190,8 +190,8 @@ def build_wire_message_vectors() -> list[Vector]:
     add_field_case("Busy", 2, 0, "out_of_range", "no time")
     add_field_case("Busy", 2, 60_000, "ok", "as long as allowed")
     add_field_case("Busy", 2, 60_001, "out_of_range")
-    for status in ("disabled", "not_allowed", "full", "over_quota"):
-        add_field_case("Reservation", 1, status, "ok", status)
+    for refusal in ("disabled", "not_allowed", "full", "over_quota"):
+        add_field_case("Reservation", 1, refusal, "ok", refusal)
     add_field_case("Reservation", 1, "later", "out_of_range", "unknown status")
     add_field_case("Caller", 1, bytes(15), "wrong_shape", "too short")
     add_case("non-canonical", "messages need not be canonical", bytes.fromhex("dc0002cc14cf0000000000000001"))
