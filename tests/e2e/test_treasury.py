@@ -73,6 +73,11 @@ def get_sales_by_member(shop: ShopProcess) -> dict[str, int]:
     return {name: minor for name, minor in totals.items() if minor}
 
 
+def has_refunds(shop: ShopProcess) -> bool:
+    """Return whether this node has computed a patronage refund for any member."""
+    return any(member["patronage_refund"]["minor"] for entry in get_treasury(shop)[0] for member in entry["members"])
+
+
 def run_hledger_balance(journal: str) -> str:
     """Return hledger's balance report for a journal."""
     tool = shutil.which("hledger")
@@ -126,14 +131,15 @@ async def test_all_nodes_agree_on_fees_and_patronage_refunds(
         seller.rpc("order.submit_action", order=order["id"], action="complete")
     year = datetime.now(UTC) + timedelta(days=365)
     treasurer.rpc("treasury.record", kind="contribution", amount="250", name=SPONSOR, until=f"{year:%Y-%m-%d}")
-    for seller in (mill, dairy):  # A node publishes its sales at startup, but later checks only once a minute.
-        seller.kill()
-    start_all([mill, dairy])
+    for shop in (mill, dairy, buyer):  # A node publishes its totals at startup, but later checks only once a minute.
+        shop.kill()
+    start_all([mill, dairy, buyer])
     expected_sales = {"mill": 10_000, "dairy": 10_000}
     wait_until(
         lambda: all(get_sales_by_member(shop) == expected_sales for shop in shops),
         "all nodes to have the sales of both sellers",
     )
+    wait_until(lambda: all(map(has_refunds, shops)), "all nodes to have the contribution and the buyer's totals")
     wait_until(
         lambda: all(get_treasury(shop) == get_treasury(treasurer) for shop in shops), "all treasury reports to match"
     )
