@@ -92,7 +92,6 @@ def create_app(
         responses.create_rate_limit_middleware(node),
         responses.error_middleware,
         responses.validate_request_middleware,
-        *([create_plain_http_middleware(node)] if node.context.config.https == HTTPS_AUTO else []),
         responses.negotiation_middleware,
         route_by_host,
         response_cache.create_cache_middleware(node, response_cache.ResponseCache()),
@@ -130,8 +129,6 @@ def create_app(
     tunnel_only_routes = [chain_and_joining.create_application_route(node), *peer_messages.create_routes(node)]
     tunnel_app.router.add_routes([*tunnel_only_routes, *tunnel_server.select_shared_routes(app)])
     app.router.add_routes(tunnel_server.create_plaintext_rejections(tunnel_only_routes))
-    if node.context.config.is_peer_only:
-        app.middlewares.insert(middlewares.index(responses.error_middleware), peer_only_middleware)
     return app
 
 
@@ -153,6 +150,11 @@ def create_runner(
 ) -> web.AppRunner:
     """Create the runner for the public application. In-flight requests get `shutdown_timeout_s` to finish."""
     app = create_app(node, worker_pool, supervisor)
+    if node.context.config.is_peer_only:
+        app.middlewares.insert(app.middlewares.index(responses.error_middleware), peer_only_middleware)
+    if node.context.config.https == HTTPS_AUTO:
+        position = app.middlewares.index(responses.negotiation_middleware)
+        app.middlewares.insert(position, create_plain_http_middleware(node))
     tunnels = app[TUNNEL_SERVER_KEY] = tunnel_server.TunnelServer(node, app[TUNNEL_APP_KEY], shutdown_timeout_s)
     app.on_startup.append(lambda _: tunnels.start())
     app.on_shutdown.append(lambda _: tunnels.stop())
