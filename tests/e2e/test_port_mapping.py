@@ -28,6 +28,12 @@ for path in sys.argv[3:]:
     connection.request("GET", path, headers={"Host": "localhost", "X-Forwarded-For": "127.0.0.1"})
     print(connection.getresponse().status)
 """
+UPNP_SCRIPT = """
+import asyncio
+from coopnode.p2p.reachability import gateway, upnp
+gateway.RETRANSMIT_TIMEOUTS_S = (0.25,) * 240  # miniupnpd may still be starting
+print(asyncio.run(upnp.UpnpClient(gateway.find_gateway_route(), 8420).add_mapping(8420, 600)).url)
+"""
 
 
 @pytest.fixture
@@ -122,6 +128,15 @@ def test_shops_behind_routers_form_a_coop_and_recover(
         assert router.list_mappings()
         shop.stop()
         assert router.list_mappings() == []
+
+
+@pytest.mark.skipif(MINIUPNPD is None, reason=MINIUPNPD_SKIP_REASON)
+def test_second_machine_behind_a_upnp_router_gets_another_port(internet: VirtualBridge) -> None:
+    router = internet.add_router()
+    machines = [router.add_host(), router.add_host()]
+    router.start_miniupnpd("upnp")
+    urls = [machine.run(sys.executable, "-c", UPNP_SCRIPT).strip() for machine in machines]
+    assert urls == [f"http://{router.address}:8420", f"http://{router.address}:8421"]
 
 
 def test_public_ipv6_address_is_advertised_once_verified(internet: VirtualBridge, add_shop: AddShop) -> None:
