@@ -252,6 +252,11 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/p2p/circuits/server.py",
         (
+            "self._context.config.circuit_relay and ",
+            "",
+            "unit/p2p/circuits/test_relay_server.py::test_reservations_follow_the_settings_and_bans",
+        ),
+        (
             "return self._tokens.pop((member_id, token), None)",
             "return self._tokens.get((member_id, token))",
             "unit/p2p/circuits/test_relay_server.py::test_replayed_foreign_and_expired_tokens_are_rejected",
