@@ -25,6 +25,7 @@ from benchmarks.resource_usage import benchmark_resource_usage
 from benchmarks.results import BenchmarkResult, format_table, save_json
 from benchmarks.search import benchmark_search
 from benchmarks.shopping_lists import benchmark_shopping_lists
+from benchmarks.transport import UNENCRYPTED_REVISION, benchmark_transport
 from benchmarks.treasury import benchmark_treasury
 from benchmarks.trip_planning import benchmark_trip_planning
 
@@ -158,11 +159,14 @@ def main() -> None:
         "--cache-dir", type=Path, help="directory in which `http-search` caches its populated node between runs"
     )
     parser.add_argument("--workers", type=int, default=0, help="number of worker processes for `http-search`")
+    parser.add_argument("--repetitions", type=int, default=7, help="runs of each variant for `transport`")
+    parser.add_argument("--baseline", default=UNENCRYPTED_REVISION, help="git revision that `transport` compares with")
     parser.add_argument("--out", type=Path, default=Path("build/bench"))
     arguments = parser.parse_args()
     suites = build_suites(
         arguments.listings, arguments.large, arguments.heads, arguments.years, arguments.cache_dir, arguments.workers
     )
+    suites["transport"] = lambda: benchmark_transport(arguments.listings, arguments.repetitions, arguments.baseline)
     unknown = set(arguments.only or ()) - set(suites)
     if unknown:
         parser.error(f"unknown benchmark: {', '.join(sorted(unknown))}; available: {', '.join(suites)}")
