@@ -96,7 +96,8 @@ class TunnelTransport(asyncio.Transport):
         self._aborted.set()
 
     async def _receive(self) -> None:
-        while (data := await self._socket.receive()) is not None:
+        # The peer may be anonymous, and must not make us buffer megabytes for each of its tunnels.
+        while (data := await self._socket.receive(single_frame=True)) is not None:
             await self._can_receive.wait()
             if not self._is_closing:
                 self._protocol.data_received(data)

@@ -24,6 +24,11 @@ from typing import Any
 
 import aiohttp
 
+from coopnode.common.environment import Environment
+from coopnode.p2p.secure_socket import SecureSocket, dial_channel
+from coopnode.protocol.governance.blocks import compute_coop_id
+from coopnode.protocol.limits import MAX_MESSAGE_BYTES
+from coopnode.protocol.p2p.channel import ChannelService
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_until, write_stock_csv
 from tests.faults.replication_delay import add_editable_listing, measure_replication_delay
 from tests.faults.suite import GuaranteeResult, SuiteBudget
@@ -225,14 +230,64 @@ idle_websockets = partial(
 )
 
 
+async def _abuse_channels(
+    url: str,
+    on_progress: Callable[[], None],
+    service: ChannelService,
+    number: int,
+    abuse: Callable[[SecureSocket], Awaitable[None]],
+) -> None:
+    """Run `abuse` on `number` encrypted channels at once, again and again. The co-op's public ID is enough for this."""
+    async with aiohttp.ClientSession(connector=aiohttp.TCPConnector(limit=0), headers=ATTACKER_HEADERS) as client:
+        async with client.get(url + "/coop/v1/genesis") as response:
+            coop_id = compute_coop_id(await response.read())
+
+        async def repeat() -> None:
+            while True:
+                with contextlib.suppress(aiohttp.ClientError, OSError, TimeoutError):
+                    socket = await dial_channel(client, url, coop_id, service, Environment())
+                    on_progress()
+                    try:
+                        await abuse(socket)
+                    finally:
+                        await socket.close()
+
+        await asyncio.gather(*(repeat() for _ in range(number)))
+
+
+async def _read_proof(socket: SecureSocket) -> None:
+    """Make the listener of a tunnel compute a key agreement and a signature."""
+    await socket.receive()
+
+
+async def _withhold_last_frame(socket: SecureSocket) -> None:
+    """Make the listener buffer most of the largest message."""
+    for frame in socket._channel.encrypt(bytes(MAX_MESSAGE_BYTES))[:-1]:
+        await socket.websocket.send_bytes(frame)
+    while await socket.receive() is not None:
+        pass
+
+
+async def _drip_tunneled_body(socket: SecureSocket) -> None:
+    await socket.send(b"POST /coop/v1/applications " + _REQUEST_HEAD + b"Content-Length: 200000\r\n\r\n")
+    while True:
+        await asyncio.sleep(2)
+        await socket.send(b"x")
+
+
+handshake_flood = partial(_abuse_channels, service=ChannelService.HTTP, number=100, abuse=_read_proof)
+incomplete_messages = partial(_abuse_channels, service=ChannelService.HTTP, number=300, abuse=_withhold_last_frame)
+slow_tunneled_bodies = partial(_abuse_channels, service=ChannelService.HTTP, number=300, abuse=_drip_tunneled_body)
+
+
 async def decompression_bombs(url: str, on_progress: Callable[[], None]) -> None:
     """Send gzip bodies that expand a thousandfold."""
     bomb = gzip.compress(bytes(200 * MB))
-    headers = {**ATTACKER_HEADERS, "Content-Encoding": "gzip", "Content-Type": "application/msgpack"}
+    headers = {**ATTACKER_HEADERS, "Content-Encoding": "gzip", "Content-Type": "application/json"}
     async with aiohttp.ClientSession(headers=headers) as client:
         while True:
             with contextlib.suppress(aiohttp.ClientError, OSError, TimeoutError):
-                async with client.post(url + "/coop/v1/applications", data=bomb) as response:
+                async with client.post(url + "/api/v1/cart/estimate", data=bomb) as response:
                     await response.read()
             on_progress()
             await asyncio.sleep(0.1)
@@ -249,6 +304,9 @@ ATTACKS: dict[str, Callable[[str, Callable[[], None]], Awaitable[None]]] = {
     "300 clients that never read": stalled_readers,
     "6,000 pipelined requests for a missing path": pipelined_not_found,
     "1,000 idle websockets": idle_websockets,
+    "encryption handshake flood": handshake_flood,
+    "300 incomplete 2 MiB messages": incomplete_messages,
+    "300 slow request bodies in tunnels": slow_tunneled_bodies,
     "bodies that decompress to 200 MB": decompression_bombs,
 }
 

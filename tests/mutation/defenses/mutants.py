@@ -407,6 +407,14 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
+        "coopnode/p2p/tunnel_transport.py",
+        (
+            "single_frame=True",
+            "",
+            "unit/web/test_tunnel_server.py::test_tunnel_does_not_buffer_messages_of_several_frames",
+        ),
+    ),
+    *_in_file(
         "coopnode/protocol/p2p/tunnel.py",
         (
             "    signing.verify_object(signed, TUNNEL_DOMAIN, coop_id, listener.current.key)",

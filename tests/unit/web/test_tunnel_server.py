@@ -16,6 +16,7 @@ from aiohttp import web
 from coopnode.p2p.join import APPLICATIONS_PATH, GENESIS_PATH
 from coopnode.p2p.messaging.http_transport import MESSAGES_PATH, RELAY_FETCH_PATH
 from coopnode.p2p.secure_socket import ConnectionOrigin, SecureSocket, accept_websocket, dial_channel
+from coopnode.p2p.tunnel_transport import CHUNK_BYTES
 from coopnode.protocol.p2p.channel import ChannelService
 from coopnode.web import tunnel_server
 from coopnode.web.app import TUNNEL_APP_KEY, create_app
@@ -113,6 +114,16 @@ async def test_tunnels_beyond_a_clients_limit_are_closed(anna: RunningNode) -> N
         assert await sockets[0].receive() is None
         await sockets[-1].send(f"GET {GENESIS_PATH} HTTP/1.1\r\nHost: x\r\n\r\n".encode())
         assert (await sockets[-1].receive() or b"").startswith(b"HTTP/1.1 200")
+
+
+async def test_tunnel_does_not_buffer_messages_of_several_frames(anna: RunningNode) -> None:
+    request = f"GET {GENESIS_PATH} HTTP/1.1\r\nHost: x\r\n\r\n".encode()
+    async with asyncio.timeout(TIMEOUT_S), aiohttp.ClientSession() as client, AsyncExitStack() as stack:
+        socket = await open_silent_tunnel(client, anna)
+        stack.push_async_callback(socket.close)
+        first_frame, _ = socket._channel.encrypt(request.ljust(CHUNK_BYTES + 1))
+        await socket.websocket.send_bytes(first_frame)
+        assert await socket.receive() is None
 
 
 async def test_idle_tunnel_is_closed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
