@@ -161,7 +161,7 @@ def test_operator_is_asked_once_and_only_on_a_terminal(internet: VirtualBridge, 
         """Run the node until it is up, and return what it has written to the terminal."""
         terminal, device = os.openpty()
         command = [*machine.command_prefix, "setsid", "--ctty", sys.executable, "-m", "coopnode"]
-        with open(terminal, "r+b", buffering=0) as screen, open(device, "rb") as keyboard:
+        with os.fdopen(terminal, "r+b", buffering=0) as screen, os.fdopen(device, "rb") as keyboard:
             screen.write(answer)
             shop.process = subprocess.Popen(
                 [*command, "--home", str(shop.home), "run"], stdin=keyboard, stdout=keyboard, stderr=keyboard

@@ -40,7 +40,7 @@ class UnsupportedProtocolError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class GatewayRoute:
-    """This machine's IPv4 route to the Internet."""
+    """The IPv4 route from this machine to the Internet."""
 
     gateway: IPv4Address
     local_address: IPv4Address
