@@ -15,7 +15,7 @@ from jinja2 import nodes
 from tests.tools.translations import KEYWORDS, ROOT
 
 PACKAGE = ROOT / "coopnode"
-NODE_ERROR_OPTIONS = {"status", "code"}
+NODE_ERROR_OPTIONS = {"status", "code", "retry_after_ms"}
 """Keywords of `NodeError` constructors that are not message values."""
 
 
