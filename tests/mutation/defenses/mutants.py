@@ -258,7 +258,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
         (
             "return self._tokens.pop((member_id, token), None)",
-            "return self._tokens.get((member_id, token))",
+            "return next(iter(self._tokens.values()), None)",
             "unit/p2p/circuits/test_relay_server.py::test_replayed_foreign_and_expired_tokens_are_rejected",
         ),
         (
