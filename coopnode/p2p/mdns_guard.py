@@ -38,6 +38,8 @@ class MdnsConnectionGuard:
             self._task.cancel()
 
     async def _close_when_stalled(self, connection: PeerConnection) -> None:
-        while await self._gossip.duplicate_detector.is_alive(connection, MAX_ROUND_TRIP_S):
-            await asyncio.sleep(PROBE_INTERVAL_S)
-        connection.close(None, "the connection is stalled")
+        while connection.is_open:
+            if await self._gossip.duplicate_detector.is_alive(connection, MAX_ROUND_TRIP_S):
+                await asyncio.sleep(PROBE_INTERVAL_S)
+            else:
+                connection.close(None, "the connection is stalled")
