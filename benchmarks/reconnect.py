@@ -221,6 +221,8 @@ async def run_scenarios(members: int) -> dict[str, tuple[TrafficStats, int]]:
 
         try:
             results["first contact, identical heads"] = await reconnect_and_sync(pair, server), 0
+            for _ in range(2):  # Having met, the nodes revise their contact statements, which moves the cursors again.
+                await reconnect_and_sync(pair, server)
             results["no change"] = await reconnect_and_sync(pair, server), 0
             size = await add_heads()
             results[f"{CHANGES} changes"] = await reconnect_and_sync(pair, server), size
