@@ -35,6 +35,7 @@ from coopnode.node import (
     registry,
 )
 from coopnode.node.https.manager import CertificateManager
+from coopnode.p2p.admission import close_replaced_sessions
 from coopnode.p2p.anti_entropy import AntiEntropy
 from coopnode.p2p.circuits.client import CircuitRelayClient
 from coopnode.p2p.circuits.server import CircuitRelayServer
@@ -251,6 +252,8 @@ class NodeRuntime:
             )
         if any(item.kind is ItemKind.STATEMENT for item in post_commit.items):
             await self._update_scope()
+        if post_commit.roster_changed or any(item.kind is ItemKind.IDENTITY for item in post_commit.items):
+            close_replaced_sessions(self.context.require_membership(), self.gossiper.connections)
         if post_commit.roster_changed:
             self.recent_changes.record_block(self.context.require_membership().roster.slot)
             log.info("chain advanced to block %d", self.context.require_membership().roster.slot)
@@ -302,9 +305,7 @@ class NodeRuntime:
                     entry.future.set_result(results)
                 try:
                     await self.run_post_commit(post_commit, entry.source, pushed=entry.pushed)
-                except (
-                    StorageUnavailableError
-                ) as error:  # the batch is committed, so the remaining callers still need their results
+                except StorageUnavailableError as error:  # committed, so the other callers still need their results
                     log.warning("%s", error)
 
     # Host interface for gossip and sync

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Iterable
 
 from coopnode.core.local_coop_state import CoopMembership, get_recorded_identity_id
 from coopnode.p2p.connection import PeerConnection
@@ -21,6 +22,19 @@ def require_latest_key(membership: CoopMembership, peer: MemberIdentity) -> None
     recorded_id = get_recorded_identity_id(membership.roster, peer.member_id)
     if resolve_identity({*known.log, *peer.log}, peer.member_id, recorded_id).current.key != peer.current.key:
         raise ProtocolError(RejectionReason.BAD_SIGNATURE, "the session key is not the member's latest key")
+
+
+def close_replaced_sessions(membership: CoopMembership, connections: Iterable[PeerConnection]) -> None:
+    """Close the sessions that were opened with a key that has since been replaced.
+
+    No rejection is recorded: after a routine key change, the member's own node simply reconnects.
+    """
+    for connection in connections:
+        if connection.identity is not None:
+            try:
+                require_latest_key(membership, connection.identity)
+            except ProtocolError as error:
+                connection.close(None, error.detail)
 
 
 async def close_unless_admitted(connection: PeerConnection) -> None:

@@ -18,6 +18,7 @@ from coopnode.common.environment import Environment
 from coopnode.p2p.address_policy import IpAddress, parse_ip
 from coopnode.p2p.secure_socket import ChannelError, ConnectionOrigin, SecureSocket
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
+from coopnode.protocol.crypto.identity import MemberIdentity
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.limits import CIRCUIT_SESSION_TIMEOUT_MS, MAX_RETRY_MS, MIB, SESSION_TIMEOUT_MS
 from coopnode.protocol.p2p.circuits import is_circuit_url
@@ -96,6 +97,8 @@ class PeerConnection:
         self.last_request_ms = env.monotonic_ms()
         """Monotonic time of the peer's last request."""
         self.peer: bytes | None = None
+        self.identity: MemberIdentity | None = None
+        """The identity that the peer proved in the handshake."""
         self.instance: bytes | None = None
         self.store_nonce: bytes | None = None
         """The random ID of the peer's database, from its latest status message. It changes after a restore."""

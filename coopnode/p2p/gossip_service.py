@@ -268,7 +268,7 @@ class GossipService:
             connection.close(rejection.reason, rejection.detail)
             return
         connection.peer, connection.instance = opened.identity.member_id, opened.instance
-        connection.opened_ms = self._context.env.now_ms()
+        connection.identity, connection.opened_ms = opened.identity, self._context.env.now_ms()
         if connection.on_authenticated is not None:
             connection.on_authenticated(connection)
         self._spawn(self._start_admission(connection, connection.peer), "open")

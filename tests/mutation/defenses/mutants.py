@@ -452,6 +452,14 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
+        "coopnode/p2p/admission.py",
+        (
+            "connection.close(None, error.detail)",
+            "del error",
+            "unit/p2p/test_admission.py::test_session_ends_when_its_key_is_replaced",
+        ),
+    ),
+    *_in_file(
         "coopnode/web/tunnel_server.py",
         (
             " and route.resource.canonical in SHARED_PATHS",

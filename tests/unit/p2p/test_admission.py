@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from coopnode.core import keystore
 from coopnode.governance.members.rpc_schemas import LeaveCoop
+from coopnode.protocol.p2p.items import ItemKind
 from coopnode.protocol.p2p.messages import PingMessage, PongMessage, PushMessage
 from tests.support.network import connect_peer, honest_responder, run_cluster, wait_until
 from tests.support.rpc import rpc
@@ -32,3 +34,15 @@ async def test_member_that_leaves_loses_its_open_connection(tmp_path: Path) -> N
         await bert.run_operation(rpc(LeaveCoop))
         await wait_until(lambda: not bert.context.is_member, "for bert to learn of the block")
         await wait_until(lambda: not anna.get_open_connections(), "for the connection to close")
+
+
+async def test_session_ends_when_its_key_is_replaced(tmp_path: Path) -> None:
+    async with run_cluster(tmp_path) as cluster:
+        anna, bert = await cluster.create_coop("anna", "bert")
+        await wait_until(anna.node.get_connections, "for the connection")
+        (connection,) = anna.node.get_connections().values()
+        # bert's node does not get the new key, so it stands for the thief.
+        rotation = keystore.rotate_keys(bert.context.keys, 1, bert.context.env.random_bytes).identity_log[-1]
+        await anna.node.ingest_items([(ItemKind.IDENTITY, rotation)], connection)
+        await wait_until(lambda: not anna.node.get_connections(), "for the session to close")
+        assert not connection.is_open
