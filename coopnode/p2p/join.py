@@ -14,12 +14,9 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from typing import Protocol, TypeVar
 
-import aiohttp
-
 from coopnode.common.errors import NodeError
 from coopnode.core.context import NodeContext
 from coopnode.p2p.address_policy import (
-    AddressNotAllowedError,
     AddressSource,
     open_client,
     parse_address_source,
@@ -32,6 +29,7 @@ from coopnode.p2p.peer_client import (
     TunnelTarget,
     read_limited_body,
 )
+from coopnode.p2p.task_errors import contain_errors
 from coopnode.protocol import validation
 from coopnode.protocol.crypto.signing import COOP_ID_BYTES
 from coopnode.protocol.encoding import encode, unpack
@@ -167,7 +165,7 @@ async def _fetch_public_genesis(client: PeerClient, address: PeerAddressRow) -> 
         ):
             response.raise_for_status()
             return await read_limited_body(response, MAX_CHAIN_RESPONSE_BYTES)
-    except (AddressNotAllowedError, aiohttp.ClientError, OSError, ValueError) as error:
+    except Exception as error:  # as in `PeerClient.request`
         raise PeerRequestError(str(error) or type(error).__name__) from error
 
 
@@ -326,12 +324,13 @@ async def poll_for_admission(host: JoinHost, client: PeerClient) -> None:
             continue
         parsed_invitation = invitation.parse_invitation(text)
         for peer in _list_peers(client, parsed_invitation):
-            try:
-                await _fetch_blocks(context, peer, host.import_blocks)
-                if application is not None and not context.is_member:
-                    await peer.submit_application(parsed_invitation, application)
-            except (PeerRequestError, NodeError, ProtocolError) as error:
-                log.info("Waiting for admission: %s", error)
+            with contain_errors("waiting for admission"):
+                try:
+                    await _fetch_blocks(context, peer, host.import_blocks)
+                    if application is not None and not context.is_member:
+                        await peer.submit_application(parsed_invitation, application)
+                except (PeerRequestError, NodeError, ProtocolError) as error:
+                    log.info("Waiting for admission: %s", error)
         delay_s = min(1.5 * delay_s, 10.0)
 
 

@@ -10,6 +10,7 @@ import asyncio
 import hashlib
 import io
 import logging
+import re
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import AsyncExitStack
 from contextvars import ContextVar
@@ -47,6 +48,8 @@ CONNECT_TIMEOUT_S = 10.0
 """Time allowed for the connection, the encryption handshake and the listener's proof together."""
 KEEP_ALIVE_S = 15.0
 """How long an idle tunnel is reused. Shorter than the idle timeouts of nodes and reverse proxies."""
+# aiohttp's parser for this header takes quadratic time and raises arbitrary errors.
+_NEXT_LINK = re.compile(r'<([^<>]*)>; ?rel="?next\b')
 
 
 class PeerRequestError(Exception):
@@ -88,7 +91,7 @@ class TunnelResponse:
     status: int
     body: bytes
     next_url: str
-    """The link to the next page (RFC 8288), or ""."""
+    """The link to the next page (RFC 8288), or "". It may not be a valid URL."""
 
     def require_ok(self) -> Self:
         """Return this response. Raises PeerRequestError unless its status is 200."""
@@ -192,16 +195,19 @@ class PeerClient:
                 timeout=aiohttp.ClientTimeout(total=timeout_s, connect=CONNECT_TIMEOUT_S),
                 allow_redirects=False,
             ) as response:
-                next_url = response.links["next"]["url"] if "next" in response.links else ""
-                return TunnelResponse(response.status, await read_limited_body(response, max_bytes), str(next_url))
+                link = _NEXT_LINK.search(response.headers.get(hdrs.LINK, ""))
+                next_url = "" if link is None else link[1]
+                return TunnelResponse(response.status, await read_limited_body(response, max_bytes), next_url)
         except AddressNotAllowedError as error:
             raise PeerRequestError(f"the node's address is not allowed: {error}") from error
         except TimeoutError as error:
             raise PeerTimeoutError("the request timed out") from error
         except (aiohttp.ClientError, OSError) as error:
             raise PeerUnreachableError(str(error) or type(error).__name__) from error
-        except ValueError as error:
-            raise PeerRequestError(str(error)) from error
+        except PeerRequestError:
+            raise
+        except Exception as error:  # the HTTP and URL parsers do not limit themselves to documented errors
+            raise PeerRequestError(str(error) or type(error).__name__) from error
         finally:
             _open_tunnel.reset(token)
 

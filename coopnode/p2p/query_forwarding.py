@@ -18,7 +18,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequenc
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Concatenate, ParamSpec, Protocol, TypeVar
-from urllib.parse import parse_qs, urlencode, urlsplit
+from urllib.parse import parse_qs, urlencode
 
 from coopnode.core.context import NodeContext
 from coopnode.core.ingest.pipeline import get_head_slot
@@ -276,7 +276,7 @@ class QueryForwarder:
 
 def _parse_cursor(next_url: str) -> str:
     """Return the cursor from the next-page link, or "" if it is missing or malformed."""
-    cursor = parse_qs(urlsplit(next_url).query).get("cursor", [""])[0]
+    cursor = parse_qs(next_url.partition("?")[2]).get("cursor", [""])[0]
     return cursor if _CURSOR.fullmatch(cursor) else ""
 
 

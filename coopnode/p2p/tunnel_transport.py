@@ -9,10 +9,10 @@ from contextlib import suppress
 import aiohttp
 
 from coopnode.p2p.secure_socket import CLOSE_TIMEOUT_S, SecureSocket
-from coopnode.protocol.p2p.channel import LENGTH_BYTES, MAX_FRAME_PAYLOAD_BYTES
+from coopnode.protocol.p2p.channel import MAX_SINGLE_FRAME_MESSAGE_BYTES
 
 log = logging.getLogger(__name__)
-CHUNK_BYTES = MAX_FRAME_PAYLOAD_BYTES - LENGTH_BYTES
+CHUNK_BYTES = MAX_SINGLE_FRAME_MESSAGE_BYTES
 """The largest message that fits one frame, and the buffer size above which the protocol must pause writing."""
 
 
@@ -96,8 +96,7 @@ class TunnelTransport(asyncio.Transport):
         self._aborted.set()
 
     async def _receive(self) -> None:
-        # The peer may be anonymous, and must not make us buffer megabytes for each of its tunnels.
-        while (data := await self._socket.receive(single_frame=True)) is not None:
+        while (data := await self._socket.receive()) is not None:
             await self._can_receive.wait()
             if not self._is_closing:
                 self._protocol.data_received(data)

@@ -62,7 +62,8 @@ class TunnelServer:
         await socket.send(sign_listener_proof(keys.identity, keys.signing_seed, coop_id, socket.handshake_hash))
         # The dialer stays anonymous, so this is all the admission there is. The connection limiter takes over.
         origin.on_admitted()
-        client = origin.address if origin.relay_id is None else RELAY_CLIENT_PREFIX + origin.relay_id.hex()
+        # If a relay's callers shared their limits, one could block the rest. The relay limits each caller's tunnels.
+        client = origin.address if origin.relay_id is None else RELAY_CLIENT_PREFIX + socket.handshake_hash.hex()
         if (server := self._server) is not None:  # it may have stopped meanwhile
             await TunnelTransport(socket, server(), client or "").run()
 

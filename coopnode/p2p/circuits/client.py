@@ -15,10 +15,8 @@ from dataclasses import dataclass, field
 from typing import Protocol
 from weakref import WeakSet
 
-import aiohttp
-
 from coopnode.core.context import NodeContext
-from coopnode.p2p.address_policy import AddressNotAllowedError, AddressSource, open_client
+from coopnode.p2p.address_policy import AddressSource, open_client
 from coopnode.p2p.circuits.server import MAX_CIRCUITS_PER_RESERVATION
 from coopnode.p2p.connection import PeerConnection
 from coopnode.p2p.dialer import DialBackoff, PeerDialer
@@ -27,6 +25,7 @@ from coopnode.p2p.messaging.addresses_and_relays import get_member_addresses
 from coopnode.p2p.peer_client import PeerClient
 from coopnode.p2p.reachability.service import ReachabilityService
 from coopnode.p2p.secure_socket import ChannelListener, ConnectionOrigin, connect_websocket
+from coopnode.p2p.task_errors import contain_errors
 from coopnode.protocol.governance import statements
 from coopnode.protocol.limits import CIRCUIT_TOKEN_TTL_MS
 from coopnode.protocol.p2p.circuits import (
@@ -127,10 +126,11 @@ class CircuitRelayClient:
         """Maintain the reservations, and call *announce* with the relays whenever they change. Never returns."""
         while True:
             self._wake.clear()
-            self._update_links(dialer)
-            if (relays := self.status.relays) != self._announced:
-                await announce(relays)
-                self._announced = relays
+            with contain_errors("maintaining circuit relays"):
+                self._update_links(dialer)
+                if (relays := self.status.relays) != self._announced:
+                    await announce(relays)
+                    self._announced = relays
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(POLL_INTERVAL_S):
                     await self._wake.wait()
@@ -252,7 +252,7 @@ class CircuitRelayClient:
                 link.pickup_failures = 0
                 self._backoffs.pop(relay_id, None)
                 await self._host.channel_listener.serve(websocket, ConnectionOrigin(relay_id=relay_id))
-        except (AddressNotAllowedError, aiohttp.ClientError, OSError, TimeoutError, ValueError) as error:
+        except Exception as error:  # the relay's response is untrusted, and its parsers may raise anything
             log.info("Cannot pick up a caller at the circuit relay %s: %s", link.url, type(error).__name__)
             link.pickup_failures += 1
             if link.pickup_failures >= MAX_PICKUP_FAILURES and self._links.get(relay_id) is link:

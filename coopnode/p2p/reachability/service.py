@@ -33,6 +33,7 @@ from coopnode.p2p.reachability.gateway import get_source_address
 from coopnode.p2p.reachability.pcp import NONCE_BYTES
 from coopnode.p2p.reachability.port_mapper import POLL_INTERVAL_S, PortMapper
 from coopnode.p2p.reachability.status import ReachabilityStatus
+from coopnode.p2p.task_errors import contain_errors
 from coopnode.protocol.p2p.dial_back import DialBackOutcome, DialBackVerdict, tally_outcomes
 from coopnode.storage import StorageUnavailableError, Transaction
 
@@ -195,7 +196,8 @@ class ReachabilityService:
                 await asyncio.sleep(TICK_INTERVAL_S)
                 if search.done():
                     search.result()  # an unexpected error must not go unnoticed
-                await self.check_due_urls()
+                with contain_errors("checking this node's URLs"):
+                    await self.check_due_urls()
         finally:
             search.cancel()
             await asyncio.wait([search])
@@ -235,7 +237,8 @@ class ReachabilityService:
         while self._should_search:
             delay_s, urls = POLL_INTERVAL_S, self._find_public_urls()
             if self._mapper is not None and not has_public_address(socket.AF_INET):
-                delay_s = await self._mapper.refresh()
+                with contain_errors("mapping a port"):
+                    delay_s = await self._mapper.refresh()
                 if mapping := self._mapper.mapping:
                     urls.insert(0, mapping.url)
                     if external_address not in (None, mapping.external_address):

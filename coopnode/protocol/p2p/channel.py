@@ -18,6 +18,7 @@ PROLOGUE_LABEL = b"coopnode/channel/1"
 MAX_FRAME_BYTES = MAX_NOISE_MESSAGE_BYTES
 MAX_FRAME_PAYLOAD_BYTES = MAX_FRAME_BYTES - TAG_BYTES
 LENGTH_BYTES = 4
+MAX_SINGLE_FRAME_MESSAGE_BYTES = MAX_FRAME_PAYLOAD_BYTES - LENGTH_BYTES
 
 
 class ChannelService(StrEnum):
@@ -41,6 +42,9 @@ class SecureChannel:
         from_initiator, from_responder = handshake.split()
         self._send_cipher = from_initiator if is_initiator else from_responder
         self._receive_cipher = from_responder if is_initiator else from_initiator
+        # The dialers of the other services stay anonymous, and must not make the listener buffer megabytes each.
+        is_peer_anonymous = not is_initiator and service is not ChannelService.GOSSIP
+        self._max_received_bytes = MAX_SINGLE_FRAME_MESSAGE_BYTES if is_peer_anonymous else MAX_MESSAGE_BYTES
         self._parts: list[bytes] = []
         self._missing_bytes = 0
         self._failure: ProtocolError | None = None
@@ -74,7 +78,7 @@ class SecureChannel:
             raise ProtocolError(RejectionReason.TOO_LARGE, "the frame is too large")
         part = self._receive_cipher.decrypt(frame)
         if not self._parts:
-            self._missing_bytes, part = _parse_length(part), part[LENGTH_BYTES:]
+            self._missing_bytes, part = _parse_length(part, self._max_received_bytes), part[LENGTH_BYTES:]
         self._missing_bytes -= len(part)
         if self._missing_bytes < 0:
             raise ProtocolError(RejectionReason.TRAILING, "the frame extends beyond the end of the message")
@@ -125,10 +129,10 @@ def accept_channel(coop_id: bytes, request: bytes, ephemeral_key: bytes) -> tupl
     return SecureChannel(handshake, service, is_initiator=False), response
 
 
-def _parse_length(first_part: bytes) -> int:
+def _parse_length(first_part: bytes, max_bytes: int) -> int:
     if len(first_part) < LENGTH_BYTES:
         raise ProtocolError(RejectionReason.TRUNCATED, "the frame is too short for a message length")
     length = int.from_bytes(first_part[:LENGTH_BYTES], "big")
-    if length > MAX_MESSAGE_BYTES:
+    if length > max_bytes:
         raise ProtocolError(RejectionReason.TOO_LARGE, "the message is too large")
     return length

@@ -2,7 +2,7 @@
 
 A client is an IPv4 address or an IPv6 /64, which is typically one household. Localhost is never limited, which covers
 the operator's scripts and a local proxy that sends no X-Forwarded-For. That header is honored only from trusted
-proxies, and never inside a tunnel. Tunnels that arrive through a circuit relay count as one client per relay.
+proxies, and never inside a tunnel. Each tunnel that arrives through a circuit relay counts as a separate client.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ TRUSTED_PROXIES_KEY = web.AppKey("proxies", Networks)
 IS_TUNNEL_KEY = web.AppKey("is_tunnel", bool)
 """Set on the application behind the HTTP tunnel, where no proxy can have added a header."""
 RELAY_CLIENT_PREFIX = "relay:"
-"""Followed by the relay's member ID, this stands in for the unknown address of a relayed client."""
+"""Followed by the tunnel's handshake hash, this stands in for the unknown address of a relayed client."""
 MAX_TRACKED_CLIENTS = 10_000
 """Beyond this many buckets, the least recently used one is dropped."""
 MAX_ADDRESS_CHARS = 64
@@ -132,7 +132,7 @@ def is_private_address(text: str) -> bool:
 
 @lru_cache(MAX_TRACKED_CLIENTS)
 def address_to_client_key(text: str) -> str | None:
-    """Return the rate limit key for an IP address or a relay, or None for localhost and invalid addresses."""
+    """Return the rate limit key for an IP address or relayed tunnel, or None for localhost and invalid addresses."""
     if text.startswith(RELAY_CLIENT_PREFIX):
         return text
     address = _parse_address(text)

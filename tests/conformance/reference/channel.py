@@ -59,7 +59,7 @@ def cut_into_pieces(message: bytes) -> list[bytes]:
     return [plaintext[start : start + PIECE_BYTES] for start in range(0, len(plaintext), PIECE_BYTES)]
 
 
-def receive_messages(key: bytes, frames: list[bytes]) -> list[bytes]:
+def receive_messages(key: bytes, frames: list[bytes], max_length: int = 2**21) -> list[bytes]:
     messages, plaintext = [], b""
     for counter, frame in enumerate(frames):
         require(len(frame) <= 65535, "too_large")
@@ -67,7 +67,7 @@ def receive_messages(key: bytes, frames: list[bytes]) -> list[bytes]:
         plaintext += piece
         require(len(plaintext) >= 4, "truncated")
         length = int.from_bytes(plaintext[:4], "big")
-        require(length <= 2**21, "too_large")
+        require(length <= max_length, "too_large")
         require(len(plaintext) <= 4 + length, "trailing")
         if len(plaintext) == 4 + length:
             messages.append(plaintext[4:])
@@ -100,10 +100,11 @@ def op_channel(inputs: VectorInput) -> VectorOutput:
         digest = hash_until_payload(coop, first, derive_public_key(secret))
         second = own_frame = derive_public_key(secret) + encrypt(payload_key, 0, b"", digest)
     pieces = [piece for message in inputs["send"] for piece in cut_into_pieces(unhex(message))]
+    is_peer_anonymous = inputs["role"] == "listener" and first[32:] != b"gossip"
     return {
         "service": first[32:].decode("ascii"),
         "handshake_frame": own_frame.hex(),
         "handshake_hash": sha256(digest + second[32:]).hex(),
         "sent": summarize([encrypt(send_key, counter, piece) for counter, piece in enumerate(pieces)]),
-        "received": summarize(receive_messages(receive_key, frames)),
+        "received": summarize(receive_messages(receive_key, frames, PIECE_BYTES - 4 if is_peer_anonymous else 2**21)),
     }

@@ -199,4 +199,18 @@ def _build_frame_vectors() -> list[Vector]:
     add_case("short second piece", "a byte is missing", encrypt_pieces(full_piece, b"a"), "truncated")
     add_case("empty second piece", "makes no progress", encrypt_pieces(full_piece, b""), "truncated")
     add_case("long second piece", "a byte too many", encrypt_pieces(full_piece, b"aaa"), "trailing")
+
+    # The length is checked first, so a short piece shows whether it was accepted.
+    for service in ("http", "dial-back"):
+        agreement = make_key_agreement(service.encode())
+        for length, expect in ((65515, "truncated"), (65516, "too_large")):
+            frames = [agreement.first_frame, *encrypt_pieces(make_piece(b"", length), key=agreement.dialer_key)]
+            vectors.append(
+                _make_case(f"{service} dialer announces {length} bytes", "one piece at most", frames, expect)
+            )
+        frames = [agreement.second_frame, *encrypt_pieces(make_piece(b"", 65516), key=agreement.listener_key)]
+        name = f"{service} listener announces 65516 bytes"
+        vectors.append(
+            _make_case(name, "only the dialer is limited to one piece", frames, "truncated", service=service)
+        )
     return vectors

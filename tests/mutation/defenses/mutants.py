@@ -283,6 +283,14 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
+        "coopnode/p2p/task_errors.py",
+        (
+            "except Exception:",
+            "except ValueError:",
+            "unit/p2p/test_peer_client.py::test_unexpected_error_does_not_end_the_wait_for_admission",
+        ),
+    ),
+    *_in_file(
         "coopnode/p2p/circuits/splice.py",
         (
             "asyncio.timeout(STALL_TIMEOUT_S)",
@@ -391,6 +399,11 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/p2p/peer_client.py",
         (
+            "except Exception as error:",
+            "except ValueError as error:",
+            "unit/p2p/test_peer_client.py::test_unparsable_response_is_an_ordinary_failure",
+        ),
+        (
             "        elif proof.member_id != target.listener:",
             "        elif False:",
             "unit/p2p/test_peer_client.py::test_request_is_not_sent_to_another_member",
@@ -407,9 +420,9 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/p2p/tunnel_transport.py",
+        "coopnode/protocol/p2p/channel.py",
         (
-            "single_frame=True",
+            "MAX_SINGLE_FRAME_MESSAGE_BYTES if is_peer_anonymous else ",
             "",
             "unit/web/test_tunnel_server.py::test_tunnel_does_not_buffer_messages_of_several_frames",
         ),
@@ -461,6 +474,11 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     ),
     *_in_file(
         "coopnode/web/tunnel_server.py",
+        (
+            "RELAY_CLIENT_PREFIX + socket.handshake_hash.hex()",
+            "RELAY_CLIENT_PREFIX",
+            "unit/web/test_tunnel_server.py::test_stalled_relayed_tunnels_do_not_block_other_callers",
+        ),
         (
             " and route.resource.canonical in SHARED_PATHS",
             ' and "{" not in route.resource.canonical',

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Iterator
 from pathlib import Path
+from types import SimpleNamespace
+from typing import NoReturn, cast
 
 import aiohttp
 import pytest
@@ -13,14 +16,14 @@ from coopnode.common.errors import NodeError
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.governance.members.rpc_schemas import CreateInvitation
-from coopnode.p2p import join
+from coopnode.p2p import join, peer_client, query_forwarding
 from coopnode.p2p.peer_client import PeerClient, PeerRequestError
 from coopnode.p2p.secure_socket import SecureSocket, dial_channel
 from coopnode.protocol.p2p.channel import ChannelService
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Transaction
 from coopnode.storage.tables.peers import PeerAddressRow
-from tests.support.network import CanaryServer, run_canary
+from tests.support.network import CanaryServer, run_canary, wait_until
 from tests.support.rpc import rpc
 from tests.support.tunnels import run_tunnel_canary
 from tests.unit.web.harness import LocalCoop, running_node
@@ -123,6 +126,46 @@ async def test_invitation_is_sent_only_to_a_member(coop: LocalCoop) -> None:
             invited = await node.perform(rpc(CreateInvitation), endpoints=[get_url(server), node.url])
             await join.join_coop(newcomer, invited["invitation"])
             assert set(log.paths) == {"/coop/v1/genesis", "/coop/v1/blocks"}
+
+
+async def test_unparsable_response_is_an_ordinary_failure(coop: LocalCoop, monkeypatch: pytest.MonkeyPatch) -> None:
+    anna, bert = (shop.context for shop in coop.shops)
+
+    async def respond(request: web.Request) -> web.Response:
+        return web.Response(headers={"Link": await request.text()})
+
+    async def fail_to_parse(*_: object) -> NoReturn:
+        raise IndexError
+
+    async with run_tunnel_canary(anna, respond) as server, PeerClient(bert) as client:
+        addresses = [PeerAddressRow(get_url(server), anna.member_id, "invitation", 0)]
+        for link, cursor in (
+            (b"<//[]@>; rel=next", ""),
+            (b"<//[>; rel=next", ""),
+            (b'</a?cursor=ab>; rel="prev", </a?q=b&cursor=cd>; rel="next"', "cd"),
+        ):
+            response = await client.request_member(anna.member_id, addresses, "/", link, max_bytes=9, timeout_s=60)
+            assert query_forwarding._parse_cursor(response.next_url) == cursor
+        monkeypatch.setattr(peer_client, "read_limited_body", fail_to_parse)
+        with pytest.raises(PeerRequestError, match="IndexError"):
+            await post(client, anna, get_url(server))
+
+
+async def test_unexpected_error_does_not_end_the_wait_for_admission(coop: LocalCoop) -> None:
+    newcomer, attempts = coop.add_node("Cora").context, []
+
+    async def import_blocks(*arguments: object) -> NoReturn:
+        attempts.append(arguments)
+        raise IndexError
+
+    async with running_node(coop.shops[0]) as node, PeerClient(newcomer) as client:
+        invited = await node.perform(rpc(CreateInvitation), endpoints=[node.url])
+        await join.fetch_chain(newcomer, invited["invitation"])
+        host = cast(join.JoinHost, SimpleNamespace(context=newcomer, import_blocks=import_blocks))
+        task = asyncio.create_task(join.poll_for_admission(host, client))
+        await wait_until(lambda: task.done() or len(attempts) > 1, "for a second attempt")
+        assert task.cancel()
+        await asyncio.wait([task])
 
 
 def lose_chain(tx: Transaction, context: NodeContext, stored_coop_id: bytes | None) -> None:

@@ -21,7 +21,7 @@ class QueueSocket:
     async def send(self, message: bytes) -> None:
         await self.outgoing.put(message)
 
-    async def receive(self, *, single_frame: bool) -> bytes:
+    async def receive(self) -> bytes:
         message = await self.incoming.get()
         if isinstance(message, ChannelError):
             raise message

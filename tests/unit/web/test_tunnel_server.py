@@ -21,6 +21,7 @@ from coopnode.protocol.p2p.channel import ChannelService
 from coopnode.web import tunnel_server
 from coopnode.web.app import TUNNEL_APP_KEY, create_app
 from coopnode.web.middleware import connection_limits
+from coopnode.web.middleware.fair_queue import SLOTS_PER_CLIENT
 from tests.support.network import TIMEOUT_S, run_canary
 from tests.support.tunnels import tunnel_session
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node
@@ -81,11 +82,34 @@ async def test_rate_limit_applies_to_the_real_client_or_the_relay(anna: RunningN
         assert await is_rate_limited(behind_proxy)
     async with run_canary(accept_relayed) as relay, tunnel_session(context, f"http://127.0.0.1:{relay.port}") as client:
         assert await is_rate_limited(client)
+        async with tunnel_session(context, f"http://127.0.0.1:{relay.port}") as other_caller:
+            assert await get_status(other_caller, GENESIS_PATH) == 200
     async with (
         tunnel_session(context, anna.url) as local,
         local.get(GENESIS_PATH, headers={"X-Forwarded-For": "198.51.100.7"}) as response,
     ):
         assert "RateLimit" not in response.headers, "a header inside the tunnel must not spend another client's quota"
+
+
+async def test_stalled_relayed_tunnels_do_not_block_other_callers(anna: RunningNode) -> None:
+    async def accept_relayed(request: web.Request) -> web.StreamResponse:
+        websocket = await accept_websocket(request)
+        await anna.node.channel_listener.serve(websocket, ConnectionOrigin(relay_id=bytes(20)))
+        return websocket
+
+    context = anna.node.context
+    coop_id = context.require_membership().coop_id
+    head = f"POST {MESSAGES_PATH} HTTP/1.1\r\nHost: x\r\nContent-Type: application/msgpack\r\nContent-Length: 99\r\n"
+    async with asyncio.timeout(TIMEOUT_S), run_canary(accept_relayed) as relay, AsyncExitStack() as stack:
+        url = f"http://127.0.0.1:{relay.port}"
+        for _ in range(SLOTS_PER_CLIENT):
+            socket = await dial_channel(anna.client, url, coop_id, ChannelService.HTTP, context.env)
+            stack.push_async_callback(socket.close)
+            await socket.receive()
+            await socket.send(f"{head}Expect: 100-continue\r\n\r\n".encode())
+            assert (await socket.receive() or b"").startswith(b"HTTP/1.1 100")
+        async with tunnel_session(context, url) as other_caller:
+            assert await get_status(other_caller, GENESIS_PATH) == 200
 
 
 async def open_silent_tunnel(client: aiohttp.ClientSession, node: RunningNode) -> SecureSocket:

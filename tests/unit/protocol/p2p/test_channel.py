@@ -87,7 +87,17 @@ def test_same_bytes_and_handshake_hash_as_noiseprotocol(role: SessionRole, servi
         frames = channel.encrypt(message)
         assert frames == [twin.encrypt(piece) for piece in pieces]
         assert [peer.decrypt(frame) for frame in frames] == pieces
-        assert [channel.decrypt(peer.encrypt(piece)) for piece in pieces] == [None] * (len(pieces) - 1) + [message]
+        if len(pieces) == 1 or role is SessionRole.DIALER or service is ChannelService.GOSSIP:
+            assert [channel.decrypt(peer.encrypt(piece)) for piece in pieces] == [None] * (len(pieces) - 1) + [message]
+
+
+@pytest.mark.parametrize("service", [ChannelService.HTTP, ChannelService.DIAL_BACK])
+def test_anonymous_dialer_is_limited_to_one_frame(service: ChannelService) -> None:
+    channel, peer, _ = connect_to_noiseprotocol(SessionRole.LISTENER, service)
+    message = bytes(PIECE_BYTES - 4)
+    assert channel.decrypt(peer.encrypt(add_length(message))) == message
+    with pytest.raises(ProtocolError, match="too_large"):
+        channel.decrypt(peer.encrypt(add_length(message, len(message) + 1)))
 
 
 # Key agreement
