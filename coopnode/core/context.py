@@ -43,7 +43,6 @@ from coopnode.protocol.governance import blocks, invitation, statements
 from coopnode.protocol.governance.invitation import InvitationCode
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.limits import MAX_DELTA_OPS
-from coopnode.protocol.p2p.circuits import get_direct_url
 from coopnode.protocol.p2p.items import GossipItem, ItemKind
 from coopnode.storage import Database, Transaction, disk_reserve, open_database
 
@@ -421,7 +420,7 @@ class NodeContext:
         )
         tx.meta.set("invitation", invitation.format_invitation(parsed_invitation).encode())
         for endpoint in parsed_invitation.endpoints:
-            tx.peers.add_address(get_direct_url(endpoint), None, "invitation")
+            tx.peers.add_invitation_url(endpoint)
         return statement.signed.to_bytes()
 
     # Statements

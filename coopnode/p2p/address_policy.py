@@ -3,7 +3,7 @@
 A supplied address must not be able to direct this node to a host that only this node can reach. What is allowed depends
 on the source of the address:
 
-- Invitations and the operator's settings: any http or https URL.
+- Invitations and the operator's settings: any http or https URL. Circuit URLs in invitations count as from members.
 - mDNS: private, unique local and link-local addresses, and loopback if our own URL is loopback. Never public ones.
 - Contact statements and anything else from members: public addresses, and addresses of the same kind as our own URL if
   that is loopback, private (RFC 1918) or unique local.

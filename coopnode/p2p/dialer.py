@@ -253,9 +253,7 @@ class PeerDialer:
         return False
 
     def _get_policies(self, addresses: Sequence[PeerAddressRow]) -> dict[AddressSource, AddressPolicy]:
-        invitation_urls = [
-            entry.url for entry in addresses if parse_address_source(entry.source) is AddressSource.OPERATOR
-        ]
+        invitation_urls = [entry.url for entry in addresses if entry.is_from_invitation]
         return {source: get_address_policy(source, self._own_url, invitation_urls) for source in AddressSource}
 
     def _get_dial_priority(self, address: PeerAddressRow) -> tuple[int, int, int]:

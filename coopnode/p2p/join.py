@@ -17,9 +17,7 @@ from typing import Protocol, TypeVar
 from coopnode.common.errors import NodeError
 from coopnode.core.context import NodeContext
 from coopnode.p2p.address_policy import (
-    AddressSource,
     open_client,
-    parse_address_source,
 )
 from coopnode.p2p.peer_client import (
     AnyListener,
@@ -37,10 +35,9 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import blocks, invitation, statements
 from coopnode.protocol.governance.invitation import InvitationCode
 from coopnode.protocol.limits import MAX_MESSAGE_BYTES, MAX_NAME_BYTES, MAX_STATEMENT_BYTES
-from coopnode.protocol.p2p.circuits import get_direct_url
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Transaction
-from coopnode.storage.tables.peers import PeerAddressRow
+from coopnode.storage.tables.peers import PeerAddressRow, get_invitation_source
 
 log = logging.getLogger(__name__)
 MAX_PROBLEM_BYTES = 64 * 1024
@@ -126,10 +123,8 @@ async def restore_chain(context: NodeContext, urls: Sequence[str]) -> bool:
     or be one for which we have signed data.
     """
     stored = {address.url: address for address in context.database.read(lambda tx: tx.peers.list_addresses())}
-    async with PeerClient(context, context.config.public_url or f"http://{context.config.host}") as client:
-        client.invitation_urls = [
-            url for url, address in stored.items() if parse_address_source(address.source) is AddressSource.OPERATOR
-        ]
+    async with _create_client(context) as client:
+        client.invitation_urls = [url for url, address in stored.items() if address.is_from_invitation]
         for url in urls:
             try:
                 await _restore_chain_from(context, client, stored.get(url) or PeerAddressRow(url, None, "contact", 0))
@@ -138,6 +133,11 @@ async def restore_chain(context: NodeContext, urls: Sequence[str]) -> bool:
             if context.is_member:
                 return True
     return context.membership is not None
+
+
+def _create_client(context: NodeContext) -> PeerClient:
+    """Return a client for use without a running node."""
+    return PeerClient(context, context.config.public_url or f"http://{context.config.host}")
 
 
 async def _restore_chain_from(context: NodeContext, client: PeerClient, address: PeerAddressRow) -> None:
@@ -205,7 +205,7 @@ def _parse_invitation(context: NodeContext, text: str) -> InvitationCode:
 
 def _list_peers(client: PeerClient, parsed_invitation: InvitationCode) -> list[_BootstrapPeer]:
     return [
-        _BootstrapPeer(client, PeerAddressRow(url, None, "invitation", 0), parsed_invitation.coop_id)
+        _BootstrapPeer(client, PeerAddressRow(url, None, get_invitation_source(url), 0), parsed_invitation.coop_id)
         for url in parsed_invitation.endpoints
     ]
 
@@ -214,7 +214,8 @@ async def _try_endpoints(
     context: NodeContext, parsed_invitation: InvitationCode, action: Callable[[_BootstrapPeer], Awaitable[T]]
 ) -> T:
     """Call *action* for each endpoint of the invitation and return the first successful result."""
-    async with PeerClient(context) as client:
+    async with _create_client(context) as client:
+        client.invitation_urls = parsed_invitation.endpoints
         errors = []
         for peer in _list_peers(client, parsed_invitation):
             try:
@@ -261,7 +262,7 @@ def _save_invitation(tx: Transaction, parsed_invitation: InvitationCode) -> None
     tx.meta.set("invitation", invitation.format_invitation(parsed_invitation).encode())
     tx.meta.set("application", None)
     for endpoint in parsed_invitation.endpoints:
-        tx.peers.add_address(get_direct_url(endpoint), None, "invitation")
+        tx.peers.add_invitation_url(endpoint)
 
 
 async def _join_via(

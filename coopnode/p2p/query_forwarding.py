@@ -22,7 +22,6 @@ from urllib.parse import parse_qs, urlencode
 
 from coopnode.core.context import NodeContext
 from coopnode.core.ingest.pipeline import get_head_slot
-from coopnode.p2p.address_policy import AddressSource, parse_address_source
 from coopnode.p2p.connection import PeerConnection
 from coopnode.p2p.dialer import load_peer_addresses
 from coopnode.p2p.peer_client import PeerClient, PeerRequestError, TunnelResponse
@@ -394,7 +393,7 @@ def _load_addresses_and_replicas(tx: Transaction) -> tuple[list[PeerAddressRow],
 def load_invitation_urls(tx: Transaction) -> list[str]:
     """Return the peer URLs from the invitation. They affect whether loopback addresses may be dialed."""
     addresses = load_peer_addresses(tx)
-    return [address.url for address in addresses if parse_address_source(address.source) is AddressSource.OPERATOR]
+    return [address.url for address in addresses if address.is_from_invitation]
 
 
 def _record_rejections(tx: Transaction, rejections: Sequence[ProtocolError], now_ms: int) -> None:

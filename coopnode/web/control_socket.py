@@ -242,7 +242,7 @@ class ControlServer:
         node = self._node
         if request.endpoints:
             return await node.execute(request)
-        request.endpoints = list(node.relay_client.status.urls) or await node.reachability.get_invitation_urls()
+        request.endpoints = node.relay_client.get_invitation_urls() or await node.reachability.get_invitation_urls()
         result, report = await node.execute(request), await connectivity.get_report(node)
         assert report.peer_access is not None
         result.warning = describe_invitation_problem(report.peer_access, result.warning)

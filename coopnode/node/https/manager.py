@@ -17,6 +17,7 @@ from coopnode.common.https_config import get_certificate_host
 from coopnode.common.i18n import Message
 from coopnode.node.https.models import CertificateError, CertificateState, CertificateStatus
 from coopnode.node.https.store import CertificateStore, RetryState, ServerCertificate
+from coopnode.p2p.task_errors import contain_errors
 
 log = logging.getLogger(__name__)
 CHECK_INTERVAL_S = 60.0
@@ -108,7 +109,8 @@ class CertificateManager:
         while self._host:
             async with self._lock:
                 if self._env.now_ms() >= self._get_due_ms():
-                    await self._attempt()
+                    with contain_errors("requesting a certificate"):
+                        await self._attempt()
             await asyncio.sleep(CHECK_INTERVAL_S)
 
     async def renew(self, *, force: bool) -> CertificateStatus:
@@ -167,7 +169,9 @@ class CertificateManager:
                 path=self._store.path,
                 reason=error.strerror,
             ) from error
-        except ValueError as error:
+        except CertificateError:
+            raise
+        except Exception as error:  # the X.509 parser raises more than ValueError
             self._unsaved_pem = None
             raise CertificateError(
                 "The certificate authority sent an unusable certificate. Check 'acme_directory_url' in the settings."

@@ -16,16 +16,25 @@ from typing import Protocol
 from weakref import WeakSet
 
 from coopnode.core.context import NodeContext
-from coopnode.p2p.address_policy import AddressSource, open_client
+from coopnode.p2p.address_policy import (
+    AddressKind,
+    AddressNotAllowedError,
+    AddressSource,
+    classify_url,
+    open_client,
+    parse_address_source,
+)
+from coopnode.p2p.circuits.addresses import list_endpoints
 from coopnode.p2p.circuits.server import MAX_CIRCUITS_PER_RESERVATION
 from coopnode.p2p.connection import PeerConnection
 from coopnode.p2p.dialer import DialBackoff, PeerDialer
 from coopnode.p2p.gossip_service import GossipService
-from coopnode.p2p.messaging.addresses_and_relays import get_member_addresses
+from coopnode.p2p.messaging.addresses_and_relays import get_contact
 from coopnode.p2p.peer_client import PeerClient
 from coopnode.p2p.reachability.service import ReachabilityService
 from coopnode.p2p.secure_socket import ChannelListener, ConnectionOrigin, connect_websocket
 from coopnode.p2p.task_errors import contain_errors
+from coopnode.protocol.catalog.quota import TokenBucket
 from coopnode.protocol.governance import statements
 from coopnode.protocol.limits import CIRCUIT_TOKEN_TTL_MS
 from coopnode.protocol.p2p.circuits import (
@@ -38,6 +47,7 @@ from coopnode.protocol.p2p.circuits import (
     build_circuit_url,
 )
 from coopnode.storage import Transaction
+from coopnode.storage.tables.peers import PeerAddressRow
 
 log = logging.getLogger(__name__)
 
@@ -47,6 +57,10 @@ RESERVE_TIMEOUT_MS = 10_000
 """How long a candidate has to become connected, and again to answer the request for a reservation."""
 MAX_PICKUP_FAILURES = 3
 """A relay is replaced when this many callers in a row cannot be picked up, for example because of its proxy."""
+STABLE_RESERVATION_MS = 60_000
+"""A reservation must have lasted this long to clear the relay's back-off."""
+ANNOUNCEMENTS_PER_MINUTE, ANNOUNCEMENT_BURST = 1, 8
+"""Each change of relays costs a contact statement, and a relay must not be able to use up this node's quota."""
 
 
 class RelayClientHost(Protocol):
@@ -84,7 +98,10 @@ class RelayLink:
     url: str = ""
     source: str = AddressSource.MEMBER
     """Where *url* came from, which selects the address policy."""
+    shared_address: PeerAddressRow | None = None
+    """The relay's address for invitations, if it has one that this node may pass on."""
     is_reserved: bool = False
+    reserved_at_ms: int = 0
     pickup_failures: int = 0
     circuits: set[asyncio.Task[None]] = field(default_factory=set)
 
@@ -100,6 +117,7 @@ class CircuitRelayClient:
         self._asked: WeakSet[PeerConnection] = WeakSet()
         """Connections on which a reservation was requested. The backoff does not apply to a new one."""
         self._announced: tuple[bytes, ...] = ()
+        self._announcements = TokenBucket(ANNOUNCEMENTS_PER_MINUTE, ANNOUNCEMENT_BURST, host.context.env.monotonic_ms())
         self._circuits: set[asyncio.Task[None]] = set()
         self._wake = asyncio.Event()
         host.gossiper.message_handlers[ReservationMessage] = self._on_reservation
@@ -116,6 +134,17 @@ class CircuitRelayClient:
         urls = tuple(build_circuit_url(link.url, self._context.member_id) for link in links.values())
         return RelayClientStatus(self._is_needed, tuple(links), urls, tuple(sorted(self._refusals.items())))
 
+    def get_invitation_urls(self) -> list[str]:
+        """Return the URLs at which a new member should contact this node, or nothing if it has no suitable relay."""
+        urls = []
+        for address in filter(None, (self._links[relay_id].shared_address for relay_id in self.status.relays)):
+            urls.append(build_circuit_url(address.url, self._context.member_id))
+            is_trusted = parse_address_source(address.source) is AddressSource.OPERATOR
+            if is_trusted and classify_url(address.url) is not AddressKind.PUBLIC:
+                # The new member may refuse a circuit URL on the LAN, so we vouch for the relay as our inviter did.
+                urls.append(address.url)
+        return urls
+
     @property
     def _is_needed(self) -> bool:
         # Hosted sellers are left out: a host has many, which would use up the reservations of every relay.
@@ -128,7 +157,8 @@ class CircuitRelayClient:
             self._wake.clear()
             with contain_errors("maintaining circuit relays"):
                 self._update_links(dialer)
-                if (relays := self.status.relays) != self._announced:
+                relays, now_ms = self.status.relays, self._context.env.monotonic_ms()
+                if relays != self._announced and not self._announcements.try_consume(now_ms, 1):
                     await announce(relays)
                     self._announced = relays
             with contextlib.suppress(TimeoutError):
@@ -156,13 +186,33 @@ class CircuitRelayClient:
             for relay_id in self._list_candidates(now_ms)[: WANTED_RELAYS - len(self._links)]:
                 self._links[relay_id] = RelayLink(now_ms + RESERVE_TIMEOUT_MS)
         connections = self._get_direct_connections()
-        for relay_id, link in self._links.items():
+        for relay_id, link in list(self._links.items()):
             if link.connection is None and relay_id in connections:
-                link.connection, link.deadline_ms = connections[relay_id], now_ms + RESERVE_TIMEOUT_MS
-                link.url, link.source = self._context.database.read(_load_relay_url, relay_id, link.connection.url)
-                link.connection.send(ReserveMessage())
-                self._asked.add(link.connection)
+                self._request_reservation(relay_id, link, connections[relay_id], now_ms)
         dialer.pin_peers(self._links)
+
+    def _request_reservation(self, relay_id: bytes, link: RelayLink, connection: PeerConnection, now_ms: int) -> None:
+        """Ask a candidate for a reservation, or drop it if the address policy allows none of its URLs."""
+        self._asked.add(connection)
+        addresses = self._context.database.read(_load_relay_addresses, relay_id, connection.url)
+        allowed = list(filter(self._is_allowed, addresses))
+        if not allowed:
+            self._drop_relay(relay_id)
+            return
+        # Callers are picked up at the URL that is known to work. Anyone on the LAN may be behind an mDNS address.
+        pickup = next((address for address in allowed if address.url == connection.url), allowed[0])
+        link.url, link.source = pickup.url, pickup.source
+        link.shared_address = next((address for address in allowed if address.source != AddressSource.MDNS), None)
+        link.connection, link.deadline_ms = connection, now_ms + RESERVE_TIMEOUT_MS
+        connection.send(ReserveMessage())
+
+    def _is_allowed(self, address: PeerAddressRow) -> bool:
+        policy = self._host.peer_client.get_policy(address.source)
+        try:
+            policy.check_url(address.url)
+        except AddressNotAllowedError:
+            return False
+        return classify_url(address.url) in policy.kinds  # "localhost" passes the check above
 
     def _list_candidates(self, now_ms: int) -> list[bytes]:
         """Return the reachable members that may be asked now: connected ones first, then those that failed least.
@@ -205,7 +255,10 @@ class CircuitRelayClient:
             link.connection.mark_reservation(is_held=False)
         for task in link.circuits:
             task.cancel()
-        self._backoffs.setdefault(relay_id, DialBackoff()).postpone(self._context.env.monotonic_ms())
+        now_ms = self._context.env.monotonic_ms()
+        if link.is_reserved and now_ms - link.reserved_at_ms >= STABLE_RESERVATION_MS:
+            self._backoffs.pop(relay_id, None)
+        self._backoffs.setdefault(relay_id, DialBackoff()).postpone(now_ms)
         self._wake.set()
 
     def _find_link(self, connection: PeerConnection) -> RelayLink | None:
@@ -222,7 +275,7 @@ class CircuitRelayClient:
             self._drop_relay(relay_id)
         elif not link.is_reserved:
             log.info("Reachable through the circuit relay of %s", relay_id.hex()[:8])
-            link.is_reserved = True
+            link.is_reserved, link.reserved_at_ms = True, self._context.env.monotonic_ms()
             self._refusals.pop(relay_id, None)
             connection.mark_reservation(is_held=True)
             self._wake.set()
@@ -250,7 +303,6 @@ class CircuitRelayClient:
                     url = build_accept_url(link.url, self._context.member_id, token)
                     websocket = await connect_websocket(client, url)
                 link.pickup_failures = 0
-                self._backoffs.pop(relay_id, None)
                 await self._host.channel_listener.serve(websocket, ConnectionOrigin(relay_id=relay_id))
         except Exception as error:  # the relay's response is untrusted, and its parsers may raise anything
             log.info("Cannot pick up a caller at the circuit relay %s: %s", link.url, type(error).__name__)
@@ -259,10 +311,20 @@ class CircuitRelayClient:
                 self._drop_relay(relay_id)
 
 
-def _load_relay_url(tx: Transaction, relay_id: bytes, dialed_url: str | None) -> tuple[str, str]:
-    """Return a relay's URL and that URL's source. Without *dialed_url*, the relay has dialed us."""
-    url = dialed_url or next((address.url for address in get_member_addresses(tx, relay_id)), "")
-    return url, next((row.source for row in tx.peers.list_addresses() if row.url == url), AddressSource.MEMBER)
+def _load_relay_addresses(tx: Transaction, relay_id: bytes, dialed_url: str | None) -> list[PeerAddressRow]:
+    """Return the addresses that a relay advertises, and then the one at which we have dialed it, if any."""
+    stored = {address.url: address for address in tx.peers.list_addresses()}
+    contact = get_contact(tx, relay_id)
+    advertised = [] if contact is None else list_endpoints(contact)
+    addresses = [
+        stored[url]
+        if url in stored and stored[url].is_from_invitation
+        else PeerAddressRow(url, relay_id, AddressSource.MEMBER, 0)
+        for url in advertised
+    ]
+    if dialed_url is not None and dialed_url in stored:
+        addresses.append(stored[dialed_url])
+    return addresses
 
 
 def _load_reachable_members(tx: Transaction) -> list[bytes]:

@@ -17,11 +17,13 @@ import logging
 from collections import Counter
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Concatenate, ParamSpec, Protocol, TypeVar
 
 from coopnode.core.context import NodeContext
+from coopnode.p2p.circuits.call_limiter import CallLimiter
 from coopnode.p2p.circuits.splice import splice_sockets
-from coopnode.p2p.circuits.traffic import load_traffic, save_traffic
+from coopnode.p2p.circuits.traffic import DailyTraffic, load_traffic, save_traffic
 from coopnode.p2p.connection import PeerConnection
 from coopnode.p2p.gossip_service import GossipService
 from coopnode.p2p.peer_bans import PeerBanList
@@ -49,10 +51,10 @@ MAX_SILENT_CALLERS = 128
 MAX_CIRCUITS_PER_RESERVATION = 32
 MAX_CIRCUITS_PER_CLIENT = 32
 MAX_CIRCUITS_PER_CLIENT_AND_RESERVATION = 8
-CALL_WINDOW_MS = 60_000
-MAX_CALLS_PER_RESERVATION = 1_200
-"""Per window. Each call makes the member connect to the relay, so this stays well below the relay's rate limit."""
-MAX_CALLS_PER_CLIENT_AND_RESERVATION = 300
+DAILY_SHARE_PER_MEMBER = 1 / 32
+"""The part of the monthly traffic that one member's circuits may use in a day. A month of this does not use it up."""
+DAILY_SHARE_PER_CLIENT = 1 / 50
+"""The same for one caller. It is smaller, so that a caller is cut off before the member that it calls."""
 FRAME_OVERHEAD_BYTES = 64
 """Approximate size of a frame's WebSocket, TCP and IP headers, so that tiny frames count too."""
 
@@ -104,9 +106,8 @@ class Reservation:
     """A member's right to be called through this relay. It lasts as long as *connection*."""
 
     connection: PeerConnection
+    calls: CallLimiter
     circuits: set[Circuit] = field(default_factory=set)
-    calls: Counter[str | None] = field(default_factory=Counter)
-    """Calls in the current window, by client."""
 
 
 class CircuitRelayServer:
@@ -120,7 +121,8 @@ class CircuitRelayServer:
         self._tokens: dict[tuple[bytes, bytes], Circuit] = {}
         """Callers that wait to be picked up, by member ID and token."""
         self._traffic = self._saved_traffic = self._context.database.read(load_traffic)
-        self._window_start_ms = self._saved_ms = self._context.env.monotonic_ms()
+        self._member_traffic, self._client_traffic = DailyTraffic[bytes](), DailyTraffic[str]()
+        self._saved_ms = self._context.env.monotonic_ms()
         host.gossiper.message_handlers[ReserveMessage] = self._on_reserve
         host.gossiper.message_handlers[ReleaseMessage] = self._on_release
 
@@ -132,7 +134,7 @@ class CircuitRelayServer:
             tuple(sorted(self._reservations)),
             len(self._list_circuits()),
             self._traffic.roll_over(self._context.env.now_ms()).byte_count,
-            self._context.config.max_circuit_mb_per_month * MIB,
+            self._max_bytes_per_month,
         )
 
     async def run(self) -> None:
@@ -140,12 +142,7 @@ class CircuitRelayServer:
         while True:
             await asyncio.sleep(CHECK_INTERVAL_S)
             self._check_reservations()
-            now_ms = self._context.env.monotonic_ms()
-            if now_ms - self._window_start_ms >= CALL_WINDOW_MS:
-                self._window_start_ms = now_ms
-                for reservation in self._reservations.values():
-                    reservation.calls.clear()
-            if now_ms - self._saved_ms >= SAVE_INTERVAL_MS:
+            if self._context.env.monotonic_ms() - self._saved_ms >= SAVE_INTERVAL_MS:
                 await self._save_traffic()
 
     async def stop(self) -> None:
@@ -170,7 +167,8 @@ class CircuitRelayServer:
         status = self._check_member(member_id)
         if member_id not in self._reservations and status is ReservationStatus.ACCEPTED:
             if len(self._reservations) < self._context.config.max_circuit_members:
-                self._reservations[member_id] = Reservation(connection)
+                calls = CallLimiter(self._context.config.requests_per_minute, self._context.env.monotonic_ms())
+                self._reservations[member_id] = Reservation(connection, calls)
             else:
                 status = ReservationStatus.FULL
         if status is ReservationStatus.ACCEPTED:
@@ -190,7 +188,8 @@ class CircuitRelayServer:
         is_in_good_standing = self._context.require_membership().roster.can_sell(member_id)
         if not is_in_good_standing or member_id in self._host.peer_bans.get_active_bans():
             return ReservationStatus.NOT_ALLOWED
-        return ReservationStatus.OVER_QUOTA if status.is_over_quota else ReservationStatus.ACCEPTED
+        is_over_quota = status.is_over_quota or self._is_member_over_budget(member_id)
+        return ReservationStatus.OVER_QUOTA if is_over_quota else ReservationStatus.ACCEPTED
 
     def _check_reservations(self) -> None:
         for member_id, reservation in list(self._reservations.items()):
@@ -247,14 +246,15 @@ class CircuitRelayServer:
             reservation = self._reservations.get(circuit.member_id)
             if first_frame is None or reservation is None or not self._has_capacity(reservation, circuit.client):
                 return
-            reservation.calls[circuit.client] += 1
+            if not reservation.calls.try_acquire(circuit.client, self._context.env.monotonic_ms()):
+                return
             reservation.circuits.add(circuit)
             try:
                 on_admitted()
                 callee = await self._call_member(reservation, circuit)
-                self._count_frame(first_frame)
+                self._count_frame(circuit, first_frame)
                 await callee.send_bytes(first_frame)
-                await splice_sockets(caller, callee, self._count_frame)
+                await splice_sockets(caller, callee, partial(self._count_frame, circuit))
             finally:
                 reservation.circuits.remove(circuit)
 
@@ -274,14 +274,13 @@ class CircuitRelayServer:
         if (
             len(circuits) >= self._context.config.max_circuits
             or len(reservation.circuits) >= MAX_CIRCUITS_PER_RESERVATION
-            or reservation.calls.total() >= MAX_CALLS_PER_RESERVATION
+            or self._is_client_over_budget(client)
         ):
             return False
         own_circuits = {circuit for circuit in circuits if circuit.client == client}
         return client is None or (
             len(own_circuits) < MAX_CIRCUITS_PER_CLIENT
             and len(own_circuits & reservation.circuits) < MAX_CIRCUITS_PER_CLIENT_AND_RESERVATION
-            and reservation.calls[client] < MAX_CALLS_PER_CLIENT_AND_RESERVATION
         )
 
     def _list_circuits(self) -> list[Circuit]:
@@ -289,9 +288,28 @@ class CircuitRelayServer:
 
     # Traffic
 
-    def _count_frame(self, frame: bytes) -> None:
-        self._traffic = self._traffic.roll_over(self._context.env.now_ms()).add(len(frame) + FRAME_OVERHEAD_BYTES)
-        if self._traffic.byte_count >= self._context.config.max_circuit_mb_per_month * MIB:
+    @property
+    def _max_bytes_per_month(self) -> int:
+        return self._context.config.max_circuit_mb_per_month * MIB
+
+    def _is_member_over_budget(self, member_id: bytes) -> bool:
+        byte_count = self._member_traffic.get(member_id, self._context.env.now_ms())
+        return byte_count >= DAILY_SHARE_PER_MEMBER * self._max_bytes_per_month
+
+    def _is_client_over_budget(self, client: str | None) -> bool:
+        byte_count = 0 if client is None else self._client_traffic.get(client, self._context.env.now_ms())
+        return byte_count >= DAILY_SHARE_PER_CLIENT * self._max_bytes_per_month
+
+    def _count_frame(self, circuit: Circuit, frame: bytes) -> None:
+        """Count a frame before it is forwarded. Raises ConnectionError if the caller has used up its daily budget."""
+        if self._is_client_over_budget(circuit.client):
+            raise ConnectionAbortedError
+        now_ms, byte_count = self._context.env.now_ms(), len(frame) + FRAME_OVERHEAD_BYTES
+        self._traffic = self._traffic.roll_over(now_ms).add(byte_count)
+        self._member_traffic.add(circuit.member_id, byte_count, now_ms)
+        if circuit.client is not None:
+            self._client_traffic.add(circuit.client, byte_count, now_ms)
+        if self._traffic.byte_count >= self._max_bytes_per_month or self._is_member_over_budget(circuit.member_id):
             self._check_reservations()
 
     async def _save_traffic(self) -> None:

@@ -18,7 +18,7 @@ async def splice_sockets(first: WebSocket, second: WebSocket, on_frame: Callable
     """Forward frames both ways until one end closes, fails or stalls, or both are idle. The caller closes the sockets.
 
     The next frame is read only once the previous one has been accepted, so a slow reader slows the sender down through
-    TCP and memory stays bounded. *on_frame* is called for each frame.
+    TCP and memory stays bounded. *on_frame* is called for each frame, and may raise ConnectionError to stop.
     """
     loop = asyncio.get_running_loop()
     last_frame_s = loop.time()

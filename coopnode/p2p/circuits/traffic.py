@@ -1,12 +1,18 @@
-"""The relay's count of forwarded bytes per calendar month, which survives restarts."""
+"""The relay's counts of forwarded bytes: per calendar month, which survives restarts, and per user and day."""
 
 from __future__ import annotations
 
+from collections import Counter
 from dataclasses import dataclass
 from datetime import UTC, datetime
+from typing import Generic, TypeVar
 
 from coopnode.storage import Transaction
 
+K = TypeVar("K")
+DAY_MS = 86_400_000
+MAX_DAILY_COUNTS = 10_000
+"""Beyond this many counts, the smaller half is forgotten."""
 _MONTH_KEY, _BYTES_KEY = "circuit_relay_month", "circuit_relay_bytes"
 
 
@@ -26,6 +32,26 @@ class MonthlyTraffic:
     def add(self, byte_count: int) -> MonthlyTraffic:
         """Return the count with *byte_count* more bytes."""
         return MonthlyTraffic(self.month, self.byte_count + byte_count)
+
+
+class DailyTraffic(Generic[K]):
+    """The bytes forwarded today (UTC) for each member or client."""
+
+    def __init__(self) -> None:
+        self._day = 0
+        self._byte_counts: Counter[K] = Counter()
+
+    def get(self, key: K, now_ms: int) -> int:
+        """Return today's count for *key*."""
+        return self._byte_counts[key] if now_ms // DAY_MS == self._day else 0
+
+    def add(self, key: K, byte_count: int, now_ms: int) -> None:
+        """Add to today's count for *key*."""
+        if now_ms // DAY_MS != self._day:
+            self._day, self._byte_counts = now_ms // DAY_MS, Counter()
+        if len(self._byte_counts) > MAX_DAILY_COUNTS:
+            self._byte_counts = Counter(dict(self._byte_counts.most_common(MAX_DAILY_COUNTS // 2)))
+        self._byte_counts[key] += byte_count
 
 
 def load_traffic(tx: Transaction) -> MonthlyTraffic:

@@ -18,9 +18,11 @@ from coopnode.p2p.address_policy import (
     AddressKind,
     AddressNotAllowedError,
     AddressPolicy,
+    AddressSource,
     HostLookup,
     IpAddress,
     classify_ip,
+    get_address_policy,
     open_client,
     parse_ip,
     parse_strict_url,
@@ -70,6 +72,19 @@ class DialBackService:
             if tally_outcomes(outcomes).has_quorum:
                 break
         return outcomes
+
+    async def leads_to_self(self, url: str) -> bool:
+        """Return whether this node answers when it dials *url* itself. The URL must come from the operator."""
+        secret = self._context.env.random_bytes(SECRET_BYTES)
+        self._has_arrived[secret] = False
+        try:
+            async with asyncio.timeout(TIMEOUT_S):
+                return await self._exchange_proofs(url, secret, get_address_policy(AddressSource.OPERATOR, url))
+        except (AddressNotAllowedError, aiohttp.ClientError, OSError, ValueError) as error:
+            log.debug("This node cannot reach itself at %s: %r", url, error)
+            return False
+        finally:
+            del self._has_arrived[secret]
 
     async def answer(self, socket: SecureSocket, origin: ConnectionOrigin) -> None:
         """Serve an inbound `dial-back` channel. Only a member that this node has just asked gets a reply."""
@@ -124,16 +139,20 @@ class DialBackService:
         self.policy.check_url(request.url)
         if address is not None and (outcome := await self._compare_address(request.url, address)):
             return outcome
+        is_requester = await self._exchange_proofs(request.url, request.secret, replace(self.policy, only_ip=address))
+        return DialBackOutcome.REACHED if is_requester else DialBackOutcome.FAILED
+
+    async def _exchange_proofs(self, url: str, secret: bytes, policy: AddressPolicy) -> bool:
+        """Dial *url* and return whether the node there knows *secret*."""
         coop_id, env = self._context.require_membership().coop_id, self._context.env
-        async with open_client(replace(self.policy, only_ip=address), self._lookup) as client:
-            socket = await dial_channel(client, request.url, coop_id, ChannelService.DIAL_BACK, env)
+        async with open_client(policy, self._lookup) as client:
+            socket = await dial_channel(client, url, coop_id, ChannelService.DIAL_BACK, env)
             try:
-                await socket.send(compute_dial_back_proof(request.secret, socket.handshake_hash, is_dialer=True))
+                await socket.send(compute_dial_back_proof(secret, socket.handshake_hash, is_dialer=True))
                 proof = await socket.receive()
             finally:
                 await socket.close()
-        is_requester = proof == compute_dial_back_proof(request.secret, socket.handshake_hash, is_dialer=False)
-        return DialBackOutcome.REACHED if is_requester else DialBackOutcome.FAILED
+        return proof == compute_dial_back_proof(secret, socket.handshake_hash, is_dialer=False)
 
     async def _compare_address(self, url: str, address: IpAddress) -> DialBackOutcome | None:
         """Return None if *url* leads to the requester's *address*, and otherwise the outcome to report."""

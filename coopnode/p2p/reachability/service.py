@@ -218,6 +218,10 @@ class ReachabilityService:
                 url, sorted(shuffled, key=lambda connection: connection.url is not None)
             )
             previous = check.verdict.is_reachable
+            if await self._is_behind_proxy(url, outcomes):
+                outcomes = [outcome for outcome in outcomes if outcome is not DialBackOutcome.OTHER_ADDRESS]
+                if previous is False:  # no member may ever be able to overturn that verdict
+                    check.verdict = DialBackVerdict(None, has_quorum=False)
             check.record(outcomes, members, env.monotonic_ms())
             if check.verdict.is_reachable is not previous:
                 log.info("Other members %s reach this node at %s", "can" if check.is_usable else "cannot", url)
@@ -226,6 +230,14 @@ class ReachabilityService:
                 await self.announce_urls(self._invitation_urls)
             except StorageUnavailableError as error:  # the next call tries again
                 log.debug("Cannot publish this node's URLs: %s", error)
+
+    async def _is_behind_proxy(self, url: str, outcomes: Sequence[DialBackOutcome]) -> bool:
+        """Return whether the configured URL leads here through another address, as with a CDN or a load balancer.
+
+        Members do not dial such an address, so only the node itself can tell it from a wrong one.
+        """
+        is_in_doubt = url in self._configured_urls and DialBackOutcome.OTHER_ADDRESS in outcomes
+        return is_in_doubt and await self._host.gossiper.dial_back.leads_to_self(url)
 
     # Discovery
 

@@ -49,7 +49,7 @@ class ReservationStatus(StrEnum):
     FULL = "full"
     """The relay serves as many members as it is willing to."""
     OVER_QUOTA = "over_quota"
-    """The relay has used up its traffic for this month."""
+    """The relay has used up its traffic for this month, or the member its share for today."""
 
 
 @dataclass(frozen=True, slots=True)

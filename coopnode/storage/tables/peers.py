@@ -5,7 +5,13 @@ from __future__ import annotations
 import sqlite3
 from dataclasses import dataclass
 
+from coopnode.protocol.p2p.circuits import get_direct_url, is_circuit_url
 from coopnode.storage.tables.gossip_items import MAX_SEQ
+
+
+def get_invitation_source(url: str) -> str:
+    """Return the source label of a URL in an invitation. A circuit URL was chosen by the relay, not by the inviter."""
+    return "invitation relay" if is_circuit_url(url) else "invitation"
 
 
 @dataclass(frozen=True, slots=True)
@@ -22,6 +28,11 @@ class PeerAddressRow:
         """Whether the address comes from mDNS, where anyone can announce one, and no member has answered there yet."""
         return self.source == "zeroconf" and not self.last_seen_ms
 
+    @property
+    def is_from_invitation(self) -> bool:
+        """Whether an invitation named the address, by itself or as part of a circuit URL."""
+        return self.source in ("invitation", "invitation relay")
+
 
 class PeerTable:
     """Access to the `peer_addresses` and `peer_cursors` tables."""
@@ -34,11 +45,16 @@ class PeerTable:
         self._connection.execute(
             "INSERT INTO peer_addresses (url, member_id, source) VALUES (?, ?, ?) ON CONFLICT (url) DO UPDATE SET"
             " member_id = coalesce(excluded.member_id, peer_addresses.member_id), source = CASE"
-            " WHEN peer_addresses.source = 'invitation' OR excluded.source NOT IN ('invitation', 'zeroconf')"
-            " THEN peer_addresses.source"
-            " ELSE excluded.source END",
+            " WHEN 'invitation' IN (peer_addresses.source, excluded.source) THEN 'invitation'"
+            " WHEN 'invitation relay' IN (peer_addresses.source, excluded.source) THEN 'invitation relay'"
+            " WHEN excluded.source = 'zeroconf' THEN 'zeroconf'"
+            " ELSE peer_addresses.source END",
             (url, member_id, source),
         )
+
+    def add_invitation_url(self, url: str) -> None:
+        """Add a URL from an invitation. Of a circuit URL, only the relay's URL is kept."""
+        self.add_address(get_direct_url(url), None, get_invitation_source(url))
 
     def delete_address(self, url: str) -> None:
         """Delete a stored URL."""

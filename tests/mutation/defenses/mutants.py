@@ -252,6 +252,21 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/p2p/circuits/server.py",
         (
+            "if not reservation.calls.try_acquire(",
+            "if False and reservation.calls.try_acquire(",
+            "unit/p2p/circuits/test_relay_server.py::test_bursts_of_calls_stay_within_the_relays_connection_limits",
+        ),
+        (
+            "raise ConnectionAbortedError",
+            "pass",
+            "unit/p2p/circuits/test_relay_server.py::test_daily_budgets_cut_off_only_the_caller_or_member_that_exceeds_them",
+        ),
+        (
+            "status.is_over_quota or self._is_member_over_budget(member_id)",
+            "status.is_over_quota",
+            "unit/p2p/circuits/test_relay_server.py::test_daily_budgets_cut_off_only_the_caller_or_member_that_exceeds_them",
+        ),
+        (
             "self._context.config.circuit_relay and ",
             "",
             "unit/p2p/circuits/test_relay_server.py::test_reservations_follow_the_settings_and_bans",
@@ -288,6 +303,32 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "except Exception:",
             "except ValueError:",
             "unit/p2p/test_peer_client.py::test_unexpected_error_does_not_end_the_wait_for_admission",
+        ),
+    ),
+    *_in_file(
+        "coopnode/p2p/circuits/client.py",
+        (
+            "list(filter(self._is_allowed, addresses))",
+            "addresses",
+            "unit/p2p/circuits/test_relay_client.py::test_relay_cannot_put_an_internal_address_into_invitations",
+        ),
+        (
+            " and not self._announcements.try_consume(now_ms, 1)",
+            "",
+            "unit/p2p/circuits/test_relay_client.py::test_unsteady_relay_cannot_use_up_the_statement_quota",
+        ),
+        (
+            " and now_ms - link.reserved_at_ms >= STABLE_RESERVATION_MS",
+            "",
+            "unit/p2p/circuits/test_relay_client.py::test_unsteady_relay_cannot_use_up_the_statement_quota",
+        ),
+    ),
+    *_in_file(
+        "coopnode/storage/tables/peers.py",
+        (
+            '"invitation relay" if is_circuit_url(url) else ',
+            "",
+            "unit/p2p/circuits/test_relay_client.py::test_circuit_url_in_an_invitation_has_only_a_members_trust",
         ),
     ),
     *_in_file(

@@ -11,21 +11,34 @@ from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
 from coopnode.common import environment
+from coopnode.common.errors import NodeError
 from coopnode.governance.members.rpc_schemas import CreateInvitation
 from coopnode.governance.rpc_schemas import CastBallot, CreateProposal, GetProposal, SuspendEffect
 from coopnode.node import runtime
 from coopnode.p2p import connection as p2p_connection
-from coopnode.p2p import dialer
+from coopnode.p2p import dialer, join
+from coopnode.p2p.address_policy import AddressKind
 from coopnode.p2p.circuits import client, server
 from coopnode.p2p.messaging.addresses_and_relays import get_member_addresses
+from coopnode.p2p.messaging.delivery import MessageDeliveryService
+from coopnode.p2p.query_forwarding import load_invitation_urls
+from coopnode.protocol.catalog.quota import TokenBucket
 from coopnode.protocol.governance.blocks import compute_coop_id
 from coopnode.protocol.p2p import overlay
-from coopnode.protocol.p2p.circuits import CallerMessage, ReleaseMessage, ReservationStatus, is_circuit_url
-from tests.support.network import TIMEOUT_S, LiveNode, run_cluster, wait_until
+from coopnode.protocol.p2p.circuits import (
+    CallerMessage,
+    ReleaseMessage,
+    ReservationMessage,
+    ReservationStatus,
+    build_circuit_url,
+    is_circuit_url,
+)
+from tests.support.network import TIMEOUT_S, LiveNode, run_canary, run_cluster, wait_until
 from tests.support.rpc import rpc
 
 HIDDEN: dict[str, Any] = {"host": "0.0.0.0"}
@@ -178,6 +191,80 @@ async def test_relay_whose_callers_cannot_be_picked_up_is_dropped(
             connection.send(CallerMessage(bytes(16)))
         await wait_until(released.is_set, "for bert to give up the reservation")
         await wait_until(lambda: get_relays(bert), "for another attempt after the backoff")
+
+
+async def test_relay_cannot_put_an_internal_address_into_invitations(tmp_path: Path) -> None:
+    async with run_cluster(tmp_path) as cluster:
+        anna, bert = await cluster.create_coop("anna", "bert", settings={"bert": HIDDEN})
+        relay_client, url = bert.node.relay_client, anna.node.url
+        await wait_until(lambda: get_relays(bert), "for a reservation")
+        assert relay_client.get_invitation_urls() == [build_circuit_url(url, bert.context.member_id), url]
+
+        # bert knows no address at which anna has answered, as if she had dialed him.
+        advertised = ["http://169.254.169.254", "http://localhost:8420", "http://192.168.0.1", "http://11.0.0.1"]
+        await anna.node.delivery_loop.announce(advertised)
+        relay_id, link = anna.context.member_id, client.RelayLink(0)
+
+        def count_addresses() -> int:
+            return len(bert.context.database.read(client._load_relay_addresses, relay_id, None))
+
+        await wait_until(lambda: count_addresses() == len(advertised), "for anna's contact statement")
+        inbound = Mock(url=None)
+        relay_client._request_reservation(relay_id, link, inbound, 0)
+        assert link.shared_address is not None
+        assert link.url == link.shared_address.url == "http://11.0.0.1"
+
+
+async def test_circuit_url_in_an_invitation_has_only_a_members_trust(tmp_path: Path) -> None:
+    async with run_cluster(tmp_path) as cluster, run_canary() as canary:
+        anna, bert = await cluster.create_coop("anna", "bert", settings={"bert": HIDDEN})
+        await wait_until(lambda: get_relays(bert), "for a reservation")
+        internal_url = build_circuit_url(f"http://127.0.0.1:{canary.port}", bert.context.member_id)
+        remote = await cluster.start("cora", **HIDDEN)
+        with pytest.raises(NodeError, match="address is not allowed"):
+            await join.join_coop(remote.context, await invite(bert, internal_url))
+        assert canary.calls == 0
+
+        # A co-op on one machine still works.
+        dora = await cluster.join("dora", await invite(bert, *bert.node.relay_client.status.urls))
+        assert dora.context.database.read(load_invitation_urls) == [anna.node.url]
+        stored = dora.context.database.read(lambda tx: tx.peers.list_addresses())
+        assert not any(AddressKind.METADATA in dora.node.peer_client.get_policy(row.source).kinds for row in stored)
+
+
+async def test_unsteady_relay_cannot_use_up_the_statement_quota(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(client, "ANNOUNCEMENT_BURST", 1)
+    monkeypatch.setattr(client, "STABLE_RESERVATION_MS", 3_600_000)
+    # The bucket starts in the future, so that it does not refill during the test.
+    monkeypatch.setattr(client, "TokenBucket", lambda rate, burst, now_ms: TokenBucket(rate, burst, now_ms + 3_600_000))
+    announcements, announce = [], MessageDeliveryService.announce_circuit_relays
+
+    async def record(service: MessageDeliveryService, relays: tuple[bytes, ...]) -> None:
+        announcements.append(relays)
+        await announce(service, relays)
+
+    monkeypatch.setattr(MessageDeliveryService, "announce_circuit_relays", record)
+    async with run_cluster(tmp_path) as cluster:
+        anna, bert = await cluster.create_coop("anna", "bert", settings={"bert": HIDDEN})
+        relay_client, relay_id = bert.node.relay_client, anna.context.member_id
+        await wait_until(lambda: announcements and get_relays(bert), "for the announcement")
+
+        async def decline_after_a_caller() -> int:
+            """Return the back-off that follows."""
+            link = relay_client._links[relay_id]
+            addresses = anna.context.database.read(get_member_addresses, bert.context.member_id)
+            await anna.node.peer_client.request_member(
+                bert.context.member_id, addresses, "/coop/v1/genesis", max_bytes=2**20, timeout_s=TIMEOUT_S
+            )
+            anna.node.get_connections()[bert.context.member_id].send(ReservationMessage(ReservationStatus.FULL))
+            await wait_until(lambda: get_relays(bert) and relay_client._links[relay_id] is not link, "for a retry")
+            return relay_client._backoffs[relay_id].wait_ms
+
+        await wait_until(lambda: anna.context.database.read(get_member_addresses, bert.context.member_id), "for a URL")
+        assert await decline_after_a_caller() < await decline_after_a_caller()
+        assert announcements == [(relay_id,)]
 
 
 async def test_suspended_member_loses_its_reservation(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -17,6 +17,8 @@ from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.core.context import NodeContext, open_context
 from coopnode.p2p.circuits import server, splice
+from coopnode.p2p.circuits.call_limiter import CLIENTS_TO_DRAIN, MAX_CALL_BURST, CallLimiter
+from coopnode.p2p.circuits.traffic import MAX_DAILY_COUNTS, DailyTraffic
 from coopnode.p2p.secure_socket import CHANNEL_PATH, connect_websocket, receive_frame
 from coopnode.protocol.p2p.circuits import (
     CallerMessage,
@@ -27,6 +29,7 @@ from coopnode.protocol.p2p.circuits import (
     build_circuit_url,
 )
 from coopnode.protocol.p2p.messages import StatusMessage
+from coopnode.web.middleware.connection_limits import MAX_CONNECTIONS_PER_CLIENT
 from tests.support.network import (
     TIMEOUT_S,
     LiveCluster,
@@ -197,7 +200,6 @@ async def test_circuits_are_limited_per_address_per_reservation_and_in_total(
     monkeypatch.setattr(server, "MAX_CIRCUITS_PER_CLIENT_AND_RESERVATION", 2)
     monkeypatch.setattr(server, "MAX_CIRCUITS_PER_CLIENT", 3)
     monkeypatch.setattr(server, "MAX_CIRCUITS_PER_RESERVATION", 3)
-    monkeypatch.setattr(server, "CALL_WINDOW_MS", 3_600_000)
     harness.configure(max_circuits=5)
     bert, cora = await harness.connect_and_reserve("bert"), await harness.connect_and_reserve("cora")
     circuits = [await harness.open_circuit(bert, "11.0.0.1") for _ in range(2)]
@@ -214,16 +216,62 @@ async def test_circuits_are_limited_per_address_per_reservation_and_in_total(
         assert await receive(caller) is None
     await harness.wait_for_circuits(0)
 
-    # bert has been called three times, twice from the first address.
-    monkeypatch.setattr(server, "MAX_CALLS_PER_CLIENT_AND_RESERVATION", 2)
-    monkeypatch.setattr(server, "MAX_CALLS_PER_RESERVATION", 4)
-    await harness.assert_declined(bert, "11.0.0.1")
-    await harness.open_circuit(bert, "11.0.0.2")
-    await harness.assert_declined(bert, "11.0.0.3")
-    monkeypatch.setattr(server, "CALL_WINDOW_MS", 0)
-    reservation = harness.relay.node.relay_server._reservations[bert.context.member_id]
-    await wait_until(lambda: not reservation.calls, "for the next window")
-    await harness.open_circuit(bert, "11.0.0.1")
+
+async def test_bursts_of_calls_stay_within_the_relays_connection_limits(harness: RelayHarness) -> None:
+    bert = await harness.connect_and_reserve("bert")
+    env = harness.relay.context.env
+    now_ms = env.monotonic_ms()
+    harness.relay.context.env = replace(env, monotonic_ms=lambda: now_ms)
+    assert 2 * MAX_CALL_BURST < MAX_CONNECTIONS_PER_CLIENT
+    for number in range(CLIENTS_TO_DRAIN):
+        for _ in range(MAX_CALL_BURST // CLIENTS_TO_DRAIN):
+            caller, callee = await harness.open_circuit(bert, f"11.0.0.{number}")
+            await caller.close()
+            assert await receive(callee) is None
+        await harness.assert_declined(bert, f"11.0.0.{number}")
+    await harness.assert_declined(bert, "11.0.1.1")
+    now_ms += 1_000
+    await harness.open_circuit(bert, "11.0.0.0")
+
+
+def test_call_rate_follows_a_lower_request_limit() -> None:
+    limiter = CallLimiter(requests_per_minute=20, now_ms=0)
+    assert [sum(limiter.try_acquire(None, now_ms) for _ in range(99)) for now_ms in (0, 30_000)] == [10, 5]
+
+
+async def test_daily_budgets_cut_off_only_the_caller_or_member_that_exceeds_them(harness: RelayHarness) -> None:
+    harness.configure(max_circuit_mb_per_month=25)  # 8 full frames a day for a caller, and 12.5 for a member
+    env = harness.relay.context.env
+    now_ms = env.now_ms()
+    harness.relay.context.env = replace(env, now_ms=lambda: now_ms)
+    bert, cora = await harness.connect_and_reserve("bert"), await harness.connect_and_reserve("cora")
+    greedy, modest = await harness.open_circuit(bert, "11.0.0.1"), await harness.open_circuit(bert, "11.0.0.2")
+    to_cora = await harness.open_circuit(cora, "11.0.0.3")
+    for _ in range(7):
+        await assert_spliced(*greedy)
+    for frame in (FULL_FRAME, b"too much"):
+        await greedy[0].send_bytes(frame)
+    assert [await receive(greedy[1]) for _ in range(2)] == [FULL_FRAME, None]
+    await harness.assert_declined(cora, "11.0.0.1")
+
+    for _ in range(4):
+        await assert_spliced(*modest)
+    await modest[0].send_bytes(FULL_FRAME)
+    await wait_until(lambda: list_statuses(bert)[-1] == "over_quota", "for the reservation to end")
+    assert await reserve(bert) == "over_quota"
+    await assert_spliced(*to_cora)
+
+    now_ms += DAY_MS
+    assert await reserve(bert) == "accepted"
+    await assert_spliced(*await harness.open_circuit(bert, "11.0.0.1"))
+
+
+def test_many_callers_cannot_erase_a_large_daily_count() -> None:
+    counts = DailyTraffic[int]()
+    for client in range(2 * MAX_DAILY_COUNTS):
+        counts.add(client, 1 if client else 9, 0)
+    assert counts.get(0, 0) == 9
+    assert sum(counts.get(client, 0) > 0 for client in range(2 * MAX_DAILY_COUNTS)) <= MAX_DAILY_COUNTS + 1
 
 
 async def test_reservations_follow_the_settings_and_bans(harness: RelayHarness) -> None:
@@ -249,7 +297,10 @@ async def test_reservations_follow_the_settings_and_bans(harness: RelayHarness) 
     assert node.relay_server.status.reservations == ()
 
 
-async def test_monthly_quota_ends_circuits_and_survives_a_restart(harness: RelayHarness) -> None:
+async def test_monthly_quota_ends_circuits_and_survives_a_restart(
+    harness: RelayHarness, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(server, "DAILY_SHARE_PER_MEMBER", 2)
     harness.configure(max_circuit_mb_per_month=1)
     bert = await harness.connect_and_reserve("bert")
     caller, callee = await harness.open_circuit(bert)

@@ -135,6 +135,26 @@ async def test_wrong_public_url_stays_advertised_but_is_reported(cluster: LiveCl
     assert "Correct 'public_url'" in str(status.problem)
 
 
+async def test_public_url_at_another_address_counts_as_wrong_only_if_it_does_not_lead_here(
+    cluster: LiveCluster,
+) -> None:
+    anna, bert = await cluster.create_coop("anna", "bert")
+    make_liar(bert, DialBackOutcome.OTHER_ADDRESS)  # an honest member on loopback would decline
+    reachability, dns_record = anna.node.reachability, list[str]()
+
+    async def lookup(_: str) -> list[str]:
+        return dns_record
+
+    url = anna.node.url.replace("127.0.0.1", "cdn.example")
+    anna.node.gossiper.dial_back._lookup = lookup
+    anna.context.config = replace(anna.context.config, public_url=url)
+    reachability._checks = {url: UrlCheck(is_trusted=True, retry_ms=0)}
+    await wait_until(lambda: reachability.is_reachable is False, "for the wrong URL to be detected")
+    dns_record.append("127.0.0.1")
+    await wait_until(lambda: reachability.accepts_connections, "for the URL to be trusted again")
+    assert reachability.is_reachable is None
+
+
 async def test_session_from_a_new_address_reveals_the_dead_one(
     cluster: LiveCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
