@@ -27,7 +27,7 @@ _REFUSAL_REASONS: dict[str, Message] = {
     ReservationStatus.DISABLED: Message("relaying is turned off there, or that node is not reachable itself"),
     ReservationStatus.NOT_ALLOWED: Message("your membership is not in good standing"),
     ReservationStatus.FULL: Message("it already relays for as many members as it allows"),
-    ReservationStatus.OVER_QUOTA: Message("it has reached its monthly traffic limit"),
+    ReservationStatus.OVER_QUOTA: Message("it has reached its traffic limit"),
 }
 
 
