@@ -24,7 +24,7 @@ def test_repair_recovers_chain_and_all_catalogs(tmp_path: Path) -> None:
         assert "clock" in {finding["component"] for finding in report["findings"]}, (
             "the clock was not compared with a peer"
         )
-        connectivity = anna.get_status()["connectivity"]
+        connectivity = anna.cli_json("status")["connectivity"]
         assert [member["member_name"] for member in connectivity["members"]["connected"]] == ["bert"]
         assert connectivity["findings"][0]["text"] in {finding["message"] for finding in report["findings"]}
         assert "only works on this machine" in anna.try_cli("coop", "invite").stderr
