@@ -136,6 +136,21 @@ def test_https_survives_renewal_restart_and_an_unreachable_authority(
     assert "Traceback" not in (anna.home / "log.txt").read_text()
 
 
+def test_failed_change_of_address_is_undone(
+    shops: list[ShopProcess], pebble: PebbleAuthority, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("REQUESTS_CA_BUNDLE", str(pebble.server_pem))
+    anna, tls = shops[0], ssl.create_default_context(cafile=pebble.root_pem)
+    wait_until(lambda: "Obtained a certificate" in (anna.home / "log.txt").read_text(), "the first certificate")
+    settings, certificate = (anna.home / "config.toml").read_text(), get_served_certificate(pebble.https_port, tls)
+    failed = anna.try_cli("https", "enable", "127.0.0.5")  # the node does not listen there
+    assert (failed.returncode, "previous settings have been restored" in failed.stderr) == (1, True), failed.stderr
+    assert (anna.home / "config.toml").read_text() == settings
+    assert get_served_certificate(pebble.https_port, tls) == certificate
+    anna.cli("https", "disable")
+    assert anna.cli_json("status")["connectivity"]["certificate"]["state"] == "off"
+
+
 @pytest.mark.skipif(MINIUPNPD is None, reason=MINIUPNPD_SKIP_REASON)
 def test_router_forwards_the_http_and_https_ports(tmp_path: Path) -> None:
     if skip_reason := get_skip_reason():

@@ -16,6 +16,7 @@ from coopnode.common.errors import InvalidInputError, NodeError
 
 if TYPE_CHECKING:
     from coopnode.common.config import NodeConfig
+    from coopnode.node.https.models import CertificateStatus
 
 
 @click.group()
@@ -32,35 +33,77 @@ def https() -> None:
 def enable(state: CliContext, address: str | None, *, accept_terms: bool) -> None:
     """Turn on HTTPS for ADDRESS, a domain name or public IP address.
 
-    ADDRESS must lead to this machine on ports 80 and 443. It defaults to the one in 'public_url', or else to this
-    machine's public IP address. A running node is restarted, and the command waits for the certificate.
+    ADDRESS must lead to this machine on ports 80 and 443. It defaults to the one in 'public_url', or else to the
+    public IP address of the router or this machine. A running node is restarted, and the command waits for the
+    certificate. If none is issued, the previous settings are restored.
     """
     from coopnode.common import config as config_module
     from coopnode.common.https_config import HTTPS_AUTO
 
     state.data_dir.check_exists()
     path = state.data_dir.config
-    config = config_module.load_config(path)
-    config = replace(config, https=HTTPS_AUTO, public_url=_get_public_url(address, config))
+    previous = config_module.load_config(path)
+    if not address and not previous.public_url:
+        address = _get_router_address(state)
+    config = replace(previous, https=HTTPS_AUTO, public_url=_get_public_url(address, previous))
     config_module.validate_config(path, config)
+    _check_address_is_public(config)
     settings = {"public_url": config.public_url, "https": config.https}
-    for name, value in settings.items():
-        variable = config_module.ENV_PREFIX + name.upper()
-        if os.environ.get(variable, value) != value:
-            raise NodeError("{variable} overrides the settings. Remove it from the environment.", variable=variable)
+    _check_not_overridden(settings)
     if config.port_mapping == "on":
         output.print_note("The node will ask the router to open your shop and the admin login to the Internet.")
-    terms_url = _ask_for_terms(config, accept_terms=accept_terms)
-    for name, value in {"acme_accepted_terms": terms_url, **settings}.items():  # valid after each step
+    config_module.update_setting(path, "acme_accepted_terms", _ask_for_terms(config, accept_terms=accept_terms))
+    previous_file = path.read_bytes()
+    for name, value in settings.items():  # valid after each step
         config_module.update_setting(path, name, value)
     client = SocketRpcClient.find(state.data_dir)
     if client is None:
         output.print_line(f"HTTPS is on. When the node starts, it obtains a certificate for {config.public_url}.")
         return
     output.print_note("Restarting the node and waiting for the certificate.")
-    restart_node(state.data_dir, client)
-    _renew(state, force=False, as_json=False)
+    try:
+        restart_node(state.data_dir, client)
+        status = _request_certificate(state, force=False)
+        _check_certificate(status)
+    except (NodeError, KeyboardInterrupt) as error:
+        if config == previous:
+            raise
+        _restore_settings(state, previous_file)
+        if isinstance(error, KeyboardInterrupt):
+            raise
+        raise NodeError(
+            "{problem} The previous settings have been restored, so to try again, run `coopnode https enable {url}`.",
+            problem=error.message,
+            url=config.public_url.removeprefix("https://"),
+        ) from error
+    _print_certificate(status)
     output.print_line(f"Your shop is at {config.public_url}")
+
+
+@https.command()
+@with_examples("coopnode https disable")
+@pass_state
+def disable(state: CliContext) -> None:
+    """Turn off HTTPS and clear 'public_url'.
+
+    A running node is restarted. Other members then reach it through a port mapping or a relay.
+    """
+    from coopnode.common.config import load_config, update_setting
+    from coopnode.common.https_config import HTTPS_OFF
+
+    state.data_dir.check_exists()
+    config = load_config(state.data_dir.config)
+    if config.https == HTTPS_OFF:
+        output.print_line("HTTPS is already off.")
+        if config.public_url.startswith("https://"):
+            output.print_note(f"'public_url' is {config.public_url}. Clear it unless a reverse proxy serves it.")
+        return
+    settings = {"https": HTTPS_OFF, "public_url": ""}
+    _check_not_overridden(settings)
+    for name, value in settings.items():  # valid after each step
+        update_setting(state.data_dir.config, name, value)
+    _restart_if_running(state)
+    output.print_line(f"HTTPS is off, and your shop is no longer at {config.public_url}.")
 
 
 @https.command()
@@ -73,25 +116,86 @@ def renew(state: CliContext, *, force: bool, as_json: bool) -> None:
 
     The node renews and retries by itself. Use this after fixing a problem, instead of waiting for the next attempt.
     """
-    _renew(state, force=force, as_json=as_json)
-
-
-def _renew(state: CliContext, *, force: bool, as_json: bool) -> None:
-    """Ask the running node for a certificate and print the result. Raises NodeError if there is a problem."""
-    from coopnode.node.https.rpc_schemas import RenewCertificate
-
-    status = state.execute(RenewCertificate(force=force))
-    if status.problem is not None:
-        if status.next_attempt_at_ms is not None:
-            output.print_note(f"The node tries again at {output.format_time(status.next_attempt_at_ms)}.")
-        raise NodeError(status.problem)
-    if status.expires_at_ms is None:
-        raise NodeError("HTTPS is off. Turn it on with `coopnode https enable`.")
+    status = _request_certificate(state, force=force)
+    if status.problem is not None and status.next_attempt_at_ms is not None:
+        output.print_note(f"The node tries again at {output.format_time(status.next_attempt_at_ms)}.")
+    _check_certificate(status)
     if as_json:
         output.print_json(status)
     else:
-        expiry = output.format_time(status.expires_at_ms)
-        output.print_line(f"The certificate for {status.host} is valid until {expiry} and renews automatically.")
+        _print_certificate(status)
+
+
+def _request_certificate(state: CliContext, *, force: bool) -> CertificateStatus:
+    from coopnode.node.https.rpc_schemas import RenewCertificate
+
+    return state.execute(RenewCertificate(force=force))
+
+
+def _check_certificate(status: CertificateStatus) -> None:
+    """Raise NodeError unless the node has a certificate and no problem with it."""
+    if status.problem is not None:
+        raise NodeError(status.problem)
+    if status.expires_at_ms is None:
+        raise NodeError("HTTPS is off. Turn it on with `coopnode https enable`.")
+
+
+def _print_certificate(status: CertificateStatus) -> None:
+    assert status.expires_at_ms is not None
+    expiry = output.format_time(status.expires_at_ms)
+    output.print_line(f"The certificate for {status.host} is valid until {expiry} and renews automatically.")
+
+
+def _restore_settings(state: CliContext, content: bytes) -> None:
+    from coopnode.common.data_dir import write_durably
+
+    output.print_note("Restoring the previous settings.")
+    write_durably(state.data_dir.config, content, mode=0o644)
+    _restart_if_running(state)
+
+
+def _restart_if_running(state: CliContext) -> None:
+    if (client := SocketRpcClient.find(state.data_dir)) is not None:
+        restart_node(state.data_dir, client)
+
+
+def _check_not_overridden(settings: dict[str, str]) -> None:
+    """Raise NodeError if an environment variable would override one of the settings."""
+    from coopnode.common.config import ENV_PREFIX
+
+    for name, value in settings.items():
+        variable = ENV_PREFIX + name.upper()
+        if os.environ.get(variable, value) != value:
+            raise NodeError("{variable} overrides the settings. Remove it from the environment.", variable=variable)
+
+
+def _check_address_is_public(config: NodeConfig) -> None:
+    """Raise InvalidInputError for a local address, or only warn if the authority may be a private one."""
+    from coopnode.common.config import NodeConfig
+    from coopnode.p2p.address_policy import AddressKind, classify_url
+
+    if classify_url(config.public_url) is AddressKind.PUBLIC:
+        return
+    if config.acme_directory_url == NodeConfig().acme_directory_url:
+        raise InvalidInputError(
+            "{url} cannot be reached from the internet, so it cannot get a certificate. Give your domain name, or "
+            "your router's public address.",
+            url=config.public_url,
+        )
+    output.print_note(f"{config.public_url} is not a public address. Only a private authority can certify it.")
+
+
+def _get_router_address(state: CliContext) -> str | None:
+    """Return the router's public address if the running node has a port mapping that members have confirmed."""
+    from urllib.parse import urlsplit
+
+    from coopnode.node.rpc_schemas import GetStatus
+
+    client = SocketRpcClient.find(state.data_dir)
+    access = None if client is None else client.execute(GetStatus()).connectivity.peer_access
+    if access is None or access.state != "direct" or access.port_mapping is None:
+        return None
+    return urlsplit(access.urls[0]).hostname
 
 
 def _get_public_url(address: str | None, config: NodeConfig) -> str:

@@ -59,6 +59,7 @@ def test_enable_shows_terms_once_and_changes_nothing_on_error(tmp_path: Path, mo
     before = path.read_text()
     assert "no public IP address" in member.run_failing("https", "enable")
     assert "not a domain name" in member.run_failing("https", "enable", "shop..example")
+    assert "cannot be reached from the internet" in member.run_failing("https", "enable", "192.168.1.5")
     error = member.run_failing("https", "enable", "shop.example", COOPNODE_PUBLIC_URL="https://other.example")
     assert "COOPNODE_PUBLIC_URL overrides" in error
     assert path.read_text() == before
@@ -66,6 +67,10 @@ def test_enable_shows_terms_once_and_changes_nothing_on_error(tmp_path: Path, mo
     assert terms_url not in member.invoke("https", "enable", "new.example").stdout
     config = load_config(path)
     assert (config.https, config.public_url, config.acme_accepted_terms) == ("auto", "https://new.example", terms_url)
+    assert "no longer at https://new.example" in member.invoke("https", "disable").stdout
+    config = load_config(path)
+    assert (config.https, config.public_url) == ("off", "")
+    assert "already off" in member.invoke("https", "disable").stdout
 
 
 def test_backup_omits_tls_keys_and_restore_keeps_them(tmp_path: Path) -> None:
