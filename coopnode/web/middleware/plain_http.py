@@ -1,4 +1,4 @@
-"""The plain HTTP port of a node that serves HTTPS itself. It answers ACME challenges and redirects everything else."""
+"""Plain HTTP on a node that serves HTTPS itself: answers ACME challenges and redirects requests for pages."""
 
 from __future__ import annotations
 
@@ -7,20 +7,23 @@ from aiohttp.typedefs import Middleware
 
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.node.runtime import NodeRuntime
+from coopnode.p2p.address_policy import AddressKind, classify_ip, parse_ip
+from coopnode.p2p.secure_socket import CHANNEL_PATH
 from coopnode.web.middleware.responses import Handler
 
 CHALLENGE_PATH_PREFIX = "/.well-known/acme-challenge/"
 """RFC 8555, 8.3."""
+MONITORING_PATHS = ("/healthz", "/readyz", "/metrics")
 
 
 def create_plain_http_middleware(node: NodeRuntime) -> Middleware:
-    """Return middleware that answers all requests to `http_port`, so that no page is served there unencrypted."""
+    """Return middleware that serves no page unencrypted on `http_port`, or on `port` to clients on the internet."""
     config = node.context.config
 
     @web.middleware
     async def answer_or_redirect(request: web.Request, handler: Handler) -> web.StreamResponse:
         address = request.protocol.sockname
-        if not isinstance(address, tuple) or address[1] != config.http_port:
+        if not isinstance(address, tuple) or (address[1] != config.http_port and not _needs_https(request)):
             return await handler(request)
         if request.path.startswith(CHALLENGE_PATH_PREFIX):
             response = node.certificates.key_authorizations.get(request.path.removeprefix(CHALLENGE_PATH_PREFIX))
@@ -34,3 +37,15 @@ def create_plain_http_middleware(node: NodeRuntime) -> Middleware:
         return web.Response(status=308, headers={hdrs.LOCATION: f"{config.public_url}/{path}"})
 
     return answer_or_redirect
+
+
+def _needs_https(request: web.Request) -> bool:
+    """Return whether a client on the internet asks for a page without TLS.
+
+    The local network is exempt, because many routers do not let it reach their public address.
+    """
+    if request.secure or request.path.endswith(CHANNEL_PATH) or request.path in MONITORING_PATHS:
+        return False
+    peer = request.get_extra_info("peername")
+    address = parse_ip(peer[0]) if isinstance(peer, tuple) else None
+    return address is not None and classify_ip(address) is AddressKind.PUBLIC

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import errno
 import socket
+import ssl
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import replace
@@ -16,11 +17,15 @@ from coopnode.common.config import NodeConfig, save_config
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.core.context import open_context
+from coopnode.node.https.manager import CertificateManager
 from coopnode.node.notifications import certificate
 from coopnode.node.runtime import NodeRuntime
+from coopnode.p2p.address_policy import AddressKind
+from coopnode.p2p.secure_socket import CHANNEL_PATH
 from coopnode.storage.tables.notifications import DeliveryChannel
 from coopnode.web.app import create_runner
 from coopnode.web.listener import PublicListener
+from coopnode.web.middleware import plain_http
 from tests.e2e.shop_process import ShopProcess
 from tests.support.pebble import LOCALHOST, find_unused_ports
 
@@ -37,7 +42,7 @@ async def listening_node(path: Path, http_port: int, https_port: int) -> AsyncIt
     listener = PublicListener(runner)
     with lock:
         try:
-            await listener.open_from_config(context, node.certificates)
+            node.url = await listener.open_from_config(context, node.certificates)
             yield node
         finally:
             await listener.close(keep_sockets=False)
@@ -53,6 +58,23 @@ async def test_plain_port_serves_no_page_before_the_first_certificate(tmp_path: 
     ):
         assert response.status == 503
         assert "Strict-Transport-Security" not in response.headers
+
+
+async def test_main_port_redirects_only_browsers_on_the_internet(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(CertificateManager, "ssl_context", ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER))
+    async with listening_node(tmp_path, *find_unused_ports(2)) as node:
+
+        async def get_location(path: str) -> str | None:
+            async with aiohttp.request("GET", node.url + path, allow_redirects=False) as response:
+                return response.headers["Location"] if response.status == 308 else None
+
+        assert await get_location("/login") is None
+        monkeypatch.setattr(plain_http, "classify_ip", lambda _: AddressKind.PUBLIC)
+        assert await get_location("/login") == "https://shop.test/login"
+        for path in ("/healthz", CHANNEL_PATH, f"/circuit/{bytes(20).hex()}{CHANNEL_PATH}"):
+            assert await get_location(path) is None
 
 
 async def test_port_in_use_is_reported_once_a_day(tmp_path: Path) -> None:
