@@ -127,7 +127,13 @@ def _run_checks(
     member_id = None if report.keys is None else report.keys.identity.member_id
     is_confirmed = peer_access is not None and peer_access.state == "direct"
     findings += check_network(
-        config, member_id, report.peer_urls, env, is_running=client is not None, is_confirmed=is_confirmed
+        config,
+        member_id,
+        report.peer_urls,
+        env,
+        is_running=client is not None,
+        is_confirmed=is_confirmed,
+        is_reported=peer_access is not None and peer_access.is_public_url_broken,
     )
     return report, findings, is_disconnected
 

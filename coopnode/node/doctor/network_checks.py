@@ -27,6 +27,12 @@ MAX_RESPONSE_BYTES = 256 * 1024
 CERTIFICATE_WARNING_MS = 14 * 24 * 3600 * 1000
 """A certificate should be renewed at least this long before it expires."""
 RENEWAL_ADVICE = "Renew the certificate, usually in the reverse proxy in front of this node."
+UNKNOWN_ISSUER_CODES = (18, 19, 20, 21)
+"""OpenSSL's verification errors for a chain that does not end at a trusted root."""
+UNKNOWN_ISSUER_ADVICE = (
+    "Use a public certificate authority and serve the full chain. For a private authority, set SSL_CERT_FILE to a "
+    "file that includes its root certificate, for this command and on every member's node."
+)
 MAX_CLOCK_SKEW_MS = 2 * 60 * 1000
 """The tolerated difference from peers' clocks."""
 
@@ -50,15 +56,17 @@ def check_network(
     *,
     is_running: bool,
     is_confirmed: bool = False,
+    is_reported: bool = False,
 ) -> Iterator[CheckResult]:
     """Probe our public URL (if the node is running) and a few peers.
 
-    `is_confirmed` means that other members have reached this node directly.
+    `is_confirmed` means that other members have reached this node directly. `is_reported` means that the connectivity
+    report already has an error for the public URL, so a failed probe only adds detail.
     """
     if not config.public_url:
         yield ok_result("address", "No `public_url` is set, so there is none to check.")
     elif is_running:
-        yield from _check_public_url(config, own_id, env, is_confirmed=is_confirmed)
+        yield from _check_public_url(config, own_id, env, is_confirmed=is_confirmed, is_reported=is_reported)
     if not is_running:
         yield from _check_port(config)
     offsets_ms, tried = [], 0
@@ -98,7 +106,7 @@ def _check_port(config: NodeConfig) -> Iterator[CheckResult]:
 
 
 def _check_public_url(
-    config: NodeConfig, own_id: bytes | None, env: Environment, *, is_confirmed: bool
+    config: NodeConfig, own_id: bytes | None, env: Environment, *, is_confirmed: bool, is_reported: bool
 ) -> Iterator[CheckResult]:
     # The connectivity report covers a certificate that the node manages, whose lifetime may be only a few days.
     url, is_managed = config.public_url, config.https == HTTPS_AUTO
@@ -106,10 +114,15 @@ def _check_public_url(
         probe = probe_node(url)
     except ssl.SSLCertVerificationError as error:
         message = f"Browsers and other nodes do not trust the certificate of {url}: {error.verify_message}."
-        yield error_result("certificate", message, "Run `coopnode https renew`." if is_managed else RENEWAL_ADVICE)
+        advice = "Run `coopnode https renew`." if is_managed else RENEWAL_ADVICE
+        yield error_result(
+            "certificate", message, UNKNOWN_ISSUER_ADVICE if error.verify_code in UNKNOWN_ISSUER_CODES else advice
+        )
     except (OSError, HTTPException, ValueError) as error:
         message = f"No node responds at this node's public address {url}: {_describe_error(error)}."
-        if is_confirmed:
+        if is_reported:
+            yield note_result("address", message)
+        elif is_confirmed:
             advice = "Other members have reached it recently. Many routers do not allow this from inside their network."
             yield note_result("address", message, advice)
         else:
@@ -118,9 +131,8 @@ def _check_public_url(
     else:
         if own_id is not None and probe.member != own_id.hex():
             message = f"Another member's node responds at {url}."
-            yield error_result(
-                "address", message, "Correct `public_url` in the settings, or the proxy's upstream address."
-            )
+            advice = "Correct `public_url` in the settings, or the proxy's upstream address."
+            yield (note_result if is_reported else error_result)("address", message, advice)
         else:
             yield ok_result("address", f"This node responds at {url} when called from this machine.")
         if (
