@@ -173,7 +173,7 @@ async def serve(
     worker_pool, supervisor = WorkerPool(node), TenantSupervisor(context.data_dir, context.env)
     runner = create_runner(node, worker_pool, supervisor, shutdown_timeout_s=SHUTDOWN_TIMEOUT_S)
     await runner.setup()
-    listener, router_ports = PublicListener(runner), RouterPorts(context)
+    listener, router_ports = PublicListener(runner), RouterPorts(context, node.reachability.set_router_address)
     node.certificates.get_router_problem = router_ports.get_problem
     control = ControlServer(node, shutdown, runner.app[SHOPPING_SERVICE_KEY], supervisor, runner.app[METRICS_KEY])
     background_tasks: list[asyncio.Task[None]] = []

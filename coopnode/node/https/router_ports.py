@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import socket
+from collections.abc import Callable
+from ipaddress import IPv4Address
 from urllib.parse import urlsplit
 
 from coopnode.common.https_config import HTTPS_AUTO
@@ -17,9 +19,13 @@ CHALLENGE_PORT, DEFAULT_HTTPS_PORT = 80, 443
 
 
 class RouterPorts:
-    """The mappings of port 80 and of the port in `public_url`. There are none unless both settings are on."""
+    """The mappings of port 80 and of the port in `public_url`. There are none unless both settings are on.
 
-    def __init__(self, context: NodeContext) -> None:
+    *on_address* receives the router's public address each time that the router confirms a mapping.
+    """
+
+    def __init__(self, context: NodeContext, on_address: Callable[[IPv4Address], None]) -> None:
+        self._on_address = on_address
         config = context.config
         self._mappers: list[PortMapper] = []
         self._tasks: list[asyncio.Task[None]] = []
@@ -35,7 +41,7 @@ class RouterPorts:
         """Request the mappings and keep them current in the background."""
         self._first_requests = [asyncio.create_task(mapper.refresh(), name="router-port") for mapper in self._mappers]
         self._tasks = [
-            asyncio.create_task(_keep_mapped(mapper, first_request), name="router-port")
+            asyncio.create_task(self._keep_mapped(mapper, first_request), name="router-port")
             for mapper, first_request in zip(self._mappers, self._first_requests, strict=True)
         ]
 
@@ -54,9 +60,10 @@ class RouterPorts:
         if not keep_mappings:
             await asyncio.gather(*(mapper.close() for mapper in self._mappers))
 
-
-async def _keep_mapped(mapper: PortMapper, first_request: asyncio.Task[float]) -> None:
-    delay_s = await first_request
-    while True:
-        await asyncio.sleep(delay_s)
-        delay_s = await mapper.refresh()
+    async def _keep_mapped(self, mapper: PortMapper, first_request: asyncio.Task[float]) -> None:
+        delay_s = await first_request
+        while True:
+            if mapper.mapping is not None:
+                self._on_address(mapper.mapping.external_address)
+            await asyncio.sleep(delay_s)
+            delay_s = await mapper.refresh()

@@ -92,7 +92,8 @@ class PortMapper:
         self.problem, self._retry_s = None, MIN_INTERVAL_S
         mapping = self._lease.mapping
         if previous is None or previous.url != mapping.url:
-            log.info("The router forwards %s to this node (%s)", mapping.url, mapping.protocol)
+            address, port = mapping.external_address, mapping.external_port
+            log.info("The router forwards %s:%d to this node (%s)", address, port, mapping.protocol)
         return max(MIN_INTERVAL_S, min(POLL_INTERVAL_S, (self._lease.renew_ms - self._env.monotonic_ms()) / 1000))
 
     async def close(self) -> None:

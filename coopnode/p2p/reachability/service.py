@@ -13,6 +13,7 @@ import logging
 import socket
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
+from ipaddress import IPv4Address
 from typing import Concatenate, ParamSpec, Protocol, TypeVar
 from urllib.parse import urlsplit
 
@@ -25,6 +26,7 @@ from coopnode.p2p.address_policy import (
     classify_url,
     filter_advertised_urls,
     get_address_policy,
+    parse_ip,
 )
 from coopnode.p2p.connection import PeerConnection
 from coopnode.p2p.gossip_service import GossipService
@@ -110,6 +112,7 @@ class ReachabilityService:
         self._invitation_urls: Sequence[str] = ()
         self._checks: dict[str, UrlCheck] = {}
         self._mapper: PortMapper | None = None
+        self._router_address: IPv4Address | None = None
         self._has_searched = asyncio.Event()
         """Set once the first search for addresses has ended."""
         self._has_internet_peers = False
@@ -204,6 +207,15 @@ class ReachabilityService:
             if self._mapper is not None:
                 await self._mapper.close()
 
+    def set_router_address(self, address: IPv4Address) -> None:
+        """Record the router's public address. If it has changed, reconnect and have the configured URL checked anew."""
+        previous, self._router_address = self._router_address, address
+        if previous in (None, address):
+            return
+        for url in self._checks.keys() & self._configured_urls:
+            self._checks[url] = UrlCheck(is_trusted=True)
+        self._reconnect()
+
     async def check_due_urls(self) -> None:
         """Request the dial-backs that are due, and publish the advertised URLs if they have changed."""
         connections = self._get_direct_connections()
@@ -245,7 +257,6 @@ class ReachabilityService:
         """Keep the discovered URLs current. Returns at once if the settings leave nothing to discover."""
         if self._context.config.uses_port_mapping:
             self._mapper = PortMapper(self._port, derive_pcp_nonce(self._context), self._context.env)
-        external_address = None
         while self._should_search:
             delay_s, urls = POLL_INTERVAL_S, self._find_public_urls()
             if self._mapper is not None and not has_public_address(socket.AF_INET):
@@ -253,9 +264,7 @@ class ReachabilityService:
                     delay_s = await self._mapper.refresh()
                 if mapping := self._mapper.mapping:
                     urls.insert(0, mapping.url)
-                    if external_address not in (None, mapping.external_address):
-                        self._reconnect()
-                    external_address = mapping.external_address
+                    self.set_router_address(mapping.external_address)
             urls = [url for url in (*self._configured_urls, *urls) if classify_url(url) is AddressKind.PUBLIC]
             self._checks = {url: self._checks.get(url) or UrlCheck() for url in urls}
             self._has_searched.set()
@@ -323,6 +332,14 @@ class ReachabilityService:
                 "'public_url'."
             )
         url, check = next(iter(self._checks.items()))
+        configured_ip = parse_ip(urlsplit(config.public_url).hostname or "")
+        if isinstance(configured_ip, IPv4Address) and self._router_address not in (None, configured_ip):
+            return Message(
+                "The router's address is now {address}, but 'public_url' is {url}. Run `coopnode https enable "
+                "{address}`. If the address changes often, use a name from a dynamic DNS service instead.",
+                address=self._router_address,
+                url=url,
+            )
         if check.verdict.is_reachable is None:
             return Message("No other member has been able to check {url} yet.", url=url)
         if config.public_url:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator
 from dataclasses import dataclass, replace
-from ipaddress import ip_address
+from ipaddress import IPv4Address, ip_address
 from pathlib import Path
 from typing import cast
 
@@ -133,6 +133,20 @@ async def test_wrong_public_url_stays_advertised_but_is_reported(cluster: LiveCl
     status = anna.node.reachability.status
     assert status.urls == (url,)
     assert "Correct 'public_url'" in str(status.problem)
+
+
+async def test_new_router_address_has_the_public_url_checked_again(cluster: LiveCluster) -> None:
+    anna, bert = await cluster.create_coop("anna", "bert")
+    reachability, url, check = anna.node.reachability, "https://11.0.0.6", UrlCheck(is_trusted=True)
+    check.record([REACHED] * 3, frozenset({bert.context.member_id}), anna.context.env.monotonic_ms())
+    anna.context.config = replace(anna.context.config, public_url=url)
+    reachability._checks = {url: check}
+    for _ in range(2):
+        reachability.set_router_address(IPv4Address("11.0.0.6"))
+    assert reachability.status.is_reachable
+    reachability.set_router_address(IPv4Address("11.0.0.7"))
+    assert "`coopnode https enable 11.0.0.7`" in str(reachability.status.problem)
+    assert reachability._checks[url].is_due(check.asked, anna.context.env.monotonic_ms())
 
 
 async def test_public_url_at_another_address_counts_as_wrong_only_if_it_does_not_lead_here(
