@@ -54,6 +54,8 @@ MAX_BLOCKED_ADDRESSES = 10_000
 MAX_FAILURES = 4
 FAILURE_WINDOW_MS = 60_000
 """Window in which one member's addresses from one source may cause at most MAX_FAILURES failed attempts."""
+MAX_ISOLATED_BACKOFF_MS = FAILURE_WINDOW_MS // MAX_FAILURES
+"""The longest backoff of a node without any connection: the fastest steady rate that the failure limit allows."""
 
 
 @dataclass(slots=True)
@@ -62,10 +64,15 @@ class DialBackoff:
 
     next_ms: int = 0
     wait_ms: int = INITIAL_BACKOFF_MS
+    last_attempt_ms: int = 0
+
+    def is_due(self, now_ms: int, max_wait_ms: int) -> bool:
+        """Return whether the backoff has ended, or has lasted *max_wait_ms*."""
+        return now_ms >= min(self.next_ms, self.last_attempt_ms + max_wait_ms)
 
     def postpone(self, now_ms: int) -> None:
         """Schedule the next attempt and double the wait for the one after."""
-        self.next_ms = now_ms + self.wait_ms
+        self.last_attempt_ms, self.next_ms = now_ms, now_ms + self.wait_ms
         self.wait_ms = min(2 * self.wait_ms, MAX_BACKOFF_MS)
 
 
@@ -159,6 +166,7 @@ class PeerDialer:
         busy_urls = {connection.url for connection in self._gossip.connections} | set(self._dialing) | self.own_urls
         active_claims = {_get_claim(entry.address) for url, entry in self._dialing.items() if url not in open_urls}
         policies = self._get_policies(addresses)
+        max_wait_ms = MAX_BACKOFF_MS if neighbors or relayed else MAX_ISOLATED_BACKOFF_MS
         for address in sorted(addresses, key=self._get_dial_priority):
             member_id, source = address.member_id, parse_address_source(address.source)
             if address.url in busy_urls or member_id == self._context.member_id:
@@ -168,7 +176,7 @@ class PeerDialer:
             if (address.url, source) in self._blocked or self._has_too_many_failures(address):
                 continue
             backoff = self._backoffs.setdefault(address.url, DialBackoff())
-            if now_ms < backoff.next_ms:
+            if not backoff.is_due(now_ms, max_wait_ms):
                 continue
             try:
                 policies[source].check_url(address.url)

@@ -333,6 +333,27 @@ async def test_failed_dials_are_limited_and_rotate_through_addresses(
     assert sorted(harness.lookups) == [f"{name}.localhost" for name in "abcdefgh"]
 
 
+@pytest.mark.parametrize(("is_isolated", "attempts_per_minute"), [(True, 4), (False, 1)])
+async def test_node_without_any_connection_retries_sooner(
+    harness: DialerHarness,
+    canary_server: CanaryServer,
+    monkeypatch: pytest.MonkeyPatch,
+    is_isolated: bool,
+    attempts_per_minute: int,
+) -> None:
+    if not is_isolated:
+        neighbors = {harness.net["cora"].member_id: OverlayConnection(is_outbound=True)}
+        monkeypatch.setattr(harness.gossip, "get_neighbors", lambda: neighbors)
+    harness.announce(f"http://127.0.0.1:{canary_server.port}")
+    dialer = harness.create_dialer(LOOPBACK_URL)
+    for _ in range(8):  # until the backoff is at its maximum
+        await harness.run_dialer(dialer, 60)
+    before = canary_server.calls
+    for _ in range(24):
+        await harness.run_dialer(dialer, 5)
+    assert canary_server.calls - before == 2 * attempts_per_minute
+
+
 async def test_dial_limit_is_per_member(harness: DialerHarness, canary_server: CanaryServer) -> None:
     harness.announce(*(f"http://127.0.0.{number}:{canary_server.port}" for number in range(2, 8)))
     dialer = harness.create_dialer(LOOPBACK_URL)
