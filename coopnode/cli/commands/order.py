@@ -185,9 +185,9 @@ def show_outbox(state: CliContext, *, as_json: bool) -> None:
         output.print_line("All messages have been delivered.")
     if response.relays:
         names = ", ".join(entry.member_name for entry in response.relays)
-        output.print_note(f"While this node is offline, your messages are held by: {names}.")
+        output.print_note(f"If this node goes offline, incoming messages will wait for it at: {names}.")
     else:
-        output.print_note("No relay is available to hold your messages while this node is offline.")
+        output.print_note("If this node goes offline, no other member is available to hold its incoming messages.")
 
 
 # Buying
@@ -249,11 +249,12 @@ def buy_items(
     )
     if as_json:
         output.print_json(response)
+        return
+    if any(message.is_cut_off for message in response.pending_messages):
+        outcome = f"This node is cut off from the co-op, so the request to {response.member_name} is queued."
     else:
-        output.print_line(
-            f"Request sent to {response.member_name}. Follow it with `coopnode order show "
-            f"{response.id[:SHORT_ID_LENGTH]}`."
-        )
+        outcome = f"Request sent to {response.member_name}."
+    output.print_line(f"{outcome} Follow it with `coopnode order show {response.id[:SHORT_ID_LENGTH]}`.")
 
 
 @order.command("place")

@@ -178,8 +178,14 @@ def describe_action_error(code: str) -> str:
     return labels.get(code, "")
 
 
-def describe_pending_delivery(delivery: OutboxEntry, name: str) -> Message:
-    """Describe why a message is undelivered, and since when."""
+def describe_pending_delivery(delivery: OutboxEntry, name: str, *, is_cut_off: bool) -> Message:
+    """Describe why a message is undelivered, and since when. A node that is cut off does not blame the recipient."""
+    if is_cut_off:
+        return Message(
+            "Queued for {name} since {since:datetime}: this node is cut off from the co-op.",
+            name=name,
+            since=delivery.since_ms,
+        )
     if not delivery.attempts:
         return Message("Sending to {name} since {since:datetime}.", name=name, since=delivery.since_ms)
     summary = Message(

@@ -171,6 +171,8 @@ class PendingMessageView(PendingMessageSchema, frozen=True, kw_only=True):
     relay_count: int
     """The number of other members that hold an encrypted copy."""
     error_message: str
+    is_cut_off: bool
+    """Whether this node has no connection to any member, so that the recipient may well be online."""
 
 
 class OrderView(Struct, kw_only=True):

@@ -138,16 +138,18 @@ def get_order_version(order: OrderState) -> int:
 def build_pending_message(delivery: OutboxEntry, catalog: CatalogReader) -> PendingMessageView:
     """Return the view of a direct message that its recipient has not acknowledged, with its delivery status."""
     name = catalog.get_member_name(delivery.member_id)
+    is_cut_off = catalog.version.cut_off_since_ms is not None
     return PendingMessageView(
         message_id=delivery.message_id.hex(),
         member=delivery.member_id.hex(),
         member_name=name,
-        description=descriptions.describe_pending_delivery(delivery, name),
+        description=descriptions.describe_pending_delivery(delivery, name, is_cut_off=is_cut_off),
         since_ms=delivery.since_ms,
         next_attempt_ms=delivery.next_attempt_ms,
         attempts=delivery.attempts,
         relay_count=delivery.relay_count,
         error_message=delivery.last_error,
+        is_cut_off=is_cut_off,
     )
 
 

@@ -53,7 +53,17 @@ def format_unit(unit: str) -> str:
 def get_buyer_status(order: CheckoutOrderView) -> BuyerOrderStatus:
     """Return the order's status for display to the buyer."""
     seller_name = order.member_name
-    if order.status in ("requested", "ordered") and any(message.attempts for message in order.pending_messages):
+    is_unanswered = order.status in ("requested", "ordered")
+    if is_unanswered and any(message.is_cut_off for message in order.pending_messages):
+        return BuyerOrderStatus(
+            _("queued"),
+            STYLE_WARNING,
+            _(
+                "This site is cut off from the other shops. Your order is queued and will be delivered automatically "
+                "when the connection is back."
+            ),
+        )
+    if is_unanswered and any(message.attempts for message in order.pending_messages):
         return BuyerOrderStatus(
             _("waiting for the seller"),
             STYLE_WARNING,

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from coopnode.p2p.cut_off import CUT_OFF_SINCE_KEY
 from coopnode.sales.orders import seller_automation
 from tests.unit.cli.runner import NodeCli
 from tests.unit.sales import order_environment
@@ -71,6 +72,14 @@ def test_seller_fulfills_an_order(market: OrderEnvironment) -> None:
     assert anna.invoke("order", "complete", number).stdout == f"Order {number}: completed.\n"
     assert "Erased the name and address" in anna.invoke("order", "erase", number).stdout
     assert anna.run_json("order", "show", number)["customer"] == {}
+
+
+def test_cut_off_node_says_that_an_order_is_queued(market: OrderEnvironment) -> None:
+    market.net["bert"].context.write(lambda tx: tx.meta.set_int(CUT_OFF_SINCE_KEY, 1))
+    bert = open_offline_cli(market, "bert")
+    output = bert.invoke("order", "buy", "anna", "flour=2").stdout
+    assert output.startswith("This node is cut off from the co-op, so the request to anna is queued.")
+    assert "this node is cut off from the co-op" in bert.invoke("outbox").stdout
 
 
 def test_buyer_requests_places_and_disputes_an_order(market: OrderEnvironment) -> None:

@@ -87,6 +87,14 @@ async def test_offline_shop_is_shown_as_waiting(shop: RunningNode) -> None:
     assert "waiting for the seller" in text
     assert "Not yet delivered to Corner Shop (since" in text
 
+    shop.node.cut_off_monitor.grace_period_ms = 0
+    await shop.node.cut_off_monitor.save()
+    text = (await guest.page(order_path)).text
+    assert "Your order is queued" in text
+    assert "no connection to the other shops since" in text
+    assert "offline" not in text
+    assert "Not yet delivered" not in text
+
 
 async def test_page_shows_shipments_messages_and_payments(shop: RunningNode) -> None:
     guest, members = GuestBrowser(shop), await member_ids(shop)
