@@ -67,7 +67,9 @@ class ConnectivityMetrics(Struct):
     cut_off_s: Annotated[
         float, _metric("coopnode_cut_off_seconds", "Time for which no other member has been connected, or 0.")
     ]
-    reachable_members: Annotated[int, _metric("coopnode_reachable_members", "Members that advertise a direct address.")]
+    reachable_members: Annotated[
+        int, _metric("coopnode_reachable_members", "Members with a direct address, except those known not to answer.")
+    ]
     is_public_url_broken: Annotated[
         bool, _metric("coopnode_public_url_broken", "1 if other members cannot reach the configured public URL.")
     ]

@@ -24,6 +24,8 @@ from coopnode.node.rpc_schemas import (
 
 MEMBERSHIP_LABELS = {None: "not admitted yet", "left": "left", "expelled": "expelled", "dormant": "dormant member"}
 REPLICA_LABELS = {"full": "all catalogs", "scoped": "some catalogs", "light": "own catalog"}
+ORDINARY_REJECTIONS = frozenset({"address", "same_node", "timed_out"})
+"""Reasons that occur on any healthy network. They appear only in the JSON output and the metrics."""
 
 
 @click.command()
@@ -68,10 +70,8 @@ def _print_status(node: NodeStatus) -> None:
         _print_restrictions(runtime.restrictions)
     for fault in node.faults:
         _print_fault(fault)
-    if node.rejected_items:
-        output.print_line(
-            "Rejected: " + ", ".join(f"{reason} {count}" for reason, count in node.rejected_items.items())
-        )
+    if rejections := describe_rejections(node.rejected_items):
+        output.print_line(rejections)
     for warning in node.warnings:
         output.print_line(warning)
     output.print_publication_status(node.publication)
@@ -79,6 +79,17 @@ def _print_status(node: NodeStatus) -> None:
         polls = output.pluralize(node.polls_awaiting_ballot, "vote")
         output.print_line(f"Awaiting your ballot: {polls}; see `coopnode vote list`.")
     output.print_members(node.members)
+
+
+def describe_rejections(counts: dict[str, int]) -> str:
+    """Summarize what the node has rejected, by reason. Return "" if there were only ordinary network events."""
+    reasons = [f"{reason} {count:,}" for reason, count in counts.items() if reason not in ORDINARY_REJECTIONS]
+    if not reasons:
+        return ""
+    return (
+        "Data from other nodes that failed a check and was ignored (harmless unless it keeps growing): "
+        f"{', '.join(reasons)}."
+    )
 
 
 def _print_connectivity(report: ConnectivityReport) -> None:

@@ -20,6 +20,7 @@ from coopnode.node.connectivity.models import (
     RelayUsage,
 )
 from coopnode.node.https.models import CertificateState, CertificateStatus
+from coopnode.p2p.address_policy import AddressKind, classify_url
 from coopnode.protocol.limits import MIB
 from coopnode.protocol.p2p.circuits import ReservationStatus
 
@@ -63,16 +64,25 @@ def describe_cut_off(since_ms: int, *, is_running: bool) -> ConnectivityFinding:
     return ConnectivityFinding("members", "cut_off", "error", text, advice)
 
 
-def describe_reachable_members(reachable: ReachableMembers, other_members: int) -> Iterator[ConnectivityFinding]:
-    """Warn if no member is reachable, or if only one is and its failure would separate the others."""
+def describe_reachable_members(
+    reachable: ReachableMembers, members: MemberConnections
+) -> Iterator[ConnectivityFinding]:
+    """Name the reachable members that do not answer, and warn if the co-op is left with one or none."""
+    if reachable.not_answering:
+        text = Message(
+            "Normally reachable, but not answering now: {names}.", names=_join_names(reachable.not_answering)
+        )
+        yield ConnectivityFinding("members", "not_answering", "note", text)
+        if members.state == "cut_off":
+            return  # the fault may be this node's own connection, so it cannot tell who is left
     advice = Message(
         "Ask a member whose computer is always on to make their node reachable: by opening a port on their router, "
         "or by running it on a server."
     )
-    if other_members and not reachable.count:
+    if members.other_members and not reachable.count:
         text = Message("No member of the co-op is known to be reachable from the internet.")
         yield ConnectivityFinding("members", "no_reachable_member", "note", text, advice)
-    elif other_members > 1 and reachable.only_member is not None:
+    elif members.other_members > 1 and reachable.only_member is not None:
         text = Message(
             "The whole co-op depends on {name}, its only reachable member. If that node stops, the others are cut off.",
             name=reachable.only_member.member_name,
@@ -96,13 +106,25 @@ def describe_peer_access(access: PeerAccess) -> Iterator[ConnectivityFinding]:
         case "hosted":
             yield finding("ok", Message("This node is hosted by the member at {url}.", url=urls))
         case "local":
-            text = Message(
-                "Other members can reach this node only on this computer or its local network, at {url}.", url=urls
+            text = (
+                Message("Other members can reach this node only on this computer, at {url}.", url=urls)
+                if all(map(_is_loopback, access.urls))
+                else Message(
+                    "Other members can reach this node only on this computer or its local network, at {url}.", url=urls
+                )
             )
             advice = Message(
-                "If members join from elsewhere, set port_mapping = \"on\" or 'public_url' in the settings."
+                'If members join from elsewhere, set port_mapping = "on", or forward a port by hand and set '
+                "host = \"0.0.0.0\" and 'public_url'."
             )
             yield finding("note", text, advice)
+        case "relayed" if len(access.relays) > 1:
+            text = Message(
+                "Other members reach this node through {count} relays: {names}.",
+                count=len(access.relays),
+                names=_join_names(access.relays),
+            )
+            yield finding("ok", text)
         case "relayed":
             text = Message(
                 "Other members reach this node through a relay at {names}.", names=_join_names(access.relays)
@@ -149,6 +171,13 @@ def describe_buyer_access(access: BuyerAccess) -> Iterator[ConnectivityFinding]:
                 url=access.url,
             )
             yield finding("note", text, Message("Run `coopnode https enable`, or use a reverse proxy with HTTPS."))
+        case "local" if access.url is not None and _is_loopback(access.url):
+            text = Message(
+                "Your shop's own site, {url}, works only on this computer. Other buyers find your products on the "
+                "other members' sites.",
+                url=access.url,
+            )
+            yield finding("note", text, own_site_advice)
         case "local":
             text = Message(
                 "Your shop's own site, {url}, works only on this computer or its local network. Other buyers find "
@@ -237,6 +266,10 @@ def describe_invitation_problem(access: PeerAccess, url_warning: Message | None)
             "`coopnode doctor`."
         )
     return url_warning
+
+
+def _is_loopback(url: str) -> bool:
+    return classify_url(url) is AddressKind.LOOPBACK
 
 
 def _join_names(members: Iterable[NamedMember]) -> str:

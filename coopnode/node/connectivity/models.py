@@ -46,8 +46,11 @@ class ReachableMembers(Struct, frozen=True):
     """The members, including this one, that advertise a direct address. All others depend on them."""
 
     count: int
+    """Excludes those that are not answering."""
     only_member: NamedMember | None
     """Set if *count* is 1."""
+    not_answering: list[NamedMember]
+    """Known only in a full mesh, where the node tries to connect to every member."""
 
 
 class RelayRefusal(Struct, frozen=True):

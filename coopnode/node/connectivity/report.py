@@ -27,6 +27,7 @@ from coopnode.p2p.circuits.server import RelayServerStatus
 from coopnode.p2p.cut_off import count_other_members, get_cut_off_since_ms
 from coopnode.p2p.reachability.status import ReachabilityStatus
 from coopnode.protocol.governance import statements
+from coopnode.protocol.p2p.overlay import is_full_mesh
 from coopnode.storage import Transaction
 
 if TYPE_CHECKING:
@@ -77,9 +78,13 @@ def build_report(tx: Transaction, context: NodeContext, snapshot: NetworkSnapsho
     members = _get_connections(context, snapshot, catalog)
     peer_access = _get_peer_access(context.config, snapshot, catalog)
     buyer_access = _get_buyer_access(context.config, snapshot, peer_access)
-    member_ids = _list_reachable_members(tx, context, peer_access)
-    only_member = catalog.get_named_member(member_ids[0]) if len(member_ids) == 1 else None
-    reachable = ReachableMembers(len(member_ids), only_member)
+    advertised = _list_reachable_members(tx, context, peer_access)
+    silent: set[bytes] = set()
+    if members.state in ("connected", "cut_off") and is_full_mesh(members.other_members + 1):
+        silent = set(advertised).difference(snapshot.connected, [context.member_id])
+    answering = [member_id for member_id in advertised if member_id not in silent]
+    only_member = catalog.get_named_member(answering[0]) if len(answering) == 1 else None
+    reachable = ReachableMembers(len(answering), only_member, list(map(catalog.get_named_member, sorted(silent))))
     relay = RelayUsage(
         is_enabled=server.is_enabled,
         members=list(map(catalog.get_named_member, server.reservations)),
@@ -91,7 +96,7 @@ def build_report(tx: Transaction, context: NodeContext, snapshot: NetworkSnapsho
         members=members,
         findings=[
             *findings.describe_connections(members),
-            *findings.describe_reachable_members(reachable, members.other_members),
+            *findings.describe_reachable_members(reachable, members),
             *findings.describe_peer_access(peer_access),
             *findings.describe_buyer_access(buyer_access),
             *findings.describe_certificate(snapshot.certificate),

@@ -82,7 +82,7 @@ class PortMapper:
         except UnsupportedProtocolError:
             problem = Message(
                 "The router does not answer requests to open a port. Turn on UPnP or NAT-PMP in its settings, or "
-                "forward port {port} to this machine by hand and set 'public_url'.",
+                "forward port {port} to this machine by hand and set host = \"0.0.0.0\" and 'public_url'.",
                 port=self._port,
             )
             return self._back_off(problem, MAX_OUTAGE_RETRY_S)

@@ -328,8 +328,8 @@ class ReachabilityService:
             if config.public_url:
                 return Message("'public_url' is {url}, which only works on the local network.", url=config.public_url)
             return Message(
-                'This node has no public address. Set port_mapping = "on" to have the router open a port, or set '
-                "'public_url'."
+                'This node has no public address. Set port_mapping = "on" to have the router open a port, or '
+                "forward one by hand and set host = \"0.0.0.0\" and 'public_url'."
             )
         url, check = next(iter(self._checks.items()))
         configured_ip = parse_ip(urlsplit(config.public_url).hostname or "")
@@ -345,8 +345,10 @@ class ReachabilityService:
         if config.public_url:
             return Message(
                 "Other members cannot reach this node at {url}. Correct 'public_url', or check the DNS record, the "
-                "firewall and the reverse proxy.",
+                "firewall, the router's port forwarding and the reverse proxy. Forwarding port {port} by hand also "
+                'needs host = "0.0.0.0".',
                 url=url,
+                port=config.port,
             )
         if check.is_other_address:
             return Message(

@@ -210,14 +210,19 @@ def _render_time(time_ms: int, label: str, attributes: str) -> Markup:
 
 
 def render_message(message: i18n.Message) -> Markup:
-    """Translate a message and render its timestamps as `<time>` elements."""
+    """Translate a message and render its timestamps as `<time>` elements and its commands as `<code>`."""
     return Markup(message.translate(_HtmlMessageFormatter()))  # noqa: S704
+
+
+def render_inline_code(text: str) -> Markup:
+    """Escape a text and render the parts between backticks, such as commands, as `<code>` elements."""
+    return Markup(re.sub(r"`([^`]+)`", r"<code>\1</code>", str(escape(text))))  # noqa: S704
 
 
 class _HtmlMessageFormatter(i18n.MessageFormatter):
     def parse(self, format_string: str) -> Iterator[tuple[str, str | None, str | None, str | None]]:
         for literal, *field in super().parse(format_string):
-            yield escape(literal), *field  # type: ignore[misc]
+            yield render_inline_code(literal), *field  # type: ignore[misc]
 
     def format_field(self, value: Any, format_spec: str) -> str:
         if format_spec == "datetime":
@@ -371,6 +376,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "avatar_class": get_avatar_class,
     "date": format_date,
     "datetime": format_datetime,
+    "inline_code": render_inline_code,
     "decimal": i18n.format_decimal,
     "decision_class": format_decision_class,
     "distance": format_distance,

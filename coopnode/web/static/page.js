@@ -3,13 +3,16 @@
 "use strict";
 const locale = { en: "en-GB" }[document.documentElement.lang] ?? document.documentElement.lang;
 const DATE_PARTS = { day: "numeric", month: "short", year: "numeric" };
-const [dateFormat, dateTimeFormat] = [DATE_PARTS, { ...DATE_PARTS, hour: "2-digit", minute: "2-digit" }].map(
+const TIME_PARTS = { ...DATE_PARTS, hour: "2-digit", minute: "2-digit" };
+const [dateFormat, dateTimeFormat, zonedFormat] = [DATE_PARTS, TIME_PARTS, { ...TIME_PARTS, timeZoneName: "short" }].map(
   (parts) => new Intl.DateTimeFormat(locale, parts),
 );
 for (const time of document.querySelectorAll("time")) {
   const isDay = time.hasAttribute("data-day");
   if (!isDay) time.title = time.textContent;
-  time.textContent = (isDay ? dateFormat : dateTimeFormat).format(new Date(time.dateTime));
+  // The time of an outage gets compared with logs and passed on to others, so it names its zone.
+  const timeFormat = time.closest("[role=status], [role=alert], .findings") ? zonedFormat : dateTimeFormat;
+  time.textContent = (isDay ? dateFormat : timeFormat).format(new Date(time.dateTime));
 }
 
 // Navigation scrolls horizontally on phones; bring the current item into view.

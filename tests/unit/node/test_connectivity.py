@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 
 import msgspec
@@ -19,9 +20,9 @@ from tests.unit.web.shop.test_catalog import parse_page
 # Scenario -> (peer access, buyer access, errors, a sentence on the Network page)
 EXPECTED = {
     "server": ("direct", "https", [], "relays encrypted connections for Ben, Cleo. Traffic this month: 1,200 of"),
-    "no-https": ("direct", "http", [], "Run `coopnode https enable`"),
+    "no-https": ("direct", "http", [], "Run coopnode https enable"),
     "mapped": ("direct", "local", [], "at http://93.184.216.34:8420, through a port that the router opened (UPnP)"),
-    "local": ("local", "local", [], "only on this computer or its local network"),
+    "local": ("local", "local", [], "only on this computer, at http://127.0.0.1:8420"),
     "hosted": ("hosted", "https", [], "hosted by the member at https://hub.example"),
     "relayed": ("relayed", "local", [], "through a relay at Ben."),
     "starting": ("unknown", "other_sites", [], "is requesting a certificate"),
@@ -61,6 +62,8 @@ async def test_every_state_is_reported_on_the_pages_and_in_the_metrics(
             assert [f"{finding.topic}.{finding.code}" for finding in failed] == errors, name
             assert all(finding.advice for finding in failed), name
             assert sentence in page, name
+            assert "`" not in page, name
+            assert "local network" not in page, name
             assert ("Action needed" in page) == ("What to do" in dashboard) == bool(errors), name
             assert f'coopnode_peer_access{{state="{peers}"}} 1.0' in metrics, name
             assert f'coopnode_buyer_access{{state="{buyers}"}} 1.0' in metrics, name
@@ -90,3 +93,16 @@ async def test_dependence_on_one_reachable_member_is_reported(coop: LocalCoop) -
     announce(cleo, ["http://192.168.1.20:8420"])
     assert "depends on Ben" in list_warnings("relayed")[0]
     assert list_warnings("server") == []
+
+    def summarize(scenario: str, connected: list[bytes]) -> tuple[int, str]:
+        snapshot = replace(scenarios[scenario].snapshot, connected=connected)
+        report = anna.context.database.read(connectivity.build_report, anna.context, snapshot)
+        assert report.reachable_members is not None
+        return report.reachable_members.count, " ".join(str(finding.text) for finding in report.findings)
+
+    count, text = summarize("server", [cleo.context.member_id])
+    assert (count, "not answering now: Ben. The whole co-op depends on Anna" in text) == (1, True)
+    count, text = summarize("cut-off", [])
+    assert (count, "not answering now: Ben." in text, "depends on" in text) == (0, True, False)
+    count, text = summarize("starting", [])
+    assert (count, "not answering" in text) == (2, False)
