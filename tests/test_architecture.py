@@ -32,6 +32,7 @@ PROTOCOL_IMPORTS = {
     "collections",
     "dataclasses",
     "enum",
+    "fractions",
     "functools",
     "hashlib",
     "heapq",

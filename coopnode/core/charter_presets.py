@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
+from fractions import Fraction
 
 from coopnode.protocol.governance import charter
 from coopnode.protocol.governance.charter import DAY_MS, DEFAULT_RULES, VotingRule
@@ -33,17 +34,17 @@ def _build_worker_preset() -> CharterPreset:
 def _build_retail_preset() -> CharterPreset:
     """Build the charter for many members with low turnout: lower quorums, more seconders, earlier dormancy."""
     quorums = {
-        charter.ORDINARY: 1_000,
-        charter.NUMBER: 1_500,
-        charter.SPENDING: 1_500,
-        charter.ADMISSION: 1_000,
-        charter.ELECTION: 1_000,
-        charter.SUSPENSION: 2_500,
-        charter.CHARTER: 2_500,
-        charter.EXPULSION: 2_500,
-        charter.RECALL: 2_500,
+        charter.ORDINARY: Fraction(1, 10),
+        charter.NUMBER: Fraction(3, 20),
+        charter.SPENDING: Fraction(3, 20),
+        charter.ADMISSION: Fraction(1, 10),
+        charter.ELECTION: Fraction(1, 10),
+        charter.SUSPENSION: Fraction(1, 4),
+        charter.CHARTER: Fraction(1, 4),
+        charter.EXPULSION: Fraction(1, 4),
+        charter.RECALL: Fraction(1, 4),
     }
-    rules = {name: replace(rule, quorum_bp=quorums.get(name, rule.quorum_bp)) for name, rule in DEFAULT_RULES.items()}
+    rules = {name: replace(rule, quorum=quorums.get(name, rule.quorum)) for name, rule in DEFAULT_RULES.items()}
     policy: dict[str, PolicyValue] = {"fee_bp": 100, "seconders": 5, "dormant_ms": 90 * DAY_MS, "teller_seats": 10}
     return CharterPreset("retailers and consumer co-ops with hundreds of members or more", rules, policy)
 
@@ -64,8 +65,8 @@ def _build_distributors_preset() -> CharterPreset:
     """Build the charter for a few large members: admission by vote and higher thresholds for spending."""
     rules = {
         **DEFAULT_RULES,
-        charter.SPENDING: VotingRule(7 * DAY_MS, 7 * DAY_MS, 5_000, 6_667, 7 * DAY_MS),
-        charter.NUMBER: VotingRule(14 * DAY_MS, 7 * DAY_MS, 5_000, 5_000, 30 * DAY_MS),
+        charter.SPENDING: VotingRule(7 * DAY_MS, 7 * DAY_MS, Fraction(1, 2), Fraction(2, 3), 7 * DAY_MS),
+        charter.NUMBER: VotingRule(14 * DAY_MS, 7 * DAY_MS, Fraction(1, 2), Fraction(1, 2), 30 * DAY_MS),
     }
     return CharterPreset(
         "wholesalers and importers; new members are admitted by vote",
@@ -76,7 +77,7 @@ def _build_distributors_preset() -> CharterPreset:
 
 def _build_fast_preset() -> CharterPreset:
     """Build the charter for demos and tests, which has no notice or waiting periods."""
-    rules = {name: VotingRule(0, 1_000, 0, rule.threshold_bp, 0) for name, rule in DEFAULT_RULES.items()}
+    rules = {name: VotingRule(0, 1_000, Fraction(0), rule.threshold, 0) for name, rule in DEFAULT_RULES.items()}
     policy: dict[str, PolicyValue] = {
         "fee_bp": 0,
         "wait_ms": 0,

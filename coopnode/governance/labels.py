@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from fractions import Fraction
 from functools import reduce
 from typing import Any
 
@@ -13,10 +14,11 @@ from coopnode.common.money import format_minor
 from coopnode.governance.schemas import ProposalEffectSchema, TallySchema, VotingRuleSchema
 from coopnode.protocol.crypto import signing
 from coopnode.protocol.governance import statements
-from coopnode.protocol.governance.charter import DAY_MS, SECOND_MS, VotingRule
+from coopnode.protocol.governance.charter import DAY_MS, SECOND_MS, VotingRule, parse_rule
 from coopnode.protocol.governance.parameters import CRITERION_PREFIX, PolicyValue
 from coopnode.protocol.governance.polls import PollTally
 from coopnode.protocol.governance.tally import CountResult
+from coopnode.protocol.governance.tally.majority import HALF
 
 _ = i18n._
 ngettext = i18n.ngettext
@@ -114,8 +116,14 @@ def format_duration(ms: int) -> str:
 
 
 def format_percent(share_bp: int) -> str:
-    """Format basis points, such as "50 %" or "66.67 %"."""
+    """Format basis points, such as "50 %" or "1.25 %"."""
     return f"{i18n.format_scaled(share_bp, 2)} %"
+
+
+def format_share(share: Fraction) -> str:
+    """Format a quorum or threshold without rounding: "75 %", or "2/3" if two decimals are not enough."""
+    share_bp = share * 10_000
+    return format_percent(share_bp.numerator) if share_bp.denominator == 1 else str(share)
 
 
 def format_policy_value(name: str, value: PolicyValue) -> str:
@@ -133,8 +141,8 @@ def serialize_rule(rule: VotingRule, *, is_yes_no: bool = True) -> VotingRuleSch
     """Return a voting rule with its description, which names the required majority only for a yes/no vote."""
     threshold = (
         _("more than half of the yes and no votes")
-        if rule.threshold_bp == 5_000
-        else _("at least {share} of the yes and no votes", share=format_percent(rule.threshold_bp))
+        if rule.threshold == HALF
+        else _("at least {share} of the yes and no votes", share=format_share(rule.threshold))
     )
     parts = [
         _("{duration} for discussion", duration=format_duration(rule.notice_ms))
@@ -142,7 +150,7 @@ def serialize_rule(rule: VotingRule, *, is_yes_no: bool = True) -> VotingRuleSch
         else _("no discussion period"),
         _("at least {duration} to vote", duration=format_duration(rule.window_ms)),
         # Even with a quorum of 0 %, a poll needs one ballot; see `PollState.quorum`.
-        _("{share} quorum", share=format_percent(rule.quorum_bp)) if rule.quorum_bp else _("quorum of 1 ballot"),
+        _("{share} quorum", share=format_share(rule.quorum)) if rule.quorum else _("quorum of 1 ballot"),
         *([threshold] if is_yes_no else []),
         _("takes effect after {duration}", duration=format_duration(rule.timelock_ms))
         if rule.timelock_ms
@@ -151,8 +159,8 @@ def serialize_rule(rule: VotingRule, *, is_yes_no: bool = True) -> VotingRuleSch
     return VotingRuleSchema(
         notice_ms=rule.notice_ms,
         window_ms=rule.window_ms,
-        quorum_bp=rule.quorum_bp,
-        threshold_bp=rule.threshold_bp,
+        quorum=rule.quorum.as_integer_ratio(),
+        threshold=rule.threshold.as_integer_ratio(),
         timelock_ms=rule.timelock_ms,
         text=join_clauses(*parts),
     )
@@ -186,7 +194,7 @@ def describe_effect(fields: Mapping[str, Any]) -> Phrase:
         case "set_by_median":
             return make_phrase("sets {name} to the median of all ballots", name=get_parameter_label(fields["name"]))
         case "set_rule":
-            text = serialize_rule(VotingRule(*fields["rule"])).text
+            text = serialize_rule(parse_rule(fields["rule"])).text
             return make_phrase(
                 "changes the rule for '{decision}' decisions: {rule}",
                 decision=fields["decision"],

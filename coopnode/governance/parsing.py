@@ -8,6 +8,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
+from fractions import Fraction
+from typing import Any
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
@@ -23,6 +25,7 @@ _UNITS_MS = {
     "y": 365 * DAY_MS,
 }
 MAX_DURATION_MS = 10 * 366 * DAY_MS
+MAX_DENOMINATOR = 10_000
 MAX_SCORE = 5
 ABSTAIN = "abstain"
 _ANSWER_ALIASES = {"yes": "yes", "y": "yes", "no": "no", "n": "no", "abstain": ABSTAIN, "abstention": ABSTAIN}
@@ -42,23 +45,47 @@ def parse_duration(text: str) -> int:
 
 
 def parse_percentage(text: str) -> int:
-    """Parse "50", "66.67" or "50 %" into basis points."""
+    """Parse "50", "12.5" or "50 %" into basis points."""
     match = re.fullmatch(r"([0-9]{1,3})(?:[.,]([0-9]{1,2}))?\s*%?", text.strip())
     share_bp = -1 if match is None else int(match[1]) * 100 + int((match[2] or "").ljust(2, "0"))
     if not 0 <= share_bp <= 10_000:
         raise InvalidInputError(
-            "'{text}' is not a valid percentage: use 0 to 100 with at most two decimals, such as 66.67.", text=text
+            "'{text}' is not a valid percentage: use 0 to 100 with at most two decimals, such as 12.5.", text=text
         )
     return share_bp
 
 
-def parse_rule_changes(values: Mapping[str, str | None]) -> dict[str, int]:
+def parse_share(text: str) -> Fraction:
+    """Parse a quorum or threshold, such as "2/3" or "75 %", into an exact fraction.
+
+    A rounded third is rejected, because two of three votes would miss a threshold of 66.67 %.
+    """
+    if "/" in text:
+        match = re.fullmatch(r"([0-9]{1,5})\s*/\s*([0-9]{1,5})", text.strip())
+        if match is None or not 0 < int(match[2]) <= MAX_DENOMINATOR or int(match[1]) > int(match[2]):
+            raise InvalidInputError("'{text}' is not a valid fraction: use one from 0 to 1, such as 2/3.", text=text)
+        return Fraction(int(match[1]), int(match[2]))
+    share = Fraction(parse_percentage(text), 10_000)
+    for third in (Fraction(1, 3), Fraction(2, 3)):
+        if abs(share - third) < Fraction(1, 1_000):
+            raise InvalidInputError(
+                "'{text}' is not exactly {third}. Enter {third}, or {share} if you mean that value.",
+                text=text,
+                third=str(third),
+                share=str(share),
+            )
+    return share
+
+
+def parse_rule_changes(values: Mapping[str, str | None]) -> dict[str, Any]:
     """Parse the non-empty parts of a voting rule: {"notice": "1s"} becomes {"notice_ms": 1000}."""
     durations = {
         f"{name}_ms": parse_duration(text) for name in ("notice", "window", "timelock") if (text := values.get(name))
     }
     return durations | {
-        f"{name}_bp": parse_percentage(text) for name in ("quorum", "threshold") if (text := values.get(name))
+        name: list(parse_share(text).as_integer_ratio())
+        for name in ("quorum", "threshold")
+        if (text := values.get(name))
     }
 
 

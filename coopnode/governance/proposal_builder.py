@@ -6,7 +6,6 @@ candidates, and a numeric vote uses the median. Nothing is signed here.
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import Any
 
 import msgspec
@@ -21,6 +20,7 @@ from coopnode.governance import labels, parsing
 from coopnode.governance.rpc_schemas import CreateProposal, ElectEffect, MedianEffect, ProposalEffect
 from coopnode.governance.service import ProposalDraft
 from coopnode.protocol.governance import effects, parameters, statements
+from coopnode.protocol.governance.charter import RULE_FIELDS
 from coopnode.protocol.governance.parameters import CRITERION_PREFIX, PARAMETERS
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.storage import Transaction
@@ -118,8 +118,10 @@ def _build_effect(tx: Transaction, context: NodeContext, requested: ProposalEffe
         if effect["kind"] == "recall" and "office" not in effect:
             effect["office"] = _find_sole_office(context, effect["member"])
         if effect["kind"] == "set_rule" and isinstance(effect["rule"], dict):
-            current_rule = context.require_membership().roster.charter[effect["decision"]]
-            effect["rule"] = replace(current_rule, **effect["rule"]).to_row()  # unspecified fields keep their values
+            current_row = context.require_membership().roster.charter[effect["decision"]].to_row()
+            effect["rule"] = [  # unspecified fields keep their values
+                effect["rule"].get(name, value) for (name, _), value in zip(RULE_FIELDS, current_row, strict=True)
+            ]
         if isinstance(effect.get("statement"), str):
             effect["statement"] = bytes.fromhex(effect["statement"])
     except (ValueError, KeyError) as error:

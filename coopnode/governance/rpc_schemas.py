@@ -42,12 +42,12 @@ class MedianEffect(BaseEffect, frozen=True, tag="set_by_median"):
 
 
 class RuleChanges(Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True):
-    """Changes to a voting rule. None keeps the current value."""
+    """Changes to a voting rule. None keeps the current value. Shares are [numerator, denominator]."""
 
     notice_ms: int | None = None
     window_ms: int | None = None
-    quorum_bp: int | None = None
-    threshold_bp: int | None = None
+    quorum: list[int] | None = None
+    threshold: list[int] | None = None
     timelock_ms: int | None = None
 
 
@@ -55,7 +55,7 @@ class RuleEffect(BaseEffect, frozen=True, tag="set_rule"):
     """Change the voting rule for one type of decision, such as expulsions."""
 
     decision: str
-    rule: RuleChanges | list[int]
+    rule: RuleChanges | list[int | list[int]]
     """The changes, or the whole rule in protocol form."""
 
 

@@ -104,8 +104,12 @@ class VotingRuleSchema(ApiResponse, frozen=True, kw_only=True):
 
     notice_ms: DurationMs
     window_ms: DurationMs
-    quorum_bp: int
-    threshold_bp: int
+    quorum: Annotated[
+        tuple[int, int], describe_field("Share of eligible voters who must take part, as [numerator, denominator].")
+    ]
+    threshold: Annotated[
+        tuple[int, int], describe_field("Required share of yes among yes and no votes, as [numerator, denominator].")
+    ]
     timelock_ms: DurationMs
     text: str
 

@@ -61,7 +61,7 @@ def test_governance_survives_crashes_and_partition(network: ProxyNetwork, start_
     assert wait_for_same_state(shops)["policy"]["fee_bp"] == 40
 
     # Delay expulsions to leave time for an appeal.
-    rule = [0, 1_000, 0, 7_500, 15_000]
+    rule = [0, 1_000, [0, 1], [3, 4], 15_000]
     pass_proposal(shops, effect={"kind": "set_rule", "decision": "expulsion", "rule": rule})
     accused, others = shops[7], shops[:7]
     expulsion = pass_proposal(others, effect={"kind": "expel", "member": ids["h"]})

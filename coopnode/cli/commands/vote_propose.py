@@ -113,9 +113,11 @@ class EffectOptions:
 )
 @click.option("--notice", metavar="TIME", help="With --rule: discussion period before voting starts.")
 @click.option("--window", metavar="TIME", help="With --rule: minimum voting period.")
-@click.option("--quorum", metavar="PERCENT", help="With --rule: required turnout.")
+@click.option("--quorum", metavar="SHARE", help="With --rule: required turnout, such as 1/3 or 25%.")
 @click.option(
-    "--threshold", metavar="PERCENT", help="With --rule: required share of yes votes; 50 means more than half."
+    "--threshold",
+    metavar="SHARE",
+    help="With --rule: required share of yes votes, such as 2/3; 50% means more than half.",
 )
 @click.option("--timelock", metavar="TIME", help="With --rule: delay until the decision takes effect.")
 @click.option(

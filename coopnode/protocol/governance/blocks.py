@@ -18,7 +18,7 @@ from coopnode.protocol.crypto.signing import SignedObject
 from coopnode.protocol.encoding import decode, encode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import statements
-from coopnode.protocol.governance.charter import validate_charter
+from coopnode.protocol.governance.charter import RuleRow, validate_charter
 from coopnode.protocol.governance.statements import BLOCK, FINAL, RECONVENE, SignedStatement
 from coopnode.protocol.limits import (
     MAX_CERTIFICATE_BLOCKS,
@@ -80,7 +80,7 @@ class CoopGenesis:
     name: str
     founders: tuple[MemberIdentity, ...]
     time_ms: int
-    charter: Mapping[str, list[int]]
+    charter: Mapping[str, RuleRow]
     """Voting rules that differ from the defaults, by class of decision."""
     policy: Mapping[str, int | str]
     bundle: bytes
@@ -93,7 +93,7 @@ def encode_genesis_body(
     time_ms: int,
     nonce: bytes,
     policy: Mapping[str, int | str],
-    charter: Mapping[str, Sequence[int]] | None = None,
+    charter: Mapping[str, RuleRow] | None = None,
 ) -> bytes:
     """Encode the co-op's founding document (genesis), whose SHA-256 is the co-op ID."""
     return encode(

@@ -5,12 +5,15 @@ A poll copies its rule when it opens, so charter changes do not affect open poll
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping
-from dataclasses import dataclass, fields
+from dataclasses import dataclass
+from fractions import Fraction
 from typing import Any
 
 from coopnode.protocol import validation
 from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.governance.tally.majority import HALF
 
 SECOND_MS = 1_000
 DAY_MS = 24 * 3_600 * SECOND_MS
@@ -18,6 +21,12 @@ DAY_MS = 24 * 3_600 * SECOND_MS
 ORDINARY, NUMBER, SPENDING = "ordinary", "number", "spending"
 ADMISSION, SUSPENSION, EXPULSION, APPEAL = "admission", "suspension", "expulsion", "appeal"
 CHARTER, ELECTION, RECALL = "charter", "election", "recall"
+
+MAX_DENOMINATOR = 10_000
+"""Allows every percentage with two decimals."""
+
+RuleRow = list[int | list[int]]
+"""An encoded voting rule. Its quorum and threshold are [numerator, denominator]."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,49 +37,77 @@ class VotingRule:
     """Notice period between the block that opens a poll and the start of voting."""
     window_ms: int
     """Minimum duration of voting."""
-    quorum_bp: int
-    """Required turnout including abstentions, in basis points."""
-    threshold_bp: int
-    """Required share of yes among yes and no votes. 5000 must be exceeded; higher values must be reached."""
+    quorum: Fraction
+    """Required share of eligible voters who vote or abstain."""
+    threshold: Fraction
+    """Required share of yes among yes and no votes. One half must be exceeded; a higher share must be reached."""
     timelock_ms: int
     """Delay between the result and its effect, allowing time to prepare or appeal."""
 
-    def to_row(self) -> list[int]:
-        """Encode the rule as [notice_ms, window_ms, quorum_bp, threshold_bp, timelock_ms]."""
-        return [self.notice_ms, self.window_ms, self.quorum_bp, self.threshold_bp, self.timelock_ms]
+    def to_row(self) -> RuleRow:
+        """Encode the rule as [notice_ms, window_ms, quorum, threshold, timelock_ms]."""
+        quorum, threshold = list(self.quorum.as_integer_ratio()), list(self.threshold.as_integer_ratio())
+        return [self.notice_ms, self.window_ms, quorum, threshold, self.timelock_ms]
+
+    def count_quorum(self, eligible_count: int) -> int:
+        """Return how many of the eligible voters must vote or abstain; at least one."""
+        return max(1, math.ceil(eligible_count * self.quorum))
+
+
+def _fraction(minimum: Fraction) -> validation.FieldValidator:
+    """Return a validator for [numerator, denominator] with a value from `minimum` to 1.
+
+    Lowest terms are required so that a rule has only one encoding in the co-op state.
+    """
+    terms = (
+        ("numerator", validation.integer(0, MAX_DENOMINATOR)),
+        ("denominator", validation.integer(1, MAX_DENOMINATOR)),
+    )
+
+    def check(value: Any, name: str) -> None:
+        numerator, denominator = validation.check_row(value, terms)
+        if math.gcd(numerator, denominator) != 1 or not minimum <= Fraction(numerator, denominator) <= 1:
+            raise ProtocolError(
+                RejectionReason.OUT_OF_RANGE, f"'{name}' must be a fraction from {minimum} to 1, in lowest terms"
+            )
+
+    return check
 
 
 RULE_BOUNDS: dict[str, tuple[int, int]] = {
     "notice_ms": (0, 90 * DAY_MS),
     "window_ms": (SECOND_MS, 90 * DAY_MS),
-    "quorum_bp": (0, 10_000),
-    "threshold_bp": (5_000, 10_000),  # Below half, a minority could pass a motion.
     "timelock_ms": (0, 366 * DAY_MS),
 }
-"""Bounds that stop a vote from making decisions impossible or too fast to contest."""
+"""Bounds on durations that stop a vote from making decisions impossible or too fast to contest."""
 
-RULE_FIELDS: tuple[tuple[str, validation.FieldValidator], ...] = tuple(
-    (field.name, validation.integer(*RULE_BOUNDS[field.name])) for field in fields(VotingRule)
+RULE_FIELDS: tuple[tuple[str, validation.FieldValidator], ...] = (
+    ("notice_ms", validation.integer(*RULE_BOUNDS["notice_ms"])),
+    ("window_ms", validation.integer(*RULE_BOUNDS["window_ms"])),
+    ("quorum", _fraction(Fraction(0))),
+    ("threshold", _fraction(HALF)),  # Below half, a minority could pass a motion.
+    ("timelock_ms", validation.integer(*RULE_BOUNDS["timelock_ms"])),
 )
 
 DEFAULT_RULES: dict[str, VotingRule] = {
-    ORDINARY: VotingRule(3 * DAY_MS, 7 * DAY_MS, 2_500, 5_000, 0),
-    NUMBER: VotingRule(7 * DAY_MS, 7 * DAY_MS, 3_333, 5_000, 7 * DAY_MS),
-    SPENDING: VotingRule(3 * DAY_MS, 7 * DAY_MS, 3_333, 5_000, 3 * DAY_MS),
-    ADMISSION: VotingRule(3 * DAY_MS, 7 * DAY_MS, 2_500, 6_667, 0),
-    SUSPENSION: VotingRule(2 * DAY_MS, 5 * DAY_MS, 5_000, 6_667, 0),
-    EXPULSION: VotingRule(21 * DAY_MS, 7 * DAY_MS, 5_000, 7_500, 30 * DAY_MS),
-    APPEAL: VotingRule(3 * DAY_MS, 11 * DAY_MS, 2_500, 5_000, 0),
-    CHARTER: VotingRule(14 * DAY_MS, 7 * DAY_MS, 5_000, 7_500, 14 * DAY_MS),
-    ELECTION: VotingRule(14 * DAY_MS, 7 * DAY_MS, 2_500, 5_000, 0),
-    RECALL: VotingRule(7 * DAY_MS, 7 * DAY_MS, 5_000, 5_000, 0),
+    ORDINARY: VotingRule(3 * DAY_MS, 7 * DAY_MS, Fraction(1, 4), Fraction(1, 2), 0),
+    NUMBER: VotingRule(7 * DAY_MS, 7 * DAY_MS, Fraction(1, 3), Fraction(1, 2), 7 * DAY_MS),
+    SPENDING: VotingRule(3 * DAY_MS, 7 * DAY_MS, Fraction(1, 3), Fraction(1, 2), 3 * DAY_MS),
+    ADMISSION: VotingRule(3 * DAY_MS, 7 * DAY_MS, Fraction(1, 4), Fraction(2, 3), 0),
+    SUSPENSION: VotingRule(2 * DAY_MS, 5 * DAY_MS, Fraction(1, 2), Fraction(2, 3), 0),
+    EXPULSION: VotingRule(21 * DAY_MS, 7 * DAY_MS, Fraction(1, 2), Fraction(3, 4), 30 * DAY_MS),
+    APPEAL: VotingRule(3 * DAY_MS, 11 * DAY_MS, Fraction(1, 4), Fraction(1, 2), 0),
+    CHARTER: VotingRule(14 * DAY_MS, 7 * DAY_MS, Fraction(1, 2), Fraction(3, 4), 14 * DAY_MS),
+    ELECTION: VotingRule(14 * DAY_MS, 7 * DAY_MS, Fraction(1, 4), Fraction(1, 2), 0),
+    RECALL: VotingRule(7 * DAY_MS, 7 * DAY_MS, Fraction(1, 2), Fraction(1, 2), 0),
 }
 """Default rule for every class of decision, modeled on a worker co-operative."""
 
 
 def parse_rule(value: Any) -> VotingRule:
-    """Parse a voting rule from its encoded list of integers. Raises ProtocolError (wrong_shape, out_of_range)."""
-    return VotingRule(*validation.check_row(value, RULE_FIELDS))
+    """Parse a voting rule from its encoded row. Raises ProtocolError (wrong_shape, out_of_range)."""
+    notice_ms, window_ms, quorum, threshold, timelock_ms = validation.check_row(value, RULE_FIELDS)
+    return VotingRule(notice_ms, window_ms, Fraction(*quorum), Fraction(*threshold), timelock_ms)
 
 
 def validate_charter(value: Any, name: str) -> None:
@@ -83,6 +120,6 @@ def validate_charter(value: Any, name: str) -> None:
         parse_rule(row)
 
 
-def resolve_rules(charter: Mapping[str, list[int]]) -> dict[str, VotingRule]:
+def resolve_rules(charter: Mapping[str, RuleRow]) -> dict[str, VotingRule]:
     """Return the voting rule for every class of decision, using defaults where the charter has none."""
     return {name: parse_rule(charter[name]) if name in charter else rule for name, rule in DEFAULT_RULES.items()}

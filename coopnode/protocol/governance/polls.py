@@ -20,8 +20,6 @@ from coopnode.protocol.governance.charter import VotingRule
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.protocol.governance.tally import CountResult, PollQuestion
 
-BASIS_POINTS = 10_000
-
 
 class PollResult(StrEnum):
     """How a poll ended."""
@@ -92,7 +90,7 @@ class PollState:
             len(fields["options"]),
             fields["seats"],
             self.tie_break_order,
-            self.rule.threshold_bp,
+            self.rule.threshold,
             self.low,
             self.high,
         )
@@ -105,7 +103,7 @@ class PollState:
     @property
     def quorum(self) -> int:
         """Required number of voters including abstentions; at least one."""
-        return max(1, -(-len(self.voters) * self.rule.quorum_bp // BASIS_POINTS))
+        return self.rule.count_quorum(len(self.voters))
 
     @property
     def is_interim_count(self) -> bool:

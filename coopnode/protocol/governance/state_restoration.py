@@ -15,7 +15,7 @@ from coopnode.protocol.encoding import decode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.blocks import Block, CoopGenesis
-from coopnode.protocol.governance.charter import VotingRule, parse_rule
+from coopnode.protocol.governance.charter import parse_rule
 from coopnode.protocol.governance.polls import InterimResult, PollResult, PollState
 from coopnode.protocol.governance.state import (
     AttestationEntry,
@@ -102,7 +102,7 @@ def _parse_poll(row: list[Any]) -> PollState:
     return PollState(
         proposal=statements.decode_statement(proposal),
         decision=decision,
-        rule=VotingRule(*rule),
+        rule=parse_rule(rule),
         slot=slot,
         opens_at_ms=opens_ms,
         closes_at_ms=closes_ms,

@@ -395,6 +395,7 @@ class ProposalForms:
 
         unchanged_hint = _("Leave empty to keep the current value")
         duration_hint = _("For example 12h or 7d. {rest}", rest=unchanged_hint)
+        share_hint = _("For example 2/3 or 75%. {rest}", rest=unchanged_hint)
         return ProposalForm(
             "set_rule",
             _("Voting rules"),
@@ -412,11 +413,11 @@ class ProposalForms:
                 ),
                 ProposalField("notice", _("Discussion period"), duration_hint, is_required=False),
                 ProposalField("window", _("Voting period"), duration_hint, is_required=False),
-                ProposalField("quorum", _("Quorum (percent)"), unchanged_hint, is_required=False),
+                ProposalField("quorum", _("Quorum"), share_hint, is_required=False),
                 ProposalField(
                     "threshold",
-                    _("Approval threshold (percent)"),
-                    _("50 means more than half. {rest}", rest=unchanged_hint),
+                    _("Majority required"),
+                    _("50% means more than half. {rest}", rest=share_hint),
                     is_required=False,
                 ),
                 ProposalField("timelock", _("Delay before taking effect"), duration_hint, is_required=False),

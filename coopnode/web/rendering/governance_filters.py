@@ -1,12 +1,14 @@
-"""Template filters for vote counts by round and for policy history charts."""
+"""Template filters for voting rules, vote counts by round and policy history charts."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from fractions import Fraction
 from typing import Any
 
 from coopnode.common import i18n
 from coopnode.common.schemas import Json
+from coopnode.governance import labels
 from coopnode.governance.schemas import PolicyHistoryEntrySchema, TallySchema
 
 _ = i18n._
@@ -16,6 +18,11 @@ count = i18n.format_integer
 def format_ranked_votes(votes_e5: int) -> str:
     """Format a vote count given in units of 1/100,000 of a vote: "4", "3.33"."""
     return i18n.format_scaled(votes_e5 // 1_000, 2)
+
+
+def format_share(share: tuple[int, int]) -> str:
+    """Format a quorum or threshold given as (numerator, denominator): "75 %", "2/3"."""
+    return labels.format_share(Fraction(*share))
 
 
 def build_rounds_table(tally: TallySchema, options: Sequence[str]) -> Json:
@@ -44,7 +51,7 @@ def build_rounds_table(tally: TallySchema, options: Sequence[str]) -> Json:
 
 
 def _format_round(kind: str, names: str) -> str:
-    labels = {
+    headings = {
         "approvals": _("Approvals"),
         "scores": _("Points"),
         "runoff": _("Runoff votes"),
@@ -52,7 +59,7 @@ def _format_round(kind: str, names: str) -> str:
         "surplus": _("Surplus votes for {names} transferred to next choices", names=names),
         "excluded": _("{names} eliminated", names=names),
     }
-    return labels.get(kind, kind)
+    return headings.get(kind, kind)
 
 
 def build_step_chart(history: Sequence[PolicyHistoryEntrySchema], now_ms: int) -> str:
@@ -68,4 +75,8 @@ def build_step_chart(history: Sequence[PolicyHistoryEntrySchema], now_ms: int) -
     return f"{path}H1000"
 
 
-FILTERS: dict[str, Callable[..., Any]] = {"rounds_table": build_rounds_table, "step_chart": build_step_chart}
+FILTERS: dict[str, Callable[..., Any]] = {
+    "share": format_share,
+    "rounds_table": build_rounds_table,
+    "step_chart": build_step_chart,
+}

@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import json
 from dataclasses import asdict
+from fractions import Fraction
 from typing import Any
 
 from coopnode.protocol import encoding
@@ -352,6 +353,7 @@ def op_invitation(inputs: VectorInput) -> VectorOutput:
 def _question_from_input(inputs: VectorInput) -> tally.PollQuestion:
     fields = dict(inputs["question"])
     option_count, tie_break_order = fields.pop("options"), tuple(fields.pop("tie_break_order"))
+    fields["threshold"] = Fraction(*fields["threshold"])
     return tally.PollQuestion(**fields, option_count=option_count, tie_break_order=tie_break_order)
 
 

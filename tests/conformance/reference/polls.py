@@ -97,7 +97,7 @@ def get_question(poll: dict[str, Any]) -> dict[str, Any]:
         "options": len(proposal["options"]),
         "seats": proposal["seats"],
         "tie_break_order": poll["tie_break_order"],
-        "threshold_bp": poll["rule"][3],
+        "threshold": poll["rule"][3],
         "low": poll["bounds"][0],
         "high": poll["bounds"][1],
     }
@@ -108,7 +108,8 @@ def get_voters(poll: dict[str, Any]) -> list[bytes]:
 
 
 def get_quorum(poll: dict[str, Any]) -> int:
-    quotient, remainder = divmod(len(get_voters(poll)) * poll["rule"][2], 10000)
+    numerator, denominator = poll["rule"][2]
+    quotient, remainder = divmod(len(get_voters(poll)) * numerator, denominator)
     return int(max(1, quotient + (remainder > 0)))
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from copy import deepcopy
+from fractions import Fraction
 from typing import Any
 
 from tests.conformance.reference.catalog import Pairs, summarize_trie
@@ -37,20 +38,31 @@ from tests.conformance.reference.identity import (
 )
 
 DAY = 24 * 3600 * 1000
+
+
+def fraction(minimum: Fraction | int) -> Validator:
+    def check(value: Any) -> None:
+        tuple_of(integer(0, 10000), integer(1, 10000))(value)
+        share = Fraction(*value)
+        require([share.numerator, share.denominator] == value and minimum <= share <= 1, "out_of_range")
+
+    return check
+
+
 RULE = tuple_of(
-    integer(0, 90 * DAY), integer(1000, 90 * DAY), integer(0, 10000), integer(5000, 10000), integer(0, 366 * DAY)
+    integer(0, 90 * DAY), integer(1000, 90 * DAY), fraction(0), fraction(Fraction(1, 2)), integer(0, 366 * DAY)
 )
 DEFAULT_RULES = {
-    "ordinary": (3, 7, 2500, 5000, 0),
-    "number": (7, 7, 3333, 5000, 7),
-    "spending": (3, 7, 3333, 5000, 3),
-    "admission": (3, 7, 2500, 6667, 0),
-    "suspension": (2, 5, 5000, 6667, 0),
-    "expulsion": (21, 7, 5000, 7500, 30),
-    "appeal": (3, 11, 2500, 5000, 0),
-    "charter": (14, 7, 5000, 7500, 14),
-    "election": (14, 7, 2500, 5000, 0),
-    "recall": (7, 7, 5000, 5000, 0),
+    "ordinary": (3, 7, [1, 4], [1, 2], 0),
+    "number": (7, 7, [1, 3], [1, 2], 7),
+    "spending": (3, 7, [1, 3], [1, 2], 3),
+    "admission": (3, 7, [1, 4], [2, 3], 0),
+    "suspension": (2, 5, [1, 2], [2, 3], 0),
+    "expulsion": (21, 7, [1, 2], [3, 4], 30),
+    "appeal": (3, 11, [1, 4], [1, 2], 0),
+    "charter": (14, 7, [1, 2], [3, 4], 14),
+    "election": (14, 7, [1, 4], [1, 2], 0),
+    "recall": (7, 7, [1, 2], [1, 2], 0),
 }
 # name -> (default, minimum, maximum, largest change per decision, decision class)
 NUMERIC_PARAMETERS: dict[str, tuple[int, int, int, int, str]] = {
@@ -158,7 +170,7 @@ class ReferenceState:
         self.elected_until = 0
         self.members: dict[bytes, StateRow] = {}
         self.policy: dict[str, list[Any]] = {}
-        self.charter: dict[str, list[int]] = {}
+        self.charter: dict[str, list[Any]] = {}
         self.offices: dict[str, dict[bytes, int]] = {}
         self.attested: dict[tuple[bytes, str], dict[bytes, int]] = {}
         self.uses: dict[bytes, int] = {}

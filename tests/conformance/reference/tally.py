@@ -30,7 +30,8 @@ def check_question(question: dict[str, Any]) -> None:
         set(question["tie_break_order"]) == set(range(options)) and len(question["tie_break_order"]) == options,
         "out_of_range",
     )
-    require(method != "yes_no" or 5000 <= question["threshold_bp"] <= 10000, "out_of_range")
+    numerator, denominator = question["threshold"]
+    require(method != "yes_no" or numerator <= denominator <= 2 * numerator, "out_of_range")
     require(method != "number" or question["low"] <= question["high"], "out_of_range")
 
 

@@ -169,30 +169,38 @@ def build_genesis_vectors() -> list[Vector]:
     add_charter("unknown field", "unknown fields are rejected", "wrong_shape", motto="x")
     add_charter("without charter", "required, if only as an empty map", "wrong_shape", charter=...)
 
-    rule = [90 * DAY_MS, 90 * DAY_MS, 10000, 10000, 366 * DAY_MS]
+    rule: list[Any] = [90 * DAY_MS, 90 * DAY_MS, [1, 1], [1, 1], 366 * DAY_MS]
     add_charter("no rules", "the defaults apply", charter={}, policy={})
     add_charter("maximum rule", "all at their upper bounds", charter={"recall": rule})
-    add_charter("minimum rule", "all at their lower bounds", charter={"recall": [0, 1000, 0, 5000, 0]})
+    add_charter("minimum rule", "all at their lower bounds", charter={"recall": [0, 1000, [0, 1], [1, 2], 0]})
     add_charter("unknown class", "there is none of this name", "out_of_range", charter={"war": rule})
-    add_charter("rule of four", "five numbers", "wrong_shape", charter={"recall": rule[:4]})
-    add_charter("rule of six", "five numbers", "wrong_shape", charter={"recall": [*rule, 0]})
+    add_charter("rule of four", "five items", "wrong_shape", charter={"recall": rule[:4]})
+    add_charter("rule of six", "five items", "wrong_shape", charter={"recall": [*rule, 0]})
     add_charter("rules as list", "a map", "wrong_shape", charter=[])
     add_charter("rule as text", "a list", "wrong_shape", charter={"recall": "soon"})
+    for name, about, verdict, share in (
+        ("two thirds", "a fraction", "ok", [2, 3]),
+        ("four sixths", "not in lowest terms", "out_of_range", [4, 6]),
+        ("basis points", "a fraction is a row", "wrong_shape", 6667),
+    ):
+        add_charter(f"threshold of {name}", about, verdict, charter={"recall": [*rule[:3], share, 0]})
     bounds = [
         (0, -1),
         (0, rule[0] + 1),
         (1, 999),
         (1, rule[1] + 1),
-        (2, -1),
-        (2, 10001),
-        (3, 4999),
-        (3, 10001),
+        (2, [-1, 2]),
+        (2, [3, 2]),
+        (2, [1, 0]),
+        (2, [1, 10001]),
+        (3, [4999, 10000]),
+        (3, [3, 2]),
         (4, -1),
         (4, rule[4] + 1),
     ]
     for index, value in bounds:
         changed = [*rule[:index], value, *rule[index + 1 :]]
-        add_charter(f"rule, number {index} is {value}", "beyond its bound", "out_of_range", charter={"recall": changed})
+        add_charter(f"rule, item {index} is {value}", "beyond its bound", "out_of_range", charter={"recall": changed})
     add_charter("policy with a list", "numbers and texts", "wrong_shape", policy={"a": []})
     add_charter("policy with true", "numbers and texts", "wrong_shape", policy={"a": True})
     add_charter("policy too high", "2^53", "out_of_range", policy={"a": 2**53 + 1})

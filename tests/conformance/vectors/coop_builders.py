@@ -40,7 +40,7 @@ def make_genesis_body(names: tuple[str, ...], **changes: Any) -> bytes:
         "time_ms": FOUNDED_MS,
         "nonce": make_bytes("charter", 16),
         "policy": {"fee_bp": 150, "currency": "EUR"},
-        "charter": {"ordinary": [0, 60_000, 5000, 5000, 0]},
+        "charter": {"ordinary": [0, 60_000, [1, 2], [1, 2], 0]},
         **changes,
     }
     return blocks.encode_genesis_body(**fields)

@@ -14,7 +14,7 @@ def make_question(
     method: str, options: int = 0, seats: int = 1, lots: list[int] | None = None, **more: Any
 ) -> dict[str, Any]:
     """Return a poll's question. Ties are broken in option order unless `tie_break_order` is given."""
-    fields = {"threshold_bp": 5000, "low": 0, "high": 0, **more}
+    fields = {"threshold": [1, 2], "low": 0, "high": 0, **more}
     tie_break_order = list(range(options)) if lots is None else lots
     return {"method": method, "options": options, "seats": seats, "tie_break_order": tie_break_order, **fields}
 
@@ -26,11 +26,13 @@ COUNT_CASES: list[tuple[str, str, dict[str, Any], BallotGroups]] = [
     (
         "three quarters",
         "a threshold above half is reached, not exceeded",
-        make_question("yes_no", threshold_bp=7500),
+        make_question("yes_no", threshold=[3, 4]),
         [(3, "yes"), (1, "no")],
     ),
-    ("two thirds of three", "6667 is not reached", make_question("yes_no", threshold_bp=6667), [(2, "yes"), (1, "no")]),
-    ("all", "10000 is reached", make_question("yes_no", threshold_bp=10000), [(2, "yes"), (1, "abstain")]),
+    ("two thirds of three", "2/3 is reached", make_question("yes_no", threshold=[2, 3]), [(2, "yes"), (1, "no")]),
+    ("66.67 % of three", "it exceeds 2/3", make_question("yes_no", threshold=[6667, 10000]), [(2, "yes"), (1, "no")]),
+    ("below two thirds", "5/8 is less", make_question("yes_no", threshold=[2, 3]), [(5, "yes"), (3, "no")]),
+    ("all", "1/1 is reached", make_question("yes_no", threshold=[1, 1]), [(2, "yes"), (1, "abstain")]),
     ("only abstentions", "they give no result", make_question("yes_no"), [(2, "abstain")]),
     ("only no", "nobody is for it", make_question("yes_no"), [(1, "no")]),
     (
@@ -147,8 +149,8 @@ INVALID_QUESTIONS: list[tuple[str, str, dict[str, Any]]] = [
     ("no seat", "at least one", make_question("ranked", 2, 0)),
     ("lot missing", "each option has one", make_question("ranked", 3, 1, [0, 1])),
     ("lot twice", "each option has one", make_question("ranked", 3, 1, [0, 1, 1])),
-    ("less than half", "a minority could pass it", make_question("yes_no", threshold_bp=4999)),
-    ("more than all", "it could never pass", make_question("yes_no", threshold_bp=10001)),
+    ("less than half", "a minority could pass it", make_question("yes_no", threshold=[4999, 10000])),
+    ("more than all", "it could never pass", make_question("yes_no", threshold=[10001, 10000])),
     ("low above high", "no number is left", make_question("number", low=2, high=1)),
 ]
 CHOICE_CASES: list[tuple[str, str, dict[str, Any], Any, bool]] = [

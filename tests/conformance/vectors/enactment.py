@@ -72,7 +72,7 @@ def build_enactment_vectors() -> list[Vector]:
         make_passed_poll(median, chosen=(170,)),
         fixture=moved,
     )
-    rule = [0, 1000, 0, 5000, 0]
+    rule = [0, 1000, [0, 1], [1, 2], 0]
     add_case("rule", "another for recalls", make_passed_poll({"kind": "set_rule", "decision": "recall", "rule": rule}))
     add_case(
         "spent",

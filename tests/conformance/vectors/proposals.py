@@ -230,14 +230,14 @@ def build_effect_vectors() -> list[Vector]:
     )
     add_case("by motion", "a median", "wrong_method", {"kind": "set_by_median", "name": "fee_bp"}, method="yes_no")
 
-    rule = [0, 1000, 10000, 10000, 0]
+    rule = [0, 1000, [1, 1], [1, 1], 0]
     add_case("of recall", "in the class of the charter", "ok", {"kind": "set_rule", "decision": "recall", "rule": rule})
     add_case("unknown class", "there is none", "out_of_range", {"kind": "set_rule", "decision": "war", "rule": rule})
     add_case(
         "beyond its bounds",
         "less than half",
         "out_of_range",
-        {"kind": "set_rule", "decision": "recall", "rule": [0, 1000, 0, 4999, 0]},
+        {"kind": "set_rule", "decision": "recall", "rule": [0, 1000, [0, 1], [4999, 10000], 0]},
     )
 
     add_case(

@@ -145,8 +145,7 @@ def build_tally_vectors() -> list[Vector]:
 def make_count_action(poll: PollState, votes: str, /, **changes: Any) -> dict[str, Any]:
     """Return the count action for a motion. `votes` has y, n, a or - (no ballot) for each voter."""
     yes, no, abstain = (votes.count(code) for code in "yna")
-    threshold = poll.rule.threshold_bp
-    is_passed = yes * 10_000 > (yes + no) * threshold or (threshold > 5_000 and yes * 10_000 == (yes + no) * threshold)
+    is_passed = yes > no and yes >= (yes + no) * poll.rule.threshold
     voted = "".join("0" if code == "-" else "1" for code in votes).ljust(8, "0")
     return {
         "kind": "count",

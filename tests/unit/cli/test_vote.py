@@ -131,6 +131,17 @@ def test_recall_from_one_of_several_offices(net: InMemoryCoop, members: dict[str
     assert not offices.get("chair")
 
 
+def test_two_of_three_votes_pass_a_suspension(net: InMemoryCoop, members: dict[str, NetworkCliRunner]) -> None:
+    anna, bert, carl, dora = members.values()
+    poll = open_poll(net, anna, "Suspend", "--suspend", dora.run_json("status")["member"], "--for", "1d")
+    assert "at least 2/3 of the yes and no votes" in bert.run_ok("vote", "show", poll)
+    assert bert.run_json("vote", "show", poll)["rule"]["threshold"] == [2, 3]
+    for member, choice in ((anna, "yes"), (bert, "yes"), (carl, "no")):
+        member.run_ok("vote", "cast", poll, choice)
+    advance_time(net)
+    assert anna.run_json("vote", "show", poll)["state"] == "enacted"
+
+
 def test_hidden_results_are_shown_after_closing(net: InMemoryCoop, members: dict[str, NetworkCliRunner]) -> None:
     anna, bert, *_ = members.values()
     poll = open_poll(net, anna, "Logo", "--option", "Tree", "--option", "Bridge", "--hidden")
@@ -209,8 +220,8 @@ def test_options_map_to_proposal_effects(members: dict[str, NetworkCliRunner]) -
     assert describe_effect("--set", "motto=Buy local") == "sets 'motto' to Buy local"
     assert describe_effect("--set", "criterion_local=Is it near?") == "requires members to be 'local': Is it near?"
     assert describe_effect("--spend", "500,00", "eur", "--to", "Garage") == "spends 500.00 EUR on Garage"
-    assert describe_effect("--rule", "recall", "--quorum", "33.33") == (
-        "changes the rule for 'recall' decisions: no discussion period; at least 1 second to vote; 33.33 % quorum; "
+    assert describe_effect("--rule", "recall", "--quorum", "1/3") == (
+        "changes the rule for 'recall' decisions: no discussion period; at least 1 second to vote; 1/3 quorum; "
         "more than half of the yes and no votes; takes effect immediately"
     )
 

@@ -106,7 +106,7 @@ def test_minutes_record_suspension_and_expulsion_by_name(four_members: InMemoryC
 
 def test_minutes_record_missed_quorum(four_members: InMemoryCoop) -> None:
     run_poll(
-        four_members, YES, effect={"kind": "set_rule", "decision": "ordinary", "rule": [0, 1_000, 7_500, 5_000, 0]}
+        four_members, YES, effect={"kind": "set_rule", "decision": "ordinary", "rule": [0, 1_000, [3, 4], [1, 2], 0]}
     )
     poll = open_poll(four_members, window_ms=20_000)
     cast_ballots(four_members, poll, anna="yes")

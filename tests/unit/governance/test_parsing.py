@@ -48,6 +48,24 @@ def test_invalid_percentage_is_rejected(text: str) -> None:
         governance_parsing.parse_percentage(text)
 
 
+@pytest.mark.parametrize(("text", "share"), [("2/3", "2/3"), (" 4 / 6 ", "2/3"), ("75%", "3/4"), ("67", "67/100")])
+def test_parse_share(text: str, share: str) -> None:
+    assert str(governance_parsing.parse_share(text)) == share
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        ("66.67", "Enter 2/3, or 6667/10000 if"),
+        ("33,3 %", "Enter 1/3, or 333/1000 if"),
+        *[(text, "not a valid fraction") for text in ("3/2", "0/0", "1/10001", "1/2/3")],
+    ],
+)
+def test_rounded_or_invalid_share_is_rejected(text: str, message: str) -> None:
+    with pytest.raises(InvalidInputError, match=message):
+        governance_parsing.parse_share(text)
+
+
 @pytest.mark.parametrize(
     ("name", "text", "value"),
     [

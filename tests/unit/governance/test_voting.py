@@ -131,9 +131,9 @@ def test_offline_node_reaches_same_tally_after_sync(five_members: InMemoryCoop) 
 def test_quorum_and_threshold_are_fixed_when_poll_opens(five_members: InMemoryCoop) -> None:
     yes = dict.fromkeys(FIVE, "yes")
     rule = {"kind": "set_rule", "decision": "ordinary"}
-    run_poll(five_members, yes, effect={**rule, "rule": [0, 1_000, 6_000, 6_667, 0]})
+    run_poll(five_members, yes, effect={**rule, "rule": [0, 1_000, [3, 5], [2, 3], 0]})
     strict = open_poll(five_members, window_ms=20_000)
-    run_poll(five_members, yes, effect={**rule, "rule": [0, 1_000, 0, 5_000, 0]})
+    run_poll(five_members, yes, effect={**rule, "rule": [0, 1_000, [0, 1], [1, 2], 0]})
     mild = open_poll(five_members, window_ms=9_000)
     for poll in (strict, mild):
         cast_ballots(five_members, poll, anna="yes", bert="yes", cora="no", dora="no", emil="yes")

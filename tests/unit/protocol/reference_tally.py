@@ -27,7 +27,7 @@ def tally(question: Json, choices: list[Any]) -> Json:
 def tally_yes_no(question: Json, ballots: list[str]) -> Any:
     yes, no = ballots.count("yes"), ballots.count("no")
     share = Fraction(yes, yes + no)
-    threshold = Fraction(question["threshold_bp"], 10_000)
+    threshold = Fraction(*question["threshold"])
     return (
         (share > threshold if threshold == Fraction(1, 2) else share >= threshold),
         [],

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterable, Sequence
 from dataclasses import asdict
+from fractions import Fraction
 from typing import Any
 
 from hypothesis import strategies as st
@@ -14,10 +15,10 @@ from coopnode.protocol.governance.tally import BallotChoice, CountResult, PollQu
 
 
 def make_question(
-    method: str, options: int = 0, seats: int = 1, lots: Sequence[int] | None = None, **overrides: int
+    method: str, options: int = 0, seats: int = 1, lots: Sequence[int] | None = None, **overrides: Any
 ) -> PollQuestion:
     """Return a question. The tie-break order defaults to the order of the options."""
-    fields = {"threshold_bp": 5000, "low": 0, "high": 10_000, **overrides}
+    fields: dict[str, Any] = {"threshold": Fraction(1, 2), "low": 0, "high": 10_000, **overrides}
     return PollQuestion(method, options, seats, tuple(range(options) if lots is None else lots), **fields)
 
 
@@ -32,7 +33,8 @@ VECTOR_KEYS = {"option_count": "options"}
 
 def to_vector_json(value: PollQuestion | CountResult) -> Any:
     """Return the JSON form used in the test vectors."""
-    return json.loads(json.dumps({VECTOR_KEYS.get(name, name): field for name, field in asdict(value).items()}))
+    fields = {VECTOR_KEYS.get(name, name): field for name, field in asdict(value).items()}
+    return json.loads(json.dumps(fields, default=Fraction.as_integer_ratio))
 
 
 METHOD_NAMES = list(tally.METHODS)
@@ -62,8 +64,6 @@ def vote_strategy(
     name = draw(st.sampled_from(names))
     options = draw(st.integers(1, 5)) if tally.METHODS[name].has_options else 0
     seats = draw(st.integers(1, options)) if tally.METHODS[name].has_seats else 1
-    threshold_bp = draw(st.sampled_from([5000, 6667, 7500, 10_000]))
-    question = make_question(
-        name, options, seats, draw(st.permutations(range(options))), threshold_bp=threshold_bp, high=9
-    )
+    threshold = draw(st.sampled_from([Fraction(1, 2), Fraction(2, 3), Fraction(3, 4), Fraction(1)]))
+    question = make_question(name, options, seats, draw(st.permutations(range(options))), threshold=threshold, high=9)
     return question, draw(st.lists(choice_strategy(question), max_size=max_ballots))

@@ -1,6 +1,6 @@
 """Voting methods: majority, median, approval, score, STAR and single transferable vote.
 
-Counting is deterministic, uses only integers and does not depend on ballot order. Eligibility is checked by the caller.
+Counting is deterministic, needs no floats and does not depend on ballot order. Eligibility is checked by the caller.
 Results must stay reproducible, so a changed rule needs a new method name. See protocol/spec/voting.md.
 """
 
@@ -64,7 +64,7 @@ def check_question(question: PollQuestion) -> None:
         )
     if sorted(question.tie_break_order) != list(range(question.option_count)):
         raise _out_of_range_error("the tie-break order must list each option once")
-    if question.method == "yes_no" and not majority.HALF_BP <= question.threshold_bp <= majority.BASIS_POINTS:
+    if question.method == "yes_no" and not majority.HALF <= question.threshold <= 1:
         raise _out_of_range_error("the threshold of a motion must be between 50% and 100%")
     if question.method == "number" and question.low > question.high:
         raise _out_of_range_error("the minimum must not exceed the maximum")

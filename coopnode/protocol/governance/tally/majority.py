@@ -1,12 +1,13 @@
 """Counting yes/no votes.
 
-If the threshold is 50 % (5000 basis points), the share of yes votes must exceed it. A higher threshold only has to be
+If the threshold is one half, the share of yes votes must exceed it. A higher threshold only has to be
 reached. The quorum is checked elsewhere. See protocol/spec/voting.md.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping
+from fractions import Fraction
 
 from coopnode.protocol.governance.tally.shared_types import (
     BallotChoice,
@@ -16,8 +17,7 @@ from coopnode.protocol.governance.tally.shared_types import (
 )
 
 YES, NO = "yes", "no"
-HALF_BP = 5_000
-BASIS_POINTS = 10_000
+HALF = Fraction(1, 2)
 
 
 def check_yes_no(question: PollQuestion, choice: BallotChoice) -> None:
@@ -29,7 +29,6 @@ def check_yes_no(question: PollQuestion, choice: BallotChoice) -> None:
 def count_yes_no(question: PollQuestion, ballots: Mapping[str, int]) -> MethodResult:
     """Compare the share of yes among yes and no votes with the threshold."""
     yes, no = ballots.get(YES, 0), ballots.get(NO, 0)
-    # Cross-multiply to avoid rounding.
-    actual, required = yes * BASIS_POINTS, (yes + no) * question.threshold_bp
-    passed = actual > required or (actual == required and question.threshold_bp > HALF_BP)
+    share = Fraction(yes, yes + no)
+    passed = share > HALF and share >= question.threshold
     return passed, (), (("votes", (), (), (yes, no)),)

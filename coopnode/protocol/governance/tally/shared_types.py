@@ -1,12 +1,13 @@
 """Types shared by all voting methods.
 
-Options are identified by their zero-based index in the proposal. All values are integers or strings, so results can be
+Options are identified by their zero-based index in the proposal. Results hold only integers and strings, so they can be
 encoded, signed and compared byte for byte. See protocol/spec/voting.md.
 """
 
 from __future__ import annotations
 
 from dataclasses import dataclass
+from fractions import Fraction
 
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 
@@ -36,8 +37,8 @@ class PollQuestion:
     """Number of winners; 1 for most methods."""
     tie_break_order: tuple[int, ...]
     """All option indexes in an order published in advance. The earlier option wins a remaining tie."""
-    threshold_bp: int
-    """For yes_no: required share of yes among yes and no. 5000 must be exceeded; higher values reached."""
+    threshold: Fraction
+    """For yes_no: required share of yes among yes and no. One half must be exceeded; higher shares reached."""
     low: int
     """For number: the lowest allowed value."""
     high: int

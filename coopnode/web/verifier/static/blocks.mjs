@@ -21,22 +21,32 @@ export const SIGNED_BYTES = binary(65, 64 + MAX_STATEMENT_BYTES);
 const DAY_MS = 86400000;
 // notice, window, quorum, threshold, timelock (10.7)
 const DEFAULT_POLL_RULES = {
-  admission: [3 * DAY_MS, 7 * DAY_MS, 2500, 6667, 0],
-  appeal: [3 * DAY_MS, 11 * DAY_MS, 2500, 5000, 0],
-  charter: [14 * DAY_MS, 7 * DAY_MS, 5000, 7500, 14 * DAY_MS],
-  election: [14 * DAY_MS, 7 * DAY_MS, 2500, 5000, 0],
-  expulsion: [21 * DAY_MS, 7 * DAY_MS, 5000, 7500, 30 * DAY_MS],
-  number: [7 * DAY_MS, 7 * DAY_MS, 3333, 5000, 7 * DAY_MS],
-  ordinary: [3 * DAY_MS, 7 * DAY_MS, 2500, 5000, 0],
-  recall: [7 * DAY_MS, 7 * DAY_MS, 5000, 5000, 0],
-  spending: [3 * DAY_MS, 7 * DAY_MS, 3333, 5000, 3 * DAY_MS],
-  suspension: [2 * DAY_MS, 5 * DAY_MS, 5000, 6667, 0],
+  admission: [3 * DAY_MS, 7 * DAY_MS, [1, 4], [2, 3], 0],
+  appeal: [3 * DAY_MS, 11 * DAY_MS, [1, 4], [1, 2], 0],
+  charter: [14 * DAY_MS, 7 * DAY_MS, [1, 2], [3, 4], 14 * DAY_MS],
+  election: [14 * DAY_MS, 7 * DAY_MS, [1, 4], [1, 2], 0],
+  expulsion: [21 * DAY_MS, 7 * DAY_MS, [1, 2], [3, 4], 30 * DAY_MS],
+  number: [7 * DAY_MS, 7 * DAY_MS, [1, 3], [1, 2], 7 * DAY_MS],
+  ordinary: [3 * DAY_MS, 7 * DAY_MS, [1, 4], [1, 2], 0],
+  recall: [7 * DAY_MS, 7 * DAY_MS, [1, 2], [1, 2], 0],
+  spending: [3 * DAY_MS, 7 * DAY_MS, [1, 3], [1, 2], 3 * DAY_MS],
+  suspension: [2 * DAY_MS, 5 * DAY_MS, [1, 2], [2, 3], 0],
 };
+const greatestCommonDivisor = (a, b) => (b === 0 ? a : greatestCommonDivisor(b, a % b));
+
+/** Validate [numerator, denominator] in lowest terms, with a value from the given minimum to 1. */
+const fraction = (minNumerator, minDenominator) => (value) => {
+  const [numerator, denominator] = tupleOf(integer(0, 10000), integer(1, 10000))(value);
+  ensure(greatestCommonDivisor(numerator, denominator) === 1, "out_of_range");
+  ensure(minNumerator * denominator <= numerator * minDenominator && numerator <= denominator, "out_of_range");
+  return value;
+};
+
 const POLL_RULE_ROW = tupleOf(
   integer(0, 90 * DAY_MS),
   integer(1000, 90 * DAY_MS),
-  integer(0, 10000),
-  integer(5000, 10000),
+  fraction(0, 1),
+  fraction(1, 2),
   integer(0, 366 * DAY_MS),
 );
 

@@ -64,7 +64,9 @@ def get_parameter_versions(net: InMemoryCoop, value: str) -> set[tuple[object, i
 
 
 def test_median_fee_takes_effect_everywhere_after_timelock(five_members: InMemoryCoop) -> None:
-    run_poll(five_members, YES, effect={"kind": "set_rule", "decision": "number", "rule": [0, 1_000, 0, 5_000, 10_000]})
+    run_poll(
+        five_members, YES, effect={"kind": "set_rule", "decision": "number", "rule": [0, 1_000, [0, 1], [1, 2], 10_000]}
+    )
     fees = dict(zip(FIVE, (10, 80, 50, 100, 40), strict=True))
     poll = run_poll(five_members, fees, method="number", effect={"kind": "set_by_median", "name": "fee_bp"})
     assert get_poll(five_members, poll)["state"] == "passed"
@@ -129,7 +131,9 @@ def test_node_with_old_key_halts(five_members: InMemoryCoop) -> None:
 
 def test_successful_appeal_voids_pending_expulsion(five_members: InMemoryCoop) -> None:
     run_poll(
-        five_members, YES, effect={"kind": "set_rule", "decision": "expulsion", "rule": [0, 1_000, 0, 7_500, 20_000]}
+        five_members,
+        YES,
+        effect={"kind": "set_rule", "decision": "expulsion", "rule": [0, 1_000, [0, 1], [3, 4], 20_000]},
     )
     emil = five_members["emil"]
     others = {name: "yes" for name in FIVE if name != "emil"}
@@ -150,7 +154,9 @@ def test_successful_appeal_voids_pending_expulsion(five_members: InMemoryCoop) -
 
 def test_expulsion_follows_failed_appeal_and_can_be_reversed(five_members: InMemoryCoop) -> None:
     run_poll(
-        five_members, YES, effect={"kind": "set_rule", "decision": "expulsion", "rule": [0, 1_000, 0, 7_500, 20_000]}
+        five_members,
+        YES,
+        effect={"kind": "set_rule", "decision": "expulsion", "rule": [0, 1_000, [0, 1], [3, 4], 20_000]},
     )
     emil = five_members["emil"].member_id.hex()
     others = {name: "yes" for name in FIVE if name != "emil"}

@@ -62,7 +62,7 @@ def test_node_offline_during_tally_converges(five_members: InMemoryCoop) -> None
 
 
 def test_passed_poll_looks_the_same_without_its_ballots(five_members: InMemoryCoop) -> None:
-    rule = {"kind": "set_rule", "decision": "ordinary", "rule": [0, 1_000, 0, 5_000, HOUR_MS]}
+    rule = {"kind": "set_rule", "decision": "ordinary", "rule": [0, 1_000, [0, 1], [1, 2], HOUR_MS]}
     run_poll(five_members, YES, effect=rule)
     five_members.offline = {"emil"}
     poll = run_poll(five_members, {"anna": "yes", "bert": "no", "cora": "yes"})

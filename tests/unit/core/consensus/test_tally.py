@@ -144,7 +144,7 @@ def test_conflicting_ballots_with_same_revision_are_not_counted(five_members: In
 
 
 def test_ballot_deferred_during_tally_counts_if_poll_reopens(five_members: InMemoryCoop) -> None:
-    rule = {"kind": "set_rule", "decision": "ordinary", "rule": [0, 1_000, 6_000, 5_000, 0]}
+    rule = {"kind": "set_rule", "decision": "ordinary", "rule": [0, 1_000, [3, 5], [1, 2], 0]}
     run_poll(five_members, YES, effect=rule)
     poll = open_poll(five_members)
     cast_ballots(five_members, poll, anna="yes", bert="yes")
@@ -163,7 +163,7 @@ def test_ballot_deferred_during_tally_counts_if_poll_reopens(five_members: InMem
 
 def test_poll_ends_after_missing_quorum_twice(five_members: InMemoryCoop) -> None:
     run_poll(
-        five_members, YES, effect={"kind": "set_rule", "decision": "ordinary", "rule": [0, 1_000, 6_000, 5_000, 0]}
+        five_members, YES, effect={"kind": "set_rule", "decision": "ordinary", "rule": [0, 1_000, [3, 5], [1, 2], 0]}
     )
     poll = open_poll(five_members)
     cast_ballots(five_members, poll, anna="yes")

@@ -53,7 +53,7 @@ def test_action_sees_effects_of_earlier_actions() -> None:
     harness.advance_clock(days=14)
     with raises_rejection(RejectionReason.BAD_ACTION):
         harness.commit_block(harness.make_admit_action(make_member(50)))  # Admission now requires a vote.
-    harness = make_coop(2, {"charter": [0, 1_000, 0, 5_000, 0]}, poll_extension_ms=0)
+    harness = make_coop(2, {"charter": [0, 1_000, [0, 1], [1, 2], 0]}, poll_extension_ms=0)
     poll = harness.open_poll("set_parameter", name="admission", value="vote")
     harness.now_ms = poll.closes_at_ms
     count, admission = (

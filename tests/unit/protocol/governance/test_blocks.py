@@ -82,7 +82,7 @@ FOUNDERS = make_genesis_fields()["founders"]
         ({"v": "1"}, RejectionReason.WRONG_SHAPE),
         ({"kind": "charter"}, RejectionReason.OUT_OF_RANGE),
         ({"charter": []}, RejectionReason.WRONG_SHAPE),
-        ({"charter": {"lottery": [0, 1_000, 0, 5_000, 0]}}, RejectionReason.OUT_OF_RANGE),
+        ({"charter": {"lottery": [0, 1_000, [0, 1], [1, 2], 0]}}, RejectionReason.OUT_OF_RANGE),
         ({"founders": FOUNDERS[::-1]}, RejectionReason.NOT_CANONICAL),
         ({"founders": [FOUNDERS[0], *FOUNDERS]}, RejectionReason.NOT_CANONICAL),
         ({"founders": FOUNDERS[:2]}, RejectionReason.BAD_SIGNATURE),

@@ -35,8 +35,12 @@ def test_specification_lists_every_effect() -> None:
         ("set_parameter", {"name": "fee_bp", "value": 200, "method": "number"}, RejectionReason.WRONG_METHOD),
         ("set_by_median", {"name": "fee_bp"}, RejectionReason.WRONG_METHOD),
         ("set_by_median", {"name": "motto", "method": "number"}, RejectionReason.OUT_OF_RANGE),
-        ("set_rule", {"decision": "lottery", "rule": [0, 1_000, 0, 5_000, 0]}, RejectionReason.OUT_OF_RANGE),
-        ("set_rule", {"decision": "expulsion", "rule": [0, 1_000, 0, 4_999, 0]}, RejectionReason.OUT_OF_RANGE),
+        ("set_rule", {"decision": "lottery", "rule": [0, 1_000, [0, 1], [1, 2], 0]}, RejectionReason.OUT_OF_RANGE),
+        (
+            "set_rule",
+            {"decision": "expulsion", "rule": [0, 1_000, [0, 1], [4999, 10000], 0]},
+            RejectionReason.OUT_OF_RANGE,
+        ),
         ("spend", {"amount_minor": 0, "currency": "EUR", "to": "a roof"}, RejectionReason.OUT_OF_RANGE),
         ("suspend", {"member": bytes(20), "for_ms": 181 * DAY_MS}, RejectionReason.OUT_OF_RANGE),
     ],
@@ -135,9 +139,9 @@ def test_number_of_policy_parameters_is_limited() -> None:
 def test_new_rule_applies_only_to_later_polls() -> None:
     harness = make_coop(4)
     running = harness.open_poll()
-    harness.enact("set_rule", decision="ordinary", rule=[DAY_MS, 2 * DAY_MS, 5_000, 6_000, 0])
+    harness.enact("set_rule", decision="ordinary", rule=[DAY_MS, 2 * DAY_MS, [1, 2], [3, 5], 0])
     assert harness.state.polls[running.poll_id].rule == DEFAULT_RULES["ordinary"]
-    assert harness.open_poll().rule.to_row() == [DAY_MS, 2 * DAY_MS, 5_000, 6_000, 0]
+    assert harness.open_poll().rule.to_row() == [DAY_MS, 2 * DAY_MS, [1, 2], [3, 5], 0]
 
 
 # Offices

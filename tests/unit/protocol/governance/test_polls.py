@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import replace
+from fractions import Fraction
 from typing import Any
 
 import pytest
@@ -29,19 +30,20 @@ SAMPLE_COOP = make_coop(7)
 MOTION = SAMPLE_COOP.open_poll()
 VOTERS = [SAMPLE_COOP.get_member(voter_id) for voter_id in MOTION.voters]
 STRANGER = make_member(99)
+Share = Fraction | int | str
 
 
-def with_rule(quorum_bp: int = 0, threshold_bp: int = 5000, poll: PollState = MOTION) -> PollState:
-    return replace(poll, rule=replace(poll.rule, quorum_bp=quorum_bp, threshold_bp=threshold_bp))
+def with_rule(quorum: Share = 0, threshold: Share = "1/2", poll: PollState = MOTION) -> PollState:
+    return replace(poll, rule=replace(poll.rule, quorum=Fraction(quorum), threshold=Fraction(threshold)))
 
 
 def make_ballot(by: MemberSigner, choice: Any, on: PollState = MOTION, **overrides: Any) -> SignedStatement:
     return SAMPLE_COOP.make_ballot(on, by, choice, **{"revision": 1, **overrides})
 
 
-def tally_motion(notation: str, quorum_bp: int = 0, threshold_bp: int = 5000) -> PollTally:
+def tally_motion(notation: str, quorum: Share = 0, threshold: Share = "1/2") -> PollTally:
     """Tally one character per voter, in order: y, n, a (abstain) or - (no ballot)."""
-    return polls.tally_ballots(with_rule(quorum_bp, threshold_bp), SAMPLE_COOP.make_ballots(MOTION, notation))
+    return polls.tally_ballots(with_rule(quorum, threshold), SAMPLE_COOP.make_ballots(MOTION, notation))
 
 
 def get_yes_no_counts(tally: PollTally) -> tuple[int, ...]:
@@ -64,40 +66,41 @@ def test_each_choice_is_counted() -> None:
 
 
 @pytest.mark.parametrize(
-    ("notation", "quorum_bp", "threshold_bp", "passed"),
+    ("notation", "quorum", "threshold", "passed"),
     [
-        ("", 0, 5000, False),
-        ("y", 0, 5000, True),
-        ("n", 0, 5000, False),
-        ("aaaaaaa", 0, 5000, False),
+        ("", "0", "1/2", False),
+        ("y", "0", "1/2", True),
+        ("n", "0", "1/2", False),
+        ("aaaaaaa", "0", "1/2", False),
         # A tie fails.
-        ("yn", 0, 5000, False),
-        ("yyn", 0, 5000, True),
+        ("yn", "0", "1/2", False),
+        ("yyn", "0", "1/2", True),
         # Abstentions count only toward the quorum.
-        ("yaaa", 5000, 5000, True),
+        ("yaaa", "1/2", "1/2", True),
         # Half of seven rounds up to four.
-        ("yyy", 5000, 5000, False),
-        ("yyyy", 5000, 5000, True),
-        # One seventh is 1428.57 basis points, so 1428 needs one voter and 1429 needs two.
-        ("y", 1428, 5000, True),
-        ("y", 1429, 5000, False),
-        ("ya", 1429, 5000, True),
-        ("yyyyyy", 10_000, 5000, False),
-        ("yyyyyyn", 10_000, 5000, True),
+        ("yyy", "1/2", "1/2", False),
+        ("yyyy", "1/2", "1/2", True),
+        # One seventh needs one voter, and anything more needs two.
+        ("y", "1/7", "1/2", True),
+        ("y", "1429/10000", "1/2", False),
+        ("ya", "1429/10000", "1/2", True),
+        ("yyyyyy", "1", "1/2", False),
+        ("yyyyyyn", "1", "1/2", True),
         # A threshold above one half only has to be reached, not exceeded.
-        ("yyn", 0, 6667, False),
-        ("yyyn", 0, 7500, True),
+        ("yyn", 0, "2/3", True),
+        ("yyn", 0, "6667/10000", False),
+        ("yyyn", "0", "3/4", True),
     ],
 )
-def test_motion_passes_with_quorum_and_threshold(
-    notation: str, quorum_bp: int, threshold_bp: int, passed: bool
-) -> None:
-    assert tally_motion(notation, quorum_bp, threshold_bp).is_passed is passed
+def test_motion_passes_with_quorum_and_threshold(notation: str, quorum: Share, threshold: Share, passed: bool) -> None:
+    assert tally_motion(notation, quorum, threshold).is_passed is passed
 
 
-@pytest.mark.parametrize(("quorum_bp", "voters"), [(0, 1), (1, 1), (1428, 1), (1429, 2), (5000, 4), (10_000, 7)])
-def test_quorum_rounds_up_and_is_at_least_one(quorum_bp: int, voters: int) -> None:
-    assert tally_motion("", quorum_bp).quorum == voters
+@pytest.mark.parametrize(
+    ("quorum", "voters"), [(0, 1), ("1/10000", 1), ("1/7", 1), ("1429/10000", 2), ("1/2", 4), (1, 7)]
+)
+def test_quorum_rounds_up_and_is_at_least_one(quorum: Share, voters: int) -> None:
+    assert tally_motion("", quorum).quorum == voters
 
 
 def test_poll_without_voters_never_reaches_quorum() -> None:
@@ -150,10 +153,10 @@ def test_tally_is_independent_of_arrival_order(order: list[SignedStatement]) -> 
 
 
 @FAST_SETTINGS
-@given(st.text(alphabet="yna-", max_size=7), st.integers(0, 10_000), st.integers(5000, 10_000))
-def test_changing_no_to_yes_never_defeats_a_motion(notation: str, quorum_bp: int, threshold_bp: int) -> None:
-    before = tally_motion(notation, quorum_bp, threshold_bp)
-    after = tally_motion(notation.replace("n", "y", 1), quorum_bp, threshold_bp)
+@given(st.text(alphabet="yna-", max_size=7), st.fractions(0, 1), st.fractions(Fraction(1, 2), 1))
+def test_changing_no_to_yes_never_defeats_a_motion(notation: str, quorum: Share, threshold: Share) -> None:
+    before = tally_motion(notation, quorum, threshold)
+    after = tally_motion(notation.replace("n", "y", 1), quorum, threshold)
     assert after.is_passed or not before.is_passed
     assert before.count.voters == after.count.voters == len(notation.replace("-", ""))
 
@@ -231,7 +234,7 @@ def test_every_real_tally_passes_validation(case: Any, drawn: st.DataObject) -> 
 # Outcomes
 
 EARLY_MS, CLOSES_MS = MOTION.closes_at_ms - MOTION.extension_ms, MOTION.closes_at_ms
-QUORATE = with_rule(2_500)  # Two of seven.
+QUORATE = with_rule("1/4")  # Two of seven.
 
 
 def apply_count(

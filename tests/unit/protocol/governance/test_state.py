@@ -8,6 +8,7 @@ import subprocess
 import sys
 from collections.abc import Mapping
 from dataclasses import fields, is_dataclass, replace
+from fractions import Fraction
 from functools import cache
 from pathlib import Path
 from typing import Any
@@ -183,6 +184,8 @@ def make_different_value(value: Any) -> Any:
             return value[1:] if value else (1,)
         case None:
             return 1
+        case Fraction():
+            return (value + 1) / 2
         case VotingRule():
             return replace(value, notice_ms=value.notice_ms + 1)
     raise AssertionError(value)

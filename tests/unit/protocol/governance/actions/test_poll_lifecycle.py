@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
+from fractions import Fraction
 from typing import Any
 
 import pytest
@@ -51,11 +52,11 @@ def test_open_poll_is_unaffected_by_later_rule_changes() -> None:
     harness = make_coop(3)
     poll = harness.open_poll()
     harness.admit(make_member(50))
-    harness.enact("set_rule", decision="ordinary", rule=[0, 1_000, 10_000, 10_000, 0])
+    harness.enact("set_rule", decision="ordinary", rule=[0, 1_000, [1, 1], [1, 1], 0])
     harness.enact("set_parameter", name="poll_extension_ms", value=0)
     old, new = harness.state.polls[poll.poll_id], harness.open_poll()
     assert replace(old, count_index=0, last_count=None) == poll
-    assert (new.rule.quorum_bp, new.extension_ms, len(new.voters)) == (10_000, 0, 4)
+    assert (new.rule.quorum, new.extension_ms, len(new.voters)) == (Fraction(1), 0, 4)
 
 
 def test_voting_window_is_clamped_to_charter_minimum_and_90_days() -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from fractions import Fraction
 from typing import Any
 
 import pytest
@@ -14,33 +15,36 @@ from coopnode.protocol.governance.tally import BallotChoice
 from tests.unit.protocol.builders import FAST_SETTINGS, raises_rejection
 from tests.unit.protocol.tally_strategies import expand_ballots, make_question
 
+HALF = Fraction(1, 2)
 NUMBERS = st.integers(0, 12)
-THRESHOLDS = st.integers(5000, 10_000)
+THRESHOLDS = st.fractions(HALF, 1, max_denominator=10_000)
 
 
-def is_passed(yes: int, no: int, threshold_bp: int = 5000, abstain: int = 0) -> bool:
+def is_passed(yes: int, no: int, threshold: Fraction = HALF, abstain: int = 0) -> bool:
     ballots: list[BallotChoice] = expand_ballots([(yes, "yes"), (no, "no"), (abstain, "abstain")])
-    return tally.count_choices(make_question("yes_no", threshold_bp=threshold_bp), ballots).passed
+    return tally.count_choices(make_question("yes_no", threshold=threshold), ballots).passed
 
 
 @pytest.mark.parametrize(
-    ("yes", "no", "threshold_bp", "expected"),
+    ("yes", "no", "threshold", "expected"),
     [
-        (3, 2, 5000, True),
-        (2, 2, 5000, False),  # A tie is not a majority.
-        (1, 0, 5000, True),
-        (0, 1, 5000, False),
-        (3, 1, 7500, True),  # Exactly three quarters.
-        (2, 1, 7500, False),
-        (2, 1, 6667, False),  # 6667 is slightly more than two thirds.
-        (2, 1, 6666, True),  # 6666 is slightly less than two thirds.
-        (5001, 4999, 5001, True),
-        (5, 0, 10_000, True),
-        (99, 1, 10_000, False),
+        (3, 2, Fraction(1, 2), True),
+        (2, 2, Fraction(1, 2), False),  # A tie is not a majority.
+        (1, 0, Fraction(1, 2), True),
+        (0, 1, Fraction(1, 2), False),
+        (3, 1, Fraction(3, 4), True),  # Exactly three quarters.
+        (2, 1, Fraction(3, 4), False),
+        (2, 1, Fraction(2, 3), True),  # Exactly two thirds.
+        (1_999, 1_000, Fraction(2, 3), False),
+        (2, 1, Fraction(6_667, 10_000), False),  # Slightly more than two thirds.
+        (2, 1, Fraction(6_666, 10_000), True),
+        (5001, 4999, Fraction(5001, 10000), True),
+        (5, 0, Fraction(1), True),
+        (99, 1, Fraction(1), False),
     ],
 )
-def test_motion_must_reach_threshold(yes: int, no: int, threshold_bp: int, expected: bool) -> None:
-    assert is_passed(yes, no, threshold_bp) is expected
+def test_motion_must_reach_threshold(yes: int, no: int, threshold: Fraction, expected: bool) -> None:
+    assert is_passed(yes, no, threshold) is expected
 
 
 def test_round_reports_yes_and_no_counts() -> None:
@@ -51,11 +55,11 @@ def test_round_reports_yes_and_no_counts() -> None:
 
 @given(NUMBERS, NUMBERS, NUMBERS, THRESHOLDS)
 @FAST_SETTINGS
-def test_result_is_monotonic_and_ignores_abstentions(yes: int, no: int, abstain: int, threshold_bp: int) -> None:
-    before = is_passed(yes, no, threshold_bp)
-    assert is_passed(yes + 1, no, threshold_bp) >= before
-    assert is_passed(yes, no + 1, threshold_bp) <= before
-    assert is_passed(yes, no, threshold_bp, abstain) == before
+def test_result_is_monotonic_and_ignores_abstentions(yes: int, no: int, abstain: int, threshold: Fraction) -> None:
+    before = is_passed(yes, no, threshold)
+    assert is_passed(yes + 1, no, threshold) >= before
+    assert is_passed(yes, no + 1, threshold) <= before
+    assert is_passed(yes, no, threshold, abstain) == before
 
 
 @pytest.mark.parametrize("choice", ["Yes", "", "maybe", 1, True, None, ["yes"], []])

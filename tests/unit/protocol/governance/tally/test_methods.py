@@ -6,6 +6,7 @@ import os
 import subprocess
 import sys
 from dataclasses import replace
+from fractions import Fraction
 from pathlib import Path
 from typing import Any
 
@@ -74,7 +75,7 @@ def test_invalid_ballot_is_rejected() -> None:
         make_question("approval", 1),
         make_question("ranked", MAX_OPTIONS, MAX_OPTIONS),
         make_question("star", 2, lots=[1, 0]),
-        make_question("yes_no", threshold_bp=10_000),
+        make_question("yes_no", threshold=Fraction(1)),
         make_question("number", low=-5, high=-5),
     ],
 )
@@ -98,8 +99,8 @@ def test_valid_question_is_accepted(question: PollQuestion) -> None:
         make_question("ranked", 3, lots=[0, 1, 1]),
         make_question("ranked", 3, lots=[1, 2, 3]),
         replace(make_question("yes_no"), tie_break_order=(0,)),
-        make_question("yes_no", threshold_bp=4999),
-        make_question("yes_no", threshold_bp=10_001),
+        make_question("yes_no", threshold=Fraction(4999, 10000)),
+        make_question("yes_no", threshold=Fraction(10001, 10000)),
         make_question("number", low=2, high=1),
     ],
 )
