@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from fractions import Fraction
 from functools import reduce
 from typing import Any
@@ -138,7 +138,26 @@ def format_policy_value(name: str, value: PolicyValue) -> str:
 
 
 def serialize_rule(rule: VotingRule, *, is_yes_no: bool = True) -> VotingRuleSchema:
-    """Return a voting rule with its description, which names the required majority only for a yes/no vote."""
+    """Return one of the charter's voting rules. Its description names the majority only for a yes/no vote."""
+    window = _("at least {duration} to vote", duration=format_duration(rule.window_ms))
+    # Even with a quorum of 0, a poll needs one ballot; see `VotingRule.count_quorum`.
+    quorum = _("{share} quorum", share=format_share(rule.quorum)) if rule.quorum else _format_quorum(1)
+    return _serialize_rule(rule, window, quorum, is_yes_no=is_yes_no)
+
+
+def serialize_poll_rule(rule: VotingRule, proposal: Mapping[str, Any], eligible_count: int) -> VotingRuleSchema:
+    """Return a voting rule as it applies to one proposal: with its actual voting period and its quorum in ballots."""
+    rule = replace(rule, window_ms=rule.get_window_ms(proposal["window_ms"]))
+    window = _("{duration} to vote", duration=format_duration(rule.window_ms))
+    quorum = _format_quorum(rule.count_quorum(eligible_count))
+    return _serialize_rule(rule, window, quorum, is_yes_no=proposal["method"] == "yes_no")
+
+
+def _format_quorum(ballot_count: int) -> str:
+    return ngettext("quorum of {number} ballot", "quorum of {number} ballots", ballot_count)
+
+
+def _serialize_rule(rule: VotingRule, window: str, quorum: str, *, is_yes_no: bool) -> VotingRuleSchema:
     threshold = (
         _("more than half of the yes and no votes")
         if rule.threshold == HALF
@@ -148,9 +167,8 @@ def serialize_rule(rule: VotingRule, *, is_yes_no: bool = True) -> VotingRuleSch
         _("{duration} for discussion", duration=format_duration(rule.notice_ms))
         if rule.notice_ms
         else _("no discussion period"),
-        _("at least {duration} to vote", duration=format_duration(rule.window_ms)),
-        # Even with a quorum of 0 %, a poll needs one ballot; see `PollState.quorum`.
-        _("{share} quorum", share=format_share(rule.quorum)) if rule.quorum else _("quorum of 1 ballot"),
+        window,
+        quorum,
         *([threshold] if is_yes_no else []),
         _("takes effect after {duration}", duration=format_duration(rule.timelock_ms))
         if rule.timelock_ms

@@ -7,6 +7,7 @@ InvalidInputError; for example, a bare `2` for the fee could mean 2% or 0.02%.
 from __future__ import annotations
 
 import re
+import unicodedata
 from collections.abc import Mapping, Sequence
 from fractions import Fraction
 from typing import Any
@@ -34,8 +35,8 @@ BallotChoice = str | int | list[int]
 
 def parse_duration(text: str) -> int:
     """Parse "20s", "10m", "12h", "7d", "2w", "1y" or "0" into milliseconds."""
-    cleaned = re.sub(r"\s", "", text).lower()
-    match = re.fullmatch(r"([0-9]{1,9})(s|m|h|d|w|y)(?:ec|in|ours?|ays?|eeks?|ears?)?", cleaned)
+    cleaned = text.strip().lower()
+    match = re.fullmatch(r"([0-9]{1,9})\s*(s|m|h|d|w|y)(?:ec|in|ours?|ays?|eeks?|ears?)?", cleaned)
     duration_ms = 0 if cleaned == "0" else -1 if match is None else int(match[1]) * _UNITS_MS[match[2]]
     if not 0 <= duration_ms <= MAX_DURATION_MS:
         raise InvalidInputError(
@@ -136,15 +137,21 @@ def parse_choice(text: str, method: str, options: Sequence[str], name: str = "")
     return chosen if method == "ranked" else sorted(chosen)
 
 
+def normalize_option(text: str) -> str:
+    """Return an option's text without differences in case, spacing, Unicode form and invisible characters."""
+    visible = "".join(char for char in unicodedata.normalize("NFKC", text) if unicodedata.category(char) != "Cf")
+    return " ".join(visible.casefold().split())
+
+
 def parse_option(text: str, options: Sequence[str]) -> int:
     """Return the 0-based index of the option that `text` identifies."""
-    query = text.strip().casefold()
-    exact = [index for index, label in enumerate(options) if label.casefold() == query]
+    query, names = normalize_option(text), [normalize_option(label) for label in options]
+    exact = [index for index, name in enumerate(names) if name == query]
     if len(exact) == 1:
         return exact[0]
     if query.isdecimal() and 1 <= int(query) <= len(options):
         return int(query) - 1
-    prefix_matches = [index for index, label in enumerate(options) if query and label.casefold().startswith(query)]
+    prefix_matches = [index for index, name in enumerate(names) if query and name.startswith(query)]
     if len(prefix_matches) == 1:
         return prefix_matches[0]
     listing = ", ".join(f"{number} {label}" for number, label in enumerate(options, 1))

@@ -16,7 +16,7 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
-from coopnode.governance import labels, parsing
+from coopnode.governance import parsing, proposal_checks
 from coopnode.governance.rpc_schemas import CreateProposal, ElectEffect, MedianEffect, ProposalEffect
 from coopnode.governance.service import ProposalDraft
 from coopnode.protocol.governance import effects, parameters, statements
@@ -75,13 +75,18 @@ def get_pending_applications(tx: Transaction) -> list[SignedStatement]:
 def build_draft(tx: Transaction, context: NodeContext, request: CreateProposal) -> ProposalDraft:
     """Return the proposal to sign, deriving omitted fields from what it proposes. Raises NodeError."""
     effect = _build_effect(tx, context, request.effect)
+    proposal_checks.check_effect(context.require_membership().roster, effect)
     method, options, seats = request.method, request.options, request.seats
     if isinstance(request.effect, ElectEffect):
+        if options:
+            raise InvalidInputError("Options cannot be used in an election: the candidates are the options.")
         names = MemberNames(CatalogReader(tx, context), context.require_membership().roster)
         options = tuple(_truncate_option(names.get_name(candidate)) for candidate in effect["candidates"])
         method, seats = method or "ranked", seats or _default_seats(context, effect)
     if not method:
         method = effects.MEDIAN if isinstance(request.effect, MedianEffect) else "approval" if options else "yes_no"
+    if method not in (effects.MOTION, effects.MEDIAN):
+        proposal_checks.check_options(method, request.options)
     return ProposalDraft(
         title=request.title,
         text=request.text,
@@ -111,10 +116,9 @@ def _build_effect(tx: Transaction, context: NodeContext, requested: ProposalEffe
             effect["poll"] = _find_own_expulsion(context) if "poll" not in effect else bytes.fromhex(effect["poll"])
         if effect["kind"] in ("set_parameter", "set_by_median"):
             effect["name"] = resolve_parameter_name(context, effect["name"])
+            proposal_checks.check_parameter_name(context.require_membership().roster, effect["name"])
         if effect["kind"] == "set_parameter" and isinstance(effect["value"], str):
             effect["value"] = _parse_parameter_value(effect["name"], effect["value"])
-        if effect["kind"] == "set_parameter":
-            _check_parameter_range(context, effect["name"], effect["value"])
         if effect["kind"] == "recall" and "office" not in effect:
             effect["office"] = _find_sole_office(context, effect["member"])
         if effect["kind"] == "set_rule" and isinstance(effect["rule"], dict):
@@ -212,23 +216,6 @@ def _parse_parameter_value(name: str, text: str) -> int | str:
     if name.startswith(CRITERION_PREFIX) or (parameter is not None and parameter.choices):
         return text
     return parsing.parse_policy_value(name, text)
-
-
-def _check_parameter_range(context: NodeContext, name: str, value: int | str) -> None:
-    """Raise InvalidInputError if a policy parameter's new value is outside the range that one decision may set."""
-    parameter = PARAMETERS.get(name)
-    if parameter is None or not isinstance(parameter.default, int) or not isinstance(value, int):
-        return
-    low, high = parameters.get_allowed_range(context.require_membership().roster.policy, name)
-    if not low <= value <= high:
-        requested, minimum, maximum = (labels.format_policy_value(name, number) for number in (value, low, high))
-        raise InvalidInputError(
-            "{requested} is out of range: one decision can set {name} to between {minimum} and {maximum}.",
-            requested=requested,
-            name=labels.get_parameter_label(name),
-            minimum=minimum,
-            maximum=maximum,
-        )
 
 
 def _resolve_candidate(tx: Transaction, context: NodeContext, text: str) -> bytes:

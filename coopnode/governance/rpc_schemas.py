@@ -180,8 +180,8 @@ class CreateProposal(RpcRequest[ProposalView], tag="vote.propose"):
     method: str = ""
     options: tuple[str, ...] = ()
     seats: int = 0
-    window_ms: int = 0
-    """The voting period, if longer than the rule requires."""
+    window_ms: int | None = None
+    """The voting period, from the rule's minimum (the default) to 90 days."""
     hidden: bool = False
     """Whether results stay hidden until the poll closes."""
     review_ms: int = 0

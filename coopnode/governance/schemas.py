@@ -163,7 +163,8 @@ class ProposalDetailSchema(ProposalSchema, frozen=True, kw_only=True):
     text: str
     options: tuple[str, ...]
     seats: int
-    rule: Annotated[VotingRuleSchema | None, describe_field("Null once the poll has ended.")]
+    rule: Annotated[VotingRuleSchema | None, describe_field("With this poll's voting period. Null once it has ended.")]
+    warnings: Annotated[tuple[str, ...], describe_field("What voters should know, such as conflicting proposals.")]
     allowed_range: Annotated[tuple[int, ...] | None, describe_field("Minimum and maximum value allowed on a ballot.")]
     seconders: Annotated[tuple[str, ...], describe_field("Members who seconded the proposal.")]
     required_seconders: int

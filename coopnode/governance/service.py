@@ -12,7 +12,7 @@ from typing import Any
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.governance import labels
+from coopnode.governance import labels, proposal_checks
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import ballot_timeliness, statements
 from coopnode.protocol.governance.actions import poll_lifecycle
@@ -32,8 +32,8 @@ class ProposalDraft:
     method: str = "yes_no"
     options: tuple[str, ...] = ()
     seats: int = 1
-    window_ms: int = 0
-    """Voting period. Values below the charter's period, including 0, mean the charter's period."""
+    window_ms: int | None = None
+    """Voting period; None for the charter's."""
     is_hidden: bool = False
     """Whether results stay hidden until the poll closes."""
     review_ms: int = 0
@@ -54,7 +54,7 @@ def submit_proposal(tx: Transaction, context: NodeContext, draft: ProposalDraft)
             "method": draft.method,
             "options": list(draft.options),
             "seats": draft.seats,
-            "window_ms": draft.window_ms,
+            "window_ms": draft.window_ms or 0,
             "hidden": draft.is_hidden,
             "review_ms": draft.review_ms,
             "effect": draft.effect,
@@ -63,11 +63,12 @@ def submit_proposal(tx: Transaction, context: NodeContext, draft: ProposalDraft)
     proposal = statements.decode_statement(item.data)
     now_ms = max(context.env.now_ms(), membership.roster.time_ms)
     try:
-        poll_lifecycle.create_poll(proposal, replace(membership.roster, time_ms=now_ms))
+        poll = poll_lifecycle.create_poll(proposal, replace(membership.roster, time_ms=now_ms))
     except ProtocolError as error:  # the rollback discards the signed statement
         raise InvalidInputError(
             "This proposal cannot be put to a vote: {detail}.", detail=error.detail, code=error.reason.value
         ) from error
+    proposal_checks.check_schedule(poll, draft.window_ms, draft.review_ms)
     return proposal, PostCommit(own_items=[item])
 
 

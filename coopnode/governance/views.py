@@ -15,7 +15,7 @@ from coopnode.catalog.member_names import MemberNames
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NotFoundError
 from coopnode.core.context import NodeContext
-from coopnode.governance import labels, operator_alerts, parameter_history
+from coopnode.governance import labels, operator_alerts, parameter_history, proposal_warnings
 from coopnode.governance.schemas import (
     BallotSchema,
     CharterRuleSchema,
@@ -130,12 +130,14 @@ class GovernanceView:
         ]
         all_statements = {item.statement_id: item for item in (*archived, *items)}.values()
         is_pending = self.get_state(poll_id) == "proposed"
+        rule = self._serialize_rule(proposal, poll)
         return ProposalDetailSchema(
             **asdict(self.serialize_summary(proposal)),
             text=fields["text"],
             options=tuple(self.get_fields(proposal)["options"]),
             seats=fields["seats"],
-            rule=self._serialize_rule(proposal, poll),
+            rule=rule,
+            warnings=self._list_warnings(proposal, rule),
             allowed_range=(poll.low, poll.high) if poll is not None and fields["method"] == effects.MEDIAN else None,
             seconders=tuple(self.get_member_name(item.member_id) for item in items if item.kind == statements.SECOND),
             required_seconders=poll_lifecycle.count_required_seconds(proposal, self._state) if is_pending else 0,
@@ -267,13 +269,18 @@ class GovernanceView:
 
     def _serialize_rule(self, proposal: SignedStatement, poll: PollState | None) -> VotingRuleSchema | None:
         """Return a proposal's decision rule; for a pending proposal, the one that would apply now."""
-        is_yes_no = proposal.fields["method"] == "yes_no"
         if poll is not None:
-            return labels.serialize_rule(poll.rule, is_yes_no=is_yes_no)
+            return labels.serialize_poll_rule(poll.rule, proposal.fields, len(poll.voters))
         decision = self._get_decision_class(proposal, None, self._state.outcomes.get(proposal.statement_id))
         if decision is None or proposal.statement_id in self._state.outcomes:
             return None
-        return labels.serialize_rule(self._state.charter[decision], is_yes_no=is_yes_no)
+        return labels.serialize_poll_rule(self._state.charter[decision], proposal.fields, len(self._state.active))
+
+    def _list_warnings(self, proposal: SignedStatement, rule: VotingRuleSchema | None) -> tuple[str, ...]:
+        if proposal.statement_id in self._state.outcomes:
+            return ()
+        unfinished = (other for other in self.list_proposals() if other.statement_id not in self._state.outcomes)
+        return tuple(proposal_warnings.iter_warnings(proposal, rule, unfinished, self.get_member_name))
 
     def _get_decision_class(
         self, proposal: SignedStatement, poll: PollState | None, outcome: PollOutcome | None

@@ -110,7 +110,6 @@ def test_governance_survives_crashes_and_partition(network: ProxyNetwork, start_
         shops,
         choice=[4, 2, 0, 1, 3],
         method="ranked",
-        options=candidates,
         seats=4,
         effect={
             "kind": "elect",

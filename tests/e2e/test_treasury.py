@@ -31,7 +31,7 @@ def pass_proposals(shops: list[ShopProcess], *drafts: dict[str, Any]) -> None:
     for poll, draft in zip(polls, drafts, strict=True):
         wait_for_proposal_state(shops, poll, "open")
         for shop in shops:
-            shop.rpc("vote.cast", proposal=poll, choice=[0] if "options" in draft else "yes")
+            shop.rpc("vote.cast", proposal=poll, choice=[0] if "method" in draft else "yes")
     for poll in polls:
         wait_for_proposal_state(shops, poll, "enacted")
 
@@ -119,7 +119,7 @@ async def test_all_nodes_agree_on_fees_and_patronage_refunds(
         policy_change("fee_bp", 100),
         policy_change("show_sponsors", "yes"),
         policy_change("refund_basis", "trade"),
-        {"effect": election, "options": ["till"], "method": "ranked", "seats": 1},
+        {"effect": election, "method": "ranked", "seats": 1},
     )
     price_limit = {"max_total_minor": 10_000, "currency": "EUR"}
     buyer.rpc("order.buy", member=ids["mill"], items=[["a", 1]], customer={"name": "Buyer"}, price_limit=price_limit)

@@ -76,6 +76,7 @@ ERROR_SOURCES = (
     "coopnode/governance/operations.py",
     "coopnode/governance/parsing.py",
     "coopnode/governance/proposal_builder.py",
+    "coopnode/governance/proposal_checks.py",
     "coopnode/governance/public_views.py",
     "coopnode/governance/service.py",
     "coopnode/inventory",

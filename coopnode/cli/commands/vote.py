@@ -8,7 +8,13 @@ from pathlib import Path
 import click
 
 from coopnode.cli import output
-from coopnode.cli.commands.vote_output import SHORT_ID_LENGTH, describe_stage, print_effect, print_poll_status
+from coopnode.cli.commands.vote_output import (
+    SHORT_ID_LENGTH,
+    describe_stage,
+    print_effect,
+    print_poll_status,
+    print_warnings,
+)
 from coopnode.cli.commands.vote_propose import propose
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.governance.rpc_schemas import (
@@ -124,6 +130,7 @@ def show_vote(state: CliContext, proposal: str | None, *, as_json: bool) -> None
         f"Proposed by {result.proposer_name} on {output.format_time(result.updated_at_ms)}. ID: {result.id}"
     )
     print_effect(result)
+    print_warnings(result)
     if result.text:
         output.print_line()
         output.print_line(result.text, multiline=True)
@@ -189,6 +196,7 @@ def cast_ballot(state: CliContext, proposal: str, choice: tuple[str, ...], reaso
     output.print_line(result.own_ballot.text)
     assert result.tally is not None, "an open poll has a tally"
     output.print_line(f"The poll is open until {output.format_time(result.closes_ms or 0)}. {result.tally.turnout}.")
+    print_warnings(result)
 
 
 @vote.command("comment")

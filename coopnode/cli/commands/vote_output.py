@@ -1,4 +1,4 @@
-"""Output shared by `coopnode vote show` and `coopnode vote propose`."""
+"""Output shared by the `coopnode vote` commands."""
 
 from __future__ import annotations
 
@@ -17,6 +17,12 @@ def print_effect(proposal: ProposalView) -> None:
     """Print what a proposal does if it passes."""
     if proposal.effect.kind != "resolve":
         output.print_line(f"If passed, it {proposal.effect.text}.")
+
+
+def print_warnings(proposal: ProposalView) -> None:
+    """Print what members should know before they vote."""
+    for warning in proposal.warnings:
+        output.print_line(f"Warning: {warning}")
 
 
 def print_poll_status(proposal: ProposalView) -> None:

@@ -10,7 +10,7 @@ from typing import Any
 import click
 
 from coopnode.cli import output
-from coopnode.cli.commands.vote_output import print_effect, print_poll_status
+from coopnode.cli.commands.vote_output import print_effect, print_poll_status, print_warnings
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.common.errors import InvalidInputError
 from coopnode.governance import parsing as governance_parsing
@@ -77,7 +77,22 @@ class EffectOptions:
     timelock: str | None
 
 
-@click.command()
+class ProposeCommand(click.Command):
+    """Rejects a repeated option, of which click would silently use only the last value."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        """Parse the arguments. Raises InvalidInputError if an option that takes one value is repeated."""
+        _values, _rest, parameters = self.make_parser(ctx).parse_args(list(args))
+        for parameter in parameters:
+            if not parameter.multiple and parameters.count(parameter) > 1 and not ctx.resilient_parsing:
+                raise InvalidInputError(
+                    "{option} can be given only once. Submit a separate proposal for each change.",
+                    option=parameter.opts[0],
+                )
+        return super().parse_args(ctx, args)
+
+
+@click.command(cls=ProposeCommand)
 @click.argument("title")
 @click.option("--text", default="", help="Full description.")
 @click.option(
@@ -127,7 +142,9 @@ class EffectOptions:
     "--method", type=click.Choice(VOTING_METHODS), help="Voting method. Default: approval, or ranked for elections."
 )
 @click.option("--seats", type=click.IntRange(1, 32), help="Number of winners.")
-@click.option("--closes", metavar="TIME", help="Voting period, if longer than the rule requires: 20s, 12h, 14d.")
+@click.option(
+    "--closes", metavar="TIME", help="Voting period, from the rule's minimum (the default) to 90 days: 20s, 12h, 14d."
+)
 @click.option("--hidden", is_flag=True, help="Hide results until the poll closes.")
 @click.option("--review", metavar="TIME", help="Time until the decision should be reviewed, such as 1y.")
 @json_option
@@ -162,8 +179,6 @@ def propose(
     if not title.strip():
         raise InvalidInputError("A proposal needs a title: the question that members vote on.")
     effect = _build_effect(EffectOptions(**effect_options))
-    if options and isinstance(effect, ElectEffect):
-        raise InvalidInputError("--option cannot be used in an election: the candidates are the options.")
     request = CreateProposal(
         title=title,
         text=text,
@@ -171,7 +186,7 @@ def propose(
         method=method or "",
         options=options,
         seats=seats or 0,
-        window_ms=0 if closes is None else governance_parsing.parse_duration(closes),
+        window_ms=None if closes is None else governance_parsing.parse_duration(closes),
         hidden=hidden,
         review_ms=0 if review is None else int(time.time() * 1000) + governance_parsing.parse_duration(review),
     )
@@ -187,6 +202,7 @@ def propose(
             "message: visit or call the member and have them read the fingerprint to you."
         )
     print_poll_status(result)
+    print_warnings(result)
     output.print_line("Proposal ID:")
     output.print_line(result.id)
 

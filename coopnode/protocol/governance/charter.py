@@ -49,6 +49,10 @@ class VotingRule:
         quorum, threshold = list(self.quorum.as_integer_ratio()), list(self.threshold.as_integer_ratio())
         return [self.notice_ms, self.window_ms, quorum, threshold, self.timelock_ms]
 
+    def get_window_ms(self, requested_ms: int) -> int:
+        """Return the voting period of a poll whose proposal asks for `requested_ms`."""
+        return min(max(self.window_ms, requested_ms), RULE_BOUNDS["window_ms"][1])
+
     def count_quorum(self, eligible_count: int) -> int:
         """Return how many of the eligible voters must vote or abstain; at least one."""
         return max(1, math.ceil(eligible_count * self.quorum))

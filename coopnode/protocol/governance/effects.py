@@ -23,6 +23,7 @@ from coopnode.protocol.limits import MAX_NAME_BYTES, MAX_OPTIONS, MAX_POLICY_PAR
 
 TELLERS_OFFICE = "tellers"
 """The elected office whose holders validate blocks."""
+MAX_TERM_MS = 10 * 366 * charter.DAY_MS
 MOTION, MEDIAN = "yes_no", "number"
 EffectFields = Mapping[str, Any]
 _MEMBER = validation.binary(MEMBER_ID_BYTES)
@@ -200,7 +201,7 @@ EFFECTS: dict[str, EffectDefinition] = {
         {
             "office": _OFFICE,
             "candidates": validation.array(_MEMBER, 1, MAX_OPTIONS),
-            "term_ms": validation.integer(charter.SECOND_MS, 10 * 366 * charter.DAY_MS),
+            "term_ms": validation.integer(charter.SECOND_MS, MAX_TERM_MS),
         },
         charter.ELECTION,
         _enact_elect,

@@ -21,12 +21,13 @@ from coopnode.protocol.governance.state import ACTIVE, DORMANT, EXPELLED, NEWCOM
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.protocol.limits import MAX_SIGNED_BYTES
 
+MAX_SUSPENSION_MS = 180 * DAY_MS
 EffectFields = Mapping[str, Any]
 _MEMBER = validation.binary(MEMBER_ID_BYTES)
 ADMIT_FIELDS: dict[str, validation.FieldValidator] = {"application": validation.blob(65, MAX_SIGNED_BYTES)}
 SUSPEND_FIELDS: dict[str, validation.FieldValidator] = {
     "member": _MEMBER,
-    "for_ms": validation.integer(1, 180 * DAY_MS),
+    "for_ms": validation.integer(1, MAX_SUSPENSION_MS),
 }
 REKEY_FIELDS: dict[str, validation.FieldValidator] = {
     "member": _MEMBER,

@@ -33,7 +33,7 @@ from coopnode.protocol.governance import effects
 from coopnode.protocol.governance.statements import SECOND, decode_statement
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
-from coopnode.web.admin.proposal_forms import ProposalForm, ProposalForms
+from coopnode.web.admin.proposal_forms import QUESTION_KIND, ProposalForm, ProposalForms
 
 ABSTAIN = "abstain"
 COMMON_FIELDS = ("title", "text", "voting_period", "hidden", "review")
@@ -112,12 +112,12 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             context = admin.node.context
             return ProposalForms(
                 GovernanceView(tx, context), applications, can_appeal=bool(list_own_expulsions(context))
-            ).get(form.get("kind", ""))
+            ).require(form.get("kind", QUESTION_KIND))
 
         try:
-            review, voting_period = form.get("review", ""), form.get("voting_period", "")
+            review, voting_period = form.get("review", ""), form.get("voting_period", "").strip()
             review_ms = admin.node.context.env.now_ms() + governance_parsing.parse_duration(review) if review else 0
-            window_ms = governance_parsing.parse_duration(voting_period) if voting_period else 0
+            window_ms = governance_parsing.parse_duration(voting_period) if voting_period else None
             question = (await admin.node.read(get_proposal_form)).parse(form)
             proposal = await admin.node.execute(
                 CreateProposal(

@@ -124,6 +124,13 @@ class ProposalForms:
         """Return the proposal form for `key`, falling back to the form for a yes/no question."""
         return next((form for form in self.list_available() if form.key == key), self._question_form())
 
+    def require(self, key: str) -> ProposalForm:
+        """Return the form that was submitted. Raises InvalidInputError if it has become unavailable."""
+        form = self.get(key)
+        if form.key != key:
+            raise InvalidInputError("This type of proposal is no longer available. Nothing was submitted.")
+        return form
+
     # Questions and parameters
 
     def _question_form(self) -> ProposalForm:
@@ -295,10 +302,14 @@ class ProposalForms:
             _("New seller criterion"),
             _("Members can then verify that a seller meets it, and buyers can filter by it."),
             _("Add a criterion for local growers"),
-            charter.ORDINARY,
+            charter.CHARTER,
             parse,
             (
-                ProposalField("criterion", _("Short name"), _("For example local, organic or repairs")),
+                ProposalField(
+                    "criterion",
+                    _("Short name"),
+                    _("For example local or organic. Saved in lowercase without accents or punctuation."),
+                ),
                 ProposalField("requirement", _("Requirement"), _("For example: Is most of it grown within 50 km?")),
             ),
         )

@@ -31,6 +31,6 @@ def test_recovery_rejects_existing_member_and_bad_invitation(member: NodeCli, tm
 
 def test_invalid_key_claim_and_election_options_are_rejected(member: NodeCli) -> None:
     assert "Copy the whole line" in member.run_failing("vote", "propose", "New key", "--rekey", "coopnode-key:abc")
-    assert "--option cannot be used in an election" in member.run_failing(
+    assert "Options cannot be used in an election" in member.run_failing(
         "vote", "propose", "Board", "--elect", "board", "--candidate", "Mill", "--option", "Mill"
     )

@@ -79,7 +79,7 @@ def test_other_commands_use_the_running_node(member: NodeCli) -> None:
     with member.run_node():
         assert member.run_json("peers")["peers"] == []
         assert "0 peers" in member.invoke("peers").stdout
-        poll = member.run_json("vote", "propose", "Open on Mondays?", "--closes", "10m")["id"][:8]
+        poll = member.run_json("vote", "propose", "Open on Mondays?", "--closes", "10d")["id"][:8]
         wait_until(lambda: bool(member.run_json("vote", "show", poll)["state"] == "notice"))
         assert "Voting has not started" in member.run_failing("vote", "cast", poll, "yes")
         assert len(member.run_json("vote", "show")["proposals"]) == 1

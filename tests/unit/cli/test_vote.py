@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shlex
 
 import pytest
 
@@ -210,6 +211,83 @@ def test_incomplete_proposal_is_rejected(
     assert members["anna"].run_json("vote", "list")["proposals"] == []
 
 
+REJECTED_INPUT = {
+    "--set secondrs=2": "did you mean seconders?",
+    "--median fees": "did you mean fee?",
+    "--set xyz=1": "start the name with custom_",
+    "--set criterion_=Near?": "Unknown policy parameter",
+    "--set criterion_locl=": "no criterion 'locl' to remove",
+    "--set teller_seats=5": "one of: 4, 7, 10, 13",
+    "--set fee=1% --set seconders=2": "--set can be given only once",
+    "--option 'Old tree' --option ' old  TREE'": "is listed twice",
+    "--option Café --option Cafe\u0301\u200b": "is listed twice",
+    "--option Tree --option Abstain": "could not type the option 'Abstain'",
+    "--option Tree --option \u200b": "could not type the option",
+    "--option 'Yes, later' --option No": "could not type the option 'Yes, later'",
+    "--option '9:30 am' --option Noon --method score": "could not type the option '9:30 am'",
+    "--closes 0": "Voting period: 0 seconds is out of range. The minimum is 1 second and the maximum is 90 days.",
+    "--closes 91d": "Voting period: 91 days is out of range",
+    "--closes 7d --review 1d": "review would be due before voting closes",
+    "--rule recall --notice 91d": "Discussion period: 91 days is out of range",
+    "--rule recall --window 0": "Voting period: 0 seconds is out of range",
+    "--rule recall --timelock 2y": "Delay before taking effect: 730 days is out of range",
+    "--rule recall --threshold 1/3": "must be a fraction from 1/2 to 1",
+    "--suspend {bert} --for 181d": "Duration: 181 days is out of range",
+    "--elect board --candidate {bert} --term 0": "Term: 0 seconds is out of range",
+    "--elect Tresurer --candidate {bert}": "did you mean treasurer?",
+}
+
+
+def test_input_that_would_be_changed_or_ignored_is_rejected(
+    members: dict[str, NetworkCliRunner], net: InMemoryCoop
+) -> None:
+    anna = members["anna"]
+    for line, message in REJECTED_INPUT.items():
+        args = shlex.split(line.format(bert=net["bert"].member_id.hex()))
+        assert message in anna.run_failing("vote", "propose", "Something", *args), line
+    assert anna.run_json("vote", "list")["proposals"] == []
+
+
+def test_conflicting_proposals_are_flagged_until_one_ends(
+    net: InMemoryCoop, members: dict[str, NetworkCliRunner]
+) -> None:
+    anna, bert, *_ = members.values()
+    first = open_poll(net, anna, "High", "--set", "fee=1%")
+    assert "Warning" not in bert.run_ok("vote", "propose", "Unrelated", "--set", "seconders=1", "--closes", "5m")
+    output = bert.run_ok("vote", "propose", "Low", "--set", "fee=0.2%", "--closes", "5m")
+    assert f"conflicts with the proposal 'High' ({first}), which sets the fee on members' sales to 1 %." in output
+    assert "conflicts with the proposal 'Low'" in anna.run_ok("vote", "cast", first, "yes")
+    advance_time(net)
+    for poll in (first, output.splitlines()[-1]):
+        assert anna.run_json("vote", "show", poll)["warnings"] == []
+    assert "has no automatic effect" in anna.run_ok("vote", "propose", "Motto", "--set", "custom_motto=Buy local")
+    anna.run_ok("vote", "propose", "Suspend", "--suspend", net["dora"].member_id.hex(), "--for", "1d", "--closes", "5m")
+    assert "proposal 'Suspend'" in bert.run_ok("vote", "propose", "Expel", "--expel", net["dora"].member_id.hex())
+
+
+def test_voting_period_is_honored_or_refused(net: InMemoryCoop, members: dict[str, NetworkCliRunner]) -> None:
+    anna, bert, *_ = members.values()
+    output = anna.run_ok("vote", "propose", "Open on Mondays?", "--closes", "5m")
+    assert "; 5 minutes to vote; quorum of 1 ballot;" in output
+    advance_time(net, 1)
+    poll = bert.run_json("vote", "show", output.splitlines()[-1])
+    assert poll["closes_ms"] - poll["opens_ms"] == poll["rule"]["window_ms"] == 300_000
+    assert "quorum of 1 reached" in bert.run_ok("vote", "cast", poll["id"], "yes")
+
+    # The charter changes while a proposal waits for a seconder.
+    rule = open_poll(net, anna, "Slower", "--rule", "ordinary", "--window", "1h", "--quorum", "2/3", closes="9s")
+    seconders = open_poll(net, anna, "Second first", "--set", "seconders=1", closes="2s")
+    for poll_id in (seconders, rule):
+        anna.run_ok("vote", "cast", poll_id, "yes")
+    advance_time(net, 5)
+    waiting = open_poll(net, anna, "Open on Sundays?", closes="5m")
+    advance_time(net)
+    details = bert.run_ok("vote", "show", waiting)
+    assert "does not allow the requested voting period (5 minutes). The voting period is 1 hour." in details
+    assert "; 1 hour to vote; quorum of 3 ballots;" in details
+    assert "The minimum is 1 hour" in anna.run_failing("vote", "propose", "Quick", "--closes", "5m")
+
+
 def test_options_map_to_proposal_effects(members: dict[str, NetworkCliRunner]) -> None:
     anna = members["anna"]
 
@@ -217,7 +295,7 @@ def test_options_map_to_proposal_effects(members: dict[str, NetworkCliRunner]) -
         return str(anna.run_json("vote", "propose", "Something", *args)["effect"]["text"])
 
     assert describe_effect() == "adopts a resolution"
-    assert describe_effect("--set", "motto=Buy local") == "sets 'motto' to Buy local"
+    assert describe_effect("--set", "custom_motto=Buy local") == "sets 'custom_motto' to Buy local"
     assert describe_effect("--set", "criterion_local=Is it near?") == "requires members to be 'local': Is it near?"
     assert describe_effect("--spend", "500,00", "eur", "--to", "Garage") == "spends 500.00 EUR on Garage"
     assert describe_effect("--rule", "recall", "--quorum", "1/3") == (

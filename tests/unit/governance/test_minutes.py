@@ -149,7 +149,6 @@ def test_minutes_record_election_result(four_members: InMemoryCoop) -> None:
         four_members,
         title="Board",
         method="ranked",
-        options=list(FOUR[:3]),
         seats=2,
         effect={"kind": "elect", "office": "board", "candidates": candidates, "term_ms": 20_000},
     )

@@ -29,7 +29,9 @@ def test_parse_duration(text: str, duration_ms: int) -> None:
     assert governance_parsing.parse_duration(text) == duration_ms
 
 
-@pytest.mark.parametrize("text", ["", "7", "d", "-1d", "1.5h", "11y", "9" * 30 + "s", "3 months", "٣d", "yesterday"])
+@pytest.mark.parametrize(
+    "text", ["", "7", "d", "-1d", "1.5h", "11y", "9" * 30 + "s", "3 months", "٣d", "yesterday", "1 2d"]
+)
 def test_invalid_duration_is_rejected(text: str) -> None:
     with pytest.raises(InvalidInputError, match="use 20s"):
         governance_parsing.parse_duration(text)

@@ -16,7 +16,6 @@ from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import ballot_timeliness, effects, parameters, polls, statements, tally
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
-from coopnode.protocol.governance.charter import RULE_BOUNDS
 from coopnode.protocol.governance.member_effects import suspend_pending_expulsion
 from coopnode.protocol.governance.polls import PollState, PollTally
 from coopnode.protocol.governance.state import DORMANT, CoopState
@@ -112,7 +111,7 @@ def create_poll(proposal: SignedStatement, state: CoopState) -> PollState:
     decision = effects.check_effect(proposal, state)
     rule = state.charter[decision]
     opens_ms = state.time_ms + rule.notice_ms
-    window_ms = min(max(rule.window_ms, proposal.fields["window_ms"]), RULE_BOUNDS["window_ms"][1])
+    window_ms = rule.get_window_ms(proposal.fields["window_ms"])
     low, high = effects.get_ballot_range(proposal, state)
     poll = PollState(
         proposal=proposal,

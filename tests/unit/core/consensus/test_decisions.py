@@ -219,7 +219,7 @@ def test_elected_tellers_sign_from_next_block(net: InMemoryCoop) -> None:
         "candidates": [net[name].member_id.hex() for name in chosen],
         "term_ms": DAY_MS,
     }
-    run_poll(net, {name: [0, 1, 2, 3] for name in NAMES}, method="approval", options=chosen, seats=4, effect=elect)
+    run_poll(net, {name: [0, 1, 2, 3] for name in NAMES}, method="approval", seats=4, effect=elect)
     assert {get_member_name(net, teller_id) for teller_id in get_coop_state(net).tellers} == set(chosen)
     count = len(get_sent_statements(net, FINAL))
     for name in NAMES:

@@ -575,6 +575,24 @@ async def test_invalid_proposal_shows_error_and_keeps_input(node: RunningNode, m
     assert "Admit a member" not in offered, "there are no applications"
 
 
+async def test_proposal_form_changes_nothing_silently(node: RunningNode, member: AdminSession) -> None:
+    for fields, message in (
+        ({"kind": "set_parameter", "name": "secondrs", "value": "2"}, "did you mean seconders?"),
+        ({"kind": "options", "options": "Tree\ntree"}, "'tree' is listed twice"),
+        ({"kind": "question", "voting_period": "91d"}, "Voting period: 91 days is out of range"),
+        ({"kind": "admit", "application": "Dora"}, "no longer available"),
+    ):
+        page = parse_page(await member.post_form("/admin/propose", title="What now?", **fields), 400)
+        assert message in page.text
+        assert "What now?" in page.attribute_values("input", "value")
+    assert "What now?" not in parse_page(await node.get("/votes")).text
+
+    fee = {"kind": "set_parameter", "name": "fee_bp", "voting_period": "12h"}
+    await member.post_form("/admin/propose", title="High", value="1%", **fee)
+    second = await member.post_form("/admin/propose", title="Low", value="0.2%", **fee)
+    assert "conflicts with the proposal 'High'" in parse_page(await member.get(second.headers["Location"])).text
+
+
 async def test_proposal_form_names_the_majority_only_for_yes_no_votes(member: AdminSession) -> None:
     for kind, has_majority in (("spend", True), ("options", False), ("set_by_median", False), ("elect", False)):
         text = parse_page(await member.get(f"/admin/propose?kind={kind}")).text
@@ -583,7 +601,7 @@ async def test_proposal_form_names_the_majority_only_for_yes_no_votes(member: Ad
 
 
 async def test_member_votes_and_comments(node: RunningNode, member: AdminSession) -> None:
-    proposed = await member.post_form("/admin/propose", title="A van?", text="For all.", kind="yes_no")
+    proposed = await member.post_form("/admin/propose", title="A van?", text="For all.", kind="question")
     path = proposed.headers["Location"].partition("?")[0]
     await wait_until_poll_opens(node, path)
     rendered = parse_page(await member.get(path))
@@ -600,7 +618,7 @@ async def test_member_votes_and_comments(node: RunningNode, member: AdminSession
     assert "Which color?" in after
     assert "needs your vote" not in parse_page(await member.get("/admin")).text
     assert "Nobody" not in parse_page(await member.get("/admin/propose")).text
-    assert (await member.post_form("/admin/propose", title="", kind="yes_no")).status == 400
+    assert (await member.post_form("/admin/propose", title="", kind="question")).status == 400
 
 
 BALLOTS = {

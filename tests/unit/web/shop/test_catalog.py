@@ -187,17 +187,18 @@ async def test_member_content_is_escaped(coop: LocalCoop) -> None:
         rpc(SetProfile),
         profile={"name": HOSTILE_TEXT, "text": HOSTILE_TEXT, "address": HOSTILE_TEXT, "url": 'http://x/"onclick="y'},
     )
+    # The score method allows ">" in an option.
     poll = shop.run_operation(
         rpc(CreateProposal),
         title=HOSTILE_TEXT,
         text=HOSTILE_TEXT,
         window_ms=60_000,
-        method="approval",
+        method="score",
         options=[HOSTILE_TEXT, "b"],
     )
     coop.advance_time(1)
     shop.run_operation(rpc(CommentOnProposal), proposal=poll["id"], text=HOSTILE_TEXT)
-    shop.run_operation(rpc(CastBallot), proposal=poll["id"], choice=[0], reason=HOSTILE_TEXT)
+    shop.run_operation(rpc(CastBallot), proposal=poll["id"], choice=[5, 0], reason=HOSTILE_TEXT)
     rule = {"kind": "set_parameter", "name": "criterion_x", "value": filters.sanitize_text(HOSTILE_TEXT)}
     shop.run_operation(rpc(CreateProposal), title="A criterion", effect=rule)
     coop.advance_time(2)
