@@ -16,6 +16,7 @@ from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, parse_date_ms, parse_member_id, query
+from coopnode.governance.operations import find_proposal
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.treasury import journal
 from coopnode.protocol.treasury.journal import (
@@ -28,17 +29,19 @@ from coopnode.protocol.treasury.journal import (
 from coopnode.protocol.treasury.sales import DAY_MS, to_month
 from coopnode.protocol.treasury.statements import MemberStatement
 from coopnode.storage import Transaction
-from coopnode.treasury import billing_statements, journal_export, reports, views
+from coopnode.treasury import billing_statements, journal_export, reports, spending_cover, views
 from coopnode.treasury.journal_export import JournalFormat
 from coopnode.treasury.rpc_schemas import (
     ExportJournal,
     ExportStatements,
+    GetSpendingCover,
     GetStatement,
     GetTreasuryReport,
     MarkStatementPaid,
     RecordedJournalEntry,
     RecordJournalEntry,
     SetNodeCost,
+    SpendingCover,
     StatementReportView,
     StatementSettlement,
     TreasuryExport,
@@ -52,6 +55,11 @@ _PERIOD = re.compile(r"(\d{4})(?:-(\d{2}))?", re.ASCII)
 def get_treasury_report(tx: Transaction, context: NodeContext, request: GetTreasuryReport) -> TreasuryReportView:
     """Return the treasury report for a year or month."""
     return views.build_report_view(tx, context, parse_period(request.period, context.env.now_ms()))
+
+
+def get_spending_cover(tx: Transaction, context: NodeContext, request: GetSpendingCover) -> SpendingCover:
+    """Return whether the treasury covers a spending proposal."""
+    return spending_cover.get_spending_cover(tx, context, find_proposal(tx, context, request.proposal))
 
 
 def record_journal_entry(
@@ -228,6 +236,7 @@ def _find_spending_poll(tx: Transaction, context: NodeContext, prefix: str) -> b
 
 OPERATIONS = (
     query(GetTreasuryReport, get_treasury_report),
+    query(GetSpendingCover, get_spending_cover),
     mutation(RecordJournalEntry, record_journal_entry),
     query(GetStatement, get_statement),
     query(ExportStatements, export_statements),

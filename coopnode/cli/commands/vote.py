@@ -130,7 +130,7 @@ def show_vote(state: CliContext, proposal: str | None, *, as_json: bool) -> None
         f"Proposed by {result.proposer_name} on {output.format_time(result.updated_at_ms)}. ID: {result.id}"
     )
     print_effect(result)
-    print_warnings(result)
+    print_warnings(state, result)
     if result.text:
         output.print_line()
         output.print_line(result.text, multiline=True)
@@ -196,7 +196,7 @@ def cast_ballot(state: CliContext, proposal: str, choice: tuple[str, ...], reaso
     output.print_line(result.own_ballot.text)
     assert result.tally is not None, "an open poll has a tally"
     output.print_line(f"The poll is open until {output.format_time(result.closes_ms or 0)}. {result.tally.turnout}.")
-    print_warnings(result)
+    print_warnings(state, result)
 
 
 @vote.command("comment")

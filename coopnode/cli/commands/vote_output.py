@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from coopnode.cli import output
+from coopnode.cli.context import CliContext
 from coopnode.governance.rpc_schemas import ProposalView
+from coopnode.treasury.rpc_schemas import GetSpendingCover, SpendingCover
 
 SHORT_ID_LENGTH = 8
 """Length of the ID prefix that is displayed and accepted."""
@@ -19,9 +21,12 @@ def print_effect(proposal: ProposalView) -> None:
         output.print_line(f"If passed, it {proposal.effect.text}.")
 
 
-def print_warnings(proposal: ProposalView) -> None:
-    """Print what members should know before they vote."""
-    for warning in proposal.warnings:
+def print_warnings(state: CliContext, proposal: ProposalView) -> None:
+    """Print what members should know before they vote, including the treasury's balance for an expense."""
+    cover = state.execute(GetSpendingCover(proposal.id)) if proposal.effect.kind == "spend" else SpendingCover()
+    if cover.text:
+        output.print_line(cover.text)
+    for warning in filter(None, (cover.warning, *proposal.warnings)):
         output.print_line(f"Warning: {warning}")
 
 

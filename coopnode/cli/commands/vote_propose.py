@@ -202,7 +202,7 @@ def propose(
             "message: visit or call the member and have them read the fingerprint to you."
         )
     print_poll_status(result)
-    print_warnings(result)
+    print_warnings(state, result)
     output.print_line("Proposal ID:")
     output.print_line(result.id)
 

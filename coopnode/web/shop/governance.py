@@ -17,6 +17,7 @@ from coopnode.governance.public_views import PublicGovernanceView
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.governance import parameters
 from coopnode.storage import Transaction
+from coopnode.treasury.spending_cover import get_spending_cover
 from coopnode.web.admin import governance as governance_admin
 from coopnode.web.admin.auth import get_flash_message
 from coopnode.web.api import catalog, governance
@@ -58,6 +59,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> list[web.RouteDef]:
             return {
                 "proposal": views.get_proposal(proposal_id),
                 "ballot_form": governance_admin.build_ballot_form(tx, node.context, views.governance, proposal_id),
+                "cover": get_spending_cover(tx, node.context, views.governance.require_proposal(proposal_id)),
                 "done": get_flash_message(request.query.get("done", "")),
             }
 

@@ -593,6 +593,15 @@ async def test_proposal_form_changes_nothing_silently(node: RunningNode, member:
     assert "conflicts with the proposal 'High'" in parse_page(await member.get(second.headers["Location"])).text
 
 
+async def test_only_members_see_the_balance_on_a_spending_proposal(node: RunningNode, member: AdminSession) -> None:
+    spend = {"kind": "spend", "amount": "90000", "currency": "EUR", "recipient": "Garage", "voting_period": "1h"}
+    path = (await member.post_form("/admin/propose", title="A van", **spend)).headers["Location"]
+    member_text, guest_text = parse_page(await member.get(path)).text, parse_page(await node.get(path)).text
+    for text in ("Treasury balance: 0.00 EUR.", "it is 90000.00 EUR short"):
+        assert text in member_text
+        assert text not in guest_text
+
+
 async def test_proposal_form_names_the_majority_only_for_yes_no_votes(member: AdminSession) -> None:
     for kind, has_majority in (("spend", True), ("options", False), ("set_by_median", False), ("elect", False)):
         text = parse_page(await member.get(f"/admin/propose?kind={kind}")).text
