@@ -21,6 +21,8 @@ from coopnode.common.i18n import Message
 if TYPE_CHECKING:
     from coopnode.catalog.rpc_schemas import PublicationStatus, PublishResult
     from coopnode.catalog.schemas import MemberSchema
+    from coopnode.node.connectivity.models import ConnectivityFinding
+    from coopnode.node.liveness.models import LivenessFinding
 
 PROGRESS_LINE_INTERVAL_S = 5.0
 REPLACEMENT = "\N{REPLACEMENT CHARACTER}"
@@ -251,6 +253,13 @@ def print_published(result: PublishResult, message: str, *, as_json: bool) -> No
         return
     print_line(message)
     print_publication_status(result.publication)
+
+
+def print_findings(findings: Iterable[ConnectivityFinding | LivenessFinding]) -> None:
+    """Print each finding with its advice. Errors are red."""
+    for finding in findings:
+        line = sanitize_text(f"{finding.text} {finding.advice or ''}".rstrip())
+        click.secho(line, fg="red" if finding.severity == "error" else None)
 
 
 def print_publication_status(status: PublicationStatus) -> None:

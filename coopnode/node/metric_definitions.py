@@ -87,6 +87,22 @@ class ConnectivityMetrics(Struct):
     ]
 
 
+class LivenessMetrics(Struct):
+    """Metrics derived from a member's liveness report."""
+
+    stalled_s: Annotated[
+        float, _metric("coopnode_decisions_stalled_seconds", "Time for which decisions have been stalled, or 0.")
+    ]
+    missing_tellers: Annotated[int, _metric("coopnode_missing_tellers", "Tellers that appear to be offline.")]
+    spare_tellers: Annotated[
+        int, _metric("coopnode_spare_tellers", "Further tellers that can fail; negative if too many are missing.")
+    ]
+    reconvene_calls: Annotated[int, _metric("coopnode_reconvene_calls", "Members who have called to reconvene.")]
+    required_reconvene_calls: Annotated[
+        int, _metric("coopnode_reconvene_required_calls", "Calls that it takes to reconvene.")
+    ]
+
+
 class NodeMetrics(Struct):
     """All scalar metrics, with a summary of the HTTP statistics."""
 

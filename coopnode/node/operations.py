@@ -16,6 +16,7 @@ from coopnode.core.rpc import mutation, query
 from coopnode.governance.operator_alerts import get_alerts, get_term_end_warning
 from coopnode.governance.views import GovernanceView
 from coopnode.node.connectivity.report import get_stored_report
+from coopnode.node.liveness import report as liveness
 from coopnode.node.rpc_schemas import (
     BackupSource,
     ForcePublish,
@@ -34,7 +35,7 @@ from coopnode.storage import Transaction, snapshot
 
 
 def get_status(tx: Transaction, context: NodeContext, request: GetStatus) -> NodeStatus:
-    """Return the node's status as read from the database. A running node adds `runtime` and live `connectivity`."""
+    """Return the node's status as read from the database. A running node adds `runtime` and live reports."""
     membership = context.membership
     catalog = CatalogReader(tx, context)
     members = msgspec.convert(catalog.list_members(), list[MemberSchema])
@@ -69,6 +70,7 @@ def get_status(tx: Transaction, context: NodeContext, request: GetStatus) -> Nod
         ],
         faults=publication_status.list_author_faults(tx, catalog),
         connectivity=get_stored_report(tx, context),
+        liveness=liveness.build_report(tx, context, connected=None),
     )
 
 

@@ -18,6 +18,7 @@ from coopnode.catalog.schemas import (
 from coopnode.common.rpc import RpcRequest
 from coopnode.governance.rpc_schemas import OperatorAlert
 from coopnode.node.connectivity.models import ConnectivityReport
+from coopnode.node.liveness.models import LivenessReport
 from coopnode.node.metric_definitions import NodeMetrics
 
 # Sync
@@ -186,6 +187,7 @@ class NodeStatus(PublishResult):
     warnings: list[str]
     faults: list[AuthorFault]
     connectivity: ConnectivityReport
+    liveness: LivenessReport
     runtime: RuntimeStatus | None = None
     """None if the node is not running."""
 

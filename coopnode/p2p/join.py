@@ -320,7 +320,7 @@ async def poll_for_admission(host: JoinHost, client: PeerClient) -> None:
         await asyncio.sleep(delay_s)
         if context.membership is None or context.is_member:
             continue
-        text, application = context.database.read(_load_application)
+        text, application = context.database.read(load_application)
         if text is None:
             continue
         parsed_invitation = invitation.parse_invitation(text)
@@ -335,7 +335,8 @@ async def poll_for_admission(host: JoinHost, client: PeerClient) -> None:
         delay_s = min(1.5 * delay_s, 10.0)
 
 
-def _load_application(tx: Transaction) -> tuple[str | None, bytes | None]:
+def load_application(tx: Transaction) -> tuple[str | None, bytes | None]:
+    """Return the invitation that this node last used and its signed application. Either may be None."""
     text = tx.meta.get("invitation")
     return None if text is None else text.decode(), tx.meta.get("application")
 

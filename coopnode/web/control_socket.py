@@ -36,6 +36,7 @@ from coopnode.node.connectivity import report as connectivity
 from coopnode.node.connectivity.findings import describe_invitation_problem
 from coopnode.node.hosting.supervisor import TenantSupervisor
 from coopnode.node.https.rpc_schemas import RenewCertificate
+from coopnode.node.liveness import report as liveness
 from coopnode.node.notifications import scheduler
 from coopnode.node.registry import get_operation
 from coopnode.node.rpc_schemas import (
@@ -196,6 +197,7 @@ class ControlServer:
         transfers = await peer_status.format_transfers(node, await node.sync_scheduler.get_progress())
         last_change_seq = await node.read(lambda tx: tx.catalogs.get_last_change_seq())
         status.connectivity = await connectivity.get_report(node)
+        status.liveness = await liveness.get_report(node)
         status.runtime = RuntimeStatus(
             url=node.url,
             is_searchable=node.indexer.searchable_seq >= last_change_seq,

@@ -9,6 +9,7 @@ tests:
       - { series: 'up{job="coopnode"}', values: "1x60" }
       - { series: coopnode_ready, values: "1x60" }
       - { series: coopnode_cut_off_seconds, values: "0x60" }
+      - { series: coopnode_decisions_stalled_seconds, values: "0x60" }
       - { series: coopnode_disk_free_bytes, values: "50e9x60" }
       - { series: 'coopnode_http_requests_total{instance="a",status="200"}', values: "0+60x60" }
       - { series: 'coopnode_http_requests_total{instance="a",status="503"}', values: "0+1x60" }
@@ -29,6 +30,7 @@ tests:
       - { eval_time: 1h, alertname: NodeDown }
       - { eval_time: 1h, alertname: NodeNotReady }
       - { eval_time: 1h, alertname: NodeCutOff }
+      - { eval_time: 1h, alertname: DecisionsStalled }
       - { eval_time: 1h, alertname: DiskNearlyFull }
       - { eval_time: 1h, alertname: HighErrorRate }
 
@@ -37,6 +39,7 @@ tests:
     input_series:
       - { series: coopnode_ready, values: "0x60" }
       - { series: coopnode_cut_off_seconds, values: "0+60x60" }
+      - { series: coopnode_decisions_stalled_seconds, values: "0+60x60" }
       - { series: coopnode_disk_free_bytes, values: "50e9-1e9x48 2e9x12" }
       - { series: 'coopnode_http_requests_total{instance="a",status="200"}', values: "0+60x60" }
       - { series: 'coopnode_http_requests_total{instance="a",status="500"}', values: "0+6x60" }
@@ -44,6 +47,7 @@ tests:
       - expr: count(ALERTS{alertstate="firing"}) by (alertname)
         eval_time: 50m
         exp_samples:
+          - { labels: '{alertname="DecisionsStalled"}', value: 1 }
           - { labels: '{alertname="DiskNearlyFull"}', value: 1 }
           - { labels: '{alertname="HighErrorRate"}', value: 1 }
           - { labels: '{alertname="NodeCutOff"}', value: 1 }

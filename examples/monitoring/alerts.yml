@@ -37,6 +37,14 @@ groups:
           summary: No other member has been connected for ten minutes, so stock and orders are not exchanged.
           description: "Check the internet connection, then ask the other members. `coopnode doctor` has details."
 
+      - alert: DecisionsStalled
+        expr: coopnode_decisions_stalled_seconds > 600
+        for: 5m
+        labels: { severity: page }
+        annotations:
+          summary: The co-op cannot record decisions or admit members.
+          description: "`coopnode status` shows which tellers are missing and what to do."
+
       - alert: PublicUrlBroken
         expr: coopnode_public_url_broken == 1
         for: 15m

@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 
 import click
+import msgspec
 
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
@@ -20,6 +21,7 @@ from coopnode.governance.members.rpc_schemas import (
     ReactivateMembership,
 )
 from coopnode.governance.schemas import MembershipSchema
+from coopnode.node.rpc_schemas import GetStatus
 
 SHORT_ID_LENGTH = 12
 
@@ -64,19 +66,27 @@ def _format_roster_row(entry: MembershipSchema) -> tuple[str, ...]:
 @with_examples("coopnode coop tellers")
 @pass_state
 def show_tellers(state: CliContext, *, as_json: bool) -> None:
-    """Show the tellers, their quorum and other office holders."""
-    result = state.execute(GetTellers())
+    """Show the tellers, who is missing, and other office holders."""
+    result, liveness = state.execute(GetTellers()), state.execute(GetStatus()).liveness
     if as_json:
-        output.print_json(result)
+        output.print_json({**msgspec.to_builtins(result), "liveness": liveness})
         return
+    missing = set() if liveness.tellers is None else {teller.member for teller in liveness.tellers.missing}
     rows = [
-        (entry.name, entry.member[:SHORT_ID_LENGTH], "elected" if entry.elected else "") for entry in result.tellers
+        (
+            entry.name,
+            entry.member[:SHORT_ID_LENGTH],
+            "elected" if entry.elected else "",
+            "missing" if entry.member in missing else "",
+        )
+        for entry in result.tellers
     ]
-    output.print_table(("teller", "id", ""), rows)
+    output.print_table(("teller", "id", "", ""), rows)
     text = f"{result.max_offline:,} of them can be offline" if result.max_offline else "all must be online"
     output.print_line(
         f"A decision is final once {result.quorum:,} of {len(result.tellers):,} tellers have signed it: {text}."
     )
+    output.print_findings(liveness.findings)
     if result.elected_until_ms:
         output.print_line(f"The elected tellers serve until {output.format_time(result.elected_until_ms)}.")
     if result.warning:
@@ -217,3 +227,5 @@ def reconvene(state: CliContext, *, yes: bool, as_json: bool) -> None:
     output.print_line(
         f"Once there are enough calls, the tellers have {wait} to return before the others continue without them."
     )
+    liveness = state.execute(GetStatus()).liveness
+    output.print_findings(finding for finding in liveness.findings if finding.severity == "error")

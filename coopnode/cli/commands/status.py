@@ -10,7 +10,6 @@ from coopnode.cli.commands import status_watch
 from coopnode.cli.commands.sync import print_transfers
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.common.errors import NodeError
-from coopnode.node.connectivity.models import ConnectivityReport
 from coopnode.node.rpc_schemas import (
     ConnectedPeer,
     ForcePublish,
@@ -62,7 +61,7 @@ def _print_status(node: NodeStatus) -> None:
         counts = [output.pluralize(entry.listings, "product") for entry in node.members if entry.member == node.member]
         output.print_line("Published: " + ", ".join([*counts, f"catalog revision {version.rev}"]))
     _print_replication(node.replication)
-    _print_connectivity(node.connectivity)
+    output.print_findings([*node.connectivity.findings, *node.liveness.findings])
     if runtime is not None:
         for warning in runtime.warnings:
             output.print_line(warning)
@@ -90,12 +89,6 @@ def describe_rejections(counts: dict[str, int]) -> str:
         "Data from other nodes that failed a check and was ignored (harmless unless it keeps growing): "
         f"{', '.join(reasons)}."
     )
-
-
-def _print_connectivity(report: ConnectivityReport) -> None:
-    for finding in report.findings:
-        line = output.sanitize_text(f"{finding.text} {finding.advice or ''}".rstrip())
-        click.secho(line, fg="red" if finding.severity == "error" else None)
 
 
 def _print_replication(replication: ReplicationStatus) -> None:

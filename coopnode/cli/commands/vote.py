@@ -28,6 +28,7 @@ from coopnode.governance.rpc_schemas import (
     SecondProposal,
 )
 from coopnode.governance.schemas import ProposalSchema
+from coopnode.node.rpc_schemas import GetStatus
 
 STATE_LABELS = {
     "proposed": "proposed",
@@ -136,6 +137,8 @@ def show_vote(state: CliContext, proposal: str | None, *, as_json: bool) -> None
         output.print_line(result.text, multiline=True)
     output.print_line()
     print_poll_status(result)
+    if not result.is_final and (liveness := state.execute(GetStatus()).liveness).stall:
+        output.print_findings(liveness.findings)
     for number, option in enumerate(result.options, 1):
         output.print_line(f"  {number}  {option}")
     output.print_line(result.own_ballot.text)

@@ -71,7 +71,7 @@ def prune_statements(
         topics.extend(poll.poll_id for poll in after.polls.values() if poll.due_ms and poll.due_ms <= after.time_ms)
     for block in certificate.blocks:
         for action in block.actions:
-            for data in _iter_included_statements(action):
+            for data in iter_included_statements(action):
                 items.delete(get_object_id(data))
             if action["kind"] == "open":
                 topics.append(get_object_id(action["proposal"]))
@@ -107,7 +107,7 @@ def _prune_invalid(items: Iterable[StoredItem], ctx: ValidationContext) -> None:
                 _prune_invalid(ctx.tx.gossip_items.list_by_topic(item.item_id), ctx)
 
 
-def _iter_included_statements(action: dict[str, object]) -> Iterator[bytes]:
+def iter_included_statements(action: dict[str, object]) -> Iterator[bytes]:
     """Yield the signed statements, such as proposals, embedded in a block's action.
 
     Key changes and reusable invitations are left out.

@@ -114,7 +114,8 @@ def call_to_reconvene(
     post_commit.merge(context.process_pending(tx))
     state = context.require_membership().roster
     calls = (statements.decode_statement(item.data) for item in tx.gossip_items.list_by_topic(RECONVENE.encode()))
-    callers = {call.member_id for call in calls if call.fields["parent"] == state.block_id}
+    tip_id = context.consensus.get_tip_block_id(tx)  # calls name this block, which need not be final
+    callers = {call.member_id for call in calls if call.fields["parent"] == tip_id}
     return ReconveneStatus(
         calls=len(callers),
         required_calls=block_validation.reconvene_quorum_size(len(state.active)),

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from enum import Enum
 
 from coopnode.node.connectivity.models import ConnectivityFinding
+from coopnode.node.liveness.models import LivenessFinding
 
 
 class CheckStatus(Enum):
@@ -44,6 +45,11 @@ def note_result(component: str, message: str, advice: str = "") -> CheckResult:
 def connectivity_result(finding: ConnectivityFinding) -> CheckResult:
     """Return a finding of the connectivity report as a result."""
     return CheckResult("connectivity", CheckStatus(finding.severity), str(finding.text), str(finding.advice or ""))
+
+
+def liveness_result(finding: LivenessFinding) -> CheckResult:
+    """Return a finding of the liveness report as a result."""
+    return CheckResult("decisions", CheckStatus(finding.severity), str(finding.text), str(finding.advice))
 
 
 def error_result(component: str, message: str, advice: str, *, is_repairable: bool = False) -> CheckResult:

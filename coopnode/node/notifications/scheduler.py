@@ -20,7 +20,7 @@ from coopnode.common.i18n import _, format_datetime
 from coopnode.core.context import NodeContext
 from coopnode.governance.operator_alerts import get_alerts, get_term_end_warning
 from coopnode.governance.views import GovernanceView
-from coopnode.node.notifications import certificate, orders
+from coopnode.node.notifications import certificate, orders, reconvene
 from coopnode.node.notifications.channels import (
     NotificationChannel,
     NotificationDeliveryError,
@@ -93,7 +93,8 @@ def get_due_reminders(
 
 
 def _build_alerts(tx: Transaction, context: NodeContext, url: str) -> Iterator[OutgoingNotification]:
-    """Yield alerts that someone has asked to replace this member's key, or that the tellers' term is ending."""
+    """Yield alerts about calls to reconvene, the end of the tellers' term and requests to replace this member's key."""
+    yield from reconvene.build_notices(tx, context, url)
     membership = context.require_membership()
     state = membership.roster
     common = {"coop": state.name, "coop_id": membership.coop_id.hex(), "member": context.member_id.hex()}
@@ -121,6 +122,8 @@ def mark_reminder_sent(
 def _is_current(tx: Transaction, state: CoopState, notification_id: str) -> bool:
     """Return whether the poll or alert that a notification was about is still active."""
     subject, _dot, kind = notification_id.partition(".")
+    if kind in reconvene.KINDS:
+        return subject == state.block_id.hex()
     if kind == "tellers":
         return subject == str(state.elected_until_ms)
     return bytes.fromhex(subject) in state.polls or tx.gossip_items.contains(bytes.fromhex(subject))

@@ -133,6 +133,7 @@ def get_flash_message(key: str) -> str:
         "removed": _("Product deleted."),
         "voted": _("Your ballot has been submitted."),
         "seconded": _("You seconded the proposal."),
+        "reconvene_called": _("Published to all members."),
         "commented": _("Published to all members."),
         "proposed": _("Proposal submitted. It is now visible to the other members."),
         "passphrase": _("Passphrase set. You can now use it to log in."),

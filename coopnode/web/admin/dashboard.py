@@ -15,6 +15,7 @@ from coopnode.goal_rooms.rpc_schemas import ListRfqResponses, ListRooms
 from coopnode.governance.views import GovernanceView
 from coopnode.node import operations as node_operations
 from coopnode.node.connectivity import report as connectivity
+from coopnode.node.liveness import report as liveness
 from coopnode.node.rpc_schemas import GetStatus
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders.rpc_schemas import (
@@ -38,6 +39,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def show_dashboard(request: web.Request) -> web.StreamResponse:
         """Show pending tasks and the shop's status."""
         report = await connectivity.get_report(node)
+        liveness_report = await liveness.get_report(node)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             shop = catalog.get_member(node.context.member_id)
@@ -49,6 +51,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 ),
                 "polls": GovernanceView(tx, node.context, catalog).list_awaiting_ballot(),
                 "connectivity": report,
+                "liveness": liveness_report,
                 "publication": publication_status.get_publication_status(tx, node.context),
                 "warnings": publication_status.list_feed_warnings(tx),
                 "rooms": [room for room in rooms if room.pending_actions or room.unread][:MAX_DASHBOARD_ITEMS],

@@ -15,7 +15,7 @@ from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.governance import ballot_status
 from coopnode.governance import parsing as governance_parsing
-from coopnode.governance.members.rpc_schemas import ListApplications
+from coopnode.governance.members.rpc_schemas import CallToReconvene, ListApplications
 from coopnode.governance.parsing import BallotChoice
 from coopnode.governance.proposal_builder import list_own_expulsions
 from coopnode.governance.rpc_schemas import (
@@ -78,6 +78,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             await admin.node.execute(CommentOnProposal(request.match_info["id"], text))
         return _redirect_to_proposal(request.match_info["id"], "commented")
 
+    async def call_to_reconvene(request: web.Request, _: Form) -> web.StreamResponse:
+        """Call on the members to continue without unresponsive tellers."""
+        await admin.node.execute(CallToReconvene())
+        return see_other("/admin", done="reconvene_called")
+
     async def show_proposal_form(request: web.Request) -> web.StreamResponse:
         """Show the form for one `kind` of proposal, with links to the others."""
         return await render(request, {"kind": request.query.get("kind", "")}, "")
@@ -139,6 +144,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/ballot", cast_ballot)
     yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/second", second_proposal)
     yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/comment", post_comment)
+    yield admin.form_route("/admin/reconvene", call_to_reconvene)
     yield admin.page_route("/admin/propose", show_proposal_form)
     yield admin.form_route("/admin/propose", submit_proposal)
 

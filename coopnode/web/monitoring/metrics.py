@@ -21,7 +21,15 @@ from coopnode.core.context import NodeContext
 from coopnode.governance.views import GovernanceView
 from coopnode.node.connectivity import report as connectivity
 from coopnode.node.connectivity.models import BuyerAccessState, ConnectivityReport, PeerAccessState
-from coopnode.node.metric_definitions import ConnectivityMetrics, DatabaseMetrics, NodeMetrics, ProcessMetrics
+from coopnode.node.liveness import report as liveness
+from coopnode.node.liveness.models import LivenessReport
+from coopnode.node.metric_definitions import (
+    ConnectivityMetrics,
+    DatabaseMetrics,
+    LivenessMetrics,
+    NodeMetrics,
+    ProcessMetrics,
+)
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.sync import progress
 from coopnode.protocol.catalog.records import LISTING
@@ -84,6 +92,7 @@ class MetricsCollector:
             *_to_metric_families(metrics.database),
             *_to_metric_families(metrics.process),
             *_get_connectivity_series(report, node.context.env.now_ms()),
+            *_get_liveness_series(await liveness.get_report(node), node.context.env.now_ms()),
             MetricFamily(
                 "coopnode_rejected_items_total",
                 "counter",
@@ -109,7 +118,7 @@ class MetricsCollector:
         return (now_ms - self._index_current_at_ms) / 1000
 
 
-def _to_metric_families(metrics: DatabaseMetrics | ProcessMetrics | ConnectivityMetrics) -> Iterator[MetricFamily]:
+def _to_metric_families(metrics: msgspec.Struct) -> Iterator[MetricFamily]:
     for field in msgspec.structs.fields(metrics):
         (meta,) = field.type.__metadata__
         value = float(getattr(metrics, field.name))
@@ -144,6 +153,19 @@ def _get_connectivity_series(report: ConnectivityReport, now_ms: int) -> Iterato
         yield MetricFamily(
             name, "gauge", help_text, [({"state": state}, state == current) for state in get_args(states)]
         )
+
+
+def _get_liveness_series(report: LivenessReport, now_ms: int) -> Iterator[MetricFamily]:
+    tellers, reconvene, stall = report.tellers, report.reconvene, report.stall
+    return _to_metric_families(
+        LivenessMetrics(
+            stalled_s=0 if stall is None else max(1, now_ms - stall.since_ms) / 1000,
+            missing_tellers=0 if tellers is None else len(tellers.missing),
+            spare_tellers=0 if tellers is None else tellers.spare,
+            reconvene_calls=0 if reconvene is None else len(reconvene.callers),
+            required_reconvene_calls=0 if reconvene is None else reconvene.required_calls,
+        )
+    )
 
 
 def _read_database_metrics(tx: Transaction, context: NodeContext) -> DatabaseMetrics:

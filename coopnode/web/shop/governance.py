@@ -14,6 +14,7 @@ from msgspec.structs import asdict
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.common.schemas import Json
 from coopnode.governance.public_views import PublicGovernanceView
+from coopnode.node.liveness import report as liveness
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.governance import parameters
 from coopnode.storage import Transaction
@@ -53,6 +54,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> list[web.RouteDef]:
     async def show_proposal(request: web.Request) -> web.Response:
         """Show a proposal with its ballots and comments."""
         proposal_id = governance.parse_proposal_id(request.match_info["id"])
+        connected = liveness.list_connected_members(node)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             views = PublicGovernanceView(tx, node.context, catalog, render_message)
@@ -60,6 +62,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> list[web.RouteDef]:
                 "proposal": views.get_proposal(proposal_id),
                 "ballot_form": governance_admin.build_ballot_form(tx, node.context, views.governance, proposal_id),
                 "cover": get_spending_cover(tx, node.context, views.governance.require_proposal(proposal_id)),
+                "liveness": liveness.build_report(tx, node.context, connected),
                 "done": get_flash_message(request.query.get("done", "")),
             }
 

@@ -27,6 +27,27 @@ def _in_file(path: str, *rows: tuple[str, ...]) -> list[DefenseMutant]:
 
 DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
+        "coopnode/node/liveness/evidence.py",
+        (
+            "None if calls is None or calls.quorum is None else calls.quorum.reached_at_ms,",
+            "None if calls is None else calls.first_received_ms,",
+            "unit/node/test_liveness.py::test_waiting_for_members_is_no_stall",
+        ),
+        (
+            "reverse=True)[max_faulty(len(state.tellers))]",
+            "reverse=True)[0]",
+            "unit/node/test_liveness.py::test_connected_tellers_that_do_not_vote_are_named",
+        ),
+    ),
+    *_in_file(
+        "coopnode/web/templates/shop/proposal.html",
+        (
+            "{% if is_logged_in %}{{ liveness_macros",
+            "{% if true %}{{ liveness_macros",
+            "unit/node/test_liveness.py::test_loss_of_two_of_five_is_explained_everywhere",
+        ),
+    ),
+    *_in_file(
         "coopnode/catalog/member_names.py",
         (
             "        is_ambiguous = self._skeleton_counts[get_name_skeleton(name)] > (member_id in "

@@ -1,0 +1,169 @@
+"""Explains in plain words why decisions wait or are at risk, and what to do.
+
+An error means that something is overdue, and makes `coopnode doctor` fail. A note is a risk or an ordinary wait.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from coopnode.catalog.rpc_schemas import NamedMember
+from coopnode.common.i18n import Message
+from coopnode.governance.labels import format_duration
+from coopnode.node.liveness.models import (
+    AdmissionObstacle,
+    DecisionStall,
+    LivenessFinding,
+    ReconveneProgress,
+    TellerAvailability,
+)
+
+
+def describe_liveness(
+    tellers: TellerAvailability, reconvene: ReconveneProgress, stall: DecisionStall | None
+) -> Iterator[LivenessFinding]:
+    """Describe a stall or else the risk of one, and any calls to reconvene."""
+    if stall is not None:
+        yield _describe_stall(stall, tellers, reconvene)
+    elif tellers.spare <= 0 and tellers.total > 1:
+        yield _describe_risk(tellers)
+    if reconvene.callers:
+        yield describe_calls(reconvene)
+
+
+def _describe_stall(stall: DecisionStall, tellers: TellerAvailability, reconvene: ReconveneProgress) -> LivenessFinding:
+    text = Message(
+        "Decisions have been stalled since {time:datetime}: {quorum} of {total} tellers must sign. Missing: {names}. "
+        "Trading continues.",
+        time=stall.since_ms,
+        quorum=tellers.quorum,
+        total=tellers.total,
+        names=_join_names(tellers.missing) or Message("none"),
+    )
+    return LivenessFinding("stalled", "error", text, _advise(stall, reconvene))
+
+
+def _advise(stall: DecisionStall, reconvene: ReconveneProgress) -> Message:
+    match stall.remedy:
+        case "diagnose":
+            return Message(
+                "No other teller is silent, so a node may be unable to sign, or its clock may be wrong. Check "
+                "`coopnode status` here, and ask each teller to run `coopnode doctor`."
+            )
+        case "connect":
+            return Message(
+                "No member is connected to this node, so check its connection first. If that works, ask the missing "
+                "members to start their nodes: reconvening takes {required} members, so you cannot continue alone.",
+                required=reconvene.required_calls,
+            )
+        case "wait":
+            return Message("Enough members have called to reconvene. They must keep their nodes running.")
+        case "reconvene":
+            return Message(
+                "Ask the missing members to start their nodes. If they are gone for good, the others can call to "
+                "reconvene now, with `coopnode coop reconvene`. Decisions resume {wait} after {required} members have "
+                "called (so far: {count}).",
+                wait=format_duration(reconvene.wait_ms),
+                required=reconvene.required_calls,
+                count=len(reconvene.callers),
+            )
+        case "return":
+            return Message(
+                "Too few members remain to continue without them: reconvening takes {required}, and at most "
+                "{remaining} are left. Ask the missing members to start their nodes, from a backup if necessary. "
+                "Unless enough of them return, this co-op cannot decide again, and you would have to create a new one.",
+                required=reconvene.required_calls,
+                remaining=stall.remaining_members,
+            )
+
+
+def _describe_risk(tellers: TellerAvailability) -> LivenessFinding:
+    if not tellers.missing:
+        text = Message("All {total} tellers must sign, so losing one would stop decisions.", total=tellers.total)
+        advice = Message("With four voting members, one can be offline.")
+        return LivenessFinding("no_spare_teller", "note", text, advice)
+    names, advice = _join_names(tellers.missing), Message("Ask the missing members to start their nodes.")
+    if tellers.spare == 0:
+        text = Message("Losing one more teller would stop decisions. Missing: {names}.", names=names)
+        return LivenessFinding("no_spare_teller", "note", text, advice)
+    text = Message(
+        "The next decision will have to wait: {quorum} of {total} tellers must sign. Missing: {names}.",
+        quorum=tellers.quorum,
+        total=tellers.total,
+        names=names,
+    )
+    return LivenessFinding("no_quorum", "note", text, advice)
+
+
+def describe_calls(reconvene: ReconveneProgress) -> LivenessFinding:
+    """Describe the calls to reconvene. There must be at least one."""
+    text = Message(
+        "Calls to reconvene without unresponsive tellers: {count} of the {required} required ({names}).",
+        count=len(reconvene.callers),
+        required=reconvene.required_calls,
+        names=_join_names(reconvene.callers),
+    )
+    if reconvene.resumes_at_ms is None:
+        advice = Message("If enough members call and the tellers do not return, the others lose their vote for now.")
+    else:
+        advice = Message(
+            "Unless the tellers return, the callers take over on {time:datetime}, and the others lose their vote for "
+            "now.",
+            time=reconvene.resumes_at_ms,
+        )
+    return LivenessFinding("reconvene_called", "note", text, advice)
+
+
+def describe_waiting_node() -> LivenessFinding:
+    """Describe a node that was restarted during a stall, and does not vote until it has heard from enough members."""
+    text = Message("This node signs no decisions yet, because too few members have responded since it started.")
+    advice = Message("To reconvene without them, run `coopnode publish --force`, unless you have restored a backup.")
+    return LivenessFinding("not_signing", "note", text, advice)
+
+
+def describe_unconfirmed_stall(since_ms: int) -> LivenessFinding:
+    """Describe an overdue block on a node that is stopped or starting, and so may merely have missed it."""
+    text = Message("A decision has been due since {time:datetime}, as far as this node knows.", time=since_ms)
+    return LivenessFinding("unconfirmed", "note", text, Message("Check again once it is running and connected."))
+
+
+def describe_stalled_admission(since_ms: int, quorum: int, total: int) -> LivenessFinding:
+    """Tell an applicant that the tellers are overdue."""
+    text = Message(
+        "Your admission is held up: this node has seen no decision since {time:datetime}, although one is due. "
+        "{quorum} of {total} tellers must be online.",
+        time=since_ms,
+        quorum=quorum,
+        total=total,
+    )
+    advice = Message(
+        "Ask the member who invited you to keep their node running and to check `coopnode status`, which shows who is "
+        "missing. Keep this node running; you need not apply again."
+    )
+    return LivenessFinding("admission_stalled", "error", text, advice)
+
+
+def describe_admission(obstacle: AdmissionObstacle, *, is_running: bool) -> LivenessFinding:
+    """Tell an applicant what their application waits for."""
+    if not is_running:
+        text = Message("This node learns of its admission only while it runs.")
+        return LivenessFinding("admission_unknown", "note", text, Message("Start it with `coopnode run`."))
+    match obstacle:
+        case "invitation":
+            text = Message("Your invitation is no longer valid, so you cannot be admitted with it.")
+            advice = Message("Ask a member for a new one, and run `coopnode coop join` again.")
+            return LivenessFinding("admission_invitation", "error", text, advice)
+        case "vote":
+            text = Message("Your application is waiting for a vote of the members.")
+            advice = Message("Ask the member who invited you to propose it, if nobody has yet.")
+        case "attestations":
+            text = Message("Your application is waiting for members to attest that you meet the co-op's criteria.")
+            advice = Message("Ask the member who invited you: `coopnode coop applications` shows what is missing.")
+        case "tellers":
+            text = Message("Your application is waiting for the tellers to record it.")
+            advice = Message("This usually takes seconds.")
+    return LivenessFinding(f"admission_{obstacle}", "note", text, advice)
+
+
+def _join_names(members: Iterable[NamedMember]) -> str:
+    return ", ".join(member.member_name for member in members)

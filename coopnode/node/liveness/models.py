@@ -1,0 +1,72 @@
+"""The liveness report: whether the co-op can record decisions, who is missing, and what the members can do."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from msgspec import Struct
+
+from coopnode.catalog.rpc_schemas import NamedMember
+from coopnode.common.i18n import Message
+from coopnode.node.connectivity.models import Severity
+
+Remedy = Literal["wait", "reconvene", "return", "connect", "diagnose"]
+"""What ends a stall: the end of the reconvene period, more calls, the return of a missing member (too few remain to
+reconvene), reconnecting this node, or finding out why tellers that all respond do not agree."""
+AdmissionObstacle = Literal["vote", "attestations", "invitation", "tellers"]
+
+
+class LivenessFinding(Struct, frozen=True):
+    """One statement about the co-op's ability to decide."""
+
+    code: str
+    """A stable identifier, such as `stalled`."""
+    severity: Severity
+    text: Message
+    advice: Message
+
+
+class TellerAvailability(Struct, frozen=True):
+    """The tellers, as far as this node can observe them."""
+
+    total: int
+    quorum: int
+    missing: list[NamedMember]
+    """Other tellers that appear to be offline. Empty while this node is stopped."""
+
+    @property
+    def spare(self) -> int:
+        """How many more tellers can fail before decisions stop. Negative if too many are missing already."""
+        return self.total - len(self.missing) - self.quorum
+
+
+class ReconveneProgress(Struct, frozen=True):
+    """The members' calls to continue without unresponsive tellers. See protocol/spec/consensus.md."""
+
+    callers: list[NamedMember]
+    required_calls: int
+    wait_ms: int
+    """How long the tellers have to return once there are enough calls."""
+    resumes_at_ms: int | None
+    """When the callers take over. Set once there are enough calls."""
+    can_call: bool
+    """Whether this member can vote and has not called yet."""
+
+
+class DecisionStall(Struct, frozen=True):
+    """Something is due, but the tellers have not recorded it."""
+
+    since_ms: int
+    remedy: Remedy
+    remaining_members: int
+    """The voting members that are not known to be missing: the most that could call to reconvene."""
+
+
+class LivenessReport(Struct, frozen=True):
+    """Whether the co-op can record decisions. Only `findings` is set for an applicant, and nothing for an outsider."""
+
+    findings: list[LivenessFinding] = []
+    """The other fields in plain words. Empty if there is nothing to warn about."""
+    tellers: TellerAvailability | None = None
+    reconvene: ReconveneProgress | None = None
+    stall: DecisionStall | None = None

@@ -1,0 +1,169 @@
+"""Builds the liveness report of a running or stopped node."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+from typing import TYPE_CHECKING
+
+from coopnode.catalog.member_names import MemberNames
+from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.rpc_schemas import NamedMember
+from coopnode.core.context import NodeContext
+from coopnode.core.ingest.statement_rules import ValidationContext
+from coopnode.core.publisher import PublisherPhase
+from coopnode.node.liveness import evidence, findings
+from coopnode.node.liveness.evidence import ReconveneCalls
+from coopnode.node.liveness.models import (
+    AdmissionObstacle,
+    DecisionStall,
+    LivenessReport,
+    ReconveneProgress,
+    Remedy,
+    TellerAvailability,
+)
+from coopnode.p2p.join import load_application
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.governance import actions, invitation, parameters, statements
+from coopnode.protocol.governance.block_validation import reconvene_quorum_size
+from coopnode.protocol.governance.simplex import max_faulty, quorum_size
+from coopnode.protocol.limits import SLOT_TIMEOUT_MS
+from coopnode.protocol.p2p.overlay import is_full_mesh
+from coopnode.storage import Transaction
+
+if TYPE_CHECKING:
+    from coopnode.node.runtime import NodeRuntime
+
+MIN_STALL_MS = 30_000
+"""How long a due block may take before that counts as a stall, unless too few tellers are connected."""
+
+
+async def get_report(node: NodeRuntime) -> LivenessReport:
+    """Return the liveness report of a running node."""
+    return await node.read(build_report, node.context, list_connected_members(node))
+
+
+def list_connected_members(node: NodeRuntime) -> list[bytes] | None:
+    """Return the connected members, or None while the node makes its first connections. Call on the event loop."""
+    connected, membership = node.cut_off_monitor.list_connected_members(), node.context.membership
+    has_peers = node.context.is_member and membership is not None and len(membership.roster.current) > 1
+    return None if has_peers and not connected and node.cut_off_monitor.check() is None else connected
+
+
+def build_report(tx: Transaction, context: NodeContext, connected: Collection[bytes] | None) -> LivenessReport:
+    """Return whether the co-op can record decisions, as this node sees it.
+
+    *connected* holds the IDs of the connected members. It is None for a node that is stopped or starting, which may
+    have missed blocks and therefore never reports a stall.
+    """
+    if context.membership is None:
+        return LivenessReport()
+    ctx = ValidationContext(tx, context.membership, context.env.now_ms())
+    if not context.is_member:
+        is_applicant = context.member_id not in ctx.roster.members
+        return _build_applicant_report(ctx, is_running=connected is not None) if is_applicant else LivenessReport()
+    calls = evidence.find_reconvene_calls(ctx)
+    due_ms, reconvene = evidence.get_due_since_ms(ctx, calls), describe_calls(tx, context, calls)
+    since_ms, missing = None, set[bytes]()
+    if connected is not None:
+        since_ms, missing = _find_stall(ctx, context.member_id, connected, due_ms, calls)
+    state, stall = ctx.roster, None
+    missing_tellers = _name_members(tx, context, missing.intersection(state.tellers))
+    tellers = TellerAvailability(len(state.tellers), quorum_size(len(state.tellers)), missing_tellers)
+    if since_ms is not None:
+        remaining = len(set(state.active) - missing)
+        stall = DecisionStall(since_ms, _choose_remedy(tellers, reconvene, remaining, connected), remaining)
+    summary = list(findings.describe_liveness(tellers, reconvene, stall))
+    if (
+        stall is not None
+        and stall.remedy in ("reconvene", "wait")
+        and context.publisher.phase is PublisherPhase.WAITING
+    ):
+        summary.append(findings.describe_waiting_node())
+    if connected is None and due_ms is not None and _is_overdue(ctx, due_ms):
+        summary.insert(0, findings.describe_unconfirmed_stall(due_ms))
+    return LivenessReport(summary, tellers, reconvene, stall)
+
+
+def describe_calls(tx: Transaction, context: NodeContext, calls: ReconveneCalls | None) -> ReconveneProgress:
+    """Return how far the members' calls to reconvene have come."""
+    state = context.require_membership().roster
+    callers, quorum = ([], None) if calls is None else (calls.callers, calls.quorum)
+    return ReconveneProgress(
+        callers=_name_members(tx, context, callers),
+        required_calls=reconvene_quorum_size(len(state.active)),
+        wait_ms=parameters.get_int_parameter(state.policy, "reconvene_ms"),
+        resumes_at_ms=None if quorum is None else quorum.reached_at_ms + quorum.wait_ms,
+        can_call=state.is_active(context.member_id) and context.member_id not in callers,
+    )
+
+
+def _find_stall(
+    ctx: ValidationContext,
+    own_id: bytes,
+    connected: Collection[bytes],
+    due_ms: int | None,
+    calls: ReconveneCalls | None,
+) -> tuple[int | None, set[bytes]]:
+    """Return since when decisions have been stalled (None if they are not), and the members that seem to be offline."""
+    state = ctx.roster
+    if is_full_mesh(len(state.current)):
+        missing = evidence.find_disconnected_members(ctx, own_id, connected)
+        if len(set(state.tellers) - missing) < quorum_size(len(state.tellers)):
+            # No block can be made, so there is no point in waiting for one. A call shows that a member needs one.
+            return due_ms or (None if calls is None else calls.first_received_ms), missing
+    else:
+        missing = evidence.find_skipped_tellers(ctx) - {own_id, *connected}
+    if due_ms is None or not _is_overdue(ctx, due_ms):
+        return None, missing
+    silent = evidence.find_silent_tellers(ctx) - {own_id}
+    return due_ms, silent | (missing - set(state.tellers))
+
+
+def _is_overdue(ctx: ValidationContext, due_ms: int) -> bool:
+    # Working tellers may first have to wait out f offline leaders in a row, with a timeout that doubles each time.
+    return ctx.now_ms - due_ms >= max(MIN_STALL_MS, SLOT_TIMEOUT_MS << (max_faulty(len(ctx.roster.tellers)) + 1))
+
+
+def _choose_remedy(
+    tellers: TellerAvailability, reconvene: ReconveneProgress, remaining: int, connected: Collection[bytes] | None
+) -> Remedy:
+    if not tellers.missing:
+        return "diagnose"
+    if not connected:
+        return "connect"
+    if reconvene.resumes_at_ms is not None:
+        return "wait"
+    return "reconvene" if remaining >= reconvene.required_calls else "return"
+
+
+def _name_members(tx: Transaction, context: NodeContext, member_ids: Iterable[bytes]) -> list[NamedMember]:
+    names = MemberNames(CatalogReader(tx, context), context.require_membership().roster)
+    members = (NamedMember(member_id.hex(), names.get_name(member_id)) for member_id in member_ids)
+    return sorted(members, key=lambda member: member.member_name)
+
+
+def _build_applicant_report(ctx: ValidationContext, *, is_running: bool) -> LivenessReport:
+    """Explain what an application waits for. An applicant receives only blocks, so cannot tell who is missing."""
+    text, application = load_application(ctx.tx)
+    if text is None or application is None:
+        return LivenessReport()
+    obstacle = _find_obstacle(ctx, invitation.parse_invitation(text).statement.signed.to_bytes(), application)
+    due_ms = evidence.get_due_since_ms(ctx, None)
+    if obstacle == "tellers":
+        due_ms = due_ms or max(statements.decode_statement(application).revision // 1_000, ctx.roster.time_ms)
+    if is_running and obstacle != "invitation" and due_ms is not None and _is_overdue(ctx, due_ms):
+        total = len(ctx.roster.tellers)
+        return LivenessReport([findings.describe_stalled_admission(due_ms, quorum_size(total), total)])
+    return LivenessReport([findings.describe_admission(obstacle, is_running=is_running)])
+
+
+def _find_obstacle(ctx: ValidationContext, signed_invitation: bytes, application: bytes) -> AdmissionObstacle:
+    """Return why the tellers would not admit an applicant now, by running the action that they would run."""
+    if parameters.get_choice_parameter(ctx.roster.policy, "admission") == "vote":
+        return "vote"
+    action = {"kind": "admit", "invitation": signed_invitation, "application": application}
+    try:
+        actions.apply_actions([action], evidence.build_next_state(ctx), ctx.membership.build_block_context())
+    except ProtocolError as error:
+        return "attestations" if error.reason is RejectionReason.CRITERIA_UNMET else "invitation"
+    return "tellers"

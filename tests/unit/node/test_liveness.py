@@ -1,0 +1,310 @@
+"""The liveness report: since when decisions wait, who is missing and what to do."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator, Iterable
+from contextlib import asynccontextmanager
+from pathlib import Path
+
+import aiohttp
+import pytest
+
+from coopnode.common import i18n
+from coopnode.governance.members.rpc_schemas import CallToReconvene
+from coopnode.governance.rpc_schemas import CreateProposal
+from coopnode.node.liveness import report as liveness
+from coopnode.node.liveness.models import LivenessReport
+from coopnode.node.notifications import scheduler
+from coopnode.node.rpc_schemas import ForcePublish
+from coopnode.protocol.governance import invitation, statements
+from coopnode.protocol.governance.parameters import PolicyValue
+from coopnode.protocol.p2p import overlay
+from coopnode.protocol.p2p.items import ItemKind
+from coopnode.storage import Transaction
+from coopnode.web.control_socket import ControlServer
+from coopnode.web.shutdown import ShutdownController
+from coopnode.web.workers.pool import WorkerPool
+from tests.support.members import InMemoryCoop, set_initial_policy, sign_statement
+from tests.support.metrics import parse_unlabeled_metrics
+from tests.support.network import LiveCluster, LiveNode, run_cluster, wait_until
+from tests.support.rpc import rpc
+from tests.support.voting import advance_time, get_coop_state, open_poll, sync_all
+from tests.unit.cli.runner import NodeCli
+from tests.unit.web.admin.test_admin_pages import log_in_admin
+from tests.unit.web.harness import RunningNode
+from tests.unit.web.shop.test_catalog import parse_page
+
+NAMES = ("anna", "bert", "cora", "dora", "emil")
+HOUR_MS = 3_600_000
+
+
+def create_coop(net: InMemoryCoop, *names: str) -> None:
+    """Create a co-op whose members have published their names and a direct address."""
+    net.create_coop(*names)
+    for name in names:
+        publish_urls(net, name, [f"http://{name}.test"])
+
+
+def publish_urls(net: InMemoryCoop, name: str, urls: list[str]) -> None:
+    net.run_operation(name, lambda tx, context: (None, context.publish_contact(tx, urls)))
+
+
+def get_report(net: InMemoryCoop, name: str = "anna", *, connected: Iterable[str] | None = None) -> LivenessReport:
+    """Return the report of a node that is connected to the given nodes, by default to all that are running."""
+    context = net[name].context
+    peers = [net[peer].member_id for peer in (net.members if connected is None else connected) if peer != name]
+    return context.database.read(liveness.build_report, context, peers)
+
+
+def get_codes(report: LivenessReport) -> list[str]:
+    return [finding.code for finding in report.findings]
+
+
+def get_missing(report: LivenessReport) -> list[str]:
+    assert report.tellers is not None
+    return [teller.member_name for teller in report.tellers.missing]
+
+
+def propose(net: InMemoryCoop) -> int:
+    """Submit a proposal and return when that was."""
+    net.run_operation("anna", rpc(CreateProposal), title="Open on Mondays?", window_ms=HOUR_MS)
+    return net.clock.now_us // 1_000
+
+
+def wait_minutes(net: InMemoryCoop, minutes: int) -> None:
+    for _ in range(minutes):
+        net.clock.tick(1)
+        net.run_checks()
+
+
+def take_notices(net: InMemoryCoop, name: str) -> list[str]:
+    """Return the kinds of the notices that are due, and mark them as sent."""
+    context = net[name].context
+    notices = context.database.read(scheduler.get_due_reminders, context, "http://shop.test")
+    for notice in notices:
+        context.write(scheduler.mark_reminder_sent, context, notice.notification_id)
+    return [notice.body["kind"] for notice in notices]
+
+
+def test_waiting_for_members_is_no_stall(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
+    set_initial_policy(monkeypatch, {"seconders": 1})
+    create_coop(net, *NAMES[:4])
+    propose(net)
+    net.clock.tick(30 * 24 * 60)
+    assert get_report(net).findings == []
+
+    net.run_operation("bert", rpc(CallToReconvene))
+    wait_minutes(net, 2)
+    assert get_codes(get_report(net)) == ["reconvene_called"], "one member cannot raise the alarm"
+
+    net.stop("dora")
+    assert (get_codes(get_report(net))[0], get_missing(get_report(net))) == ("no_spare_teller", ["dora"])
+
+
+def test_two_of_three_are_guided_through_reconvening(net: InMemoryCoop) -> None:
+    create_coop(net, *NAMES[:3])
+    assert get_codes(get_report(net)) == ["no_spare_teller"]
+    net.stop("cora")
+    assert (get_codes(get_report(net)), get_report(net).stall) == (["no_quorum"], None)
+
+    proposed_ms = propose(net)
+    wait_minutes(net, 1)
+    report = get_report(net)
+    assert report.stall is not None
+    assert (report.stall.since_ms, report.stall.remedy, get_missing(report)) == (proposed_ms, "reconvene", ["cora"])
+    assert "resume 5 seconds after 2 members have called (so far: 0)" in str(report.findings[0].advice)
+    alone = get_report(net, connected=()).stall
+    assert alone is not None
+    assert alone.remedy == "connect"
+    context = net["anna"].context
+    stopped = context.database.read(liveness.build_report, context, None)
+    assert (stopped.stall, get_codes(stopped)[0]) == (None, "unconfirmed")
+
+    net.stop("anna")
+    net.start("anna")
+    net.connect("anna")
+    assert get_codes(get_report(net)) == ["stalled", "not_signing"]
+    net.run_operation("anna", rpc(ForcePublish))
+    assert get_codes(get_report(net)) == ["stalled"]
+
+    assert take_notices(net, "bert") == []
+    net.run_operation("anna", rpc(CallToReconvene))
+    assert take_notices(net, "bert") == ["reconvene_called"]
+    net.run_operation("anna", rpc(CallToReconvene))
+    assert take_notices(net, "bert") == []
+    net.run_operation("bert", rpc(CallToReconvene))
+    assert take_notices(net, "bert") == take_notices(net, "anna") == ["reconvene_scheduled"]
+    report = get_report(net)
+    assert report.stall is not None
+    assert report.reconvene is not None
+    assert (report.stall.remedy, report.reconvene.resumes_at_ms) == ("wait", net.clock.now_us // 1_000 + 5_000)
+
+    advance_time(net, 8)
+    assert len(get_coop_state(net).polls) == 1
+    assert get_codes(get_report(net)) == ["no_spare_teller"]
+
+
+def test_connected_tellers_that_do_not_vote_are_named(net: InMemoryCoop) -> None:
+    create_coop(net, *NAMES)
+    net.offline |= {"dora", "emil"}
+    proposed_ms = propose(net)
+    advance_time(net, 4)
+    assert get_report(net).stall is None, "a block may still be on its way"
+    state = get_coop_state(net)
+    far_ahead = sign_statement(net["bert"], statements.SKIP, teller_epoch=state.teller_epoch, slot=state.slot + 3)
+    assert net["anna"].ingest(ItemKind.STATEMENT, far_ahead)[0].item is not None
+    wait_minutes(net, 1)
+    report = get_report(net)
+    assert report.stall is not None
+    assert (report.stall.since_ms, get_missing(report)) == (proposed_ms, ["dora", "emil"])
+
+    net.offline.clear()
+    sync_all(net)
+    wait_minutes(net, 2)
+    assert get_report(net).findings == []
+
+
+def test_overdue_count_is_a_stall(net: InMemoryCoop) -> None:
+    create_coop(net, *NAMES[:3])
+    poll_id = bytes.fromhex(open_poll(net))
+    closes_at_ms = get_coop_state(net).polls[poll_id].closes_at_ms
+    net.offline.add("cora")
+    wait_minutes(net, 2)
+    report = get_report(net)
+    assert report.stall is not None
+    assert (report.stall.since_ms, get_missing(report)) == (closes_at_ms + 500, ["cora"]), "after `ballot_grace_ms`"
+
+
+def test_without_a_full_mesh_only_missed_turns_count(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
+    create_coop(net, *NAMES[:4])
+    monkeypatch.setattr(overlay, "FULL_MESH_MEMBERS", 2)
+    assert get_report(net, connected=["bert"]).findings == []
+    net.stop("dora")
+    for _ in range(4):
+        propose(net)
+        advance_time(net, 5)
+    report = get_report(net, connected=["bert"])
+    assert (get_codes(report), get_missing(report)) == (["no_spare_teller"], ["dora"])
+
+
+def test_members_without_direct_addresses_do_not_miss_each_other(net: InMemoryCoop) -> None:
+    create_coop(net, *NAMES[:4])
+    for name in ("anna", "cora"):
+        publish_urls(net, name, [])
+    assert get_missing(get_report(net, connected=["bert"])) == ["dora"]
+    assert get_missing(get_report(net, "bert", connected=["anna"])) == ["cora", "dora"]
+
+
+@pytest.mark.parametrize(
+    ("policy", "codes"),
+    [
+        ({}, ["admission_tellers", "admission_stalled", "admission_invitation"]),
+        ({"admission": "vote"}, ["admission_vote"] * 3),
+        ({"attesters": 1, "criterion_local": "Near?"}, ["admission_attestations"] * 2 + ["admission_invitation"]),
+    ],
+)
+def test_applicant_is_told_the_obstacle(
+    net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch, policy: dict[str, PolicyValue], codes: list[str]
+) -> None:
+    set_initial_policy(monkeypatch, policy)
+    net.create_coop("anna")
+    code = invitation.parse_invitation(net.create_invitation("anna", days=1))
+    genesis = net["anna"].context.database.read(lambda tx: tx.blocks.get_genesis())
+    context = net.create_member("bert").context
+
+    def apply(tx: Transaction) -> None:
+        assert genesis is not None
+        context.import_genesis(tx, genesis, code.coop_id)
+        tx.meta.set("application", context.create_application(tx, code))
+
+    context.write(apply)
+    assert get_codes(context.database.read(liveness.build_report, context, None)) == ["admission_unknown"]
+    for minutes, expected in zip((0, 1, 24 * 60), codes, strict=True):
+        net.clock.tick(minutes)
+        assert get_codes(get_report(net, "bert", connected=())) == [expected]
+
+
+# Running nodes
+
+
+async def create_settled_coop(cluster: LiveCluster, *names: str) -> LiveNode:
+    """Create a co-op in which every node knows that all are tellers, and return the founder's node."""
+    shops = await cluster.create_coop(*names)
+    await wait_until(lambda: all(len(shop.context.require_membership().roster.tellers) == len(names) for shop in shops))
+    read, topic = shops[0].context.database.read, statements.CONTACT.encode()
+    await wait_until(lambda: len(read(lambda tx: tx.gossip_items.list_by_topic(topic))) == len(names), "for the names")
+    await wait_for_connections(shops[0], len(names) - 1)
+    return shops[0]
+
+
+async def wait_for_connections(shop: LiveNode, count: int) -> None:
+    await wait_until(lambda: len(shop.node.cut_off_monitor.list_connected_members()) == count, "for the connections")
+
+
+@asynccontextmanager
+async def open_cli(shop: LiveNode, tmp_path: Path) -> AsyncIterator[NodeCli]:
+    control, cli = ControlServer(shop.node, ShutdownController()), NodeCli(tmp_path)
+    cli.home = shop.data_dir.path
+    await control.start(shop.data_dir)
+    try:
+        yield cli
+    finally:
+        await control.stop(shop.data_dir)
+
+
+async def test_loss_of_two_of_five_is_explained_everywhere(tmp_path: Path) -> None:
+    async with run_cluster(tmp_path) as cluster, aiohttp.ClientSession() as client:
+        anna = await create_settled_coop(cluster, *NAMES)
+        site = RunningNode(anna.node, anna.node.url, client, WorkerPool(anna.node))
+        admin = await log_in_admin(site)
+        metrics = parse_unlabeled_metrics((await site.get("/metrics")).text)
+        assert (metrics["coopnode_decisions_stalled_seconds"], metrics["coopnode_spare_tellers"]) == (0, 1)
+
+        for name in ("dora", "emil"):
+            await cluster.stop(name)
+        await wait_for_connections(anna, 2)
+        proposal = await anna.node.execute(CreateProposal(title="Open on Mondays?"))
+        await anna.node.execute(CallToReconvene())
+        stall = (await liveness.get_report(anna.node)).stall
+        assert stall is not None
+        since = i18n.format_datetime(stall.since_ms)
+
+        texts = [parse_page(await admin.get(path)).text for path in ("/admin", f"/votes/{proposal.id}")]
+        assert all("Contact dora" in text and "Call to reconvene" not in text for text in texts)
+        async with open_cli(anna, tmp_path) as cli:
+            for command in ("status", "doctor", "coop tellers", f"vote show {proposal.id}", "coop reconvene --yes"):
+                result = await asyncio.to_thread(cli.invoke, *command.split())
+                assert result.exit_code == (command == "doctor"), result.output
+                texts.append(result.stdout)
+        for text in texts:
+            assert f"stalled since {since}" in text
+            assert "4 of 5 tellers must sign. Missing: dora, emil." in text
+            assert "reconvening takes 4, and at most 3 are left" in text
+            assert "No problems found" not in text
+
+        public = parse_page(await site.get(f"/votes/{proposal.id}")).text
+        assert f"unable to record decisions since {since}" in public
+        assert "Waiting for the tellers" in public
+        assert "dora" not in public
+        metrics = parse_unlabeled_metrics((await site.get("/metrics")).text)
+        assert metrics["coopnode_decisions_stalled_seconds"] > 0
+        names = ("missing_tellers", "spare_tellers", "reconvene_calls", "reconvene_required_calls")
+        assert [metrics[f"coopnode_{name}"] for name in names] == [2, -1, 1, 4]
+
+
+async def test_dashboard_button_calls_to_reconvene(tmp_path: Path) -> None:
+    async with run_cluster(tmp_path) as cluster, aiohttp.ClientSession() as client:
+        anna = await create_settled_coop(cluster, *NAMES[:3])
+        site = RunningNode(anna.node, anna.node.url, client, WorkerPool(anna.node))
+        admin = await log_in_admin(site)
+        assert "losing one would stop decisions" in parse_page(await admin.get("/admin")).text
+        await cluster.stop("cora")
+        await wait_for_connections(anna, 1)
+        await anna.node.execute(CreateProposal(title="Open on Mondays?"))
+        assert "/admin/reconvene" in parse_page(await admin.get("/admin")).attribute_values("form", "action")
+
+        assert (await site.request("POST", "/admin/reconvene", data={})).status == 401
+        page = parse_page(await admin.get((await admin.post_form("/admin/reconvene")).headers["Location"]))
+        assert "1 of the 2 required (anna)" in page.text
+        assert "/admin/reconvene" not in page.attribute_values("form", "action")
