@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from coopnode.common.i18n import _
 from coopnode.core.context import NodeContext
-from coopnode.governance import minutes
 from coopnode.governance.rpc_schemas import BallotStatus
 from coopnode.governance.views import GovernanceView
 from coopnode.protocol.governance import statements
@@ -17,9 +16,10 @@ from coopnode.storage import Transaction
 
 def get_ballot_status(tx: Transaction, context: NodeContext, poll_id: bytes) -> BallotStatus:
     """Return whether this member voted, the block that counted the ballot, and a description."""
-    state = GovernanceView(tx, context).get_state(poll_id)
+    governance = GovernanceView(tx, context)
+    state = governance.get_state(poll_id)
     latest = _get_latest_ballot(tx, context.member_id, poll_id)
-    last_tally = minutes.find_last_tally(minutes.get_minutes_cache(context).get_blocks(tx, context), poll_id)
+    last_tally = governance.chain.last_tallies.get(poll_id)
     slot = None
     poll = context.require_membership().roster.polls.get(poll_id)
     if last_tally is not None:

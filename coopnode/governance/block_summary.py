@@ -6,17 +6,17 @@ passes. The summary therefore compares the co-op's state before and after the bl
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import partial
 
 from coopnode.common.i18n import _
 from coopnode.governance import labels
 from coopnode.governance.labels import NameResolver, Phrase, make_phrase
-from coopnode.protocol.governance import parameters, statements
-from coopnode.protocol.governance.actions import poll_lifecycle
+from coopnode.protocol.governance import ballot_timeliness, parameters, statements
+from coopnode.protocol.governance.actions import Action, poll_lifecycle
 from coopnode.protocol.governance.blocks import Block
-from coopnode.protocol.governance.polls import PollResult, PollState
+from coopnode.protocol.governance.polls import PollResult, PollState, PollTally
 from coopnode.protocol.governance.state import (
     ACTIVE,
     ASSOCIATE,
@@ -27,7 +27,11 @@ from coopnode.protocol.governance.state import (
     CoopState,
     MemberEntry,
 )
-from coopnode.protocol.governance.tally import CountResult
+from coopnode.protocol.governance.tally import BallotChoice
+from coopnode.protocol.governance.tally.ties import find_ties
+
+BallotLoader = Callable[[bytes], list[bytes]]
+"""Returns the archived ballots of a poll, encoded."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,13 +47,17 @@ class BlockChange:
     """The related poll as it was before the block, or as opened by it."""
     voted: tuple[bytes, ...] = ()
     """Members whose ballots are included in the tally."""
-    count: CountResult | None = None
+    tally: PollTally | None = None
+    is_decisive: bool = False
+    """Whether the tally ended the voting, unlike an interim count or one that extended or reopened the poll."""
 
 
-def summarize_block(block: Block, before: CoopState, after: CoopState) -> tuple[BlockChange, ...]:
+def summarize_block(
+    block: Block, before: CoopState, after: CoopState, load_ballots: BallotLoader
+) -> tuple[BlockChange, ...]:
     """Return all changes made by a block, decisions first."""
     return (
-        *_iter_tallies(block, before, after),
+        *_iter_tallies(block, before, after, load_ballots),
         *_iter_ended_polls(before, after),
         *_iter_policy_changes(before, after),
         *_iter_membership_changes(before, after),
@@ -82,25 +90,40 @@ def _iter_opened_polls(before: CoopState, after: CoopState) -> Iterator[BlockCha
             yield BlockChange("opened", opened, poll)
 
 
-def _iter_tallies(block: Block, before: CoopState, after: CoopState) -> Iterator[BlockChange]:
+def _iter_tallies(
+    block: Block, before: CoopState, after: CoopState, load_ballots: BallotLoader
+) -> Iterator[BlockChange]:
     for action in block.actions:
         if action["kind"] == "count":
-            poll = before.polls[action["poll"]]
+            poll, current = before.polls[action["poll"]], after.polls.get(action["poll"])
             count = poll_lifecycle.decode_count_result(action["result"])
+            ties = find_ties(poll.question, count, None)
+            if any(tie.rule == "unknown" for tie in ties):
+                ties = find_ties(poll.question, count, _load_counted_choices(action, load_ballots))
+            tally = PollTally(count, len(poll.voters), poll.quorum, ties=ties)
             text = make_phrase(
                 "{title}: {result}. {turnout}. {consequence}",
                 title=_quote_title(poll),
-                result=partial(_describe_result, poll, count),
+                result=partial(_describe_result, poll, tally),
                 turnout=labels.format_turnout(count.voters, len(poll.voters), poll.quorum),
                 consequence=_describe_consequence(poll, after),
             )
+            voted = tuple(poll_lifecycle.decode_voter_bitmap(action["voted"], poll))
             yield BlockChange(
-                "counted", text, poll, tuple(poll_lifecycle.decode_voter_bitmap(action["voted"], poll)), count
+                "counted", text, poll, voted, tally, is_decisive=current is None or current.due_ms is None
             )
 
 
-def _describe_result(poll: PollState, count: CountResult, get_name: NameResolver) -> str:
-    return labels.format_result(count, labels.with_candidate_names(poll.proposal.fields, get_name))
+def _load_counted_choices(action: Action, load_ballots: BallotLoader) -> list[BallotChoice] | None:
+    """Return the choices behind a count, or None if the archive does not hold exactly its ballots."""
+    ballots = [statements.decode_statement(data) for data in load_ballots(action["poll"])]
+    if ballot_timeliness.hash_ballots(map(ballot_timeliness.make_ballot_ref, ballots)) != action["ballots"]:
+        return None
+    return [ballot.fields["choice"] for ballot in ballots]
+
+
+def _describe_result(poll: PollState, tally: PollTally, get_name: NameResolver) -> str:
+    return labels.format_result(tally, labels.with_candidate_names(poll.proposal.fields, get_name))
 
 
 def _describe_consequence(poll: PollState, after: CoopState) -> Phrase:

@@ -11,14 +11,14 @@ from typing import Any
 from coopnode.common import i18n
 from coopnode.common.i18n import Message
 from coopnode.common.money import format_minor
-from coopnode.governance.schemas import ProposalEffectSchema, TallySchema, VotingRuleSchema
+from coopnode.governance.schemas import ProposalEffectSchema, TallySchema, TieSchema, VotingRuleSchema
 from coopnode.protocol.crypto import signing
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.charter import DAY_MS, SECOND_MS, VotingRule, parse_rule
 from coopnode.protocol.governance.parameters import CRITERION_PREFIX, PolicyValue
 from coopnode.protocol.governance.polls import PollTally
-from coopnode.protocol.governance.tally import CountResult
 from coopnode.protocol.governance.tally.majority import HALF
+from coopnode.protocol.governance.tally.ties import CountTie
 
 _ = i18n._
 ngettext = i18n.ngettext
@@ -285,10 +285,10 @@ def format_choice(choice: Any, proposal: Mapping[str, Any]) -> str:
     return separator.join(options[index] for index in choice if index < len(options)) or _("none of them")
 
 
-def format_result(count: CountResult, proposal: Mapping[str, Any]) -> str:
-    """Format a result, such as "7 yes, 2 no, 1 abstained"."""
+def format_result(tally: PollTally, proposal: Mapping[str, Any]) -> str:
+    """Format a result with its ties, such as "7 yes, 2 no, 1 abstained"."""
     options: Sequence[str] = proposal["options"]
-    parts = []
+    count, parts = tally.count, []
     if count.rounds:
         kind, _target, chosen, totals = count.rounds[0]
         if kind == "votes":
@@ -317,7 +317,35 @@ def format_result(count: CountResult, proposal: Mapping[str, Any]) -> str:
     text = ", ".join(parts) or _("no ballots")
     if options and count.chosen:
         text += _("; selected: {names}", names=", ".join(options[item] for item in count.chosen))
-    return text
+    return join_clauses(text, *(_format_tie(_serialize_tie(tie, options)) for tie in tally.ties))
+
+
+def _serialize_tie(tie: CountTie, options: Sequence[str]) -> TieSchema:
+    tied, picked = (tuple(options[index] for index in indexes) for indexes in (tie.options, tie.picked))
+    return TieSchema(stage=tie.stage, rule=tie.rule, options=tied, picked=picked)
+
+
+def _format_tie(tie: TieSchema) -> str:
+    if tie.rule == "no_majority":
+        return _("a tie, which is not a majority")
+    if tie.rule == "lower_value":
+        return _("a tie between the two middle values, decided for the lower one")
+    rule = {
+        "lot": _("by lot"),
+        "head_to_head": _("by head-to-head comparison"),
+        "top_scores": _("by the number of top scores"),
+        "total_score": _("by total points"),
+        "earlier_round": _("by the votes in an earlier round"),
+        "unknown": _("by the first of these that differs: head-to-head comparison, number of top scores, lot"),
+    }[tie.rule]
+    values = {"options": ", ".join(tie.options), "picked": ", ".join(tie.picked), "rule": rule}
+    return {
+        "result": _("a tie ({options}), decided {rule}", **values),
+        "finalists": _("a tie for a place in the runoff ({options}), decided for {picked} {rule}", **values),
+        "runoff": _("a tie in the runoff ({options}), decided {rule}", **values),
+        "exclusion": _("a tie for last place ({options}), decided against {picked} {rule}", **values),
+        "surplus": _("a tie for the largest surplus ({options}), decided for {picked} {rule}", **values),
+    }[tie.stage]
 
 
 def format_turnout(voters: int, eligible: int, quorum: int) -> str:
@@ -349,6 +377,7 @@ def serialize_tally(tally: PollTally, proposal: Mapping[str, Any]) -> TallySchem
         conflicting_ballots=tally.equivocator_count,
         chosen=tuple(options[item] if options else item for item in count.chosen),
         rounds=count.rounds,
-        text=format_result(count, proposal),
+        ties=tuple(_serialize_tie(tie, options) for tie in tally.ties),
+        text=format_result(tally, proposal),
         turnout=format_turnout(count.voters, tally.eligible_count, tally.quorum),
     )

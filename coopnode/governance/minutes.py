@@ -6,8 +6,9 @@ time. See `audit` for verification.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from weakref import WeakKeyDictionary
 
 from coopnode.catalog.queries import CatalogReader
@@ -17,7 +18,7 @@ from coopnode.governance import labels
 from coopnode.governance.block_summary import BlockChange, summarize_block
 from coopnode.governance.labels import NameResolver, PhraseRenderer
 from coopnode.governance.schemas import MinutesBlockSchema, MinutesEntrySchema, TallySchema
-from coopnode.protocol.governance import block_validation, blocks, polls, statements
+from coopnode.protocol.governance import block_validation, blocks, statements
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from coopnode.protocol.governance.blocks import Block, FinalityCertificate
 from coopnode.protocol.governance.state import CoopState, create_genesis_state
@@ -44,11 +45,23 @@ class BlockSummary:
     changes: tuple[BlockChange, ...]
 
 
+@dataclass(frozen=True, slots=True)
+class ChainSummary:
+    """What the finalized blocks record."""
+
+    state: CoopState
+    """The co-op's state after the last block."""
+    blocks: tuple[BlockSummary, ...]
+    """All blocks, genesis first."""
+    last_tallies: Mapping[bytes, tuple[BlockSummary, BlockChange]]
+    """Poll ID -> the block and the change that record its latest tally."""
+
+
 class MinutesCache:
     """Thread-safe cache of the summaries of all finalized blocks."""
 
     def __init__(self) -> None:
-        self._cached: tuple[CoopState | None, tuple[BlockSummary, ...]] = (None, ())
+        self._cached: ChainSummary | None = None
         self._names: dict[bytes, str] = {}
 
     def get_member_name(self, catalog: CatalogReader, member_id: bytes) -> str:
@@ -58,29 +71,39 @@ class MinutesCache:
 
     def get_blocks(self, tx: Transaction, context: NodeContext) -> Sequence[BlockSummary]:
         """Return all finalized blocks, genesis first. Raises NodeError if the node has no co-op."""
+        return self.get_chain(tx, context).blocks
+
+    def get_chain(self, tx: Transaction, context: NodeContext) -> ChainSummary:
+        """Return the summary of all finalized blocks. Raises NodeError if the node has no co-op."""
         membership = context.require_membership()
-        state, summaries = self._cached
-        if state is None:
-            state = create_genesis_state(membership.genesis)
-            founders = labels.make_phrase(
-                "The co-op is founded by {members}.", members=labels.join_members(sorted(state.members))
-            )
-            genesis = BlockSummary(0, state.block_id, state.time_ms, 0, None, (), (BlockChange("founded", founders),))
-            summaries = (genesis,)
+        chain = self._cached or _summarize_genesis(create_genesis_state(membership.genesis))
         identities = membership.build_block_context()
-        while certificates := tx.blocks.list_after(state.slot, BATCH_SIZE):
-            new_summaries: list[BlockSummary] = []
-            for data in certificates:
-                certificate = blocks.decode_certificate(data)
+        load_ballots = partial(tx.poll_archive.list_statements, kind=statements.BALLOT)
+        while certificates := tx.blocks.list_after(chain.state.slot, BATCH_SIZE):
+            # Work on copies, because other threads may be reading the cached summary.
+            state, summaries, last_tallies = chain.state, list(chain.blocks), dict(chain.last_tallies)
+            for certificate in map(blocks.decode_certificate, certificates):
                 signers = tuple(sorted(vote.member_id for vote in certificate.finals))
                 for block, before, after in replay_certificate(certificate, state, identities):
                     header = (block.slot, block.block_id, block.time_ms, block.teller_epoch, block.leader)
-                    new_summaries.append(BlockSummary(*header, signers, summarize_block(block, before, after)))
+                    summary = BlockSummary(*header, signers, summarize_block(block, before, after, load_ballots))
+                    summaries.append(summary)
+                    for change in summary.changes:
+                        if change.poll is not None and change.tally is not None:
+                            last_tallies[change.poll.poll_id] = summary, change
                     state = after
                     self._names.update(_iter_applicants(block))
-            summaries = (*summaries, *new_summaries)
-        self._cached = state, summaries
-        return summaries
+            chain = ChainSummary(state, tuple(summaries), last_tallies)
+        self._cached = chain
+        return chain
+
+
+def _summarize_genesis(state: CoopState) -> ChainSummary:
+    founders = labels.make_phrase(
+        "The co-op is founded by {members}.", members=labels.join_members(sorted(state.members))
+    )
+    genesis = BlockSummary(0, state.block_id, state.time_ms, 0, None, (), (BlockChange("founded", founders),))
+    return ChainSummary(state, (genesis,), {})
 
 
 _CACHES: WeakKeyDictionary[NodeContext, dict[str, MinutesCache]] = WeakKeyDictionary()
@@ -97,15 +120,6 @@ def _iter_applicants(block: Block) -> Iterator[tuple[bytes, str]]:
         if action["kind"] == "admit":
             application = statements.decode_statement(action["application"])
             yield application.member_id, application.fields["name"]
-
-
-def find_last_tally(summaries: Sequence[BlockSummary], poll_id: bytes) -> tuple[BlockSummary, BlockChange] | None:
-    """Return the latest finalized tally of a poll as (block, change that records the tally), or None."""
-    for summary in reversed(summaries):
-        for change in summary.changes:
-            if change.count is not None and change.poll is not None and change.poll.poll_id == poll_id:
-                return summary, change
-    return None
 
 
 def replay_certificate(
@@ -145,15 +159,14 @@ def serialize_block(summary: BlockSummary, renderer: PhraseRenderer, *, all_vote
 
 def serialize_recorded_tally(change: BlockChange, get_name: NameResolver) -> TallySchema | None:
     """Return the vote count that an entry of the minutes records, if any."""
-    if change.poll is None or change.count is None:
+    if change.poll is None or change.tally is None:
         return None
-    tally = polls.PollTally(change.count, len(change.poll.voters), change.poll.quorum)
-    return labels.serialize_tally(tally, labels.with_candidate_names(change.poll.proposal.fields, get_name))
+    return labels.serialize_tally(change.tally, labels.with_candidate_names(change.poll.proposal.fields, get_name))
 
 
 def _serialize_change(change: BlockChange, renderer: PhraseRenderer, *, all_voters: bool) -> MinutesEntrySchema:
     poll, voted, absent = change.poll, None, None
-    if poll is not None and change.count is not None and (all_voters or len(poll.voters) <= MAX_LISTED_VOTERS):
+    if poll is not None and change.tally is not None and (all_voters or len(poll.voters) <= MAX_LISTED_VOTERS):
         voter_ids = frozenset(change.voted)
         voted = renderer.get_sorted_names(voter_ids)
         absent = renderer.get_sorted_names(voter for voter in poll.voters if voter not in voter_ids)

@@ -117,7 +117,7 @@ def export_vote_calendar(tx: Transaction, context: NodeContext, request: ExportV
 def serialize_proposal(tx: Transaction, context: NodeContext, proposal: SignedStatement) -> ProposalView:
     """Return a proposal with the details that concern only this node's member, such as their ballot status."""
     governance, poll_id, last_count = GovernanceView(tx, context), proposal.statement_id, None
-    if last_tally := minutes.find_last_tally(minutes.get_minutes_cache(context).get_blocks(tx, context), poll_id):
+    if last_tally := governance.chain.last_tallies.get(poll_id):
         block, change = last_tally
         tally = minutes.serialize_recorded_tally(change, governance.get_member_name)
         assert tally is not None, "this change is a tally"

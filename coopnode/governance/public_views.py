@@ -7,16 +7,14 @@ out.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import TypeVar
 
-from msgspec.structs import asdict, replace
+from msgspec.structs import asdict
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NotFoundError
 from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
 from coopnode.governance import minutes
-from coopnode.governance.block_summary import BlockChange
 from coopnode.governance.labels import PhraseRenderer
 from coopnode.governance.minutes import BlockSummary
 from coopnode.governance.schemas import (
@@ -32,8 +30,6 @@ from coopnode.governance.schemas import (
 from coopnode.governance.views import ACTIVE_STATES, GovernanceView
 from coopnode.storage import Transaction
 
-ProposalT = TypeVar("ProposalT", bound=ProposalSchema)
-
 
 class PublicGovernanceView:
     """Public governance queries for one request. `format_message` turns entries of the minutes into text."""
@@ -45,8 +41,6 @@ class PublicGovernanceView:
         catalog: CatalogReader,
         format_message: Callable[[Message], str] = Message.translate,
     ) -> None:
-        self._tx = tx
-        self._context = context
         self._minutes = minutes.get_minutes_cache(context)
         self._renderer = PhraseRenderer(
             lambda member_id: self._minutes.get_member_name(catalog, member_id), format_message
@@ -56,8 +50,7 @@ class PublicGovernanceView:
     def list_proposals(self, limit: int, offset: int) -> ProposalListResponse:
         """Return a page of proposals: open, then other active ones, then finished ones newest first."""
         polls = sorted(self.governance.list_polls(), key=_proposal_sort_key)
-        counts = self._get_final_counts()
-        proposals = tuple(self._with_final_tally(poll, counts) for poll in polls[offset : offset + limit])
+        proposals = tuple(polls[offset : offset + limit])
         return ProposalListResponse(total=len(polls), limit=limit, offset=offset, proposals=proposals)
 
     def get_proposal(self, proposal_id: bytes) -> ProposalDetailResponse:
@@ -70,9 +63,7 @@ class PublicGovernanceView:
             for entry in minutes.serialize_block(block, self._renderer).entries
             if entry.poll == proposal_id.hex()
         )
-        return ProposalDetailResponse(
-            **asdict(self._with_final_tally(details, self._get_final_counts())), minutes=entries
-        )
+        return ProposalDetailResponse(**asdict(details), minutes=entries)
 
     def list_minutes(self, limit: int, offset: int) -> MinutesResponse:
         """Return one page of the minutes (the co-op's record of decisions), newest block first."""
@@ -103,23 +94,7 @@ class PublicGovernanceView:
         )
 
     def _get_blocks(self) -> Sequence[BlockSummary]:
-        return self._minutes.get_blocks(self._tx, self._context)
-
-    def _with_final_tally(self, proposal: ProposalT, counts: dict[str, BlockChange]) -> ProposalT:
-        """Return a decided proposal with its final tally added."""
-        change = counts.get(proposal.id)
-        if change is None or proposal.state in ("open", "counting"):
-            return proposal
-        return replace(proposal, tally=minutes.serialize_recorded_tally(change, self.governance.get_member_name))
-
-    def _get_final_counts(self) -> dict[str, BlockChange]:
-        """Return the latest finalized tally of each poll, by hex poll ID."""
-        changes = (change for block in self._get_blocks() for change in block.changes)
-        return {
-            change.poll.poll_id.hex(): change
-            for change in changes
-            if change.poll is not None and change.count is not None
-        }
+        return self.governance.chain.blocks
 
 
 def _proposal_sort_key(proposal: ProposalSchema) -> tuple[int, int]:

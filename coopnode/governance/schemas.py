@@ -22,6 +22,7 @@ from coopnode.common.schemas import (
     TimestampMs,
     describe_field,
 )
+from coopnode.protocol.governance.tally.ties import TieBreakRule, TieStage
 
 PolicyValueField = int | str
 TallyRound = tuple[str, tuple[int, ...], tuple[int, ...], tuple[int, ...]]
@@ -43,6 +44,17 @@ class ProposalEffectSchema(ApiResponse, frozen=True, kw_only=True):
 
     kind: Annotated[str, describe_field("Effect kind, as defined in protocol/spec/voting.md.")]
     text: Annotated[str, describe_field("Description that completes a sentence starting with 'it'.")]
+
+
+class TieSchema(ApiResponse, frozen=True, kw_only=True):
+    """A tie that a count had to break. See protocol/spec/voting.md."""
+
+    stage: Annotated[TieStage, describe_field("What the tie was about.")]
+    rule: Annotated[TieBreakRule, describe_field("The rule that broke it; `unknown` if this node lacks the ballots.")]
+    options: Annotated[tuple[str, ...], describe_field("The tied options; empty for yes/no and numeric polls.")]
+    picked: Annotated[
+        tuple[str, ...], describe_field("The tied options that won, were excluded or had their surplus transferred.")
+    ]
 
 
 class TallySchema(ApiResponse, frozen=True, kw_only=True, omit_defaults=True):
@@ -67,6 +79,7 @@ class TallySchema(ApiResponse, frozen=True, kw_only=True, omit_defaults=True):
         tuple[TallyRound, ...] | None,
         describe_field("[kind, options, chosen, totals], as defined in protocol/spec/voting.md."),
     ] = None
+    ties: tuple[TieSchema, ...] = ()
 
 
 class ProposalSchema(ApiResponse, frozen=True, kw_only=True):

@@ -6,7 +6,7 @@ Results from finalized blocks are final; tallies computed by this node are marke
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from functools import partial
+from functools import cached_property, partial
 from typing import Any, cast
 
 from msgspec.structs import asdict
@@ -15,7 +15,7 @@ from coopnode.catalog.member_names import MemberNames
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NotFoundError
 from coopnode.core.context import NodeContext
-from coopnode.governance import labels, operator_alerts, parameter_history, proposal_warnings
+from coopnode.governance import labels, minutes, operator_alerts, parameter_history, proposal_warnings
 from coopnode.governance.schemas import (
     BallotSchema,
     CharterRuleSchema,
@@ -57,6 +57,11 @@ class GovernanceView:
         self._state: CoopState = context.require_membership().roster
         self._names = MemberNames(self._catalog, self._state)
 
+    @cached_property
+    def chain(self) -> minutes.ChainSummary:
+        """The summary of the finalized blocks. The first use after the node starts replays them all."""
+        return minutes.get_minutes_cache(self._context).get_chain(self._tx, self._context)
+
     def get_member_name(self, member_id: bytes) -> str:
         """Return a member's display name."""
         return self._names.get_name(member_id)
@@ -94,10 +99,10 @@ class GovernanceView:
         """Return a proposal with its state and tally."""
         fields, poll_id = proposal.fields, proposal.statement_id
         poll, outcome = self._state.polls.get(poll_id), self._state.outcomes.get(poll_id)
-        if outcome is not None:
-            tally: TallySchema | None = self._serialize_final_tally(proposal, outcome)
+        if poll is not None and poll.due_ms is not None:
+            tally: TallySchema | None = self._serialize_provisional_tally(poll)
         else:
-            tally = None if poll is None else self._serialize_provisional_tally(poll)
+            tally = None if poll is None and outcome is None else self._serialize_final_tally(poll_id)
         return ProposalSchema(
             id=poll_id.hex(),
             title=fields["title"],
@@ -294,22 +299,17 @@ class GovernanceView:
         except ProtocolError:
             return None
 
-    def _serialize_final_tally(self, proposal: SignedStatement, outcome: PollOutcome) -> TallySchema:
-        names = self.get_fields(proposal)["options"]
-        chosen = tuple(names[index] if names else index for index in outcome.chosen)
-        return TallySchema(eligible=outcome.eligible_count, voters=outcome.voters, chosen=chosen)
+    def _serialize_final_tally(self, poll_id: bytes) -> TallySchema | None:
+        """Return the count that decided a poll, or None while the state is a block ahead of this snapshot."""
+        _, change = self.chain.last_tallies.get(poll_id, (None, None))
+        if change is None or not change.is_decisive:
+            return None
+        return minutes.serialize_recorded_tally(change, self.get_member_name)
 
     def _serialize_provisional_tally(self, poll: PollState) -> TallySchema:
-        """Return this node's own tally of a poll, or only the turnout while the result is hidden.
-
-        If the poll has ended and the ballots stored here do not match its official count, only the official turnout is
-        returned.
-        """
-        is_hidden = poll.proposal.fields["hidden"] and poll.due_ms is not None and self._now_ms < poll.closes_at_ms
-        voted = len(self._get_voters(poll) & poll.electorate)
-        if poll.due_ms is None and poll.last_count is not None and poll.last_count.voters != voted:
-            is_hidden, voted = True, poll.last_count.voters
-        if is_hidden:
+        """Return this node's own tally of an undecided poll, or only the turnout while the result is hidden."""
+        if poll.proposal.fields["hidden"] and self._now_ms < poll.closes_at_ms:
+            voted = len(self._get_voters(poll) & poll.electorate)
             turnout = labels.format_turnout(voted, len(poll.voters), poll.quorum)
             return TallySchema(eligible=len(poll.voters), voters=voted, quorum=poll.quorum, turnout=turnout)
         tally = poll_lifecycle.tally_provisional(poll, self._load_ballots(poll), self._state)
@@ -321,11 +321,6 @@ class GovernanceView:
 
     def _load_ballots(self, poll: PollState) -> list[SignedStatement]:
         """Return a poll's locally stored ballots. Late ballots were already rejected on arrival."""
-        if poll.due_ms is None:  # passed: the counted ballots are archived
-            return [
-                statements.decode_statement(data)
-                for data in self._tx.poll_archive.list_statements(poll.poll_id, statements.BALLOT)
-            ]
         items = (statements.decode_statement(item.data) for item in self._tx.gossip_items.list_by_topic(poll.poll_id))
         return [statement for statement in items if statement.kind == statements.BALLOT]
 

@@ -37,9 +37,8 @@ def print_poll_status(proposal: ProposalView) -> None:
         output.print_line(f"Voting rule: {proposal.rule.text}.")
     last_count, tally = proposal.last_count, proposal.tally
     if last_count:
-        output.print_line(
-            f"Final count in block {last_count.block}: {last_count.tally.text}. {last_count.tally.turnout}."
-        )
+        label = "Earlier count" if proposal.state in ("open", "counting") else "Final count"
+        output.print_line(f"{label} in block {last_count.block}: {last_count.tally.text}. {last_count.tally.turnout}.")
     if tally and proposal.state in ("open", "counting"):
         if tally.text:
             void_note = (

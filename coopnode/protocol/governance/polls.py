@@ -19,6 +19,7 @@ from coopnode.protocol.governance import tally
 from coopnode.protocol.governance.charter import VotingRule
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.protocol.governance.tally import CountResult, PollQuestion
+from coopnode.protocol.governance.tally.ties import CountTie, find_ties
 
 
 class PollResult(StrEnum):
@@ -156,6 +157,8 @@ class PollTally:
     quorum: int
     equivocator_count: int = 0
     """Number of voters who signed two different ballots with the same version, neither of which counts."""
+    ties: tuple[CountTie, ...] = ()
+    """The ties that the count had to break. For display only."""
 
     @property
     def has_quorum(self) -> bool:
@@ -220,11 +223,13 @@ def tally_ballots(poll: PollState, ballots: Iterable[SignedStatement]) -> PollTa
         elif ballot.order == current[0].order and all(ballot.statement_id != other.statement_id for other in current):
             current.append(ballot)
     choices = [current[0].fields["choice"] for current in latest.values() if len(current) == 1]
+    count = tally.count_choices(poll.question, choices)
     return PollTally(
-        tally.count_choices(poll.question, choices),
+        count,
         len(poll.voters),
         poll.quorum,
         equivocator_count=len(latest) - len(choices),
+        ties=find_ties(poll.question, count, choices),
     )
 
 

@@ -155,6 +155,35 @@ def test_hidden_results_are_shown_after_closing(net: InMemoryCoop, members: dict
     assert "approvals: Tree 1, Bridge 0; selected: Tree" in anna.run_ok("vote", "show", poll)
 
 
+def test_ties_are_explained_in_every_output(net: InMemoryCoop, members: dict[str, NetworkCliRunner]) -> None:
+    anna, bert, *_ = members.values()
+    options = ("--option", "Tree", "--option", "Bridge", "--method")
+    cases = [
+        ((), "yes", "no", "1 yes, 1 no; a tie, which is not a majority"),
+        (("--median", "fee"), "0.2%", "0.4%", "a tie between the two middle values, decided for the lower one"),
+        ((*options, "approval"), "Tree", "Bridge", "a tie (Tree, Bridge), decided by lot"),
+        ((*options, "score"), "Tree=3 Bridge=5", "Tree=3 Bridge=1", "decided by the number of top scores"),
+        ((*options, "star"), "Bridge=5", "Tree=1", "a tie in the runoff (Tree, Bridge), decided by total points"),
+        ((*options, "ranked"), "Tree", "Bridge", "a tie for last place (Tree, Bridge), decided against "),
+    ]
+    polls = {}
+    for index, (args, first, second, expected) in enumerate(cases):
+        poll = open_poll(net, members[NAMES[index % 4]], "Logo", *args, closes="10s")
+        anna.run_ok("vote", "cast", poll, first)
+        bert.run_ok("vote", "cast", poll, second)
+        assert expected in anna.run_ok("vote", "show", poll), "provisional"
+        polls[poll] = expected
+    advance_time(net, 12)
+    tallies = {entry["id"][:8]: entry["tally"] for entry in bert.run_json("vote", "list")["proposals"]}
+    minutes = bert.run_ok("minutes")
+    for poll, expected in polls.items():
+        assert expected in bert.run_ok("vote", "show", poll).partition("Final count")[2]
+        assert expected in tallies[poll]["text"]
+        assert expected in minutes
+    rules = [tie["rule"] for poll in polls for tie in tallies[poll]["ties"]]
+    assert rules == ["no_majority", "lower_value", "lot", "top_scores", "total_score", "lot"]
+
+
 def test_expulsion_and_appeal(net: InMemoryCoop, members: dict[str, NetworkCliRunner]) -> None:
     anna, bert, carl, dora = members.values()
     others = (anna, bert, carl)

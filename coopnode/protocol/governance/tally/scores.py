@@ -65,13 +65,13 @@ def count_star(question: PollQuestion, ballot_counts: BallotCounts) -> MethodRes
     if len(finalists) < 2:
         return bool(finalists), finalists, (scoring,)
     first, second = finalists
-    votes = (_count_preferring(ballot_counts, first, second), _count_preferring(ballot_counts, second, first))
+    votes = (count_preferring(ballot_counts, first, second), count_preferring(ballot_counts, second, first))
 
     def rank_key(option: int) -> tuple[int, int, int, int]:
         return (
             votes[option == second],
             scores[option],
-            _count_max_scores(ballot_counts, option),
+            count_max_scores(ballot_counts, option),
             -question.tie_break_order.index(option),
         )
 
@@ -93,11 +93,11 @@ def _select_top_options(
 
     def rank_key(option: int) -> tuple[int, int, int, int]:
         tied = [other for other in question.tie_break_order if other != option and scores[other] == scores[option]]
-        preferred = sum(_count_preferring(ballot_counts, option, other) for other in tied)
+        preferred = sum(count_preferring(ballot_counts, option, other) for other in tied)
         return (
             scores[option],
             preferred,
-            _count_max_scores(ballot_counts, option),
+            count_max_scores(ballot_counts, option),
             -question.tie_break_order.index(option),
         )
 
@@ -105,11 +105,11 @@ def _select_top_options(
     return tuple(option for option in order[:limit] if scores[option])
 
 
-def _count_preferring(ballot_counts: BallotCounts, option: int, other: int) -> int:
+def count_preferring(ballot_counts: BallotCounts, option: int, other: int) -> int:
     """Return how many ballots score `option` above `other`."""
     return sum(count for choice, count in ballot_counts.items() if choice[option] > choice[other])
 
 
-def _count_max_scores(ballot_counts: BallotCounts, option: int) -> int:
+def count_max_scores(ballot_counts: BallotCounts, option: int) -> int:
     """Return how many ballots give `option` the maximum score."""
     return sum(count for choice, count in ballot_counts.items() if choice[option] == MAX_SCORE)

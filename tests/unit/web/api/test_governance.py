@@ -78,7 +78,7 @@ async def test_hidden_result_is_revealed_after_close(four_members: InMemoryCoop)
         four_members.clock.tick(minutes=1)
         # The poll closes without a database write; the ETag must still change.
         after = await node.get(f"/api/v1/proposals/{poll}", headers={"If-None-Match": before.headers["ETag"]})
-    assert (after.status, after.json()["tally"]["text"]) == (200, "1 yes, 1 no")
+    assert (after.status, after.json()["tally"]["text"]) == (200, "1 yes, 1 no; a tie, which is not a majority")
 
 
 async def test_policy_value_and_history(four_members: InMemoryCoop) -> None:

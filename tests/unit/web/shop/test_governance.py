@@ -61,6 +61,17 @@ async def test_closed_vote_shows_rounds_and_ballots(four_members: InMemoryCoop) 
     assert "In the minutes" in page.text
 
 
+async def test_tie_is_explained_on_pages_and_in_the_api(four_members: InMemoryCoop) -> None:
+    poll = run_poll(four_members, {"anna": [0], "bert": [1]}, method="approval", options=["Tree", "Bridge"])
+    async with serve_member(four_members) as node:
+        for path in ("/votes", f"/votes/{poll}", "/minutes"):
+            assert "a tie (Tree, Bridge), decided by lot" in parse_page(await node.get(path)).text
+        tally = (await node.json(f"/api/v1/proposals/{poll}"))["tally"]
+    assert tally["ties"] == [
+        {"stage": "result", "rule": "lot", "options": ["Tree", "Bridge"], "picked": tally["chosen"]}
+    ]
+
+
 async def test_hidden_poll_explains_that_results_are_hidden(four_members: InMemoryCoop) -> None:
     poll = open_poll(four_members, title="Who speaks?", method="approval", options=["Anna", "Bert"], hidden=True)
     cast_ballots(four_members, poll, anna=[0])
