@@ -160,7 +160,7 @@ def _iter_ended_polls(before: CoopState, after: CoopState) -> Iterator[BlockChan
             continue
         poll = before.polls[poll_id]
         if outcome.result is PollResult.PASSED:
-            yield BlockChange("enacted", make_phrase("In effect: {title}.", title=_quote_title(poll)), poll)
+            yield BlockChange("enacted", make_phrase("Took effect: {title}.", title=_quote_title(poll)), poll)
         elif poll.enact_at_ms is not None:
             text = make_phrase(
                 "{title} passed but does not take effect: it was overturned or is no longer possible.",

@@ -17,7 +17,8 @@ from coopnode.core.context import NodeContext
 from coopnode.governance import labels
 from coopnode.governance.block_summary import BlockChange, summarize_block
 from coopnode.governance.labels import NameResolver, PhraseRenderer
-from coopnode.governance.schemas import MinutesBlockSchema, MinutesEntrySchema, TallySchema
+from coopnode.governance.schemas import LaterDecisionSchema, MinutesBlockSchema, MinutesEntrySchema, TallySchema
+from coopnode.governance.supersession import DecisionLog
 from coopnode.protocol.governance import block_validation, blocks, statements
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from coopnode.protocol.governance.blocks import Block, FinalityCertificate
@@ -55,6 +56,7 @@ class ChainSummary:
     """All blocks, genesis first."""
     last_tallies: Mapping[bytes, tuple[BlockSummary, BlockChange]]
     """Poll ID -> the block and the change that record its latest tally."""
+    decisions: DecisionLog
 
 
 class MinutesCache:
@@ -82,6 +84,7 @@ class MinutesCache:
         while certificates := tx.blocks.list_after(chain.state.slot, BATCH_SIZE):
             # Work on copies, because other threads may be reading the cached summary.
             state, summaries, last_tallies = chain.state, list(chain.blocks), dict(chain.last_tallies)
+            decisions = chain.decisions
             for certificate in map(blocks.decode_certificate, certificates):
                 signers = tuple(sorted(vote.member_id for vote in certificate.finals))
                 for block, before, after in replay_certificate(certificate, state, identities):
@@ -91,9 +94,9 @@ class MinutesCache:
                     for change in summary.changes:
                         if change.poll is not None and change.tally is not None:
                             last_tallies[change.poll.poll_id] = summary, change
-                    state = after
+                    state, decisions = after, decisions.with_block(before, after)
                     self._names.update(_iter_applicants(block))
-            chain = ChainSummary(state, tuple(summaries), last_tallies)
+            chain = ChainSummary(state, tuple(summaries), last_tallies, decisions)
         self._cached = chain
         return chain
 
@@ -103,7 +106,7 @@ def _summarize_genesis(state: CoopState) -> ChainSummary:
         "The co-op is founded by {members}.", members=labels.join_members(sorted(state.members))
     )
     genesis = BlockSummary(0, state.block_id, state.time_ms, 0, None, (), (BlockChange("founded", founders),))
-    return ChainSummary(state, (genesis,), {})
+    return ChainSummary(state, (genesis,), {}, DecisionLog())
 
 
 _CACHES: WeakKeyDictionary[NodeContext, dict[str, MinutesCache]] = WeakKeyDictionary()
@@ -143,7 +146,9 @@ def replay_certificate(
 # Rendering
 
 
-def serialize_block(summary: BlockSummary, renderer: PhraseRenderer, *, all_voters: bool = True) -> MinutesBlockSchema:
+def serialize_block(
+    summary: BlockSummary, decisions: DecisionLog, renderer: PhraseRenderer, *, all_voters: bool = True
+) -> MinutesBlockSchema:
     """Render a block as minutes. Long voter lists are omitted unless `all_voters` is set."""
     return MinutesBlockSchema(
         block=summary.slot,
@@ -153,7 +158,9 @@ def serialize_block(summary: BlockSummary, renderer: PhraseRenderer, *, all_vote
         leader=None if summary.leader is None else summary.leader.hex(),
         leader_name=None if summary.leader is None else renderer.get_name(summary.leader),
         signed_by=tuple(map(renderer.get_name, summary.signers)),
-        entries=tuple(_serialize_change(change, renderer, all_voters=all_voters) for change in summary.changes),
+        entries=tuple(
+            _serialize_change(change, decisions, renderer, all_voters=all_voters) for change in summary.changes
+        ),
     )
 
 
@@ -164,12 +171,23 @@ def serialize_recorded_tally(change: BlockChange, get_name: NameResolver) -> Tal
     return labels.serialize_tally(change.tally, labels.with_candidate_names(change.poll.proposal.fields, get_name))
 
 
-def _serialize_change(change: BlockChange, renderer: PhraseRenderer, *, all_voters: bool) -> MinutesEntrySchema:
+def serialize_successors(decisions: DecisionLog, poll_id: bytes) -> tuple[LaterDecisionSchema, ...]:
+    """Return the decisions that replaced all or part of a poll's decision, oldest first."""
+    return tuple(
+        LaterDecisionSchema(id=later.poll_id.hex(), title=later.title, block=later.slot)
+        for later in decisions.successors.get(poll_id, ())
+    )
+
+
+def _serialize_change(
+    change: BlockChange, decisions: DecisionLog, renderer: PhraseRenderer, *, all_voters: bool
+) -> MinutesEntrySchema:
     poll, voted, absent = change.poll, None, None
     if poll is not None and change.tally is not None and (all_voters or len(poll.voters) <= MAX_LISTED_VOTERS):
         voter_ids = frozenset(change.voted)
         voted = renderer.get_sorted_names(voter_ids)
         absent = renderer.get_sorted_names(voter for voter in poll.voters if voter not in voter_ids)
+    enacted_id = poll.poll_id if poll is not None and change.kind == "enacted" else None
     return MinutesEntrySchema(
         kind=change.kind,
         text=renderer.render(change.phrase),
@@ -178,4 +196,6 @@ def _serialize_change(change: BlockChange, renderer: PhraseRenderer, *, all_vote
         tally=serialize_recorded_tally(change, renderer.get_name),
         voted=voted,
         absent=absent,
+        standing=None if enacted_id is None else decisions.get_state(enacted_id),
+        superseded_by=() if enacted_id is None else serialize_successors(decisions, enacted_id),
     )

@@ -174,7 +174,8 @@ def get_policy_parameter(tx: Transaction, context: NodeContext, request: GetPoli
 def get_minutes(tx: Transaction, context: NodeContext, request: GetMinutes) -> MinutesView:
     """Return the co-op's minutes for the latest blocks that match the request, or for a single block."""
     cache, catalog = minutes.get_minutes_cache(context), CatalogReader(tx, context)
-    blocks = cache.get_blocks(tx, context)
+    chain = cache.get_chain(tx, context)
+    blocks = list(chain.blocks)
     renderer = labels.PhraseRenderer(lambda member_id: cache.get_member_name(catalog, member_id))
     if request.block is not None:
         blocks = [block for block in blocks if block.slot == request.block]
@@ -188,7 +189,10 @@ def get_minutes(tx: Transaction, context: NodeContext, request: GetMinutes) -> M
     return MinutesView(
         coop=context.require_membership().roster.name,
         total=len(matching),
-        blocks=[minutes.serialize_block(block, renderer, all_voters=request.block is not None) for block in latest],
+        blocks=[
+            minutes.serialize_block(block, chain.decisions, renderer, all_voters=request.block is not None)
+            for block in latest
+        ],
     )
 
 

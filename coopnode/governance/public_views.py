@@ -60,7 +60,7 @@ class PublicGovernanceView:
             DatedMinutesEntrySchema(**asdict(entry), block=block.slot, time_ms=block.time_ms)
             for block in self._get_blocks()
             if any(change.poll is not None and change.poll.poll_id == proposal_id for change in block.changes)
-            for entry in minutes.serialize_block(block, self._renderer).entries
+            for entry in self._serialize_block(block).entries
             if entry.poll == proposal_id.hex()
         )
         return ProposalDetailResponse(**asdict(details), minutes=entries)
@@ -69,7 +69,7 @@ class PublicGovernanceView:
         """Return one page of the minutes (the co-op's record of decisions), newest block first."""
         summaries = self._get_blocks()
         selected = summaries[::-1][offset : offset + limit]
-        blocks = tuple(minutes.serialize_block(block, self._renderer, all_voters=False) for block in selected)
+        blocks = tuple(self._serialize_block(block, all_voters=False) for block in selected)
         return MinutesResponse(total=len(summaries), limit=limit, offset=offset, blocks=blocks)
 
     def get_block(self, slot: str) -> MinutesBlockSchema:
@@ -77,7 +77,7 @@ class PublicGovernanceView:
         block = next((candidate for candidate in self._get_blocks() if str(candidate.slot) == slot), None)
         if block is None:
             raise NotFoundError("The minutes have no entry with this number. Some numbers are skipped.")
-        return minutes.serialize_block(block, self._renderer)
+        return self._serialize_block(block)
 
     def get_policy(self, name: str) -> PolicyHistoryResponse:
         """Return a policy parameter with its history. Raises NotFoundError."""
@@ -95,6 +95,9 @@ class PublicGovernanceView:
 
     def _get_blocks(self) -> Sequence[BlockSummary]:
         return self.governance.chain.blocks
+
+    def _serialize_block(self, block: BlockSummary, *, all_voters: bool = True) -> MinutesBlockSchema:
+        return minutes.serialize_block(block, self.governance.chain.decisions, self._renderer, all_voters=all_voters)
 
 
 def _proposal_sort_key(proposal: ProposalSchema) -> tuple[int, int]:

@@ -27,8 +27,19 @@ from coopnode.protocol.governance.tally.ties import TieBreakRule, TieStage
 PolicyValueField = int | str
 TallyRound = tuple[str, tuple[int, ...], tuple[int, ...], tuple[int, ...]]
 ProposalStateName = Literal[
-    "proposed", "notice", "open", "counting", "passed", "enacted", "rejected", "no_quorum", "void"
+    "proposed",
+    "notice",
+    "open",
+    "counting",
+    "passed",
+    "enacted",
+    "superseded",
+    "expired",
+    "rejected",
+    "no_quorum",
+    "void",
 ]
+DecisionState = Literal["enacted", "superseded", "expired"]
 MembershipStatusName = Literal["active", "newcomer", "associate", "dormant", "suspended", "left", "expelled"]
 
 
@@ -82,6 +93,14 @@ class TallySchema(ApiResponse, frozen=True, kw_only=True, omit_defaults=True):
     ties: tuple[TieSchema, ...] = ()
 
 
+class LaterDecisionSchema(ApiResponse, frozen=True, kw_only=True):
+    """A decision that replaced all or part of an earlier one."""
+
+    id: HexHash
+    title: str
+    block: Annotated[int, describe_field("Number of the block in which it took effect.")]
+
+
 class ProposalSchema(ApiResponse, frozen=True, kw_only=True):
     """A proposal and its current state."""
 
@@ -97,13 +116,20 @@ class ProposalSchema(ApiResponse, frozen=True, kw_only=True):
     ]
     hidden: Annotated[bool, describe_field("Whether results are hidden until the poll closes.")]
     review_ms: int | None
-    state: ProposalStateName
+    state: Annotated[
+        ProposalStateName,
+        describe_field(
+            "A decision is `enacted` while any part of it is in force, and then `superseded` by a later decision or "
+            "`expired`, like a term of office."
+        ),
+    ]
     opens_ms: int | None
     closes_ms: int | None
     enact_ms: int | None
     block: Annotated[int | None, describe_field("Number of the block that records the result.")]
     is_final: Annotated[bool, describe_field("Whether the result is finalized.")]
     tally: TallySchema | None
+    superseded_by: tuple[LaterDecisionSchema, ...]
 
 
 class ProposalListResponse(PaginatedResponse, frozen=True, kw_only=True):
@@ -161,6 +187,10 @@ class MinutesEntrySchema(ApiResponse, frozen=True, kw_only=True, omit_defaults=T
     tally: TallySchema | None = None
     voted: tuple[str, ...] | None = None
     absent: tuple[str, ...] | None = None
+    standing: Annotated[
+        DecisionState | None, describe_field("For an `enacted` entry: the present state of the decision.")
+    ] = None
+    superseded_by: tuple[LaterDecisionSchema, ...] = ()
 
 
 class DatedMinutesEntrySchema(MinutesEntrySchema, frozen=True, kw_only=True):

@@ -121,6 +121,7 @@ class GovernanceView:
             block=None if outcome is None else outcome.slot,
             is_final=outcome is not None,
             tally=tally,
+            superseded_by=() if outcome is None else minutes.serialize_successors(self.chain.decisions, poll_id),
         )
 
     def serialize_detail(self, proposal: SignedStatement) -> ProposalDetailSchema:
@@ -158,8 +159,10 @@ class GovernanceView:
     def get_state(self, poll_id: bytes) -> ProposalStateName:
         """Return a proposal's current state."""
         outcome = self._state.outcomes.get(poll_id)
+        if outcome is not None and outcome.result is PollResult.PASSED:
+            return self.chain.decisions.get_state(poll_id)
         if outcome is not None:
-            return "enacted" if outcome.result is PollResult.PASSED else cast(ProposalStateName, outcome.result.value)
+            return cast(ProposalStateName, outcome.result.value)
         poll = self._state.polls.get(poll_id)
         if poll is None:
             return "proposed"

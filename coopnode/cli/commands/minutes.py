@@ -73,7 +73,7 @@ def minutes(
             output.print_line(f"  {_format_signers(block)}")
         for entry in block.entries:
             output.print_line(f"  {entry.text}")
-            for text in _iter_voter_lines(entry):
+            for text, _ in _iter_notes(entry):
                 output.print_line(f"    {text}")
         if not block.entries:
             output.print_line("  No decisions.")
@@ -109,10 +109,16 @@ def _format_signers(block: MinutesBlockSchema) -> str:
     return f"Proposed by {block.leader_name}, signed by {', '.join(block.signed_by)}." if block.leader else ""
 
 
-def _iter_voter_lines(entry: MinutesEntrySchema) -> Iterator[str]:
+def _iter_notes(entry: MinutesEntrySchema) -> Iterator[tuple[str, int | None]]:
+    """Yield the notes below an entry, each with the block that it refers to, if any."""
     for names, title in ((entry.voted, "Voted"), (entry.absent, "Did not vote")):
         if names:
-            yield f"{title}: {', '.join(names)}."
+            yield f"{title}: {', '.join(names)}.", None
+    for later in entry.superseded_by:
+        label = "Superseded" if entry.standing == "superseded" else "Partly superseded"
+        yield f"{label} by '{later.title}' in block {later.block}.", later.block
+    if entry.standing == "expired":
+        yield "It has since expired.", None
 
 
 def _render_html(result: MinutesView) -> str:
@@ -122,17 +128,22 @@ def _render_html(result: MinutesView) -> str:
     def clean(text: str) -> str:
         return escape(output.sanitize_text(text))
 
-    parts = []
+    def render_note(text: str, block_number: int | None) -> str:
+        is_linked = block_number in included
+        content = f'<a href="#block-{block_number}">{clean(text)}</a>' if is_linked else clean(text)
+        return f'<p class="names">{content}</p>'
+
+    parts, included = [], {block.block for block in result.blocks}
     for block in result.blocks:
         entries = [
             f"<li>{clean(entry.text)}"
-            + "".join(f'<p class="names">{clean(text)}</p>' for text in _iter_voter_lines(entry))
+            + "".join(render_note(text, block_number) for text, block_number in _iter_notes(entry))
             + "</li>"
             for entry in block.entries
         ]
         items_html = "\n".join(entries or ["<li>No decisions.</li>"])
         parts.append(
-            f"<h2>{clean(_format_title(block))}</h2>\n<p "
+            f'<h2 id="block-{block.block}">{clean(_format_title(block))}</h2>\n<p '
             f'class="names">{clean(_format_signers(block))}</p>\n<ul>\n{items_html}\n</ul>'
         )
     title = clean(f"Minutes of {result.coop}")

@@ -37,6 +37,8 @@ STATE_LABELS = {
     "counting": "counting",
     "passed": "passed",
     "enacted": "in effect",
+    "superseded": "superseded",
+    "expired": "expired",
     "rejected": "not passed",
     "no_quorum": "no quorum",
     "void": "void",
@@ -94,10 +96,17 @@ def _format_row(entry: ProposalSchema, awaiting_ids: set[str]) -> tuple[str, ...
         star,
         entry.id[:SHORT_ID_LENGTH],
         entry.title,
-        STATE_LABELS[entry.state],
+        _format_state(entry),
         output.format_time(until) if until else "",
         voted,
     )
+
+
+def _format_state(entry: ProposalSchema) -> str:
+    if not entry.superseded_by or entry.state not in ("enacted", "superseded"):
+        return STATE_LABELS[entry.state]
+    later_ids = ", ".join(later.id[:SHORT_ID_LENGTH] for later in entry.superseded_by)
+    return f"{'partly ' if entry.state == 'enacted' else ''}superseded by {later_ids}"
 
 
 def _format_summary(visible: int, finished: int, awaiting: int) -> str:

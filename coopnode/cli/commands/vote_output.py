@@ -33,6 +33,8 @@ def print_warnings(state: CliContext, proposal: ProposalView) -> None:
 def print_poll_status(proposal: ProposalView) -> None:
     """Print a proposal's stage, the rule for passing it, and its final or provisional tally."""
     output.print_line(describe_stage(proposal))
+    for later in proposal.superseded_by:
+        output.print_line(f"  '{later.title}' (block {later.block}): coopnode vote show {later.id[:SHORT_ID_LENGTH]}")
     if proposal.rule and proposal.state in ("proposed", "notice", "open"):
         output.print_line(f"Voting rule: {proposal.rule.text}.")
     last_count, tally = proposal.last_count, proposal.tally
@@ -74,6 +76,15 @@ def describe_stage(proposal: ProposalView) -> str:
             return f"Closed since {output.format_time(proposal.closes_ms or 0)}; the tellers are counting."
         case "passed":
             return f"Passed; takes effect on {output.format_time(proposal.enact_ms or 0)}."
+        case "enacted" if proposal.superseded_by:
+            return f"Passed; took effect in block {proposal.block}. Partly superseded by:"
+        case "superseded":
+            return f"Passed; took effect in block {proposal.block}. Superseded by:"
+        case "expired":
+            earlier = " Before that, it was partly superseded by:" if proposal.superseded_by else ""
+            return f"Passed; took effect in block {proposal.block} and has since expired.{earlier}"
+        case "void" if proposal.superseded_by:
+            return f"Passed but did not take effect (block {proposal.block}). Overturned by:"
         case "enacted":
             return f"Passed; in effect since block {proposal.block}."
         case "rejected":

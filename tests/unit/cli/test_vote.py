@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import html
 import json
 import shlex
 
@@ -87,6 +88,18 @@ def test_fee_is_set_by_median(net: InMemoryCoop, members: dict[str, NetworkCliRu
     advance_time(net)
     assert "median 0.8 %: 1 ballot below, 1 equal, 1 above" in anna.run_ok("vote", "show", poll)
     assert "fee: 0.8 %" in carl.run_ok("policy", "fee")
+    later = open_poll(net, anna, "Lower fee", "--set", "fee=0.2%")
+    anna.run_ok("vote", "cast", later, "yes")
+    advance_time(net)
+    block, details = anna.run_json("vote", "show", later)["block"], bert.run_ok("vote", "show", poll)
+    assert f"Superseded by:\n  'Lower fee' (block {block}): coopnode vote show {later}\n" in details
+    assert "in effect" not in details
+    assert f"superseded by {later}" in bert.run_ok("vote", "list", "--all")
+    note = f"Superseded by 'Lower fee' in block {block}."
+    assert f"  Took effect: 'Our fee'.\n    {note}\n" in bert.run_ok("minutes")
+    path = bert.work_dir / "minutes.html"
+    bert.run_ok("minutes", "--html", str(path))
+    assert f'<a href="#block-{block}">{html.escape(note)}</a>' in path.read_text("utf-8")
 
 
 def test_election_and_recall(net: InMemoryCoop, members: dict[str, NetworkCliRunner]) -> None:
@@ -205,6 +218,7 @@ def test_expulsion_and_appeal(net: InMemoryCoop, members: dict[str, NetworkCliRu
         member.run_ok("vote", "cast", appeal, "yes")
     advance_time(net)
     assert "did not take effect" in anna.run_ok("vote", "show", expulsion)
+    assert "Overturned by:\n  'Let me stay'" in anna.run_ok("vote", "show", expulsion)
     assert "4 members, 4 eligible to vote." in anna.run_ok("coop", "roster")
 
 

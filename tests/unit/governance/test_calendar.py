@@ -27,6 +27,7 @@ def make_proposal(state: str = "open", **overrides: Any) -> ProposalSchema:
         "decision": "ordinary",
         "hidden": False,
         "is_final": False,
+        "superseded_by": (),
         **dict.fromkeys(("enact_ms", "block", "tally")),
         **overrides,
     }

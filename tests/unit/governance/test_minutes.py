@@ -47,7 +47,8 @@ def read_minutes(net: InMemoryCoop, name: str = "anna", cache: MinutesCache | No
             lambda member_id: reader.get_member_name(catalog, member_id),
             lambda message: message.translate(TimelessFormatter()),
         )
-        return [to_plain_data(minutes.serialize_block(block, formatter)) for block in reader.get_blocks(tx, context)]
+        chain = reader.get_chain(tx, context)
+        return [to_plain_data(minutes.serialize_block(block, chain.decisions, formatter)) for block in chain.blocks]
 
     return context.database.read(read_all)
 
@@ -79,7 +80,7 @@ def test_minutes_record_poll_from_opening_to_effect(four_members: InMemoryCoop) 
         "Poll opened: 'Open on Mondays?', proposed by anna; if passed, it sets the fee on members' sales to "
         "0.8 %. 4 eligible to vote, from then to then.",
         "'Open on Mondays?': 2 yes, 1 no. 3 of 4 voted; quorum of 1 reached. Passed.",
-        "In effect: 'Open on Mondays?'.",
+        "Took effect: 'Open on Mondays?'.",
         "The fee on members' sales: 0.8 %, previously 0 %.",
     ]
     entry = counted["entries"][0]
@@ -97,7 +98,7 @@ def test_minutes_record_suspension_and_expulsion_by_name(four_members: InMemoryC
     texts = get_entry_texts(read_minutes(four_members))
     assert texts[-4:] == [
         "'Open on Mondays?': 4 yes, 0 no. 4 of 4 voted; quorum of 1 reached. Passed.",
-        "In effect: 'Open on Mondays?'.",
+        "Took effect: 'Open on Mondays?'.",
         "dora is expelled.",
         texts[-1],
     ]
@@ -136,8 +137,9 @@ def test_long_voter_list_appears_only_in_full_view(four_members: InMemoryCoop, m
     run_poll(four_members, YES)
 
     def get_tally_entry(tx: Transaction, *, full: bool) -> dict[str, Any]:
-        summary = MinutesCache().get_blocks(tx, four_members["anna"].context)[-1]
-        return to_plain_data(minutes.serialize_block(summary, PhraseRenderer(bytes.hex), all_voters=full))["entries"][0]  # type: ignore[no-any-return]
+        chain = MinutesCache().get_chain(tx, four_members["anna"].context)
+        block = minutes.serialize_block(chain.blocks[-1], chain.decisions, PhraseRenderer(bytes.hex), all_voters=full)
+        return to_plain_data(block)["entries"][0]  # type: ignore[no-any-return]
 
     assert "voted" not in four_members["anna"].context.database.read(lambda tx: get_tally_entry(tx, full=False))
     assert len(four_members["anna"].context.database.read(lambda tx: get_tally_entry(tx, full=True))["voted"]) == 4

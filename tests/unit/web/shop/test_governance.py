@@ -72,6 +72,21 @@ async def test_tie_is_explained_on_pages_and_in_the_api(four_members: InMemoryCo
     ]
 
 
+async def test_superseded_decision_links_to_the_later_one(four_members: InMemoryCoop) -> None:
+    first = run_poll(four_members, {"anna": 100}, title="High fee", effect=FEE)
+    second = run_poll(four_members, {"anna": 20}, title="<Low> fee", effect=FEE)
+    async with serve_member(four_members) as node:
+        proposal = await node.json(f"/api/v1/proposals/{first}")
+        for path in ("/", "/votes", f"/votes/{first}", f"/minutes/{proposal['block']}"):
+            page = parse_page(await node.get(path))
+            assert "Superseded see <Low> fee" in page.text
+            assert f"/votes/{second}" in page.attribute_values("a", "href")
+        assert parse_page(await node.get("/policy/fee_bp")).text.count("Superseded") == 2
+        assert "Superseded" not in parse_page(await node.get(f"/votes/{second}")).text
+    assert (proposal["state"], [later["id"] for later in proposal["superseded_by"]]) == ("superseded", [second])
+    assert proposal["minutes"][-1]["standing"] == "superseded"
+
+
 async def test_hidden_poll_explains_that_results_are_hidden(four_members: InMemoryCoop) -> None:
     poll = open_poll(four_members, title="Who speaks?", method="approval", options=["Anna", "Bert"], hidden=True)
     cast_ballots(four_members, poll, anna=[0])
@@ -91,8 +106,11 @@ async def test_every_poll_state_has_a_distinct_label(four_members: InMemoryCoop)
         macro: Any = templates._TEMPLATES.get_template("macros/governance.html").module
         now_ms = node.node.context.env.now_ms()
         poll = {"opens_ms": now_ms + 60_000, "closes_ms": now_ms + 5 * 3_600_000, "enact_ms": now_ms + 3 * 86_400_000}
+        later = [{"id": "ab", "title": "Later"}]
         labels = {
-            state: str(macro.status({**poll, "state": state}, now_ms))
+            state: str(
+                macro.status({**poll, "state": state, "superseded_by": later if state == "superseded" else []}, now_ms)
+            )
             for state in (
                 "proposed",
                 "notice",
@@ -100,6 +118,8 @@ async def test_every_poll_state_has_a_distinct_label(four_members: InMemoryCoop)
                 "counting",
                 "passed",
                 "enacted",
+                "superseded",
+                "expired",
                 "rejected",
                 "no_quorum",
                 "void",
