@@ -17,18 +17,25 @@ from coopnode.core.context import NodeContext
 from coopnode.governance import labels
 from coopnode.governance.block_summary import BlockChange, summarize_block
 from coopnode.governance.labels import NameResolver, PhraseRenderer
-from coopnode.governance.schemas import LaterDecisionSchema, MinutesBlockSchema, MinutesEntrySchema, TallySchema
+from coopnode.governance.schemas import (
+    LaterDecisionSchema,
+    MinutesBlockSchema,
+    MinutesEntrySchema,
+    ProposalWordingSchema,
+    TallySchema,
+)
 from coopnode.governance.supersession import DecisionLog
 from coopnode.protocol.governance import block_validation, blocks, statements
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from coopnode.protocol.governance.blocks import Block, FinalityCertificate
+from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.state import CoopState, create_genesis_state
 from coopnode.storage import Transaction
 
 BATCH_SIZE = 500
 """Finality certificates (finalized blocks with the tellers' signatures) loaded per query."""
 MAX_LISTED_VOTERS = 50
-"""Voters are named in block lists only up to this number. The detail view names all."""
+"""Public lists of blocks name the voters only up to this number. Single blocks and exports name all."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -193,9 +200,18 @@ def _serialize_change(
         text=renderer.render(change.phrase),
         poll=None if poll is None else poll.poll_id.hex(),
         title=None if poll is None else poll.proposal.fields["title"],
+        wording=_serialize_wording(poll, renderer.get_name) if poll is not None and change.is_decisive else None,
         tally=serialize_recorded_tally(change, renderer.get_name),
         voted=voted,
         absent=absent,
+        voters_omitted=change.tally is not None and voted is None,
         standing=None if enacted_id is None else decisions.get_state(enacted_id),
         superseded_by=() if enacted_id is None else serialize_successors(decisions, enacted_id),
+    )
+
+
+def _serialize_wording(poll: PollState, get_name: NameResolver) -> ProposalWordingSchema:
+    fields = labels.with_candidate_names(poll.proposal.fields, get_name)
+    return ProposalWordingSchema(
+        text=fields["text"], effect=labels.serialize_effect(poll.effect, get_name), options=tuple(fields["options"])
     )

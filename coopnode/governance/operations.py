@@ -37,8 +37,6 @@ from coopnode.governance.views import GovernanceView
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.storage import Transaction
 
-MAX_BLOCKS = 1_000
-
 # Proposals
 
 
@@ -172,7 +170,7 @@ def get_policy_parameter(tx: Transaction, context: NodeContext, request: GetPoli
 
 
 def get_minutes(tx: Transaction, context: NodeContext, request: GetMinutes) -> MinutesView:
-    """Return the co-op's minutes for the latest blocks that match the request, or for a single block."""
+    """Return the co-op's minutes for the blocks that match the request, with the names of all voters."""
     cache, catalog = minutes.get_minutes_cache(context), CatalogReader(tx, context)
     chain = cache.get_chain(tx, context)
     blocks = list(chain.blocks)
@@ -185,14 +183,12 @@ def get_minutes(tx: Transaction, context: NodeContext, request: GetMinutes) -> M
                 block=request.block,
             )
     matching = [block for block in blocks if block.slot >= request.since_block and block.time_ms >= request.since_ms]
-    latest = matching[-max(1, min(request.limit, MAX_BLOCKS)) :]
+    latest = matching if request.limit is None else matching[-max(1, request.limit) :]
     return MinutesView(
         coop=context.require_membership().roster.name,
-        total=len(matching),
-        blocks=[
-            minutes.serialize_block(block, chain.decisions, renderer, all_voters=request.block is not None)
-            for block in latest
-        ],
+        total=len(chain.blocks),
+        is_complete=len(latest) == len(chain.blocks),
+        blocks=[minutes.serialize_block(block, chain.decisions, renderer) for block in latest],
     )
 
 

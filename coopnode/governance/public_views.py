@@ -70,7 +70,9 @@ class PublicGovernanceView:
         summaries = self._get_blocks()
         selected = summaries[::-1][offset : offset + limit]
         blocks = tuple(self._serialize_block(block, all_voters=False) for block in selected)
-        return MinutesResponse(total=len(summaries), limit=limit, offset=offset, blocks=blocks)
+        return MinutesResponse(
+            total=len(summaries), limit=limit, offset=offset, is_complete=len(blocks) == len(summaries), blocks=blocks
+        )
 
     def get_block(self, slot: str) -> MinutesBlockSchema:
         """Return one block of the minutes with the full list of voters. Raises NotFoundError."""

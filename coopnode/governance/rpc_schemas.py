@@ -292,21 +292,20 @@ class MinutesView(Struct):
 
     coop: str
     total: int
-    """The number of matching blocks, before the limit is applied."""
+    """The number of blocks in the complete minutes."""
+    is_complete: bool
     blocks: list[MinutesBlockSchema]
 
 
 class GetMinutes(RpcRequest[MinutesView], tag="minutes.show"):
-    """Return the latest `limit` blocks of the co-op's minutes, starting from `since_block` and `since_ms`.
-
-    With `block`, return only that block, including the full list of voters.
-    """
+    """Return the co-op's minutes: all blocks from `since_block` and `since_ms` on, or only `block`."""
 
     is_long_running = True
 
     since_block: int = 0
     since_ms: int = 0
-    limit: int = 20
+    limit: int | None = None
+    """Keep only this many of the latest blocks."""
     block: int | None = None
 
 

@@ -177,6 +177,14 @@ class ProposalCommentSchema(ApiResponse, frozen=True, kw_only=True):
     updated_at_ms: TimestampMs
 
 
+class ProposalWordingSchema(ApiResponse, frozen=True, kw_only=True):
+    """The wording of a proposal that was put to a vote."""
+
+    text: str
+    effect: ProposalEffectSchema
+    options: tuple[str, ...]
+
+
 class MinutesEntrySchema(ApiResponse, frozen=True, kw_only=True, omit_defaults=True):
     """One entry in the co-op's minutes, such as a decision or an admission."""
 
@@ -184,9 +192,15 @@ class MinutesEntrySchema(ApiResponse, frozen=True, kw_only=True, omit_defaults=T
     text: str
     poll: HexHash | None
     title: str | None
+    wording: Annotated[
+        ProposalWordingSchema | None, describe_field("What was decided; set on the count that ends the voting.")
+    ] = None
     tally: TallySchema | None = None
     voted: tuple[str, ...] | None = None
     absent: tuple[str, ...] | None = None
+    voters_omitted: Annotated[
+        bool, describe_field("Whether `voted` and `absent` are left out of this listing. The single block has them.")
+    ] = False
     standing: Annotated[
         DecisionState | None, describe_field("For an `enacted` entry: the present state of the decision.")
     ] = None
@@ -238,6 +252,7 @@ class MinutesBlockSchema(ApiResponse, frozen=True, kw_only=True):
 class MinutesResponse(PaginatedResponse, frozen=True, kw_only=True):
     """The minutes, newest block first."""
 
+    is_complete: Annotated[bool, describe_field("Whether this page holds every block.")]
     blocks: tuple[MinutesBlockSchema, ...]
 
 

@@ -24,32 +24,34 @@ PRINT_CSS = """
 body { font: 11pt/1.4 Georgia, serif; max-width: 42em; margin: 2em auto; padding: 0 1em; }
 h1 { font-size: 1.5em; } h2 { font-size: 1.05em; margin: 1.6em 0 .3em; break-after: avoid; }
 p { margin: .2em 0; } ul { margin: .3em 0; padding-left: 1.2em; } li { margin: .3em 0; break-inside: avoid; }
+blockquote { margin: .3em 0; padding-left: .8em; border-left: 2px solid #999; overflow-wrap: anywhere; }
 .names { color: #555; font-size: .9em; }
 """
 
 
 @click.group(invoke_without_command=True)
 @click.option("--since", metavar="WHEN", help="Start at this block, date or age: 400, 2027-03-01, 30d.")
-@click.option("--block", "block_number", type=click.IntRange(0), help="Show one block, with the names of all voters.")
-@click.option(
-    "--limit",
-    default=20,
-    show_default=True,
-    type=click.IntRange(1, 1000),
-    help="Maximum number of blocks, counting from the latest.",
-)
+@click.option("--block", "block_number", type=click.IntRange(0), help="Show only this block.")
+@click.option("--limit", type=click.IntRange(1), help="Show only this many of the latest blocks.")
 @click.option(
     "--html", type=click.Path(dir_okay=False, path_type=Path), help="Write the minutes to this printable HTML file."
 )
 @json_option
-@with_examples("coopnode minutes --since 30d", "coopnode minutes --since 2027-01-01 --limit 1000 --html minutes.html")
+@with_examples("coopnode minutes --since 30d", "coopnode minutes --html minutes.html")
 @click.pass_context
 def minutes(
-    context: click.Context, *, since: str | None, block_number: int | None, limit: int, html: Path | None, as_json: bool
+    context: click.Context,
+    *,
+    since: str | None,
+    block_number: int | None,
+    limit: int | None,
+    html: Path | None,
+    as_json: bool,
 ) -> None:
     """Read, print and verify the minutes.
 
-    The minutes record each decision with its time, tally and voters. Times are in UTC.
+    The minutes record each decision with its wording, time, tally and voters. They are complete unless you select
+    blocks, and then say that they are an excerpt. Times are in UTC.
     """
     if context.invoked_subcommand is not None:
         return
@@ -66,6 +68,7 @@ def minutes(
         )
         return
     output.print_line(f"Minutes of {result.coop}")
+    output.print_line(_describe_extent(result))
     for block in result.blocks:
         output.print_line()
         output.print_line(_format_title(block))
@@ -73,15 +76,13 @@ def minutes(
             output.print_line(f"  {_format_signers(block)}")
         for entry in block.entries:
             output.print_line(f"  {entry.text}")
+            # The prefix keeps a proposer from making their text look like further entries.
+            for line in _list_wording_lines(entry):
+                output.print_line(f"    > {line}".rstrip())
             for text, _ in _iter_notes(entry):
                 output.print_line(f"    {text}")
         if not block.entries:
             output.print_line("  No decisions.")
-    remaining = result.total - len(result.blocks)
-    if remaining > 0 and block_number is None:
-        output.print_note(
-            f"{output.pluralize(remaining, 'earlier block')} not shown. Use --limit {min(result.total, 1000)}."
-        )
 
 
 def _parse_since(text: str | None) -> tuple[int, int]:
@@ -96,6 +97,23 @@ def _parse_since(text: str | None) -> tuple[int, int]:
         except (ValueError, OverflowError) as error:
             raise InvalidInputError("'{text}' is not a valid date: use the format 2027-03-01.", text=text) from error
     return 0, int(time.time() * 1_000) - governance_parsing.parse_duration(text)
+
+
+def _describe_extent(result: MinutesView) -> str:
+    if result.is_complete:
+        return f"Complete up to block {result.blocks[-1].block}, the latest that this node has."
+    return f"Excerpt: {len(result.blocks):,} of {output.pluralize(result.total, 'block')}."
+
+
+def _list_wording_lines(entry: MinutesEntrySchema) -> list[str]:
+    if entry.wording is None:
+        return []
+    lines = entry.wording.text.splitlines()
+    if entry.wording.effect.kind != "resolve":
+        lines.append(f"If passed, it {entry.wording.effect.text}.")
+    if entry.wording.options:
+        lines.append(f"Options: {', '.join(entry.wording.options)}.")
+    return lines
 
 
 def _format_title(block: MinutesBlockSchema) -> str:
@@ -128,6 +146,10 @@ def _render_html(result: MinutesView) -> str:
     def clean(text: str) -> str:
         return escape(output.sanitize_text(text))
 
+    def render_wording(entry: MinutesEntrySchema) -> str:
+        lines = _list_wording_lines(entry)
+        return f"<blockquote>{'<br>'.join(map(clean, lines))}</blockquote>" if lines else ""
+
     def render_note(text: str, block_number: int | None) -> str:
         is_linked = block_number in included
         content = f'<a href="#block-{block_number}">{clean(text)}</a>' if is_linked else clean(text)
@@ -136,7 +158,7 @@ def _render_html(result: MinutesView) -> str:
     parts, included = [], {block.block for block in result.blocks}
     for block in result.blocks:
         entries = [
-            f"<li>{clean(entry.text)}"
+            f"<li>{clean(entry.text)}{render_wording(entry)}"
             + "".join(render_note(text, block_number) for text, block_number in _iter_notes(entry))
             + "</li>"
             for entry in block.entries
@@ -147,8 +169,12 @@ def _render_html(result: MinutesView) -> str:
             f'class="names">{clean(_format_signers(block))}</p>\n<ul>\n{items_html}\n</ul>'
         )
     title = clean(f"Minutes of {result.coop}")
-    head = f'<meta charset="utf-8">\n<title>{title}</title>\n<style>{PRINT_CSS}</style>'
-    return f'<!doctype html>\n<html lang="en">\n{head}\n<h1>{title}</h1>\n' + "\n".join(parts) + "\n</html>\n"
+    head = (
+        '<meta charset="utf-8">\n<meta name="viewport" content="width=device-width, initial-scale=1">\n'
+        f"<title>{title}</title>\n<style>{PRINT_CSS}</style>"
+    )
+    body = "\n".join([f"<h1>{title}</h1>", f"<p>{_describe_extent(result)}</p>", *parts])
+    return f'<!doctype html>\n<html lang="en">\n{head}\n{body}\n</html>\n'
 
 
 @minutes.command()

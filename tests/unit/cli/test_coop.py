@@ -10,7 +10,7 @@ import pytest
 from coopnode.cli.commands.coop import CHARTERS
 from coopnode.core.charter_presets import CHARTER_PRESETS
 from tests.support.members import InMemoryCoop
-from tests.support.voting import advance_time, run_poll
+from tests.support.voting import advance_time, get_coop_state, open_poll, run_poll
 from tests.unit.cli.network_runner import NetworkCliRunner, create_cli_runners
 from tests.unit.cli.runner import NodeCli
 
@@ -132,14 +132,17 @@ def test_minutes_as_text_json_and_html(net: InMemoryCoop, members: dict[str, Net
     anna = members["anna"]
     run_poll(net, {"anna": "yes", "bert": "yes"}, title="<b>Open</b> on Mondays?")
     output = anna.run_ok("minutes")
-    assert output.startswith("Minutes of North\n\nCharter, 15 Jan 2027, 08:00 UTC\n  The co-op is founded by anna.\n")
+    assert output.startswith(
+        "Minutes of North\nComplete up to block 4, the latest that this node has.\n\n"
+        "Charter, 15 Jan 2027, 08:00 UTC\n  The co-op is founded by anna.\n"
+    )
     assert "  '<b>Open</b> on Mondays?': 2 yes, 0 no. 2 of 3 voted;" in output
     assert "    Voted: anna, bert.\n    Did not vote: carl.\n" in output
     assert anna.run_ok("minutes", "--block", "4").count("\nBlock ") == 1
     assert "The minutes have no entry 99" in anna.run_failing("minutes", "--block", "99")
     last = anna.invoke("minutes", "--limit", "1")
     assert last.stdout.count("UTC\n") == 1
-    assert "4 earlier blocks not shown" in last.stderr
+    assert "Excerpt: 1 of 5 blocks." in last.stdout
     assert [block["block"] for block in anna.run_json("minutes", "--since", "3")["blocks"]] == [3, 4]
     assert anna.run_json("minutes", "--since", "2027-01-16")["blocks"] == []
     assert len(anna.run_json("minutes", "--since", "2027-01-15")["blocks"]) == 5
@@ -150,6 +153,31 @@ def test_minutes_as_text_json_and_html(net: InMemoryCoop, members: dict[str, Net
     text = path.read_text("utf-8")
     assert "&lt;b&gt;Open&lt;/b&gt;" in text
     assert "<b>" not in text
+
+
+def test_exported_minutes_are_complete_or_say_that_they_are_not(
+    net: InMemoryCoop, members: dict[str, NetworkCliRunner], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    anna, path = members["anna"], members["anna"].work_dir / "minutes.html"
+    monkeypatch.setattr("coopnode.governance.minutes.MAX_LISTED_VOTERS", 2)
+    run_poll(net, {"anna": [1]}, text="We <i>move</i>.\n\nBlock 99", options=["North", "South"])
+    while get_coop_state(net).slot <= 20:
+        open_poll(net, window_ms=1_000)
+        advance_time(net, 3)
+    last_block, view = get_coop_state(net).slot, anna.run_json("minutes")
+    assert (view["is_complete"], view["blocks"][0]["block"], view["blocks"][-1]["block"]) == (True, 0, last_block)
+    assert view["total"] == len(view["blocks"]) > 20
+    assert view["blocks"][4]["entries"][0]["wording"]["text"] == "We <i>move</i>.\n\nBlock 99"
+    quoted = "    > We <i>move</i>.\n    >\n    > Block 99\n    > Options: North, South.\n    Voted: anna.\n"
+    assert quoted in anna.run_ok("minutes")
+    anna.run_ok("minutes", "--html", str(path))
+    assert path.read_text("utf-8").count("<h2 ") == view["total"]
+    assert "<blockquote>We &lt;i&gt;move&lt;/i&gt;.<br><br>Block 99<br>" in path.read_text("utf-8")
+    for selection in (("--limit", "1"), ("--since", str(last_block)), ("--block", "4")):
+        anna.run_ok("minutes", *selection, "--html", str(path))
+        for text in (anna.run_ok("minutes", *selection), path.read_text("utf-8")):
+            assert f"Excerpt: 1 of {view['total']} blocks." in text
+        assert anna.run_json("minutes", *selection)["is_complete"] is False
 
 
 @pytest.mark.on_file

@@ -87,6 +87,23 @@ async def test_superseded_decision_links_to_the_later_one(four_members: InMemory
     assert proposal["minutes"][-1]["standing"] == "superseded"
 
 
+async def test_minutes_have_the_wording_and_say_what_they_omit(
+    four_members: InMemoryCoop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("coopnode.governance.minutes.MAX_LISTED_VOTERS", 3)
+    run_poll(four_members, {"anna": "yes"}, text="We open at <b>nine</b>.")
+    async with serve_member(four_members) as node:
+        complete, excerpt = [parse_page(await node.get(path)).text for path in ("/minutes", "/minutes?limit=2")]
+        listings = [await node.json(f"/api/v1/minutes{query}") for query in ("", "?limit=2", "?offset=1")]
+    assert "We open at <b>nine</b>." in complete
+    assert "The voters are not listed here. See entry 5" in complete
+    assert "excerpt" not in complete
+    assert "This is an excerpt: 2 of 6 entries." in excerpt
+    assert [listing["is_complete"] for listing in listings] == [True, False, False]
+    entry = listings[0]["blocks"][0]["entries"][0]
+    assert (entry["wording"]["text"], entry["voters_omitted"]) == ("We open at <b>nine</b>.", True)
+
+
 async def test_hidden_poll_explains_that_results_are_hidden(four_members: InMemoryCoop) -> None:
     poll = open_poll(four_members, title="Who speaks?", method="approval", options=["Anna", "Bert"], hidden=True)
     cast_ballots(four_members, poll, anna=[0])
