@@ -1,74 +1,127 @@
-"""Status of this member's ballot: received, counted or too late.
+"""Status of this member's ballot: whether it has reached the tellers and, afterward, whether it counted.
 
-A ballot counts only once a finalized block includes it.
+Only evidence is reported: a teller that returned the ballot, or a finalized count. A ballot without confirmation may
+still have arrived.
 """
 
 from __future__ import annotations
 
 from coopnode.common.i18n import _
+from coopnode.core.consensus import own_ballots
+from coopnode.core.consensus.own_ballots import OwnBallot
 from coopnode.core.context import NodeContext
-from coopnode.governance.rpc_schemas import BallotStatus
+from coopnode.governance import labels
+from coopnode.governance.rpc_schemas import BallotStage, BallotStatus, UnconfirmedBallot
 from coopnode.governance.views import GovernanceView
 from coopnode.protocol.governance import statements
+from coopnode.protocol.governance.simplex import quorum_size
+from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.storage import Transaction
 
 
 def get_ballot_status(tx: Transaction, context: NodeContext, poll_id: bytes) -> BallotStatus:
-    """Return whether this member voted, the block that counted the ballot, and a description."""
-    governance = GovernanceView(tx, context)
+    """Return what this node knows about its member's ballot in a poll."""
+    governance, member_id = GovernanceView(tx, context), context.member_id
+    summary, count = governance.chain.last_tallies.get(poll_id, (None, None))
+    poll = context.require_membership().roster.polls.get(poll_id) or (count.poll if count else None)
+    if poll is not None and member_id not in poll.electorate:
+        text = _("You are not eligible for this poll: the voters are fixed when a poll opens.")
+        return _build_status("not_cast", text)
+    if summary is not None and count is not None and count.is_decisive:
+        record = own_ballots.load_ballot(tx, poll_id)
+        last_cast = None if record is None else record.statement
+        if member_id in count.voted:
+            return _describe_counted(tx, governance, member_id, poll_id, last_cast, summary.slot)
+        if last_cast is None:
+            return _build_status("not_cast", _("The final count includes no ballot from you."))
+        text = _(
+            "Your ballot did not count: the final count in entry {block} of the minutes omits it.", block=summary.slot
+        )
+        return _build_status("not_counted", text, last_cast)
     state = governance.get_state(poll_id)
-    latest = _get_latest_ballot(tx, context.member_id, poll_id)
-    last_tally = governance.chain.last_tallies.get(poll_id)
-    slot = None
-    poll = context.require_membership().roster.polls.get(poll_id)
-    if last_tally is not None:
-        poll = poll or last_tally[1].poll
-        slot = last_tally[0].slot if context.member_id in last_tally[1].voted else None
-    is_excluded = poll is not None and context.member_id not in poll.voters
-    return BallotStatus(
-        can_vote=state == "open" and poll is not None and context.member_id in poll.electorate,
-        has_voted=latest is not None or slot is not None,
-        ballot=None if latest is None else latest.statement_id.hex(),
-        choice=None if latest is None else latest.fields["choice"],
-        block=slot,
-        text=_("You are not eligible for this poll: the voters are fixed when a poll opens.")
-        if is_excluded
-        else _describe_status(state, slot, has_voted=latest is not None),
-    )
-
-
-def _describe_status(state: str, slot: int | None, *, has_voted: bool) -> str:
+    is_open, ballot = state == "open", own_ballots.get_pending_ballots(tx, member_id).get(poll_id)
     if state in ("proposed", "notice"):
-        return _("Voting has not started.")
-    if state == "open":
-        if not has_voted:
-            return _("You have not voted yet.")
-        interim_note = (
-            ""
-            if slot is None
-            else _(" It is included in an interim count in entry {block} of the minutes.", block=slot)
-        )
-        return (
-            _("Your ballot is recorded. You can change it until the poll closes; the final count follows.")
-            + interim_note
-        )
-    if state == "counting":
-        return _("Your ballot is recorded and is being counted.") if has_voted else _("You did not vote.")
-    if slot is not None:
-        return _("Your ballot is included in the final count in entry {block} of the minutes.", block=slot)
-    return _("Your ballot arrived too late for the final count.") if has_voted else _("You did not vote.")
+        return _build_status("not_cast", _("Voting has not started."))
+    if ballot is None:
+        text = _("You have not voted yet.") if is_open else _("You did not vote.")
+        return _build_status("not_cast", text, can_vote=is_open)
+    stage, text = _describe_delivery(ballot, context.require_membership().roster, is_open=is_open)
+    return _build_status(stage, text, ballot.statement, can_vote=is_open)
 
 
-def _get_latest_ballot(tx: Transaction, member_id: bytes, poll_id: bytes) -> SignedStatement | None:
-    """Return a member's latest locally stored ballot in a poll, or None."""
-    stored = [
-        *tx.poll_archive.list_statements(poll_id, statements.BALLOT),
-        *(item.data for item in tx.gossip_items.list_by_topic(poll_id)),
-    ]
-    ballots = [
-        ballot
-        for ballot in map(statements.decode_statement, stored)
-        if ballot.kind == statements.BALLOT and ballot.member_id == member_id
-    ]
-    return max(ballots, key=lambda ballot: ballot.order, default=None)
+def list_unconfirmed_ballots(tx: Transaction, context: NodeContext) -> list[UnconfirmedBallot]:
+    """Return a warning for each of this member's ballots that is not known to have reached enough tellers."""
+    if context.membership is None:
+        return []
+    state, now_ms, warnings = context.membership.roster, context.env.now_ms(), []
+    for poll_id, ballot in own_ballots.get_pending_ballots(tx, context.member_id).items():
+        poll = state.polls.get(poll_id)
+        if poll is not None and not ballot.is_delivered(state):
+            _stage, text = _describe_delivery(ballot, state, is_open=now_ms < poll.closes_at_ms)
+            warnings.append(UnconfirmedBallot(poll_id.hex(), poll.proposal.fields["title"], text))
+    return warnings
+
+
+def _describe_delivery(ballot: OwnBallot, state: CoopState, *, is_open: bool) -> tuple[BallotStage, str]:
+    if ballot.is_delivered(state):
+        if is_open:
+            return "delivered", _("Your ballot has reached the tellers. You can change it until the poll closes.")
+        return "delivered", _("Your ballot has reached the tellers and awaits the final count.")
+    warning = _(
+        "Your ballot may not count: too few tellers have confirmed it ({confirmed} of {tellers}; {needed} needed).",
+        confirmed=len(ballot.get_holders(state)),
+        tellers=len(state.tellers),
+        needed=quorum_size(len(state.tellers)),
+    )
+    advice = _("Keep your node running and online. It keeps trying.") if is_open else _("The final count will tell.")
+    return "unconfirmed", f"{warning} {advice}"
+
+
+def _describe_counted(
+    tx: Transaction,
+    governance: GovernanceView,
+    member_id: bytes,
+    poll_id: bytes,
+    last_cast: SignedStatement | None,
+    slot: int,
+) -> BallotStatus:
+    """Describe a voter's ballot in a final count. The block names the voters, but not which ballots counted."""
+    archived = map(statements.decode_statement, tx.poll_archive.list_statements(poll_id, statements.BALLOT))
+    counted = next((ballot for ballot in archived if ballot.member_id == member_id), None)
+    if counted is None and last_cast is not None and "earlier" in last_cast.fields:
+        text = _(
+            "One of your ballots is included in the final count in entry {block} of the minutes. You changed your "
+            "vote; run `coopnode minutes verify` to fetch the counted ballots and see which one.",
+            block=slot,
+        )
+        return _build_status("counted_unknown", text, last_cast, block=slot)
+    if counted is not None and last_cast is not None and counted.order < last_cast.order:
+        fields = governance.get_fields(governance.require_proposal(poll_id))
+        text = _(
+            "Your last change did not count. The final count in entry {block} of the minutes includes your earlier "
+            "ballot: {choice}.",
+            block=slot,
+            choice=labels.format_choice(counted.fields["choice"], fields),
+        )
+        return _build_status("counted_earlier", text, counted, block=slot)
+    text = _("Your ballot is included in the final count in entry {block} of the minutes.", block=slot)
+    return _build_status("counted", text, counted or last_cast, block=slot)
+
+
+def _build_status(
+    stage: BallotStage,
+    text: str,
+    ballot: SignedStatement | None = None,
+    *,
+    can_vote: bool = False,
+    block: int | None = None,
+) -> BallotStatus:
+    return BallotStatus(
+        can_vote=can_vote,
+        stage=stage,
+        ballot=None if ballot is None else ballot.statement_id.hex(),
+        choice=None if ballot is None else ballot.fields["choice"],
+        block=block,
+        text=text,
+    )

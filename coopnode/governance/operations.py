@@ -11,10 +11,12 @@ from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.governance import audit, ballot_status, calendar, labels, minutes, parsing, proposal_builder, service
 from coopnode.governance.rpc_schemas import (
+    BallotStatus,
     CastBallot,
     CastBallotResult,
     CommentOnProposal,
     ConcludeProposal,
+    ConfirmBallot,
     CreateProposal,
     ExportVoteCalendar,
     GetMinutes,
@@ -73,6 +75,11 @@ def cast_ballot(tx: Transaction, context: NodeContext, request: CastBallot) -> t
     _ballot, post_commit = service.cast_ballot(tx, context, poll, choice, request.reason)
     proposal = serialize_proposal(tx, context, statement)
     return CastBallotResult(**asdict(proposal), choice_text=labels.format_choice(choice, fields)), post_commit
+
+
+def get_ballot_status(tx: Transaction, context: NodeContext, request: ConfirmBallot) -> BallotStatus:
+    """Return the status of this member's ballot, from the confirmations received so far."""
+    return ballot_status.get_ballot_status(tx, context, find_proposal(tx, context, request.proposal).statement_id)
 
 
 def comment_on_proposal(
@@ -203,6 +210,7 @@ OPERATIONS = (
     mutation(CastBallot, cast_ballot),
     mutation(CommentOnProposal, comment_on_proposal),
     mutation(ConcludeProposal, conclude_proposal),
+    query(ConfirmBallot, get_ballot_status),
     query(GetProposal, get_proposal),
     query(ListProposals, list_proposals),
     query(ExportVoteCalendar, export_vote_calendar),

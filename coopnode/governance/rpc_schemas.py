@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Literal
+
 from msgspec import Struct
 
 from coopnode.catalog.rpc_schemas import PublishResult
@@ -140,17 +142,31 @@ ProposalEffect = (
 
 # Proposals
 
+BallotStage = Literal[
+    "not_cast", "unconfirmed", "delivered", "counted", "counted_earlier", "counted_unknown", "not_counted"
+]
+"""`delivered` means that a quorum of tellers holds the ballot. If the voter changed their ballot, `counted_earlier`
+means that the change did not count, and `counted_unknown` that this node cannot tell whether it did."""
+
 
 class BallotStatus(Struct):
     """The status of this member's ballot in a poll."""
 
     can_vote: bool
-    has_voted: bool
+    stage: BallotStage
     ballot: str | None
-    """The ID of the latest ballot."""
+    """The ID of the ballot that counted, if known, and otherwise of the latest."""
     choice: BallotChoice | None
     block: int | None
     """The block that counted the ballot."""
+    text: str
+
+
+class UnconfirmedBallot(Struct):
+    """A warning that this member's ballot is not known to have reached enough tellers."""
+
+    proposal: str
+    title: str
     text: str
 
 
@@ -213,6 +229,12 @@ class CastBallot(RpcRequest[CastBallotResult], tag="vote.cast"):
     choice: BallotChoice
     """A string is parsed as user input."""
     reason: str = ""
+
+
+class ConfirmBallot(RpcRequest[BallotStatus], tag="vote.confirm"):
+    """Return the status of this member's ballot. A running node first asks the tellers, for a few seconds at most."""
+
+    proposal: str
 
 
 class CommentOnProposal(RpcRequest[ProposalView], tag="vote.comment"):

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.core.consensus import own_ballots
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.governance import labels, proposal_checks
@@ -116,23 +117,14 @@ def cast_ballot(
             "{value} is out of range: this poll allows {low} to {high}.", value=requested, low=low, high=high
         )
     fields: dict[str, Any] = {"proposal": poll.poll_id, "choice": choice}
-    earlier = ballot_timeliness.build_earlier_field(_get_own_ballot(tx, context, poll))
+    current = own_ballots.get_pending_ballots(tx, context.member_id).get(poll.poll_id)
+    earlier = ballot_timeliness.build_earlier_field(None if current is None else current.statement)
     if earlier:
         fields["earlier"] = earlier
     if reason:
         fields["reason"] = reason
     item = context.sign_statement(tx, statements.BALLOT, fields)
     return statements.decode_statement(item.data), PostCommit(own_items=[item])
-
-
-def _get_own_ballot(tx: Transaction, context: NodeContext, poll: PollState) -> SignedStatement | None:
-    items = (statements.decode_statement(item.data) for item in tx.gossip_items.list_by_topic(poll.poll_id))
-    ballots = (
-        statement
-        for statement in items
-        if statement.kind == statements.BALLOT and statement.member_id == context.member_id
-    )
-    return max(ballots, key=lambda statement: statement.order, default=None)
 
 
 def add_comment(tx: Transaction, context: NodeContext, proposal_id: bytes, text: str) -> PostCommit:

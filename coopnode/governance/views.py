@@ -162,7 +162,7 @@ class GovernanceView:
         if outcome is not None and outcome.result is PollResult.PASSED:
             return self.chain.decisions.get_state(poll_id)
         if outcome is not None:
-            return cast(ProposalStateName, outcome.result.value)
+            return outcome.result.value
         poll = self._state.polls.get(poll_id)
         if poll is None:
             return "proposed"

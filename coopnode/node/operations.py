@@ -13,6 +13,7 @@ from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
+from coopnode.governance.ballot_status import list_unconfirmed_ballots
 from coopnode.governance.operator_alerts import get_alerts, get_term_end_warning
 from coopnode.governance.views import GovernanceView
 from coopnode.node.connectivity.report import get_stored_report
@@ -65,6 +66,7 @@ def get_status(tx: Transaction, context: NodeContext, request: GetStatus) -> Nod
         alerts=get_alerts(tx, context),
         warnings=[
             *publication_status.list_quota_warnings(context, head),
+            *(f"'{ballot.title}': {ballot.text}" for ballot in list_unconfirmed_ballots(tx, context)),
             *publication_status.list_feed_warnings(tx),
             *_list_membership_warnings(context),
         ],

@@ -29,14 +29,11 @@ from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import HaltReason, PublisherPhase
 from coopnode.inventory import image_gc
 from coopnode.inventory.feeds.scheduler import FeedScheduler
-from coopnode.node import (
-    disk_full,
-    periodic_tasks,
-    registry,
-)
+from coopnode.node import disk_full, periodic_tasks, registry
 from coopnode.node.https.manager import CertificateManager
 from coopnode.p2p.admission import close_replaced_sessions
 from coopnode.p2p.anti_entropy import AntiEntropy
+from coopnode.p2p.ballot_confirmation import run_confirmations
 from coopnode.p2p.circuits.client import CircuitRelayClient
 from coopnode.p2p.circuits.server import CircuitRelayServer
 from coopnode.p2p.connection import PeerConnection
@@ -141,6 +138,7 @@ class NodeRuntime:
             ("relay server", self.relay_server.run),
             ("relay client", partial(self.relay_client.run, self._dialer, self.delivery_loop.announce_circuit_relays)),
             ("anti-entropy", anti_entropy.run),
+            ("ballot confirmation", partial(run_confirmations, self, self._dialer.visit)),
             ("join", partial(poll_for_admission, self, self.peer_client)),
             ("feeds", self.feeds.run_forever),
             ("message delivery", self.delivery_loop.run),

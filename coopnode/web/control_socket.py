@@ -28,7 +28,7 @@ from coopnode.common.rpc import RpcRequest, get_operation_name, parse_request
 from coopnode.governance import audit
 from coopnode.governance.members import founding
 from coopnode.governance.members.rpc_schemas import CreatedInvitation, CreateInvitation, JoinCoop, JoinResult
-from coopnode.governance.rpc_schemas import MinutesVerification, VerifyMinutes
+from coopnode.governance.rpc_schemas import BallotStatus, ConfirmBallot, MinutesVerification, VerifyMinutes
 from coopnode.inventory.feeds.rpc_schemas import AcceptFeedChanges, AddFeed, FeedView, ReportFeedSale, RunFeed
 from coopnode.inventory.feeds.run_log import FeedRunResult, FeedTrigger
 from coopnode.inventory.rpc_schemas import BarcodeSuggestion, LookUpBarcode
@@ -62,6 +62,7 @@ from coopnode.node.rpc_schemas import (
     TenantInvitation,
 )
 from coopnode.node.runtime import NodeRuntime
+from coopnode.p2p.ballot_confirmation import confirm_ballots
 from coopnode.p2p.sync.ballots import fetch_ballots
 from coopnode.p2p.sync.manual_sync import OnDemandSync
 from coopnode.shopping.rpc_schemas import MatchShoppingList, PlanShoppingTrip
@@ -109,6 +110,7 @@ class ControlServer:
             # Governance
             JoinCoop: self._join_coop,
             CreateInvitation: self._create_invitation,
+            ConfirmBallot: self._confirm_ballot,
             VerifyMinutes: self._verify_minutes,
             # Feeds
             AddFeed: self._add_feed,
@@ -282,6 +284,10 @@ class ControlServer:
 
     async def _accept_feed_changes(self, request: AcceptFeedChanges) -> FeedRunResult:
         return await self._node.feeds.run(request.name, FeedTrigger.MANUAL, accept=True)
+
+    async def _confirm_ballot(self, request: ConfirmBallot) -> BallotStatus:
+        await confirm_ballots(self._node)
+        return await self._node.execute(request)
 
     async def _verify_minutes(self, request: VerifyMinutes) -> MinutesVerification:
         """Verify the governance chain. If ballots are missing, fetch them from other nodes and verify again."""

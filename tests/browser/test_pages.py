@@ -191,7 +191,7 @@ async def test_member_proposes_and_votes(page: Page, shop: RunningNode, peer_nod
     await page.get_by_label("Yes").check()
     await page.get_by_label("Reason (optional)").fill("We need one")
     await page.keyboard.press("Enter")
-    await expect(page.get_by_text("Your ballot has been submitted.")).to_be_visible()
+    await expect(page.get_by_text("Your ballot has reached the tellers.")).to_be_visible()
     await expect(page.get_by_text("We need one")).to_be_visible()
 
 

@@ -6,6 +6,7 @@ import sys
 from pathlib import Path
 
 import click
+from msgspec.structs import replace
 
 from coopnode.cli import output
 from coopnode.cli.commands.vote_output import (
@@ -21,6 +22,7 @@ from coopnode.governance.rpc_schemas import (
     CastBallot,
     CommentOnProposal,
     ConcludeProposal,
+    ConfirmBallot,
     ExportVoteCalendar,
     GetProposal,
     ListProposals,
@@ -198,9 +200,10 @@ def cast_ballot(state: CliContext, proposal: str, choice: tuple[str, ...], reaso
     """Cast or change your ballot on PROPOSAL.
 
     CHOICE is yes, no or abstain; a number such as 1.5%; or option names or numbers, either ranked with '>' or each with
-    its points. Ballots are visible to all members.
+    its points. Ballots are visible to all members. The command waits a few seconds for the tellers to confirm yours.
     """
     result = state.execute_and_broadcast(CastBallot(proposal, " ".join(choice), reason))
+    result = replace(result, own_ballot=state.execute(ConfirmBallot(result.id)))
     if as_json:
         output.print_json(result)
         return

@@ -16,7 +16,7 @@ from typing import Any
 
 from coopnode.common.environment import Environment
 from coopnode.core import local_coop_state
-from coopnode.core.consensus import mempool, resubmit_after_key_change, state_proofs, statement_pruning
+from coopnode.core.consensus import mempool, own_ballots, resubmit_after_key_change, state_proofs, statement_pruning
 from coopnode.core.consensus.pending_blocks import ConsensusRounds
 from coopnode.core.consensus.tally import NEVER_MS, BallotCounter
 from coopnode.core.consensus.teller_replacement import ReconveneQuorum, find_reconvene_quorum
@@ -139,6 +139,8 @@ class ConsensusEngine:
         if result.item is None:
             raise ProtocolError(result.reason or RejectionReason.SUPERSEDED, result.detail)
         resubmit_after_key_change.track_statement(tx, statement)
+        if statement.kind == statements.BALLOT:
+            own_ballots.save_ballot(tx, own_ballots.OwnBallot(statement))
         return result.item
 
     def suspend_voting(self, tx: Transaction) -> None:

@@ -131,7 +131,6 @@ def get_flash_message(key: str) -> str:
         "rfq_published": _("Published to all members."),
         "group_buy_created": _("Published to all members."),
         "removed": _("Product deleted."),
-        "voted": _("Your ballot has been submitted."),
         "seconded": _("You seconded the proposal."),
         "reconvene_called": _("Published to all members."),
         "commented": _("Published to all members."),

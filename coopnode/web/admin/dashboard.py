@@ -12,6 +12,7 @@ from coopnode.common.schemas import Json
 from coopnode.goal_rooms import operations as room_operations
 from coopnode.goal_rooms import rfq_responses
 from coopnode.goal_rooms.rpc_schemas import ListRfqResponses, ListRooms
+from coopnode.governance.ballot_status import list_unconfirmed_ballots
 from coopnode.governance.views import GovernanceView
 from coopnode.node import operations as node_operations
 from coopnode.node.connectivity import report as connectivity
@@ -50,6 +51,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                     tx, node.context, ListOrders(needs_action=True, limit=MAX_DASHBOARD_ITEMS)
                 ),
                 "polls": GovernanceView(tx, node.context, catalog).list_awaiting_ballot(),
+                "unconfirmed_ballots": list_unconfirmed_ballots(tx, node.context),
                 "connectivity": report,
                 "liveness": liveness_report,
                 "publication": publication_status.get_publication_status(tx, node.context),

@@ -28,6 +28,7 @@ from coopnode.governance.rpc_schemas import (
     SecondProposal,
 )
 from coopnode.governance.views import GovernanceView
+from coopnode.p2p.ballot_confirmation import confirm_ballots
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import effects
 from coopnode.protocol.governance.statements import SECOND, decode_statement
@@ -64,7 +65,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         proposal = await admin.node.execute(GetProposal(proposal_id))
         choice = _parse_ballot(proposal, form)
         await admin.node.execute(CastBallot(proposal_id, choice, form.get("reason", "").strip()))
-        return _redirect_to_proposal(proposal_id, "voted")
+        await confirm_ballots(admin.node)
+        return see_other(f"/votes/{proposal_id}")  # no flash message: the page says whether the ballot has arrived
 
     async def second_proposal(request: web.Request, _: Form) -> web.StreamResponse:
         """Second a proposal."""

@@ -34,7 +34,7 @@ def test_full_voting_cycle(net: InMemoryCoop, members: dict[str, NetworkCliRunne
     assert f"coopnode vote cast {poll}" in bert.invoke("vote", "remind").stdout
     bert.run_ok("vote", "cast", poll, "no", "--reason", "Tired")
     output = bert.run_ok("vote", "cast", poll, "yes", "--reason", "Rested")
-    assert output.startswith("Your ballot on 'Open on Mondays?': yes.\nYour ballot is recorded. You can change it")
+    assert output.startswith("Your ballot on 'Open on Mondays?': yes.\nYour ballot may not count: too few tellers")
     carl.run_ok("vote", "cast", poll, "abstain")
     dora.run_ok("vote", "comment", poll, "Who has the key?")
     details = dora.run_ok("vote", "show", poll)
@@ -53,7 +53,7 @@ def test_full_voting_cycle(net: InMemoryCoop, members: dict[str, NetworkCliRunne
     assert f"Final count in block {block}: 1 yes, 0 no, 1 abstained." in details
     assert f"Your ballot is included in the final count in entry {block} of the minutes." in details
     assert "Provisional" not in details
-    assert "You did not vote." in dora.run_ok("vote", "show", poll)
+    assert "The final count includes no ballot from you." in dora.run_ok("vote", "show", poll)
     anna.run_ok("vote", "conclude", poll, "From May on.")
     assert "From May on." in dora.run_ok("vote", "show", poll)
     assert "Only the proposer" in bert.run_failing("vote", "conclude", poll, "Never.")
