@@ -21,8 +21,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, parse_date_ms, query
 from coopnode.governance import office_records, offices
-from coopnode.governance.guide_markup import get_image_name
-from coopnode.governance.rpc_schemas import (
+from coopnode.governance.content_rpc_schemas import (
     BrandLicense,
     BrandList,
     BrandView,
@@ -33,6 +32,7 @@ from coopnode.governance.rpc_schemas import (
     SavedBrand,
     SetBrand,
 )
+from coopnode.governance.guide_markup import get_image_name
 from coopnode.protocol.catalog import office_records as catalog_office_records
 from coopnode.protocol.catalog.office_records import BRAND, BRAND_LICENSE, STEWARD
 from coopnode.storage import Transaction

@@ -22,7 +22,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.governance import guide_markup, office_records, offices
-from coopnode.governance.rpc_schemas import (
+from coopnode.governance.content_rpc_schemas import (
     GetGuide,
     GuideList,
     GuideVersion,

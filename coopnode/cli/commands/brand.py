@@ -8,7 +8,7 @@ import click
 
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
-from coopnode.governance.rpc_schemas import (
+from coopnode.governance.content_rpc_schemas import (
     BrandLicense,
     GrantBrandLicense,
     ListBrands,

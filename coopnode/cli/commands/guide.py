@@ -10,7 +10,7 @@ import click
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.common.errors import InvalidInputError
-from coopnode.governance.rpc_schemas import GetGuide, ListGuides, RemoveGuide, SetGuide
+from coopnode.governance.content_rpc_schemas import GetGuide, ListGuides, RemoveGuide, SetGuide
 
 
 @click.group()

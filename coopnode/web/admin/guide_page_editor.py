@@ -10,7 +10,7 @@ from aiohttp import web
 from coopnode.common import i18n
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.i18n import translate_message
-from coopnode.governance.rpc_schemas import GetGuide, ListGuides, RemoveGuide, SetGuide
+from coopnode.governance.content_rpc_schemas import GetGuide, ListGuides, RemoveGuide, SetGuide
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 
 PATH = "/admin/guides"

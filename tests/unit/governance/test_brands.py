@@ -9,7 +9,13 @@ import pytest
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.governance import brands
-from coopnode.governance.rpc_schemas import GrantBrandLicense, ListBrands, RemoveBrand, RevokeBrandLicense, SetBrand
+from coopnode.governance.content_rpc_schemas import (
+    GrantBrandLicense,
+    ListBrands,
+    RemoveBrand,
+    RevokeBrandLicense,
+    SetBrand,
+)
 from coopnode.inventory.rpc_schemas import AddListing
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc

@@ -11,8 +11,8 @@ from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.governance import guide_pages, offices
+from coopnode.governance.content_rpc_schemas import GetGuide, ListGuides, RemoveGuide, SetGuide
 from coopnode.governance.countersignatures import countersign_ended_terms
-from coopnode.governance.rpc_schemas import GetGuide, ListGuides, RemoveGuide, SetGuide
 from coopnode.protocol.catalog import office_records
 from coopnode.protocol.catalog.countersignatures import COUNTERSIGNED
 from coopnode.protocol.catalog.office_records import GUIDE

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from coopnode.common.image_processing import LARGE_SIZE_PX, THUMBNAIL_SIZE_PX
-from coopnode.governance.rpc_schemas import GrantBrandLicense, SetBrand
+from coopnode.governance.content_rpc_schemas import GrantBrandLicense, SetBrand
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.storage.image_store import ImageStore
 from tests.support.rpc import rpc

@@ -1,0 +1,161 @@
+"""Requests and results of the RPC operations on the co-op's shared content: brands and guides."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from coopnode.catalog.rpc_schemas import PublishResult
+from coopnode.common.rpc import RpcRequest
+
+# Brands
+
+
+class BrandLicense(Struct):
+    """A member's right to use a brand, for all products unless limited by category, tag or SKUs."""
+
+    member: str
+    member_name: str
+    category: list[str]
+    tag: str
+    skus: list[str]
+    until_ms: int | None
+    is_expired: bool
+
+
+class BrandView(Struct):
+    """A co-op brand with its licenses."""
+
+    key: str
+    name: str
+    logo_url: str
+    logo_version: str
+    description: str
+    guide: str
+    licenses: list[BrandLicense]
+
+
+class BrandList(Struct):
+    """The co-op's brands."""
+
+    brands: list[BrandView]
+
+
+class ListBrands(RpcRequest[BrandList], tag="brand.list"):
+    """List the co-op's brands and their licenses."""
+
+
+class SavedBrand(PublishResult):
+    """The key of a created or updated brand."""
+
+    key: str
+
+
+class SetBrand(RpcRequest[SavedBrand], tag="brand.set"):
+    """Create or update a brand. None keeps a field and an empty string clears it."""
+
+    name: str
+    description: str | None = None
+    guide: str | None = None
+    """The name of the guide with the brand's requirements."""
+    logo_url: str | None = None
+
+
+class RemoveBrand(RpcRequest[PublishResult], tag="brand.remove"):
+    """Remove a brand."""
+
+    brand: str
+
+
+class GrantBrandLicense(RpcRequest[PublishResult], tag="brand.grant"):
+    """License a brand to a member for all or some products."""
+
+    brand: str
+    member: str
+    category: str = ""
+    tag: str = ""
+    skus: tuple[str, ...] = ()
+    until: str = ""
+    """The last valid day, such as 2027-12-31."""
+
+
+class RevokeBrandLicense(RpcRequest[PublishResult], tag="brand.revoke"):
+    """Revoke a member's brand license."""
+
+    brand: str
+    member: str
+
+
+# Guides
+
+
+class GuideVersion(Struct):
+    """One version of a guide in one language, without its text."""
+
+    name: str
+    language: str
+    version: int
+    title: str
+    note: str
+    """The author's summary of the changes."""
+    updated_at_ms: int
+    author: str
+    author_name: str
+    members_only: bool
+
+
+class GuideView(GuideVersion):
+    """A version of a guide with its text, translations and history."""
+
+    text: str
+    languages: list[str]
+    versions: list[GuideVersion]
+
+
+class GuideList(Struct):
+    """The latest version of each guide, and whether this member can edit them."""
+
+    guides: list[GuideVersion]
+    is_editor: bool
+
+
+class ListGuides(RpcRequest[GuideList], tag="guide.list"):
+    """List the guides, preferably in `language`."""
+
+    language: str = "en"
+
+
+class GetGuide(RpcRequest[GuideView], tag="guide.show"):
+    """Return a guide, preferably in `language`."""
+
+    name: str
+    language: str = "en"
+    version: int = 0
+    """Counted from 1; 0 is the latest."""
+
+
+class SavedGuide(PublishResult):
+    """The name and language of a created or updated guide."""
+
+    name: str
+    language: str
+
+
+class SetGuide(RpcRequest[SavedGuide], tag="guide.set"):
+    """Create a guide or add a version to it."""
+
+    title: str
+    text: str
+    name: str = ""
+    """Defaults to a slug of the title."""
+    language: str = "en"
+    note: str = ""
+    members_only: bool = False
+    base_version_ms: int | None = None
+    """For optimistic locking: the time of the edited version, or 0 for a new guide."""
+
+
+class RemoveGuide(RpcRequest[PublishResult], tag="guide.remove"):
+    """Remove a guide in one language, or in all if `language` is empty."""
+
+    name: str
+    language: str = ""
