@@ -65,8 +65,8 @@ async def confirm_ballots(host: ConfirmationHost) -> None:
                     requests[teller_id] = asyncio.create_task(_request_ballots(connection, unconfirmed[teller_id]))
             await asyncio.sleep(POLL_INTERVAL_S)  # do not await the requests: one teller must not hold up the others
             for teller_id in [teller_id for teller_id, request in requests.items() if request.done()]:
-                if held := requests.pop(teller_id).result():
-                    await host.write(own_ballots.record_confirmations, host.context.member_id, teller_id, held)
+                if returned := requests.pop(teller_id).result():
+                    await host.write(own_ballots.record_confirmations, host.context.member_id, teller_id, returned)
     finally:
         for request in requests.values():
             request.cancel()

@@ -68,8 +68,8 @@ def get_pending_ballots(tx: Transaction, member_id: bytes) -> dict[bytes, OwnBal
     return ballots
 
 
-def record_confirmations(tx: Transaction, member_id: bytes, teller_id: bytes, held: Collection[bytes]) -> None:
-    """Record that a teller returned the signed statements `held`. Only the member's pending ballots are considered."""
+def record_confirmations(tx: Transaction, member_id: bytes, teller_id: bytes, returned: Collection[bytes]) -> None:
+    """Record that a teller returned these signed statements. Only the member's pending ballots are considered."""
     for ballot in get_pending_ballots(tx, member_id).values():
-        if ballot.statement.signed.to_bytes() in held:
+        if ballot.statement.signed.to_bytes() in returned:
             save_ballot(tx, replace(ballot, confirmed_by=ballot.confirmed_by | {teller_id}))

@@ -1110,6 +1110,22 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
+        "coopnode/core/consensus/own_ballots.py",
+        (
+            "        if ballot.statement.signed.to_bytes() in returned:",
+            "        if returned:",
+            "unit/governance/test_ballot_status.py::test_only_a_quorum_of_tellers_confirms_and_only_for_that_ballot",
+        ),
+    ),
+    *_in_file(
+        "coopnode/governance/ballot_status.py",
+        (
+            "        if member_id in count.voted:",
+            "        if last_cast is not None:",
+            "unit/governance/test_ballot_status.py::test_voter_is_told_which_ballot_counted",
+        ),
+    ),
+    *_in_file(
         "coopnode/web/rendering/templates.py",
         (
             "        autoescape=True,",
