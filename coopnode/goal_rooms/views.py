@@ -168,6 +168,7 @@ class _RoomSerializer:
         self._catalog = catalog
         self._now_ms = now_ms
         self._tasks = {item.key: item for item in room.iter_items(TASK)}
+        self._task_positions = {key: position for position, key in enumerate(self._tasks)}
         self._orders_by_task: defaultdict[bytes | None, list[str]] = defaultdict(list)
         for item in room.iter_items(ORDER):
             self._orders_by_task[item.get("task")].append(item.key.hex())
@@ -253,7 +254,8 @@ class _RoomSerializer:
     def serialize_task(self, item: RoomItem) -> RoomTaskSchema:
         """Serialize a task with its prerequisites and overdue state."""
         status, due_ms = item.get("status", "open"), item.get("due_ms")
-        prerequisites = [self._tasks[key] for key in item.get_list("depends_on") if key in self._tasks]
+        keys = sorted(self._tasks.keys() & item.get_list("depends_on"), key=self._task_positions.__getitem__)
+        prerequisites = [self._tasks[key] for key in keys]
         return RoomTaskSchema(
             **self._get_common_fields(item),
             title=item.get("title"),
