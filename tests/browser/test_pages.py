@@ -18,6 +18,7 @@ import pytest
 from playwright.async_api import Browser, Page, ViewportSize, expect
 
 from coopnode.common.i18n import LANGUAGES
+from coopnode.governance.ballot_status import get_ballot_status
 from coopnode.governance.rpc_schemas import CreateProposal
 from coopnode.inventory.feeds.rpc_schemas import AddFeed
 from coopnode.inventory.feeds.run_log import FeedTrigger
@@ -191,8 +192,11 @@ async def test_member_proposes_and_votes(page: Page, shop: RunningNode, peer_nod
     await page.get_by_label("Yes").check()
     await page.get_by_label("Reason (optional)").fill("We need one")
     await page.keyboard.press("Enter")
-    await expect(page.get_by_text("Your ballot has reached the tellers.")).to_be_visible()
     await expect(page.get_by_text("We need one")).to_be_visible()
+    context, poll_id = shop.node.context, bytes.fromhex(poll["id"])
+    await wait_until(lambda: context.database.read(get_ballot_status, context, poll_id).stage == "delivered")
+    await page.reload()
+    await expect(page.get_by_text("Your ballot has reached the tellers.")).to_be_visible()
 
 
 async def all_page_paths(shop: RunningNode) -> dict[str, str]:

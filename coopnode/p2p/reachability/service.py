@@ -208,7 +208,7 @@ class ReachabilityService:
                 await self._mapper.close()
 
     def set_router_address(self, address: IPv4Address) -> None:
-        """Record the router's public address. If it has changed, reconnect and have the configured URL checked anew."""
+        """Record the router's public address. If it has changed, reconnect and recheck the configured URL."""
         previous, self._router_address = self._router_address, address
         if previous in (None, address):
             return

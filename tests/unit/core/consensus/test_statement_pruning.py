@@ -72,7 +72,8 @@ def test_passed_poll_looks_the_same_without_its_ballots(five_members: InMemoryCo
     assert [(view["state"], view["tally"]["voters"], view["tally"]["turnout"]) for view in views] == [
         ("passed", 3, views[0]["tally"]["turnout"])
     ] * 2
-    assert ["text" in view["tally"] for view in views] == [True, False]
+    assert views[0]["tally"] == views[1]["tally"], "both show the count in the block"
+    assert views[1]["tally"]["text"]
     assert_quiescent(five_members)
 
 
