@@ -155,6 +155,7 @@ ENCRYPTION_KEY_ROTATION_MS = 30 * 24 * 3600 * 1000
 MAX_ORDER_LINES = 1_000
 MAX_SHIPPING_METHODS = 32  # Per quote.
 MAX_SHIPMENTS = 1_000
+MAX_PAYMENT_METHODS = 16  # Per quote.
 
 # Goal rooms
 EPOCHS_PER_KEY = 1_000_000  # Epochs reserved for each key of a member.

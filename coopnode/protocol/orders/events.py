@@ -19,6 +19,7 @@ from coopnode.protocol.limits import (
     MAX_KEY_BYTES,
     MAX_NAME_BYTES,
     MAX_ORDER_LINES,
+    MAX_PAYMENT_METHODS,
     MAX_PRICE_MINOR,
     MAX_QUANTITY_MILLI,
     MAX_SHIPMENTS,
@@ -33,7 +34,7 @@ ORDER_MESSAGE_KIND = "order"
 
 
 class OrderEventKind(StrEnum):
-    """The kinds of order event. The buyer sends the first seven, the seller the next ten, and either the last two."""
+    """The kinds of order event. The buyer sends the first group, the seller the second, and either the last."""
 
     REQUEST_QUOTE = "request_quote"
     PLACE_ORDER = "place_order"
@@ -44,6 +45,8 @@ class OrderEventKind(StrEnum):
     """Also withdraws any open return requests."""
     REPORT_PAYMENT = "report_payment"
     """The buyer's claim, which the seller confirms with CONFIRM_PAYMENT."""
+    REQUEST_PAYMENT_LINK = "request_payment_link"
+    """Asks for a new PAYMENT_LINK, because the last one has expired or the balance has changed."""
 
     QUOTE = "quote"
     ACCEPT = "accept"
@@ -54,6 +57,8 @@ class OrderEventKind(StrEnum):
     CREDIT_NOTE = "credit_note"
     REFUND = "refund"
     CONFIRM_PAYMENT = "confirm_payment"
+    PAYMENT_LINK = "payment_link"
+    PAYMENT_REMINDER = "payment_reminder"
     COMPLETE = "complete"
 
     CANCEL = "cancel"
@@ -67,6 +72,20 @@ class ShippingKind(StrEnum):
     PICKUP = "pickup"
     HUB = "hub"
     """Another member collects goods from several sellers and delivers them together."""
+
+
+class PaymentKind(StrEnum):
+    """How the buyer pays the seller."""
+
+    PICKUP = "pickup"
+    """In person, when collecting the goods."""
+    INVOICE = "invoice"
+    TRANSFER = "transfer"
+    """By bank transfer in advance."""
+    LINK = "link"
+    """In advance, on a fixed page of any payment provider."""
+    STRIPE = "stripe"
+    """In advance, on a page that the seller creates for the order and sends in a PAYMENT_LINK event."""
 
 
 class ShipmentStatus(StrEnum):
@@ -142,6 +161,18 @@ _ACCOUNT = _map_schema(
     {"name": validation.text(1, 70), "iban": validation.text(15, 34)},
     {"bic": validation.text(8, 11), "reference": validation.text(1, 140)},
 )
+_URL = validation.text(1, 2_000)
+_PAYMENT_ID = validation.text(1, 255)
+PAYMENT_METHOD = _map_schema(
+    {"name": validation.text(1, MAX_NAME_BYTES), "kind": validation.one_of(*PaymentKind)},
+    {"account": _ACCOUNT, "due_days": validation.integer(0, 365), "text": validation.text(1, 500), "url": _URL},
+)
+_PAYMENT_FIELDS = {
+    "currency": records.validate_currency,  # only if it is not the order's
+    "method": _SHORT_TEXT,
+    "paid_ms": _MS,
+    "payment_id": _PAYMENT_ID,  # idempotency key: the provider's or bank's ID of the transaction
+}
 INVOICE_ISSUER = _map_schema(
     {"name": validation.text(1, MAX_NAME_BYTES)},
     {
@@ -182,6 +213,7 @@ EVENT_SCHEMAS: dict[
             "text": _TEXT,
             "vat_id": _VAT_ID,  # legacy; now sent in the erasable private part
             "referrer": STOREFRONT_REF,  # the referring storefront
+            "return_url": _URL,  # where a payment provider sends the buyer afterward
         },
     ),
     OrderEventKind.QUOTE: (
@@ -202,6 +234,8 @@ EVENT_SCHEMAS: dict[
             ),
             "on_statement": validation.boolean,  # members settle through the monthly statement
             "block": validation.integer(0, 2**48),
+            "payment_methods": validation.array(PAYMENT_METHOD, 1, MAX_PAYMENT_METHODS),
+            "payment_reference": validation.text(5, 25),  # ISO 11649
             "text": _TEXT,
             "tax_exemption": validation.one_of("AE", "K"),  # UNCL 5305 exemption category for a business buyer
         },
@@ -214,6 +248,7 @@ EVENT_SCHEMAS: dict[
         },
         {
             "collector": _MEMBER,  # the member that collects the goods for the buyer
+            "payment_method": validation.integer(0, MAX_PAYMENT_METHODS - 1),
             "pickups": validation.array(
                 validation.tuple_of(("member", _MEMBER), ("number", _SHORT_TEXT)), 1, MAX_SHAPLEY_PARTIES
             ),
@@ -255,8 +290,14 @@ EVENT_SCHEMAS: dict[
         {"includes_shipping": validation.boolean, "lines": _LINES, "seller": INVOICE_ISSUER, "text": _TEXT},
     ),
     OrderEventKind.REPORT_PAYMENT: ({"amount_minor": _AMOUNT_DELTA}, {"method": _SHORT_TEXT}),
-    OrderEventKind.CONFIRM_PAYMENT: ({"amount_minor": _AMOUNT_DELTA}, {"method": _SHORT_TEXT}),
-    OrderEventKind.REFUND: ({"amount_minor": _AMOUNT_DELTA}, {"method": _SHORT_TEXT}),
+    OrderEventKind.CONFIRM_PAYMENT: ({"amount_minor": _AMOUNT_DELTA}, _PAYMENT_FIELDS),
+    OrderEventKind.REFUND: ({"amount_minor": _AMOUNT_DELTA}, _PAYMENT_FIELDS),
+    OrderEventKind.REQUEST_PAYMENT_LINK: ({}, {}),
+    OrderEventKind.PAYMENT_LINK: (
+        {"amount_minor": _MINOR, "payment_id": _PAYMENT_ID, "until_ms": _MS, "url": _URL},
+        {},
+    ),
+    OrderEventKind.PAYMENT_REMINDER: ({}, {"text": _TEXT}),
     OrderEventKind.DISPUTE: ({"text": _TEXT}, {}),
     OrderEventKind.CLOSE_DISPUTE: ({}, {"text": _TEXT}),
     OrderEventKind.COMPLETE: ({}, {}),

@@ -86,6 +86,17 @@ class OrderInvoice:
 
 
 @dataclass(frozen=True, slots=True)
+class OrderPayment:
+    """Money that the seller has received or paid back."""
+
+    amount_minor: int
+    """Negative for a refund, or for the correction of a payment."""
+    currency: str
+    payment_id: str
+    """The provider's or bank's ID of the transaction; "" if it was entered by hand."""
+
+
+@dataclass(frozen=True, slots=True)
 class OrderEvent:
     """One event in an order's history: a message from the buyer or seller, and whether it was rejected."""
 
@@ -125,6 +136,10 @@ class OrderState:
     paid_minor: int = 0
     """Payments confirmed by the seller."""
     refunded_minor: int = 0
+    payment_method: EventBody | None = None
+    """The payment method chosen by the buyer; None if the quote offers none."""
+    payments: tuple[OrderPayment, ...] = ()
+    """All confirmed payments and refunds, including those in other currencies."""
     dispute: str = ""
     """The buyer's open complaint."""
     history: tuple[OrderEvent, ...] = ()
@@ -159,6 +174,15 @@ class OrderState:
         is_binding = self.number or self.status is OrderStatus.ORDERED
         paid_minor = max(self.paid_minor, self.refunded_minor)  # a refund implies a payment, even an unconfirmed one
         return (self.total.total_minor if is_binding else 0) - paid_minor + self.refunded_minor
+
+    @property
+    def foreign_balances(self) -> dict[str, int]:
+        """What the seller holds in currencies other than the order's, in minor units. It never pays for the order."""
+        balances = Counter[str]()
+        for payment in self.payments:
+            if payment.currency != self.currency:
+                balances[payment.currency] += payment.amount_minor
+        return {currency: amount_minor for currency, amount_minor in balances.items() if amount_minor}
 
     @property
     def is_centrally_billed(self) -> bool:

@@ -14,7 +14,7 @@ from dataclasses import replace
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_PRICE_MINOR
 from coopnode.protocol.messaging.messages import DirectMessage
-from coopnode.protocol.orders import events, transitions
+from coopnode.protocol.orders import events, payments, transitions
 from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus
 from coopnode.protocol.orders.models import (
     EventBody,
@@ -86,13 +86,20 @@ def _on_quote(order: OrderState, body: EventBody, message_id: bytes) -> OrderSta
         for number in range(len(body["shipping_methods"]))
     ):
         raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"the order total exceeds {MAX_PRICE_MINOR}")
-    if order.currency not in ("", body["currency"]) and (order.reported_paid_minor or order.paid_minor):
+    if order.currency not in ("", body["currency"]) and (order.reported_paid_minor or order.payments):
         raise ProtocolError(
             RejectionReason.QUOTE_MISMATCH, f"the currency cannot change after a payment in {order.currency}"
         )
     lines = tuple(map(OrderLine, body["lines"]))
     return replace(
-        order, quote=body, quote_id=message_id, lines=lines, shipping_method=None, placement=None, reference=""
+        order,
+        quote=body,
+        quote_id=message_id,
+        lines=lines,
+        shipping_method=None,
+        payment_method=None,
+        placement=None,
+        reference="",
     )
 
 
@@ -112,6 +119,7 @@ def _on_place_order(order: OrderState, body: EventBody, _: bytes) -> OrderState:
         lines=tuple(replace(line, ordered=line.quoted["quantity"]) for line in order.lines),
         shipping_method=order.quote["shipping_methods"][body["shipping_method"]],
         reference=body.get("reference", ""),
+        payment_method=payments.select_payment_method(order.quote, body),
         placement=body,
     )
 
@@ -247,34 +255,6 @@ def _on_close_dispute(order: OrderState, _body: EventBody, _: bytes) -> OrderSta
     return replace(order, dispute="", lines=tuple(replace(line, returning=0) for line in order.lines))
 
 
-def _on_report_payment(order: OrderState, body: EventBody, _: bytes) -> OrderState:
-    return _check_refund_limit(replace(order, reported_paid_minor=_add_amount(order.reported_paid_minor, body)))
-
-
-def _on_confirm_payment(order: OrderState, body: EventBody, _: bytes) -> OrderState:
-    return _check_refund_limit(replace(order, paid_minor=_add_amount(order.paid_minor, body)))
-
-
-def _on_refund(order: OrderState, body: EventBody, _: bytes) -> OrderState:
-    return _check_refund_limit(replace(order, refunded_minor=_add_amount(order.refunded_minor, body)))
-
-
-def _add_amount(before_minor: int, body: EventBody) -> int:
-    """Add an order event's amount to a running total, such as the amount paid. Raises ProtocolError if out of range."""
-    after_minor = int(before_minor + body["amount_minor"])
-    if not 0 <= after_minor <= MAX_PRICE_MINOR:
-        raise ProtocolError(
-            RejectionReason.OUT_OF_RANGE, f"the running total {after_minor} is outside the range 0 to {MAX_PRICE_MINOR}"
-        )
-    return after_minor
-
-
-def _check_refund_limit(order: OrderState) -> OrderState:
-    if order.refunded_minor > max(order.paid_minor, order.reported_paid_minor):
-        raise ProtocolError(RejectionReason.LIMIT_EXCEEDED, "refunds cannot exceed payments")
-    return order
-
-
 def _leave_unchanged(order: OrderState, _body: EventBody, _: bytes) -> OrderState:
     return order
 
@@ -294,9 +274,12 @@ _HANDLERS: dict[OrderEventKind, Callable[[OrderState, EventBody, bytes], OrderSt
     OrderEventKind.CREDIT_NOTE: _on_credit_note,
     OrderEventKind.DISPUTE: _on_dispute,
     OrderEventKind.CLOSE_DISPUTE: _on_close_dispute,
-    OrderEventKind.REPORT_PAYMENT: _on_report_payment,
-    OrderEventKind.CONFIRM_PAYMENT: _on_confirm_payment,
-    OrderEventKind.REFUND: _on_refund,
+    OrderEventKind.REPORT_PAYMENT: payments.apply_payment_report,
+    OrderEventKind.CONFIRM_PAYMENT: payments.apply_payment,
+    OrderEventKind.REFUND: payments.apply_refund,
+    OrderEventKind.REQUEST_PAYMENT_LINK: _leave_unchanged,
+    OrderEventKind.PAYMENT_LINK: _leave_unchanged,
+    OrderEventKind.PAYMENT_REMINDER: _leave_unchanged,
     OrderEventKind.COMPLETE: _leave_unchanged,
     OrderEventKind.COMMENT: _leave_unchanged,
 }

@@ -85,10 +85,13 @@ TRANSITIONS: dict[tuple[OrderSide, OrderEventKind], OrderTransition] = {
     (SELLER, OrderEventKind.COMPLETE): _allow_from(SHIPPED, RECEIVED, target=COMPLETED),
     (SELLER, OrderEventKind.INVOICE): _allow_from(*_CONFIRMED),
     (SELLER, OrderEventKind.CREDIT_NOTE): _allow_from(*_CONFIRMED, CANCELED),
-    # A payment may already have been under way when the order ended.
+    # A payment may already have been under way when the order ended or was quoted again.
     (BUYER, OrderEventKind.REPORT_PAYMENT): _allow_from(ORDERED, *_CONFIRMED, *_ABORTED),
-    (SELLER, OrderEventKind.CONFIRM_PAYMENT): _allow_from(ORDERED, *_CONFIRMED, *_ABORTED),
-    (SELLER, OrderEventKind.REFUND): _allow_from(ORDERED, *_CONFIRMED, *_ABORTED),
+    (SELLER, OrderEventKind.CONFIRM_PAYMENT): _allow_from(*_STARTED),
+    (SELLER, OrderEventKind.REFUND): _allow_from(*_STARTED),
+    (BUYER, OrderEventKind.REQUEST_PAYMENT_LINK): _allow_from(ORDERED, *_CONFIRMED),
+    (SELLER, OrderEventKind.PAYMENT_LINK): _allow_from(*_STARTED),
+    (SELLER, OrderEventKind.PAYMENT_REMINDER): _allow_from(ORDERED, *_CONFIRMED),
     (BUYER, OrderEventKind.DISPUTE): _allow_from(*_CONFIRMED, *_ABORTED),
     (BUYER, OrderEventKind.CLOSE_DISPUTE): _allow_from(*_CONFIRMED, *_ABORTED),
     (BUYER, OrderEventKind.COMMENT): _allow_from(*_STARTED),

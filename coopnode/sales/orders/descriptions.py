@@ -125,9 +125,15 @@ def describe_event(order: OrderState, event: OrderEvent) -> str:
         case OrderEventKind.REPORT_PAYMENT:
             return _("Payment of {amount} sent", amount=_format_amount(order, body["amount_minor"]))
         case OrderEventKind.CONFIRM_PAYMENT:
-            return _("Payment of {amount} received", amount=_format_amount(order, body["amount_minor"]))
+            return _("Payment of {amount} received", amount=_format_payment(order, body))
         case OrderEventKind.REFUND:
-            return _("Refunded {amount}", amount=_format_amount(order, body["amount_minor"]))
+            return _("Refunded {amount}", amount=_format_payment(order, body))
+        case OrderEventKind.REQUEST_PAYMENT_LINK:
+            return _("New payment link requested")
+        case OrderEventKind.PAYMENT_LINK:
+            return _("Payment link for {amount}", amount=_format_amount(order, body["amount_minor"]))
+        case OrderEventKind.PAYMENT_REMINDER:
+            return _("Payment reminder")
         case OrderEventKind.DISPUTE:
             return _("Problem reported")
         case OrderEventKind.CLOSE_DISPUTE:
@@ -232,6 +238,7 @@ def format_notification(kind: str, side: str, *, number: str, name: str) -> str:
             OrderEventKind.CANCEL: _("{name} canceled items in {order}.", name=name, order=order_label),
             OrderEventKind.SHIPMENT: _("{name} has a shipping update for {order}.", name=name, order=order_label),
             OrderEventKind.RECEIVE_RETURN: _("{name} received your return for {order}.", name=name, order=order_label),
+            OrderEventKind.PAYMENT_REMINDER: _("{name} reminds you to pay for {order}.", name=name, order=order_label),
             OrderEventKind.REFUND: _("{name} issued a refund for {order}.", name=name, order=order_label),
             OrderEventKind.INVOICE: _("{name} issued an invoice for {order}.", name=name, order=order_label),
             OrderEventKind.COMMENT: _("{name} sent you a message about {order}.", name=name, order=order_label),
@@ -263,6 +270,12 @@ def _format_partial_suffix(order: OrderState, body: Mapping[str, Any]) -> str:
     rows = [(number, quantity) for number, quantity in body.get("lines", ()) if number < len(order.lines)]
     is_all = sorted(rows) == [(number, line.quoted["quantity"]) for number, line in enumerate(order.lines)]
     return f": {format_line_quantities(order, rows)}" if rows and not is_all else ""
+
+
+def _format_payment(order: OrderState, body: Mapping[str, Any]) -> str:
+    if "currency" in body:
+        return format_money(body["amount_minor"], body["currency"])
+    return _format_amount(order, body["amount_minor"])
 
 
 def _format_amount(order: OrderState, amount_minor: int) -> str:

@@ -13,7 +13,7 @@ from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging import messages as messages_module
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
-from coopnode.protocol.orders import events, transitions
+from coopnode.protocol.orders import events
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.cart import guest_retention
@@ -119,9 +119,8 @@ def get_next_action(order: OrderState, side: OrderSide) -> str:
         return events.OrderEventKind.COMMENT
     if order.reported_paid_minor > order.paid_minor:
         return events.OrderEventKind.CONFIRM_PAYMENT
-    if order.balance_due_minor < 0 and events.OrderEventKind.REFUND in transitions.get_allowed_events(
-        side, order.status
-    ):
+    is_negotiating = order.status in (OrderStatus.REQUESTED, OrderStatus.QUOTED)  # the buyer may still order again
+    if order.foreign_balances or (order.balance_due_minor < 0 and not is_negotiating):
         return events.OrderEventKind.REFUND
     return {
         OrderStatus.ORDERED: events.OrderEventKind.ACCEPT.value,

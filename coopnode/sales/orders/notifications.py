@@ -44,6 +44,7 @@ NOTIFIABLE_EVENTS = {
                 OrderEventKind.SHIPMENT,
                 OrderEventKind.RECEIVE_RETURN,
                 OrderEventKind.REFUND,
+                OrderEventKind.PAYMENT_REMINDER,
             ),
             *(OrderEventKind.INVOICE, OrderEventKind.COMMENT),
         }

@@ -59,8 +59,12 @@ REQUIRES_SYNC = frozenset(
 """Events that allocate a number or change stock, and so are unsafe on a possibly stale node."""
 MAX_MEMBER_MATCHES = 200
 """Limit on the members whose names match a search."""
-MANUAL_EVENTS = frozenset(OrderEventKind) - {OrderEventKind.REQUEST_QUOTE, OrderEventKind.QUOTE}
-"""Events that a user can send. Quote requests and quotes are automatic."""
+MANUAL_EVENTS = frozenset(OrderEventKind) - {
+    OrderEventKind.REQUEST_QUOTE,
+    OrderEventKind.QUOTE,
+    OrderEventKind.PAYMENT_LINK,
+}
+"""Events that a user can send. Quote requests, quotes and payment links are automatic."""
 
 
 STATUS_FILTERS: dict[str, tuple[OrderStatus, ...]] = {

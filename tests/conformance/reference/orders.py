@@ -78,6 +78,12 @@ SHIPPING_METHOD = open_map(
 ACCOUNT = open_map(
     {"name": text_field(1, 70), "iban": text_field(15, 34)}, {"bic": text_field(8, 11), "reference": text_field(1, 140)}
 )
+URL, PAYMENT_ID = text_field(1, 2000), text_field(1, 255)
+PAYMENT_METHOD = open_map(
+    {"name": text_field(1, 120), "kind": one_of("pickup", "invoice", "transfer", "link", "stripe")},
+    {"account": ACCOUNT, "due_days": integer(0, 365), "text": text_field(1, 500), "url": URL},
+)
+PAYMENT_DETAILS = {"currency": check_currency, "method": SHORT_TEXT, "paid_ms": MS, "payment_id": PAYMENT_ID}
 SELLER_DETAILS = open_map(
     {"name": text_field(1, 120)},
     {
@@ -112,6 +118,7 @@ EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
             "text": TEXT,
             "vat_id": text_field(4, 20),
             "referrer": STOREFRONT,
+            "return_url": URL,
         },
     ),
     "quote": (
@@ -130,6 +137,8 @@ EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
             "unavailable": array_of(1, 1000, tuple_of(SKU, SHORT_TEXT)),
             "on_statement": boolean,
             "block": integer(0, 2**48),
+            "payment_methods": array_of(1, 16, PAYMENT_METHOD),
+            "payment_reference": text_field(5, 25),
             "text": TEXT,
             "tax_exemption": one_of("AE", "K"),
         },
@@ -138,6 +147,7 @@ EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
         {"quote": binary(32), "shipping_method": integer(0, 31), "total_minor": MINOR},
         {
             "collector": binary(20),
+            "payment_method": integer(0, 15),
             "pickups": array_of(1, 10, tuple_of(binary(20), SHORT_TEXT)),
             "reference": SHORT_TEXT,
             "text": TEXT,
@@ -177,8 +187,11 @@ EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
         {"includes_shipping": boolean, "lines": LINES, "seller": SELLER_DETAILS, "text": TEXT},
     ),
     "report_payment": ({"amount_minor": AMOUNT}, {"method": SHORT_TEXT}),
-    "confirm_payment": ({"amount_minor": AMOUNT}, {"method": SHORT_TEXT}),
-    "refund": ({"amount_minor": AMOUNT}, {"method": SHORT_TEXT}),
+    "confirm_payment": ({"amount_minor": AMOUNT}, PAYMENT_DETAILS),
+    "refund": ({"amount_minor": AMOUNT}, PAYMENT_DETAILS),
+    "request_payment_link": ({}, {}),
+    "payment_link": ({"amount_minor": MINOR, "payment_id": PAYMENT_ID, "until_ms": MS, "url": URL}, {}),
+    "payment_reminder": ({}, {"text": TEXT}),
     "dispute": ({"text": TEXT}, {}),
     "close_dispute": ({}, {"text": TEXT}),
     "comment": ({"text": TEXT}, {}),
@@ -201,8 +214,11 @@ TRANSITIONS = {
     "seller invoice": (ACCEPTED_STATES, ""),
     "seller credit_note": (f"{ACCEPTED_STATES} canceled", ""),
     "buyer report_payment": (f"ordered {ACCEPTED_STATES} rejected canceled", ""),
-    "seller confirm_payment": (f"ordered {ACCEPTED_STATES} rejected canceled", ""),
-    "seller refund": (f"ordered {ACCEPTED_STATES} rejected canceled", ""),
+    "seller confirm_payment": (STARTED_STATES, ""),
+    "seller refund": (STARTED_STATES, ""),
+    "buyer request_payment_link": (f"ordered {ACCEPTED_STATES}", ""),
+    "seller payment_link": (STARTED_STATES, ""),
+    "seller payment_reminder": (f"ordered {ACCEPTED_STATES}", ""),
     "buyer dispute": (f"{ACCEPTED_STATES} rejected canceled", ""),
     "buyer close_dispute": (f"{ACCEPTED_STATES} rejected canceled", ""),
     "buyer comment": (STARTED_STATES, ""),
@@ -254,6 +270,8 @@ def new_order() -> Order:
         "shipments": [],
         "invoices": [],
         "dispute": "",
+        "payment_ids": [],
+        "foreign": {},
         **zero,
     }
 
@@ -321,7 +339,7 @@ def do_quote(order: Order, body: dict[str, Any], message_id: bytes) -> None:
         ),
         "out_of_range",
     )
-    if order["reported"] or order["paid"]:
+    if order["reported"] or order["payment_ids"]:
         require(body["currency"] == order["quote"]["currency"], "quote_mismatch")
     order["quote"], order["quote_id"], order["shipping_method"] = body, message_id, None
     order["lines"] = [{"quoted": item, **dict.fromkeys(LINE_COUNTERS, 0)} for item in body["lines"]]
@@ -336,6 +354,11 @@ def do_place_order(order: Order, body: dict[str, Any], _: bytes) -> None:
         == grand_total(compute_totals([(item, item["quantity"]) for item in order["quote"]["lines"]], shipping_method)),
         "total_mismatch",
     )
+    offered = order["quote"].get("payment_methods", [])
+    if offered or "payment_method" in body:
+        require(body.get("payment_method") in range(len(offered)), "out_of_range")
+        in_person = shipping_method["kind"] == "pickup" and "collector" not in body
+        require(in_person or offered[body["payment_method"]]["kind"] != "pickup", "out_of_range")
     order["shipping_method"] = shipping_method
     add_to_counter(order, "ordered", [item["quoted"]["quantity"] for item in order["lines"]])
 
@@ -449,12 +472,25 @@ def do_report_payment(order: Order, body: dict[str, Any], _: bytes) -> None:
     add_payment(order, "reported", body)
 
 
+def add_transaction(order: Order, name: str, body: dict[str, Any]) -> None:
+    require(order["quote"] is not None, "out_of_range")
+    require(body.get("payment_id", "") not in order["payment_ids"], "out_of_range")
+    order["payment_ids"].append(body.get("payment_id"))
+    currency = body.get("currency")
+    if currency in (None, order["quote"]["currency"]):
+        add_payment(order, name, body)
+        return
+    change = body["amount_minor"] if name == "paid" else -body["amount_minor"]
+    order["foreign"][currency] = order["foreign"].get(currency, 0) + change
+    require(0 <= order["foreign"][currency] <= MAX_MINOR, "out_of_range")
+
+
 def do_confirm_payment(order: Order, body: dict[str, Any], _: bytes) -> None:
-    add_payment(order, "paid", body)
+    add_transaction(order, "paid", body)
 
 
 def do_refund(order: Order, body: dict[str, Any], _: bytes) -> None:
-    add_payment(order, "refunded", body)
+    add_transaction(order, "refunded", body)
 
 
 def do_dispute(order: Order, body: dict[str, Any], _: bytes) -> None:
@@ -469,6 +505,9 @@ def do_close_dispute(order: Order, body: dict[str, Any], _: bytes) -> None:
 
 def do_comment(order: Order, body: dict[str, Any], _: bytes) -> None:
     pass
+
+
+do_request_payment_link = do_payment_link = do_payment_reminder = do_comment
 
 
 def status_from_lines(order: Order) -> str:

@@ -921,6 +921,10 @@ def build_record_vectors() -> list[Vector]:
         add_case(
             f"pickup route, {field}", f"{field} is bad", "policy", b"c", {**pickup_route, field: value}, "record_value"
         )
+    payment = {"kind": "payment", "name": "30 days", "method": "invoice", "due_days": 30, "members_only": True}
+    add_case("payment", "every field of its own", "policy", b"payment/00", payment)
+    for field, value in {"method": "", "due_days": 366, "members_only": 1}.items():
+        add_case(f"payment, {field}", f"{field} is bad", "policy", b"p", {**payment, field: value}, "record_value")
     license_policy: dict[str, Any] = {
         "kind": "license",
         "category": ["Food", "Bread"],

@@ -240,6 +240,23 @@ def build_order_vectors() -> list[Vector]:
         make_accepted().from_buyer("report_payment", amount_minor=-1),
     )
     add_rejected("payment total too high", "10^15 in all", "out_of_range", too_much)
+    methods = [{"name": "cash", "kind": "pickup"}, {"name": "transfer", "kind": "transfer", "account": ACCOUNT}]
+    offered = make_quoted(payment_methods=methods, payment_reference="RF18539007547034")
+    placement = {"quote": offered.last_id, "shipping_method": 0, "total_minor": TOTAL}
+    add_case("payment method", "the second", offered.from_buyer("place_order", **placement, payment_method=1))
+    add_rejected("no payment method", "one is required", "out_of_range", offered.from_buyer("place_order", **placement))
+    add_rejected("unknown payment method", "the quote has none", "out_of_range", make_ordered(payment_method=0))
+    cash = offered.from_buyer("place_order", **placement, payment_method=0)
+    add_rejected("pay at pickup, but shipped", "the parties do not meet", "out_of_range", cash)
+    once = make_accepted().from_seller("confirm_payment", amount_minor=500, payment_id="tx1")
+    twice = once.from_seller("confirm_payment", amount_minor=500, payment_id="tx1")
+    add_rejected("payment recorded twice", "the same payment ID", "out_of_range", twice)
+    foreign = make_accepted().from_seller("confirm_payment", amount_minor=TOTAL, currency="CHF")
+    add_case("paid in another currency", "everything is still due", foreign)
+    excess = foreign.from_seller("refund", amount_minor=TOTAL + 1, currency="CHF")
+    add_rejected("refund in another currency", "more than arrived", "out_of_range", excess)
+    unquoted = make_requested().from_seller("confirm_payment", amount_minor=1)
+    add_rejected("paid before the quote", "there is no currency", "out_of_range", unquoted)
     to_two = make_message(
         to=sorted([BERT, CLEO]), read=[0, 0], body={"event": "request_quote", "items": [["FLOUR", 1]]}
     )

@@ -39,6 +39,9 @@ REQUIRED_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
     OrderEventKind.CREDIT_NOTE: {"number": "G1", "invoice": "R1", "issued_ms": 1},
     OrderEventKind.REFUND: {"amount_minor": 1},
     OrderEventKind.CONFIRM_PAYMENT: {"amount_minor": 1},
+    OrderEventKind.REQUEST_PAYMENT_LINK: {},
+    OrderEventKind.PAYMENT_LINK: {"amount_minor": 1, "payment_id": "cs_1", "until_ms": 1, "url": "https://pay.example"},
+    OrderEventKind.PAYMENT_REMINDER: {},
     OrderEventKind.COMPLETE: {},
     OrderEventKind.CANCEL: {},
     OrderEventKind.COMMENT: {"text": "Good morning"},
@@ -103,6 +106,7 @@ OPTIONAL_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
         "text": "Hello",
         "vat_id": "DE136695976",
         "referrer": {"member": bytes(20), "storefront": "corner"},
+        "return_url": "https://shop.example/order/return",
     },
     OrderEventKind.QUOTE: {
         "lines": [
@@ -139,11 +143,23 @@ OPTIONAL_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
         "unavailable": [["salt", "sold_out"]],
         "on_statement": True,
         "block": 7,
+        "payment_methods": [
+            {
+                "name": "30 days",
+                "kind": "invoice",
+                "account": {"name": "Mill", "iban": "DE02120300000000202051"},
+                "due_days": 30,
+                "text": "Thank you",
+                "url": "https://pay.example",
+            }
+        ],
+        "payment_reference": "RF18539007547034",
         "text": "Hello",
         "tax_exemption": "K",
     },
     OrderEventKind.PLACE_ORDER: {
         "collector": bytes(20),
+        "payment_method": 0,
         "pickups": [[bytes(20), "7"]],
         "reference": "B-1",
         "text": "Hello",
@@ -171,14 +187,17 @@ OPTIONAL_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
     },
     OrderEventKind.CREDIT_NOTE: {"includes_shipping": True, "lines": LINES, "seller": SELLER_DETAILS, "text": "Hello"},
     OrderEventKind.CLOSE_DISPUTE: {"text": "Hello"},
+    OrderEventKind.PAYMENT_REMINDER: {"text": "Hello"},
+    OrderEventKind.REPORT_PAYMENT: {"method": "cash"},
     **{
-        event: {"method": "cash"}
-        for event in (OrderEventKind.REPORT_PAYMENT, OrderEventKind.CONFIRM_PAYMENT, OrderEventKind.REFUND)
+        event: {"method": "cash", "currency": "CHF", "paid_ms": 1, "payment_id": "tx1"}
+        for event in (OrderEventKind.CONFIRM_PAYMENT, OrderEventKind.REFUND)
     },
 }
 """Example values for the optional fields of each event."""
 LENGTH_LIMITS = [1, 2, 3, 4, 6, 8, 11, 14, 15, 16, 20, 34, 35, 40, 60, 64, 70, 100, 120, 140, 200, 254, 500, 8_000]
 EDGE_VALUES: list[Any] = [
+    *("a" * length for length in (25, 26, 256, 2_000, 2_001)),
     *(number + delta for number in (0, 1, 31, 365, 999, 10_000, 10**9, 10**15, 2**53) for delta in (-1, 0, 1)),
     *("a" * (length + delta) for length in LENGTH_LIMITS for delta in (-1, 0, 1)),
     *("EUR", "eur", "AE", "a\nb", "a\x7fb", "ship", "ready"),
