@@ -41,6 +41,7 @@ from coopnode.sales.schemas import (
     CustomerInput,
     MoneyInput,
     OrderEventRequest,
+    PostalAddress,
     SellerOrderInput,
 )
 from coopnode.sales.storefronts.schemas import StorefrontDetailResponse, StorefrontSchema
@@ -67,6 +68,7 @@ __all__ = [
     "OpenRoomRequest",
     "OpenRoomResponse",
     "OrderEventRequest",
+    "PostalAddress",
     "ProductOffersResponse",
     "ProductSchema",
     "ProductSearchRequest",

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import gettext as gettext
 import re
+import unicodedata
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
@@ -197,6 +198,17 @@ def to_datetime(time_ms: int) -> datetime | None:
         return datetime.fromtimestamp(time_ms / 1000, UTC)
     except (OverflowError, ValueError, OSError):
         return None
+
+
+def get_country_name(code: str) -> str:
+    """Return the name of a country in the current locale, or its ISO 3166-1 code if it is unknown."""
+    return str(_get_cldr_locale(get_locale()).territories.get(code, code))
+
+
+def list_countries(codes: Iterable[str]) -> list[tuple[str, str]]:
+    """Return (code, name) for each country, in the alphabetical order of the current locale's names."""
+    countries = [(code, get_country_name(code)) for code in codes]
+    return sorted(countries, key=lambda country: unicodedata.normalize("NFD", country[1]))
 
 
 def negotiate_locale(accept_language: str) -> str:

@@ -201,14 +201,20 @@ class SellerOrderInput(ApiRequest, frozen=True, kw_only=True):
     ] = None
 
 
-class CustomerInput(ApiRequest, frozen=True, kw_only=True):
-    """Customer details, sent encrypted to the sellers. Pickup orders need no address."""
+class PostalAddress(ApiRequest, frozen=True, kw_only=True, omit_defaults=True):
+    """A billing or shipping address."""
 
-    name: Annotated[str, Meta(min_length=1, max_length=100)]
-    address: Annotated[str, Meta(max_length=300)] = ""
+    name: Annotated[str, Meta(max_length=120, description="Person or company. Default: the customer's name.")] = ""
+    street: Annotated[str, Meta(max_length=500, description="Street and number; may have several lines.")] = ""
     postcode: Annotated[str, Meta(max_length=16)] = ""
     city: Annotated[str, Meta(max_length=100)] = ""
     country: CountryCode = ""
+
+
+class CustomerInput(ApiRequest, frozen=True, kw_only=True, omit_defaults=True):
+    """Customer details, sent encrypted to the sellers. Shipping needs an email address or a phone number."""
+
+    name: Annotated[str, Meta(min_length=1, max_length=100)]
     email: Annotated[str, Meta(max_length=200)] = ""
     phone: Annotated[str, Meta(max_length=40)] = ""
     vat_id: Annotated[
@@ -226,6 +232,14 @@ class CheckoutRequest(ApiRequest, frozen=True, kw_only=True):
 
     orders: Annotated[tuple[SellerOrderInput, ...], Meta(min_length=1, max_length=20)]
     customer: CustomerInput
+    shipping_address: Annotated[
+        PostalAddress | None,
+        describe_field("Required unless all orders are picked up. Its country decides shipping rates and tax."),
+    ] = None
+    billing_address: Annotated[
+        PostalAddress | None,
+        describe_field("Who invoices are made out to. Default: the customer at the shipping address."),
+    ] = None
     near: LatLonText = ""
     country: CountryCode = ""
     access_token: Annotated[

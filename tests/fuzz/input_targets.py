@@ -156,7 +156,8 @@ def _image_seeds() -> list[FuzzCase]:
 
 _MEMBER = "81c5603e000729831d657f5aebc033fa4db54f45"
 _ITEM = {"member": _MEMBER, "sku": "FLOUR", "quantity": 2}
-_CUSTOMER = {"name": "Anna", "address": "Mill Lane 1", "postcode": "1234", "city": "Bern", "country": "CH"}
+_CUSTOMER = {"name": "Anna", "email": "anna@example.org"}
+_ADDRESS = {"street": "Mill Lane 1", "postcode": "1234", "city": "Bern", "country": "CH"}
 _REQUEST_BODIES: tuple[dict[str, Any], ...] = (
     {"text": "2 kg flour\nmilk", "preferences": {"milk": {"only": ["7"], "exclude": []}}, "criteria": ["fair"]},
     {
@@ -171,6 +172,7 @@ _REQUEST_BODIES: tuple[dict[str, Any], ...] = (
     {
         "orders": [{"member": _MEMBER, "items": [{"sku": "FLOUR", "quantity": 2}], "max_total": 700}],
         "customer": _CUSTOMER,
+        "shipping_address": _ADDRESS,
     },
     {"order": "7" * 64, "action": "comment", "data": {"text": "When do you come?"}},
     {

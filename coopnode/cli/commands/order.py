@@ -12,7 +12,9 @@ import click
 from coopnode.cli import output
 from coopnode.cli.commands.order_actions import (
     SHORT_ID_LENGTH,
+    address_options,
     order,
+    parse_address_options,
     parse_amount_option,
     parse_sku_quantity,
     print_action_result,
@@ -35,6 +37,7 @@ from coopnode.sales.orders.rpc_schemas import (
     OrderPriceLimit,
     SubmitOrderAction,
 )
+from coopnode.sales.schemas import PostalAddress
 
 ORDER_FILTERS = ("all", "placed", "open", "closed", "quotes")
 
@@ -199,17 +202,15 @@ def show_outbox(state: CliContext, *, as_json: bool) -> None:
 @click.option("--max-total", help="Order immediately if the total, including shipping, is at most this amount.")
 @click.option("--currency", help="Currency of --max-total. Default: the configured currency.")
 @click.option("--shipping", "shipping_method", default="", help="Shipping method. Default: the cheapest.")
-@click.option("--name", default="", help="Recipient's name, visible only to the seller.")
-@click.option("--address", default="", help="Street and number.")
-@click.option("--postcode", default="", help="Postcode.")
-@click.option("--city", default="", help="City.")
-@click.option("--country", default="", help="Two-letter country code (ISO 3166-1).")
+@address_options("", "Shipping address")
+@address_options("billing-", "Billing address")
 @click.option("--email", default="", help="Contact email address.")
 @click.option("--phone", default="", help="Contact phone number.")
 @json_option
 @with_examples(
     "coopnode order buy 'Harbour Mill' flour-1kg=6 salt --max-total 25",
-    "coopnode order buy 4fe1a2 flour-1kg=6 --shipping parcel --address 'Lake Street 1' --postcode 6003 --city Lucerne",
+    "coopnode order buy 4fe1a2 flour-1kg=6 --shipping parcel --address 'Lake Street 1' --postcode 6300 "
+    "--city Zug --country CH",
 )
 @pass_state
 def buy_items(
@@ -227,13 +228,18 @@ def buy_items(
     """Buy ITEMS (SKU or SKU=QUANTITY) from MEMBER.
 
     MEMBER is a name or ID prefix. Without --max-total you get a quote first, which you accept with
-    `coopnode order place`.
+    `coopnode order place`. Both addresses default to the one in your invoice settings.
     """
     from coopnode.common import config
 
-    customer = CustomerDetails(**details)
-    customer.country = customer.country.upper()
-    destination = {"country": customer.country, "postcode": customer.postcode}
+    shipping_address = parse_address_options(details, "")
+    customer = CustomerDetails(
+        details["name"],
+        details["email"],
+        details["phone"],
+        billing_address=parse_address_options(details, "billing_"),
+        shipping_address=shipping_address if shipping_address != PostalAddress(name=details["name"]) else None,
+    )
     price_limit = None
     if max_total is not None:
         currency = (currency or config.load_config(state.data_dir.config).currency).upper()
@@ -242,7 +248,7 @@ def buy_items(
         BuyItems(
             member,
             [(sku, 1 if quantity is None else quantity) for sku, quantity in map(parse_sku_quantity, items)],
-            {name: value for name, value in destination.items() if value},
+            {},
             customer,
             price_limit,
         )

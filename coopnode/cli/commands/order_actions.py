@@ -18,11 +18,18 @@ from coopnode.sales.orders.rpc_schemas import (
     OrderView,
     SubmitOrderAction,
 )
-from coopnode.sales.schemas import QuoteSchema
+from coopnode.sales.schemas import PostalAddress, QuoteSchema
 
 SHORT_ID_LENGTH = 8
 """Length of the ID prefix that identifies an order without a number."""
 SELLER, BUYER = "seller", "buyer"
+_ADDRESS_OPTIONS = {
+    "name": "person or company",
+    "address": "street and number",
+    "postcode": "postcode",
+    "city": "city",
+    "country": "two-letter country code (ISO 3166-1)",
+}
 _EVENTS_WITH_AMOUNTS = frozenset(
     {"accept", "invoice", "credit_note", "place_order", "confirm_payment", "shipment", "report_payment", "refund"}
 )
@@ -56,6 +63,24 @@ def _payment_options(function: F) -> F:
     return click.option(
         "--amount", help="Amount. Default: the outstanding balance. Use a negative amount to correct a mistake."
     )(function)
+
+
+def address_options(prefix: str, label: str) -> Callable[[F], F]:
+    """Return a decorator that adds an option for each part of a postal address, such as `--billing-city`."""
+
+    def add_options(function: F) -> F:
+        for name, text in reversed(_ADDRESS_OPTIONS.items()):
+            function = click.option(f"--{prefix}{name}", default="", help=f"{label}: {text}.")(function)
+        return function
+
+    return add_options
+
+
+def parse_address_options(options: Mapping[str, str], prefix: str) -> PostalAddress | None:
+    """Return the address that was entered with `address_options`, or None if there is none."""
+    name, street, postcode, city, country = values = [options[prefix + name] for name in _ADDRESS_OPTIONS]
+    address = PostalAddress(name=name, street=street, postcode=postcode, city=city, country=country.upper())
+    return address if any(values) else None
 
 
 # Seller actions
@@ -474,9 +499,12 @@ def print_order(view: OrderView) -> None:
     output.print_line(f"{_format_order_label(view)}, {view.side}: {descriptions.get_status_label(view.status)}")
     counterparty, customer = "Buyer" if view.side == SELLER else "Seller", view.customer
     output.print_line(f"{counterparty}: {view.member_name} ({view.member[:12]})")
-    address = (customer.name, customer.address, customer.postcode, customer.city, customer.country)
-    for text in filter(None, (*address, customer.phone, customer.email)):
+    for text in filter(None, (customer.name, customer.phone, customer.email)):
         output.print_line(f"   {text}")
+    for label, address in (("Ship to", customer.shipping_address), ("Bill to", customer.billing_address)):
+        if address is not None:
+            parts = (address.name, *address.street.splitlines(), f"{address.postcode} {address.city}", address.country)
+            output.print_line(f"{label}: {', '.join(filter(None, map(str.strip, parts)))}")
     if view.tax_exemption == EXPORT:
         output.print_line("Tax exempt: export from the European Union. Keep proof of export.")
     elif view.tax_exemption:

@@ -27,6 +27,7 @@ from coopnode.client import (
     CheckoutRequest,
     CustomerInput,
     ListMatchRequest,
+    PostalAddress,
     SellerOrderInput,
 )
 from coopnode.governance.labels import format_percent
@@ -213,9 +214,15 @@ class DemoScenario:
             ]
             items = tuple(CartItemInput(member=item.member, sku=item.sku, quantity=item.quantity) for item in best)
             parts = client.estimate_cart(CartEstimateRequest(items=items, near=TRIP_START)).seller_carts
-            customer = CustomerInput(name="A guest", address="Mill Lane 9", city="Lower Valley")
             checkout = client.check_out(
-                CheckoutRequest(orders=tuple(map(_build_order, parts)), customer=customer, near=TRIP_START)
+                CheckoutRequest(
+                    orders=tuple(map(_build_order, parts)),
+                    customer=CustomerInput(name="A guest", email="guest@example.org"),
+                    shipping_address=PostalAddress(
+                        street="Mill Lane 9", postcode="6000", city="Lower Valley", country="CH"
+                    ),
+                    near=TRIP_START,
+                )
             )
             accepted = [partial(_is_accepted, client, checkout.access_token, item.id) for item in checkout.orders]
             self._wait_until("orders accepted", accepted)

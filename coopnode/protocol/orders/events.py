@@ -304,16 +304,23 @@ EVENT_SCHEMAS: dict[
     OrderEventKind.COMMENT: ({"text": _TEXT}, {}),
 }
 
+_POSTAL_ADDRESS = _map_schema(
+    {},
+    {
+        "city": validation.text(1, 100),
+        "country": _COUNTRY,
+        "name": validation.text(1, MAX_NAME_BYTES),
+        "postcode": validation.text(1, 16),
+        "street": validation.text(1, 500, multiline=True),
+    },
+)
 PRIVATE_FIELDS: dict[str, validation.FieldValidator] = {
-    "address": validation.text(1, 500, multiline=True),
-    "city": validation.text(1, 100),
-    "country": _COUNTRY,
+    "billing_address": _POSTAL_ADDRESS,
     "email": validation.text(3, 254),
     "name": validation.text(1, MAX_NAME_BYTES),
     "peppol": _PEPPOL,
     "phone": validation.text(1, 40),
-    "place": records.validate_coordinates,
-    "postcode": validation.text(1, 16),
+    "shipping_address": _POSTAL_ADDRESS,
     "vat_id": _VAT_ID,
 }
 """Customer data in the erasable private part of a message. All fields are optional."""

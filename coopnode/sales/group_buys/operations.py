@@ -36,8 +36,8 @@ from coopnode.sales.group_buys.rpc_schemas import (
     LeaveGroupBuy,
     ListGroupBuys,
 )
+from coopnode.sales.orders import customers, seller_automation
 from coopnode.sales.orders import operations as order_operations
-from coopnode.sales.orders import seller_automation
 from coopnode.sales.orders.quotes import QuoteDraft, compute_quote
 from coopnode.sales.storefronts.sections import resolve_member
 from coopnode.storage import Transaction
@@ -68,7 +68,8 @@ def create_group_buy(
     if 0 < request.max_pieces < min_quantity * request.pieces_per_unit - request.max_extra_pieces:
         raise InvalidInputError("The maximum quantity is below the minimum needed to buy.")
     destination, customer = service.get_own_delivery_details(mailbox)
-    if "address" not in customer:
+    address = customers.prepare_customer(mailbox, customer, is_guest=False).shipping_address
+    if address is None:
         raise InvalidInputError("Add a delivery address to your shop profile first.")
     draft = compute_quote(
         terms,
@@ -93,7 +94,8 @@ def create_group_buy(
         organizer_pieces=request.organizer_pieces,
         max_extra_pieces=request.max_extra_pieces,
         allows_withdrawal=request.allows_withdrawal,
-        pickup_location=request.pickup_location.strip() or customer["address"],
+        pickup_location=request.pickup_location.strip()
+        or ", ".join(filter(None, (address.street, f"{address.postcode} {address.city}".strip()))),
         text=request.text.strip(),
     )
     key = slugify(group_buy.title, context.env.random_bytes(2).hex())

@@ -10,6 +10,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Any
 
+import msgspec
+
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
 from coopnode.core import own_records
@@ -43,7 +45,7 @@ from coopnode.sales.group_buys.labels import (
     PURCHASE_CANCELED_MESSAGE,
     SHORTAGE_MESSAGE,
 )
-from coopnode.sales.orders import buyer_automation
+from coopnode.sales.orders import buyer_automation, customers
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.loading import reduce_thread
 from coopnode.sales.orders.numbering import ORDER_SERIES, allocate_number
@@ -59,8 +61,6 @@ SHARE_QUOTE_TTL_MS = 30 * 24 * 3600 * 1000
 RETENTION_MS = 90 * 24 * 3600 * 1000
 """How long a finished group buy stays visible."""
 
-_DESTINATION_FIELDS = frozenset({"country", "place"})
-_CUSTOMER_FIELDS = frozenset({"address", "country", "name", "phone", "place"})
 _PENDING_STATUSES = (OrderStatus.REQUESTED, OrderStatus.QUOTED, OrderStatus.ORDERED)
 
 
@@ -198,13 +198,12 @@ def cancel_group_buy(mailbox: MessageBox, key: str, group_buy: GroupBuy, reason:
 
 
 def get_own_delivery_details(mailbox: MessageBox) -> tuple[dict[str, Any], dict[str, Any]]:
-    """Return this member's delivery destination and customer data for an order, taken from their profile."""
+    """Return this member's location and contact details for an order, taken from their profile."""
     value = own_records.get_own_record(mailbox.tx, mailbox.context, PROFILE, PROFILE_KEY)
     profile = {} if value is None else records.decode_record(PROFILE, PROFILE_KEY, value)
-    return (
-        {name: field_value for name, field_value in profile.items() if name in _DESTINATION_FIELDS},
-        {name: field_value for name, field_value in profile.items() if name in _CUSTOMER_FIELDS},
-    )
+    contact = {name: profile[name] for name in ("name", "phone") if name in profile}
+    destination = {name: profile[name] for name in ("country", "place") if name in profile}
+    return destination, contact
 
 
 # Bulk order
@@ -251,7 +250,8 @@ def _review_quote(mailbox: MessageBox, key: str, group_buy: GroupBuy, thread_id:
     if order.status is not OrderStatus.QUOTED or order.request is None:
         return
     if authorization is None:  # lost in a restore from backup
-        _, customer = get_own_delivery_details(mailbox)
+        details = customers.prepare_customer(mailbox, get_own_delivery_details(mailbox)[1], is_guest=False)
+        customer = msgspec.to_builtins(details)
         pieces = sum(quantity for _, quantity in order.request["items"]) * group_buy.pieces_per_unit
         price_limit = PriceLimit(pieces * group_buy.max_piece_price_minor, group_buy.currency)
         authorization = buyer_automation.save_authorization(

@@ -32,6 +32,7 @@ from coopnode.sales.invoices.rpc_schemas import (
     SetInvoiceSettings,
     VoidInvoice,
 )
+from coopnode.sales.invoices.settings import load_invoice_settings, save_invoice_settings
 from coopnode.sales.orders import handlers as order_handlers
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders.rpc_schemas import (
@@ -45,7 +46,7 @@ GUEST_NAME = "Guest"
 
 def get_invoice_settings(tx: Transaction, context: NodeContext, _: GetInvoiceSettings) -> InvoiceSettingsView:
     """Return the invoice settings and the required fields that are missing."""
-    settings = service.load_invoice_settings(tx)
+    settings = load_invoice_settings(tx)
     issuer = service.get_issuer_details(tx, context, settings)
     return InvoiceSettingsView(
         **asdict(settings), issuer=InvoiceIssuer(**issuer), missing_fields=service.list_missing_fields(issuer)
@@ -56,7 +57,7 @@ def set_invoice_settings(
     tx: Transaction, context: NodeContext, request: SetInvoiceSettings
 ) -> tuple[InvoiceSettingsView, PostCommit]:
     """Update the given invoice settings."""
-    service.save_invoice_settings(tx, request)
+    save_invoice_settings(tx, request)
     return get_invoice_settings(tx, context, GetInvoiceSettings()), PostCommit()
 
 
@@ -115,6 +116,8 @@ def _get_buyer_party(mailbox: MessageBox, order: OrderState) -> DocumentParty:
     member_id, is_guest = get_party_member_id(order.buyer), order.buyer[PARTY_ID_BYTES - 1] != 0
     destination = {name: value for name in ("country", "postcode") if (value := (order.request or {}).get(name))}
     customer = order_handlers.load_customer(mailbox, order)
+    address = customer.get("billing_address") or customer.get("shipping_address") or {}
+    customer |= address | ({"address": address["street"]} if "street" in address else {})
     if is_guest:
         party = builder.parse_party(destination | customer)
         return party if party.name else replace(party, name=GUEST_NAME)

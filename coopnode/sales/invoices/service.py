@@ -6,15 +6,12 @@ invoice.
 
 from __future__ import annotations
 
-import re
 from collections import Counter
 from collections.abc import Mapping
 from typing import Any
 
-import msgspec
-from msgspec.structs import asdict, replace
+from msgspec.structs import asdict
 
-from coopnode.common.config import is_email_address
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
@@ -25,54 +22,23 @@ from coopnode.protocol.orders import reducer as order_reducer
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.sales.cart.pricing_inputs import SellerTerms
-from coopnode.sales.invoices import bank_details, tax_ids
 from coopnode.sales.invoices.rpc_schemas import (
-    InvoiceIssuer,
     InvoiceSettings,
-    SetInvoiceSettings,
 )
+from coopnode.sales.invoices.settings import get_issuer, load_invoice_settings
 from coopnode.sales.orders.numbering import INVOICE_SERIES, allocate_number
 from coopnode.storage import Transaction
 
 DAY_MS = 24 * 3_600 * 1_000
-MAX_PAYMENT_DAYS = 365
-_SETTINGS_KEY = "invoice_settings"
-_ISSUER_FIELDS = InvoiceIssuer.__struct_fields__
-_PROFILE_FIELDS = ("name", "address", "country", "email", "phone")
-_PREFIX_PATTERN = re.compile(r"[A-Za-z0-9-]{0,12}")
 _MAX_HOLDER_BYTES = 70
 """The limit for an account holder's name in a bank transfer."""
 
 
-def load_invoice_settings(tx: Transaction) -> InvoiceSettings:
-    """Return the stored settings, or the defaults."""
-    return msgspec.json.decode(tx.meta.get(_SETTINGS_KEY) or b"{}", type=InvoiceSettings)
-
-
-def save_invoice_settings(tx: Transaction, request: SetInvoiceSettings) -> None:
-    """Update the settings that are not None. Raises InvalidInputError."""
-    updates = {
-        name: value.strip() if isinstance(value, str) else value
-        for name, value in asdict(request).items()
-        if value is not None
-    }
-    tx.meta.set(_SETTINGS_KEY, msgspec.json.encode(_validate_settings(replace(load_invoice_settings(tx), **updates))))
-
-
 def get_issuer_details(tx: Transaction, context: NodeContext, settings: InvoiceSettings) -> Json:
-    """Return the seller details for invoices: the settings, with the profile as fallback."""
-    profile = (
-        {} if any((settings.address, settings.city)) else SellerTerms(tx, context, context.member_id).get_profile()
-    )
-    defaults = {name: profile[name] for name in _PROFILE_FIELDS if name in profile}
-    if not is_email_address(defaults.get("email", "")):  # a profile may hold "-" or several addresses
-        defaults.pop("email", None)
-    return (
-        {"name": context.config.name}
-        | defaults
-        | {name: getattr(settings, name) for name in _ISSUER_FIELDS if getattr(settings, name)}
-    )
+    """Return the seller details for invoices."""
+    return {"name": context.config.name} | {
+        name: value for name, value in asdict(get_issuer(tx, context, settings)).items() if value
+    }
 
 
 def list_missing_fields(issuer: Mapping[str, Any]) -> list[str]:
@@ -188,35 +154,3 @@ def _find_invoice_to_credit(order: OrderState) -> str:
             continue
         return invoice.number
     return order.invoices[-1].number if order.invoices else "-"
-
-
-def _validate_settings(settings: InvoiceSettings) -> InvoiceSettings:
-    """Validate and normalize the settings. Raises InvalidInputError."""
-    settings = replace(
-        settings,
-        country=settings.country.upper(),
-        vat_id=tax_ids.parse_vat_id(settings.vat_id) if settings.vat_id else "",
-        exemption_code=tax_ids.parse_exemption_code(settings.exemption_code) if settings.exemption_code else "",
-        peppol=tax_ids.parse_peppol_id(settings.peppol) if settings.peppol else "",
-        iban=bank_details.parse_iban(settings.iban) if settings.iban else "",
-        bic=bank_details.parse_bic(settings.bic) if settings.bic else "",
-    )
-    if settings.tax_free_eu_sales not in ("", "goods", "services"):
-        raise InvalidInputError("Tax-free sales to EU businesses must be 'goods', 'services' or empty.")
-    if (settings.tax_free_eu_sales or settings.reverse_charge_tag or settings.tax_free_exports) and (
-        settings.exemption_reason or not tax_ids.get_vat_country(settings.vat_id)
-    ):
-        raise InvalidInputError(
-            "Tax-free sales require an EU VAT ID and cannot be combined with a general tax exemption."
-        )
-    if not 0 <= settings.payment_days <= MAX_PAYMENT_DAYS:
-        raise InvalidInputError("Payment terms must be between 0 and {limit} days.", limit=MAX_PAYMENT_DAYS)
-    if not _PREFIX_PATTERN.fullmatch(settings.prefix):
-        raise InvalidInputError("The invoice prefix can have up to 12 letters, digits and hyphens.")
-    issuer = {name: getattr(settings, name) for name in _ISSUER_FIELDS if getattr(settings, name)}
-    probe = {"event": OrderEventKind.INVOICE.value, "number": "-", "issued_ms": 0, "seller": {"name": "-"} | issuer}
-    try:
-        events.parse_event_kind(probe | ({"text": settings.note} if settings.note else {}))
-    except ProtocolError as error:
-        raise InvalidInputError("Invalid invoice settings: {detail}.", detail=error.detail) from error
-    return settings

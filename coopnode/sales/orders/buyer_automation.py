@@ -11,6 +11,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+import msgspec
+
 from coopnode.common.errors import InvalidInputError
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.errors import ProtocolError
@@ -22,8 +24,8 @@ from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
 from coopnode.protocol.orders.group_buys import GROUP_BUY
 from coopnode.protocol.orders.models import OrderState, compute_quote_total, quote_matches_request
 from coopnode.protocol.orders.transitions import OrderStatus
-from coopnode.sales.invoices import service as invoice_service
-from coopnode.sales.invoices import tax_ids
+from coopnode.sales.cart.pricing_inputs import SellerTerms
+from coopnode.sales.orders import customers
 from coopnode.sales.orders.quotes import PICKUP_METHOD_NAME
 from coopnode.storage.tables.orders import PriceLimitRow
 
@@ -31,9 +33,6 @@ PRICE_LIMIT_TTL_MS = 7 * 24 * 3600 * 1000
 """How long a price limit stays valid. After that the buyer may have bought elsewhere."""
 MEMBER_SEAT, GUEST_SEAT = 0, 1
 """Sender numbers that distinguish whether the node is buying for its own member or for a guest."""
-
-PICKUP_CONTACT_FIELDS = ("email", "name", "phone")
-"""The only customer data that a seller needs for pickup."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,7 +72,14 @@ def request_quote(
             {"vat_id": request_fields["vat_id"], **private},
             {key: field_value for key, field_value in request_fields.items() if key != "vat_id"},
         )
-    private = _add_business_ids(mailbox, private, seat)
+    customer = customers.prepare_customer(mailbox, private, is_guest=seat != MEMBER_SEAT)
+    private, address = msgspec.to_builtins(customer), customer.shipping_address
+    is_group_buy = bool({GROUP_BUY, group_buys.FOR_GROUP_BUY} & request_fields.keys())
+    if price_limit is not None and price_limit.collector_id is None and not is_group_buy:
+        terms = SellerTerms(mailbox.tx, mailbox.context, seller)
+        customers.check_destination(terms, address, price_limit.shipping_method)
+    if address is not None and address.country:  # shipping rates and tax depend on where the goods really go
+        request_fields = {**request_fields, "country": address.country}
     body = {"event": OrderEventKind.REQUEST_QUOTE.value, "items": [list(item) for item in items], **request_fields}
     if seat == GUEST_SEAT:
         body["guest"] = True
@@ -103,17 +109,6 @@ def request_quote(
         private=tax_details or None,
     )
     return thread_id
-
-
-def _add_business_ids(mailbox: MessageBox, private: Mapping[str, Any], seat: int) -> Mapping[str, Any]:
-    """Return customer data with normalized VAT and Peppol IDs. Raises InvalidInputError."""
-    settings = invoice_service.load_invoice_settings(mailbox.tx)
-    defaults = {"vat_id": settings.vat_id, "peppol": settings.peppol} if seat == MEMBER_SEAT else {}
-    customer = {name: value for name, value in defaults.items() if value} | dict(private)
-    for name, parse in (("vat_id", tax_ids.parse_vat_id), ("peppol", tax_ids.parse_peppol_id)):
-        if customer.get(name):
-            customer[name] = parse(str(customer[name]))
-    return customer
 
 
 def save_authorization(
@@ -177,7 +172,7 @@ def find_authorized_method(order: OrderState, authorization: PriceLimitRow) -> i
     if order.quote.get("unavailable") or not quote_matches_request(order.quote, order.request):
         return None
     method_index = find_shipping_method(
-        order, authorization.shipping_method, can_ship=_has_shipping_address(order, authorization)
+        order, authorization.shipping_method, can_ship=_has_shipping_address(authorization)
     )
     if method_index is None or order.currency != authorization.currency:
         return None
@@ -244,7 +239,7 @@ def place_order(
     ):
         raise InvalidInputError("This shipping method is not part of the quote.")
     authorization, method = mailbox.tx.orders.get_price_limit(thread_id), order.quote["shipping_methods"][method_index]
-    if method["kind"] != ShippingKind.PICKUP and not _has_shipping_address(order, authorization):
+    if method["kind"] != ShippingKind.PICKUP and not _has_shipping_address(authorization):
         raise InvalidInputError(
             "The shop has no shipping address for you. Choose pickup, or place a new order with an address."
         )
@@ -259,8 +254,8 @@ def place_order(
     if authorization is not None and authorization.collector_id is not None:
         body["collector"] = authorization.collector_id
     private = {} if authorization is None else json.loads(authorization.private)
-    if method["kind"] == ShippingKind.PICKUP and "vat_id" not in private:  # business invoices need the full address
-        private = {name: value for name, value in private.items() if name in PICKUP_CONTACT_FIELDS}
+    if method["kind"] == ShippingKind.PICKUP:
+        private.pop("shipping_address", None)
     return mailbox.send(
         events.ORDER_MESSAGE_KIND,
         body,
@@ -291,6 +286,5 @@ def find_shipping_method(order: OrderState, name: str, *, can_ship: bool = True)
     return ranked[0][0] if ranked else None
 
 
-def _has_shipping_address(order: OrderState, authorization: PriceLimitRow | None) -> bool:
-    """Return whether goods can be shipped: members have a profile, guests must give an address."""
-    return not order.buyer[-1] or (authorization is not None and bool(json.loads(authorization.private).get("address")))
+def _has_shipping_address(authorization: PriceLimitRow | None) -> bool:
+    return authorization is not None and "shipping_address" in json.loads(authorization.private)

@@ -153,6 +153,9 @@ def get_event_text(event: OrderEvent) -> str:
         "These items are reserved for another customer. Try again in 20 minutes.": _(
             "These items are reserved for another customer. Try again in 20 minutes."
         ),
+        "Shipping needs a complete address in the quoted country, and an email address or phone number.": _(
+            "Shipping needs a complete address in the quoted country, and an email address or phone number."
+        ),
     }
     return "\n".join(
         translations.get(text) or (_(text) if text in AUTOMATIC_MESSAGES else text)

@@ -23,6 +23,7 @@ from coopnode.sales.group_buys import service as group_buy_service
 from coopnode.sales.orders import (
     buyer_automation,
     commissions,
+    loading,
     notifications,
     reservations,
     seller_automation,
@@ -149,7 +150,7 @@ def _index_order(
     titles = [line.quoted["title"] for line in order.lines]
     if not titles and order.request is not None:
         titles = [sku for sku, _ in order.request["items"]]
-    customer = load_customer(mailbox, order)
+    customer = loading.load_customer_details(mailbox, order)
     notified_count = notifications.queue_order_notifications(
         mailbox,
         thread_id,
@@ -172,7 +173,7 @@ def _index_order(
             now_ms if previous is None else previous.created_at_ms,
             tx.messages.get_last_activity_ms(thread_id),
             group_buy_checkout_id or (checkout_id if side is OrderSide.BUYER else None),
-            customer.get("name", "") if side is OrderSide.SELLER else "",
+            customer.name if side is OrderSide.SELLER else "",
             order.buyer[-1] != 0,
             notified_count,
         )

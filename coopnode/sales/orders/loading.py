@@ -5,12 +5,19 @@ Signed content is permanent, so customer data is kept in a separate, erasable pa
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import Any
 
+import msgspec
+
 from coopnode.p2p.messaging.send_receive import MessageBox, MessageThread
+from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging import messages as messages_module
+from coopnode.protocol.orders import events
 from coopnode.protocol.orders import reducer as order_reducer
 from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.sales.orders.rpc_schemas import CustomerDetails
 
 
 def reduce_thread(thread: MessageThread) -> OrderState | None:
@@ -26,10 +33,20 @@ def load_customer(mailbox: MessageBox, order: OrderState) -> dict[str, Any]:
     """Return the order's customer data; {} if there is none or it was erased."""
     customer: dict[str, Any] = {}
     for event in order.history:
-        if event.message.private_hash is not None:
+        if event.side is OrderSide.BUYER and event.message.private_hash is not None:
             stored = mailbox.tx.messages.get(event.message.message_id)
             customer |= {} if stored is None else messages_module.decode_private_part(event.message, stored.private)
     return customer
+
+
+def load_customer_details(mailbox: MessageBox, order: OrderState) -> CustomerDetails:
+    """Return the order's customer data without unknown or malformed fields, which another node may send."""
+    fields = {}
+    for name, value in load_customer(mailbox, order).items():
+        with suppress(ProtocolError, msgspec.ValidationError):
+            events.validate_private_fields({name: value})
+            fields[name] = getattr(msgspec.convert({name: value}, CustomerDetails), name)
+    return CustomerDetails(**fields)
 
 
 def get_buyer_vat_id(mailbox: MessageBox, order: OrderState) -> str:

@@ -17,6 +17,7 @@ from coopnode.sales.schemas import (
     OrderEventSchema,
     OrderLineSchema,
     PendingMessageSchema,
+    PostalAddress,
     QuoteSchema,
     ShipmentSchema,
     ShippingOptionSchema,
@@ -27,14 +28,12 @@ class CustomerDetails(Struct, omit_defaults=True, forbid_unknown_fields=True):
     """The customer's personal data, which only the seller receives and which can be erased."""
 
     name: str = ""
-    address: str = ""
-    postcode: str = ""
-    city: str = ""
-    country: str = ""
     email: str = ""
     phone: str = ""
     vat_id: str = ""
     peppol: str = ""
+    billing_address: PostalAddress | None = None
+    shipping_address: PostalAddress | None = None
 
 
 class OrderSummary(Struct, kw_only=True):

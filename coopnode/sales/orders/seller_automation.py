@@ -25,7 +25,7 @@ from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.group_buys import queries as group_buy_queries
 from coopnode.sales.group_buys import service as group_buy_service
 from coopnode.sales.invoices import service as invoice_service
-from coopnode.sales.orders import commissions, loading, reservations, tax_exemptions
+from coopnode.sales.orders import commissions, customers, loading, reservations, tax_exemptions
 from coopnode.sales.orders.numbering import ORDER_SERIES, advance_counters, allocate_number
 from coopnode.sales.orders.quotes import SOLD_OUT, AvailabilityLookup, QuoteDraft, compute_quote
 from coopnode.sales.shipping import pickup_routes
@@ -33,7 +33,8 @@ from coopnode.sales.shipping import pickup_routes
 QUOTE_TTL_MS = 24 * 3600 * 1000
 UNAVAILABLE_MESSAGE = "None of these items are currently available."
 RESERVED_MESSAGE = "These items are reserved for another customer. Try again in 20 minutes."
-AUTOMATIC_MESSAGES = frozenset({UNAVAILABLE_MESSAGE, RESERVED_MESSAGE})
+UNDELIVERABLE_MESSAGE = "Shipping needs a complete address in the quoted country, and an email address or phone number."
+AUTOMATIC_MESSAGES = frozenset({UNAVAILABLE_MESSAGE, RESERVED_MESSAGE, UNDELIVERABLE_MESSAGE})
 """Automatic rejection messages. `get_event_text` translates them by exact match."""
 
 
@@ -49,6 +50,14 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
         _send_quote(mailbox, thread_id, order)
         return  # sending the quote triggers this handler again
     if order.status is OrderStatus.ORDERED:
+        if not customers.is_deliverable(mailbox, order):
+            _send_event(
+                mailbox,
+                thread_id,
+                order,
+                {"event": events.OrderEventKind.REJECT.value, "reason": UNDELIVERABLE_MESSAGE},
+            )
+            return
         reservations.clear_cooldown(mailbox, order)
         if not _can_honor_quote(mailbox, thread_id, order):
             _send_quote(mailbox, thread_id, order)

@@ -15,7 +15,7 @@ from coopnode.protocol.orders.events import ShippingKind
 from coopnode.protocol.orders.group_buys import FOR_GROUP_BUY, GROUP_BUY
 from coopnode.protocol.orders.totals import BP_SCALE
 from coopnode.sales.cart.pricing_inputs import SellerTerms
-from coopnode.sales.invoices import service as invoice_service
+from coopnode.sales.invoices import settings as invoice_settings
 from coopnode.sales.invoices import tax_ids
 from coopnode.sales.orders.quotes import QuoteDraft, QuoteFields
 from coopnode.storage import Transaction
@@ -30,7 +30,7 @@ def apply_tax_exemption(
     tx: Transaction, terms: SellerTerms, request: Mapping[str, Any], vat_id: str, quote: QuoteDraft
 ) -> QuoteDraft:
     """Return the quote without any tax that this buyer is exempt from."""
-    settings = invoice_service.load_invoice_settings(tx)
+    settings = invoice_settings.load_invoice_settings(tx)
     seller_country, buyer_country = (
         tax_ids.get_vat_country(settings.vat_id),
         tax_ids.get_vat_country(_normalize_vat_id(vat_id)),

@@ -30,7 +30,6 @@ from coopnode.protocol.treasury import sales
 from coopnode.sales.invoices import builder
 from coopnode.sales.orders import descriptions, handlers, loading
 from coopnode.sales.orders.rpc_schemas import (
-    CustomerDetails,
     DocumentRef,
     InvoiceSummary,
     OrderCommission,
@@ -121,7 +120,7 @@ def build_order_view(
         credit_notes=[_build_invoice(credit_note, currency) for credit_note in order.credit_notes],
         documents=[DocumentRef(kind.value, number) for kind, number in builder.list_documents(order)],
         dispute=order.dispute,
-        customer=_build_customer(loading.load_customer(mailbox, order)),
+        customer=loading.load_customer_details(mailbox, order),
         history=[build_event_view(event, order) for event in order.history],
         version=get_order_version(order),
         pending_messages=[
@@ -183,13 +182,6 @@ def build_event_view(event: OrderEvent, order: OrderState) -> OrderEventView:
         rejection_reason=None if event.reason is None else event.reason.value,
         rejection_detail=event.detail,
         rejection_description=descriptions.describe_rejection(event.reason),
-    )
-
-
-def _build_customer(fields: EventBody) -> CustomerDetails:
-    """Return the customer details, keeping only known text fields since the buyer's node may send anything."""
-    return CustomerDetails(
-        **{name: fields[name] for name in CustomerDetails.__struct_fields__ if isinstance(fields.get(name), str)}
     )
 
 

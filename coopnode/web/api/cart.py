@@ -59,7 +59,8 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
         body = await parse_json_body(request, CheckoutRequest)
         catalog.require_coop(node)
         access_token = body.access_token or cart_checkout.generate_access_token(node.context.env)
-        customer = {name: value for name, value in msgspec.structs.asdict(body.customer).items() if value}
+        addresses = {"billing_address": body.billing_address, "shipping_address": body.shipping_address}
+        customer = msgspec.to_builtins(body.customer) | msgspec.to_builtins(addresses)
         destination = build_destination(body.country, parse_location(body.near))
         await checkout.place_orders(
             request, access_token, [to_seller_order(order) for order in body.orders], customer, destination

@@ -18,19 +18,23 @@ from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.i18n import Message, get_locale, translate_message
+from coopnode.common.i18n import get_locale, list_countries, translate_message
 from coopnode.common.schemas import Json
+from coopnode.core.context import NodeContext
 from coopnode.core.rpc import parse_member_id
 from coopnode.node.runtime import NodeRuntime
+from coopnode.sales import addresses
 from coopnode.sales.cart import checkout as cart_checkout
 from coopnode.sales.cart import models as cart_models
 from coopnode.sales.cart.models import CartItem, ShoppingCart, StorefrontReferral
+from coopnode.sales.invoices import settings as invoice_settings
 from coopnode.sales.orders import buyer_automation
 from coopnode.sales.schemas import (
     ConsolidatedDeliverySchema,
     MoneyInput,
     OrderItemInput,
     PickupStopInput,
+    PostalAddress,
     SellerCartSchema,
     SellerOrderInput,
     StorefrontRefInput,
@@ -46,7 +50,8 @@ from coopnode.web.shop.storefronts import get_storefront_path
 CART_COOKIE_MAX_AGE_S = 30 * 86_400
 """How long the browser keeps an untouched cart."""
 CHECKOUT_PATH = f"{CART_PATH}/checkout"
-CUSTOMER_FIELDS = ("name", "address", "postcode", "city", "email", "phone", "vat_id", "peppol")
+CONTACT_FIELDS = ("name", "email", "phone", "vat_id", "peppol")
+ADDRESS_KINDS = ("shipping", "billing")
 MAX_ALTERNATIVE_LOOKUPS = 5
 """Number of unavailable items for which alternative sellers are looked up."""
 _ORDERS_DECODER = msgspec.json.Decoder(tuple[SellerOrderInput, ...])
@@ -162,16 +167,18 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
             parts = [part for part in estimate.seller_carts if part.total or part.needs_quote]
             city = "" if any(map(str.isdigit, cart.near)) else cart.near
             pickup_route = estimate.consolidated_delivery if cart.consolidate else None
-            defaults = submitted or (
-                _get_member_contact(catalog, node.context.member_id) if is_member else {"city": city}
-            )
+            countries = [cart.country] if cart.country else _get_seller_countries(catalog, parts)
+            defaults = {"shipping_city": city, "shipping_country": countries[0] if len(countries) == 1 else ""}
+            if is_member:
+                defaults |= _get_member_details(tx, node.context, catalog)
             return {
                 "delivery": estimate.consolidated_delivery,
                 "totals": estimate.totals,
                 "seller_carts": parts,
                 "orders": msgspec.json.encode(_build_orders(parts, pickup_route, cart.referrals)).decode(),
                 "access_token": cart_checkout.generate_access_token(node.context.env),
-                "customer": {name: defaults.get(name, "") for name in CUSTOMER_FIELDS},
+                "customer": submitted or defaults,
+                "countries": list_countries(addresses.list_country_codes()),
                 "needs_address": any(map(_is_delivered, parts)),
                 "cart": cart,
                 "retention_days": node.context.config.guest_retention_days,
@@ -198,7 +205,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
             seat = buyer_automation.MEMBER_SEAT
         try:
             orders = _parse_orders(form.get("orders", ""))
-            customer = _parse_customer(form, cart.country)
+            customer = _parse_customer(form)
             location = await node.read(
                 lambda tx: _resolve_location(CatalogReader(tx, node.context, catalog_cache), cart.near)
             )
@@ -282,17 +289,16 @@ def _parse_orders(text: str) -> tuple[SellerOrderInput, ...]:
         raise InvalidInputError("The form was invalid and nothing was ordered. Open your cart and try again.") from None
 
 
-def _parse_customer(form: Mapping[str, str], country: str) -> dict[str, Any]:
-    """Parse the customer details. Raises InvalidInputError if a required field is empty."""
-    for name, message in (
-        ("name", Message("Enter your name.")),
-        ("address", Message("Enter your shipping address.")),
-        ("city", Message("Enter your city.")),
-    ):
-        if name in form and not form[name] and (name == "name" or "is_pickup" not in form):
-            raise InvalidInputError(message)
-    customer = {name: form[name].replace("\r\n", "\n") for name in CUSTOMER_FIELDS if form.get(name)}
-    return customer | ({"country": country} if country else {})
+def _parse_customer(form: Mapping[str, str]) -> dict[str, Any]:
+    """Parse the customer's details and addresses. Raises InvalidInputError if the name is empty."""
+    if not form.get("name"):
+        raise InvalidInputError("Enter your name.")
+    customer: dict[str, Any] = {name: form[name] for name in CONTACT_FIELDS if form.get(name)}
+    for kind in ADDRESS_KINDS:
+        customer[f"{kind}_address"] = {
+            name: form.get(f"{kind}_{name}", "").replace("\r\n", "\n") for name in PostalAddress.__struct_fields__
+        }
+    return customer
 
 
 # Template context
@@ -349,10 +355,19 @@ def _to_money_input(price: PriceSchema) -> MoneyInput:
     return MoneyInput(minor=price.minor, currency=price.currency)
 
 
-def _get_member_contact(catalog: CatalogReader, member_id: bytes) -> Mapping[str, str]:
-    """Return the contact details of this node's member, to prefill the shipping address."""
-    member = catalog.get_member(member_id)
-    return {"name": member["name"], **{name: member["profile"].get(name, "") for name in ("address", "email", "phone")}}
+def _get_member_details(tx: Transaction, context: NodeContext, catalog: CatalogReader) -> dict[str, str]:
+    """Return the business details of this node's member, to prefill the checkout form."""
+    business = invoice_settings.get_issuer(tx, context, invoice_settings.load_invoice_settings(tx))
+    details = {
+        "name": business.name or catalog.get_member_name(context.member_id),
+        "email": business.email,
+        "phone": business.phone,
+        "shipping_street": business.address,
+        "shipping_postcode": business.postcode,
+        "shipping_city": business.city,
+        "shipping_country": business.country,
+    }
+    return {name: value for name, value in details.items() if value}
 
 
 def _get_seller_countries(catalog: CatalogReader, parts: Sequence[SellerCartSchema]) -> list[str]:

@@ -18,7 +18,8 @@ from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
 
-CUSTOMER = {"name": "Clara Muster", "address": "Mill Lane 3", "postcode": "6000", "city": "Lucerne", "country": "CH"}
+ADDRESS = {"street": "Mill Lane 3", "postcode": "6000", "city": "Lucerne", "country": "CH"}
+CUSTOMER: dict[str, Any] = {"name": "Clara Muster", "shipping_address": {"name": "Clara Muster"} | ADDRESS}
 FLOUR = {"title": "Flour 1 kg", "price_minor": 250, "currency": "EUR", "tax_bp": 700}
 SALT = {"title": "Salt", "price_minor": 100, "currency": "EUR", "tax_bp": 1_900}
 

@@ -12,7 +12,14 @@ from coopnode.web.rendering.templates import get_cart_cookie_name
 from tests.unit.web.harness import HttpResponse, RunningNode
 from tests.unit.web.shop.test_catalog import HtmlPage, parse_page
 
-CUSTOMER = {"name": "Gil Guest", "address": "Mill Lane 9", "postcode": "6000", "city": "Valley"}
+CUSTOMER = {
+    "name": "Gil Guest",
+    "phone": "041 000 00 00",
+    "shipping_street": "Mill Lane 9",
+    "shipping_postcode": "6000",
+    "shipping_city": "Valley",
+    "shipping_country": "CH",
+}
 CartLine = tuple[str, str, int]
 """(member, sku, quantity)"""
 

@@ -21,9 +21,9 @@ from tests.unit.web.harness import LocalCoop, RunningNode, running_node
 
 CUSTOMER = {
     "name": "Canary Quillfeather",
-    "address": "Birdcage Walk 77",
-    "postcode": "60606",
-    "city": "Featherstead",
+    "billing_street": "Birdcage Walk 77",
+    "billing_postcode": "60606",
+    "billing_city": "Featherstead",
     "email": "canary@quill.example",
 }
 GOAL_FORM = {"problem": "Canaryproblem", "goal": "Canarygoal", "name": "Quillfeather"}

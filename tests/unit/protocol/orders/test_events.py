@@ -239,7 +239,7 @@ def test_validation_matches_reference_for_every_field_mutation(event: OrderEvent
 
 def test_customer_details_are_all_optional() -> None:
     events.validate_private_fields({})
-    events.validate_private_fields({"name": "Ada", "address": "Quay 1\nHamburg", "later": 1})
+    events.validate_private_fields({"name": "Ada", "shipping_address": {"street": "Quay 1\nHamburg"}, "later": 1})
     with raises_rejection(RejectionReason.OUT_OF_RANGE):
         events.validate_private_fields({"name": ""})
 

@@ -95,5 +95,5 @@ def test_invalid_order_request_is_rejected(order_env: OrderEnvironment) -> None:
         order_env.buy(("flour", 0))
     with pytest.raises(InvalidInputError, match="Invalid request"):
         order_env.buy(("flour", 1), customer={"name": 7})
-    with pytest.raises(InvalidInputError, match="Invalid input"):
-        order_env.buy(("flour", 1), customer={"country": "Switzerland"})
+    with pytest.raises(InvalidInputError, match="'XX' is not a country code"):
+        order_env.buy(("flour", 1), customer={"shipping_address": {"country": "XX"}})

@@ -9,7 +9,7 @@ from typing import Any, cast
 import pytest
 
 from coopnode.sales.cart.pricing_inputs import SellerTerms
-from coopnode.sales.invoices import service as invoice_service
+from coopnode.sales.invoices import settings as invoice_settings
 from coopnode.sales.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.sales.orders import tax_exemptions
 from coopnode.sales.orders.quotes import QuoteDraft
@@ -24,7 +24,7 @@ SHIPPING, PICKUP = {"kind": "ship", "fee_minor": 119, "tax_bp": 1_900}, {"kind":
 @pytest.fixture
 def tx(tmp_path: Path) -> Iterator[Transaction]:
     store = open_database(tmp_path / "node.db")
-    store.write(lambda tx: invoice_service.save_invoice_settings(tx, INVOICE_SETTINGS))
+    store.write(lambda tx: invoice_settings.save_invoice_settings(tx, INVOICE_SETTINGS))
     yield store._writer
     store.close()
 

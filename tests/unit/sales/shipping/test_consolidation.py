@@ -22,6 +22,7 @@ from coopnode.storage import Transaction
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
+from tests.unit.sales.order_environment import CUSTOMER
 
 SHIPPING_TERMS = {"fee_minor": 590, "currency": "EUR"}
 BIKE = {"fee_minor": 200, "per_stop_minor": 100, "per_km_minor": 50, "currency": "EUR", "within_m": 10_000}
@@ -82,7 +83,7 @@ def test_route_is_ordered_as_estimated(post: FakeTransport) -> None:
     hub = net["hub"].member_id
     shares = [SellerOrderDraft(item.seller, (("flour", 2),), PriceLimit(500, "EUR", "pick-up", hub)) for item in parts]
     shares.append(SellerOrderDraft(hub, (("cargo bike", 1),), PriceLimit(route.route.cost_minor, "EUR"), route.stops))
-    customer = {"name": "Gil", "address": "Mill Lane 9"}
+    customer = CUSTOMER | {"phone": "041 000 00 00"}
     post.execute(
         "carl", checkout.check_out, access_token="x" * 28, drafts=shares, customer=customer, destination=DESTINATION
     )
@@ -91,7 +92,7 @@ def test_route_is_ordered_as_estimated(post: FakeTransport) -> None:
         lambda tx: msgspec.to_builtins(checkout.build_checkout_views(tx, context, CatalogReader(tx, context), "x" * 28))
     )
     assert [item["status"] for item in orders] == ["accepted"] * 3
-    assert [item["customer"].get("address") for item in orders] == [None, None, "Mill Lane 9"], (
+    assert ["shipping_address" in item["customer"] for item in orders] == [False, False, True], (
         "only the carrier gets the address"
     )
     assert [item["collector_name"] for item in orders] == ["hub", "hub", None]

@@ -28,6 +28,7 @@ from coopnode.storage import Transaction
 from tests.support.members import HYPOTHESIS_SETTINGS, InMemoryCoop
 from tests.support.rpc import rpc
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
+from tests.unit.sales.order_environment import CUSTOMER
 
 HUB_LOCATION = GeoPointE7(520_000_000, 130_000_000)
 ROUTE_POLICY = {
@@ -139,7 +140,7 @@ def test_route_is_ordered_after_all_sellers_accept(net: InMemoryCoop) -> None:
         ]
         where = {"stops": stops, "place": {"lat_e7": destination.lat_e7, "lon_e7": destination.lon_e7}}
         route_thread_id = buyer_automation.request_quote(
-            box, hub, [("cargo bike", 1)], where, {}, cart_id, price_limit=PriceLimit(500, "EUR")
+            box, hub, [("cargo bike", 1)], where, CUSTOMER, cart_id, price_limit=PriceLimit(500, "EUR")
         )
         return [*thread_ids, route_thread_id], box.post_commit
 

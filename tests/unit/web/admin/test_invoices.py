@@ -26,12 +26,10 @@ from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node
 from tests.unit.web.shop.test_catalog import parse_page
 
-CUSTOMER = {
+CUSTOMER: dict[str, Any] = {
     "name": "Clara <b>Muster</b>",
-    "address": "Mill Lane 3",
-    "postcode": "6000",
-    "city": "Luzern",
-    "country": "CH",
+    "email": "clara@example.org",
+    "billing_address": {"street": "Mill Lane 3", "postcode": "6000", "city": "Luzern", "country": "CH"},
 }
 ORDER_TOKEN = "a-private-link"
 IBAN = "DE89 3704 0044 0532 0130 00"

@@ -119,9 +119,14 @@ async def test_shipping_requires_an_address(shop: RunningNode) -> None:
         "orders"
     ]
     assert (pickup_order["status"], pickup_order["total"]["minor"]) == ("accepted", 160)
-    result = await post_json(
-        shop, "checkout", checkout_body(members[MILL], "w1", 1, max_total=max_total, shipping_method="parcel")
-    )
+    shipped = checkout_body(members[MILL], "w1", 1, max_total=max_total, shipping_method="parcel")
+    assert "needs a shipping address" in (await post_json(shop, "checkout", shipped, 400))["detail"]
+    shipped |= {
+        "customer": {"name": "Gil", "email": "gil@example.org"},
+        "shipping_address": {"street": "Mill Lane 9", "postcode": "6000", "city": "Valley", "country": "CH"},
+    }
+    assert (await post_json(shop, "checkout", shipped))["orders"][0]["total"]["minor"] == 260
+    result = await post_json(shop, "checkout", checkout_body(members[MILL], "w1", 1))
     (quoted_order,) = result["orders"]
     assert quoted_order["status"] == "quoted"
     data = {"quote": quoted_order["quote"]["id"], "shipping_method": 0, "total_minor": 260}
@@ -153,7 +158,7 @@ async def test_invalid_order_action_returns_reason(shop: RunningNode) -> None:
         ({"orders": []}, 400),
         ({"customer": {"name": ""}}, 400),
         ({"access_token": "short"}, 400),
-        ({"customer": {"name": "Gil", "country": "DEU"}}, 400),
+        ({"shipping_address": {"country": "DEU"}}, 400),
         (checkout_body("00" * 20, "w1", 1), 404),
         (checkout_body("00" * 20, "w1", 1, max_total={"minor": 1}), 400),
     ],

@@ -147,7 +147,12 @@ async def test_price_increase_requires_buyer_confirmation(shop: RunningNode) -> 
 
 
 @pytest.mark.parametrize(
-    ("field", "expected"), [("name", "Enter your name"), ("address", "Enter your shipping address")]
+    ("field", "expected"),
+    [
+        ("name", "Enter your name"),
+        ("shipping_street", "Enter: street address"),
+        ("phone", "Enter an email address or a phone"),
+    ],
 )
 async def test_missing_field_shows_error_and_keeps_input(shop: RunningNode, field: str, expected: str) -> None:
     await shop.perform(rpc(SetShippingMethod), name="Parcel", fee_minor=490, currency="EUR")
@@ -274,7 +279,7 @@ async def test_consolidated_delivery_is_offered_when_cheaper(tmp_path: Path, mon
         assert "€5.59" in text
         assert "Delivered by The Mill." in text
         assert "Picked up and delivered by The Mill." in text
-        assert "address" in [
+        assert "shipping_street" in [
             field.get("id") for tag, field in (await guest.page("/cart/checkout")).tags if tag == "textarea"
         ]
         response = await guest.check_out()

@@ -1,0 +1,88 @@
+"""A member's invoice settings: business details, tax options and numbering."""
+
+from __future__ import annotations
+
+import re
+
+import msgspec
+from msgspec.structs import asdict, replace
+
+from coopnode.common.config import is_email_address
+from coopnode.common.errors import InvalidInputError
+from coopnode.core.context import NodeContext
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.orders import events
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.sales import addresses
+from coopnode.sales.cart.pricing_inputs import SellerTerms
+from coopnode.sales.invoices import bank_details, tax_ids
+from coopnode.sales.invoices.rpc_schemas import InvoiceIssuer, InvoiceSettings, SetInvoiceSettings
+from coopnode.storage import Transaction
+
+MAX_PAYMENT_DAYS = 365
+_SETTINGS_KEY = "invoice_settings"
+_ISSUER_FIELDS = InvoiceIssuer.__struct_fields__
+_PREFIX_PATTERN = re.compile(r"[A-Za-z0-9-]{0,12}")
+
+
+def load_invoice_settings(tx: Transaction) -> InvoiceSettings:
+    """Return the stored settings, or the defaults."""
+    return msgspec.json.decode(tx.meta.get(_SETTINGS_KEY) or b"{}", type=InvoiceSettings)
+
+
+def save_invoice_settings(tx: Transaction, request: SetInvoiceSettings) -> None:
+    """Update the settings that are not None. Raises InvalidInputError."""
+    updates = {
+        name: value.strip() if isinstance(value, str) else value
+        for name, value in asdict(request).items()
+        if value is not None
+    }
+    tx.meta.set(_SETTINGS_KEY, msgspec.json.encode(_validate_settings(replace(load_invoice_settings(tx), **updates))))
+
+
+def get_issuer(tx: Transaction, context: NodeContext, settings: InvoiceSettings) -> InvoiceIssuer:
+    """Return this member's business details: the settings, with the profile's contact details where they have none.
+
+    The profile's address is used only if the settings have no part of one, so that two addresses are never mixed. Its
+    name is never used, since a shop's name need not be its legal name.
+    """
+    profile = SellerTerms(tx, context, context.member_id).get_profile()
+    defaults = {name: profile.get(name, "") for name in ("country", "phone")}
+    if is_email_address(profile.get("email", "")):  # a profile may hold "-" or several addresses
+        defaults["email"] = profile["email"]
+    if not (settings.address or settings.city):
+        defaults["address"] = profile.get("address", "")
+    return InvoiceIssuer(**{name: getattr(settings, name) or defaults.get(name, "") for name in _ISSUER_FIELDS})
+
+
+def _validate_settings(settings: InvoiceSettings) -> InvoiceSettings:
+    """Validate and normalize the settings. Raises InvalidInputError."""
+    settings = replace(
+        settings,
+        country=settings.country.upper(),
+        vat_id=tax_ids.parse_vat_id(settings.vat_id) if settings.vat_id else "",
+        exemption_code=tax_ids.parse_exemption_code(settings.exemption_code) if settings.exemption_code else "",
+        peppol=tax_ids.parse_peppol_id(settings.peppol) if settings.peppol else "",
+        iban=bank_details.parse_iban(settings.iban) if settings.iban else "",
+        bic=bank_details.parse_bic(settings.bic) if settings.bic else "",
+    )
+    addresses.check_country_and_postcode(settings.country, settings.postcode)
+    if settings.tax_free_eu_sales not in ("", "goods", "services"):
+        raise InvalidInputError("Tax-free sales to EU businesses must be 'goods', 'services' or empty.")
+    if (settings.tax_free_eu_sales or settings.reverse_charge_tag or settings.tax_free_exports) and (
+        settings.exemption_reason or not tax_ids.get_vat_country(settings.vat_id)
+    ):
+        raise InvalidInputError(
+            "Tax-free sales require an EU VAT ID and cannot be combined with a general tax exemption."
+        )
+    if not 0 <= settings.payment_days <= MAX_PAYMENT_DAYS:
+        raise InvalidInputError("Payment terms must be between 0 and {limit} days.", limit=MAX_PAYMENT_DAYS)
+    if not _PREFIX_PATTERN.fullmatch(settings.prefix):
+        raise InvalidInputError("The invoice prefix can have up to 12 letters, digits and hyphens.")
+    issuer = {name: getattr(settings, name) for name in _ISSUER_FIELDS if getattr(settings, name)}
+    probe = {"event": OrderEventKind.INVOICE.value, "number": "-", "issued_ms": 0, "seller": {"name": "-"} | issuer}
+    try:
+        events.parse_event_kind(probe | ({"text": settings.note} if settings.note else {}))
+    except ProtocolError as error:
+        raise InvalidInputError("Invalid invoice settings: {detail}.", detail=error.detail) from error
+    return settings

@@ -1,0 +1,139 @@
+"""Complete and check a buyer's contact details, billing address and shipping address.
+
+The buyer's node checks them before it requests a quote. The seller's node checks them again before it accepts an order,
+because it cannot rely on the buyer's node.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+import msgspec
+from msgspec.structs import replace
+
+from coopnode.common.config import is_email_address
+from coopnode.common.errors import InvalidInputError, truncate_input
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.orders.events import ShippingKind
+from coopnode.protocol.orders.models import OrderState
+from coopnode.sales import addresses
+from coopnode.sales.cart.pricing_inputs import SellerTerms
+from coopnode.sales.invoices import settings as invoice_settings
+from coopnode.sales.invoices import tax_ids
+from coopnode.sales.orders import loading
+from coopnode.sales.orders.quotes import PICKUP_METHOD_NAME
+from coopnode.sales.orders.rpc_schemas import CustomerDetails
+from coopnode.sales.schemas import PostalAddress
+
+MIN_PHONE_DIGITS = 5
+
+
+def prepare_customer(mailbox: MessageBox, fields: Mapping[str, Any], *, is_guest: bool) -> CustomerDetails:
+    """Return the customer data to send with an order: checked, normalized and completed.
+
+    A guest is billed at their shipping address unless they give another. A member is billed under the legal name and
+    address in their invoice settings, wherever the goods go. Raises InvalidInputError.
+    """
+    try:
+        customer = msgspec.convert(fields, CustomerDetails)
+    except msgspec.ValidationError as error:
+        raise InvalidInputError("Invalid input: {detail}.", detail=str(error)) from error
+    customer.shipping_address = _complete_address(customer.shipping_address, customer.name)
+    customer.billing_address = _complete_address(customer.billing_address, customer.name)
+    if customer.shipping_address is not None:
+        _check_deliverable(customer, customer.shipping_address, is_guest=is_guest)
+    if not is_guest:
+        _add_member_details(mailbox, customer)
+    elif customer.billing_address is None and customer.shipping_address is not None and customer.vat_id:
+        # A business needs its address on the invoice even if it ends up choosing pickup.
+        customer.billing_address = replace(customer.shipping_address, name=customer.name)
+    customer.vat_id = customer.vat_id and tax_ids.parse_vat_id(customer.vat_id)
+    customer.peppol = customer.peppol and tax_ids.parse_peppol_id(customer.peppol)
+    return customer
+
+
+def check_destination(seller: SellerTerms, address: PostalAddress | None, method_name: str) -> None:
+    """Raise InvalidInputError if the seller's published terms rule out shipping to *address* by the named method.
+
+    An empty *method_name* stands for any method.
+    """
+    if method_name == PICKUP_METHOD_NAME:
+        return
+    if address is None:
+        if method_name:
+            raise InvalidInputError(
+                "Shipping by '{name}' needs a shipping address. Enter one, or choose pickup.", name=method_name
+            )
+        return
+    profile = seller.get_profile()
+    methods = [method for method in seller.list_shipping_methods() if method_name in ("", method.name)]
+    if methods and not any(method.can_ship_to(0, address.country, profile.get("country", "")) for method in methods):
+        raise InvalidInputError(
+            "The selected delivery method is not available for {country}. Choose another address or method, or pickup.",
+            country=address.country,
+        )
+
+
+def is_deliverable(mailbox: MessageBox, order: OrderState) -> bool:
+    """Return whether a placed order is picked up, or has a usable address in the country that it was quoted for."""
+    if order.shipping_method is None or order.shipping_method["kind"] == ShippingKind.PICKUP:
+        return True
+    customer = loading.load_customer_details(mailbox, order)
+    address = customer.shipping_address
+    if address is None or address.country not in ("", (order.request or {}).get("country")):
+        return False
+    if not order.buyer[-1]:  # a member's address may be the free text of their profile
+        return bool(address.street)
+    try:
+        _check_deliverable(customer, address, is_guest=True)
+    except InvalidInputError:
+        return False
+    return True
+
+
+def _complete_address(address: PostalAddress | None, default_name: str) -> PostalAddress | None:
+    """Return the address with a name, or None if it is empty. Raises InvalidInputError."""
+    if address is None or address == PostalAddress():
+        return None
+    addresses.check_country_and_postcode(address.country, address.postcode)
+    return replace(address, name=address.name or default_name)
+
+
+def _check_deliverable(customer: CustomerDetails, address: PostalAddress, *, is_guest: bool) -> None:
+    """Raise InvalidInputError unless a carrier can find the address and the seller can reach the buyer."""
+    # A member is known by name, and can be reached through the order.
+    missing = [name for name in addresses.list_missing_fields(address) if is_guest or name != "name"]
+    if missing:
+        raise InvalidInputError(
+            "The shipping address is incomplete. Enter: {fields}.",
+            fields=addresses.join_labels([addresses.FIELD_LABELS[name] for name in missing]),
+        )
+    addresses.check_country_and_postcode(address.country, address.postcode)
+    if not is_guest or sum(map(str.isdigit, customer.phone)) >= MIN_PHONE_DIGITS:
+        return
+    if not customer.email:
+        raise InvalidInputError("Enter an email address or a phone number, so that the shop can reach you.")
+    if not is_email_address(customer.email):
+        raise InvalidInputError("'{text}' is not a valid email address.", text=truncate_input(customer.email))
+
+
+def _add_member_details(mailbox: MessageBox, customer: CustomerDetails) -> None:
+    """Fill in what a member did not enter from their invoice settings, or else from their profile."""
+    settings = invoice_settings.load_invoice_settings(mailbox.tx)
+    business = invoice_settings.get_issuer(mailbox.tx, mailbox.context, settings)
+    profile = SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id).get_profile()
+    name = business.name or profile.get("name", mailbox.context.config.name)
+    own_address = PostalAddress(
+        name=name, street=business.address, postcode=business.postcode, city=business.city, country=business.country
+    )
+    if own_address.street:
+        customer.shipping_address = customer.shipping_address or own_address
+    if settings.name or settings.address:  # the seller already has the profile
+        customer.billing_address = customer.billing_address or own_address
+    customer.billing_address = customer.billing_address and replace(
+        customer.billing_address, name=customer.billing_address.name or name
+    )
+    customer.email = customer.email or business.email
+    customer.vat_id = customer.vat_id or business.vat_id
+    customer.peppol = customer.peppol or business.peppol
