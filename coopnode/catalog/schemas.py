@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from typing import Annotated, Literal
+from collections.abc import Mapping
+from typing import Annotated, Any, Literal
 
 from msgspec import Meta, field
 
@@ -22,6 +23,7 @@ from coopnode.common.schemas import (
     TimestampMs,
     describe_field,
 )
+from coopnode.protocol.decimals import ExactNumber, decode_decimal
 
 ReplicaModeName = Literal["full", "scoped", "light"]
 QueryText = Annotated[
@@ -73,6 +75,22 @@ class PriceSchema(ApiResponse, frozen=True, kw_only=True):
     def from_minor(cls, minor: int, currency: str) -> PriceSchema:
         """Return an amount together with its formatted text."""
         return cls(minor=minor, currency=currency, text=format_minor(minor, currency))
+
+
+class UnitPriceSchema(ApiResponse, frozen=True, kw_only=True):
+    """The price of `base_quantity` units."""
+
+    minor: Annotated[ExactNumber, describe_field('In minor currency units; a fraction is a string, such as "2.7".')]
+    currency: Annotated[str, describe_field("ISO 4217.")]
+    text: Annotated[str, describe_field("Formatted for display: 3.80 EUR per 100.")]
+    base_quantity: int = 1
+
+    @classmethod
+    def from_line(cls, line: Mapping[str, Any], currency: str) -> UnitPriceSchema:
+        """Return the unit price of a quote line."""
+        minor, base_quantity = decode_decimal(line["unit_price_minor"]), line.get("base_quantity", 1)
+        text = format_minor(minor, currency) + (f" per {base_quantity}" if base_quantity > 1 else "")
+        return cls(minor=minor, currency=currency, text=text, base_quantity=base_quantity)
 
 
 class StockSchema(ApiResponse, frozen=True, kw_only=True):

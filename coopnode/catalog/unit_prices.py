@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from functools import lru_cache
 from typing import Any
 
-from coopnode.common.units import UNITS_BY_CODE, BaseAmount, find_unit
+from coopnode.common.units import UNITS_BY_CODE, BaseAmount, BaseUnit, find_unit
 
 _TITLE_AMOUNT_PATTERN = re.compile(r"(\d+)(?:[.,](\d{1,3}))? ?(kg|gr?|[cm]?l|lit(?:re|er))\b")
 
@@ -26,6 +26,14 @@ def get_pack_amount(unit: str, pack_milli: int) -> BaseAmount | None:
 def get_listing_amount(listing: Mapping[str, Any]) -> BaseAmount | None:
     """Return how much one package of a listing contains, such as 500 g, or None if its unit is unknown."""
     return get_pack_amount(listing.get("unit", ""), listing.get("pack_milli", 1_000))
+
+
+def get_measure_unit(listing: Mapping[str, Any]) -> str:
+    """Return the unit of a listing or quote line that is sold by measure, such as KGM, or "" if it is counted."""
+    unit = str(listing.get("unit", ""))
+    amount = get_listing_amount(listing)
+    is_measured = amount is not None and amount[0] is not BaseUnit.PIECE and listing.get("pack_milli", 1_000) == 1_000
+    return unit if is_measured else ""
 
 
 def parse_title_amount(title: str) -> BaseAmount | None:

@@ -10,9 +10,11 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 from decimal import Decimal
+from fractions import Fraction
 
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError, ParseError
+from coopnode.protocol.decimals import ExactNumber, Quantity, decode_decimal, encode_decimal, round_to_places
 from coopnode.protocol.limits import MAX_PRICE_MINOR, MAX_QUANTITY_MILLI
 
 # ISO 4217, list one. All other currencies have two decimals.
@@ -107,7 +109,7 @@ def parse_amount(text: str, currency: str) -> int:
     return parse_price(digits, currency) * (1 if digits == text.strip() else -1)
 
 
-def format_minor(price_minor: int, currency: str) -> str:
+def format_minor(price_minor: ExactNumber, currency: str) -> str:
     """Format a price so that `parse_price` can read it: "4.20 EUR", "1000 JPY", "1.250 KWD"."""
     return f"{format_amount(price_minor, currency)} {currency}"
 
@@ -117,14 +119,28 @@ def format_money(amount_minor: int, currency: str) -> str:
     return i18n.format_currency(to_decimal(amount_minor, currency), currency)
 
 
-def format_amount(amount_minor: int, currency: str) -> str:
+def format_base_price(price_minor: ExactNumber | str, currency: str, base_quantity: int = 1) -> str:
+    """Format a unit price for people, to a hundredth of the minor unit: "€0.0252", "€3.80 per 100"."""
+    shown_minor = round_to_places(Fraction(decode_decimal(price_minor)), 2)
+    price = i18n.format_currency(to_decimal(shown_minor, currency), currency)
+    if base_quantity == 1:
+        return price
+    return i18n._("{price} per {number}", price=price, number=i18n.format_integer(base_quantity))
+
+
+def format_number(number: ExactNumber | str) -> str:
+    """Format a quantity for people, in the current locale: "1,200", "0,35"."""
+    return i18n.format_decimal(str(encode_decimal(decode_decimal(number))))
+
+
+def format_amount(amount_minor: ExactNumber, currency: str) -> str:
     """Format an amount without its currency, for form fields and files: "4.20", "-1000"."""
     return f"{to_decimal(amount_minor, currency):f}"
 
 
-def to_decimal(amount_minor: int, currency: str) -> Decimal:
+def to_decimal(amount_minor: ExactNumber, currency: str) -> Decimal:
     """Convert minor units exactly to major units, keeping all of the currency's decimal places."""
-    return Decimal(f"{amount_minor}e-{currency_exponent(currency)}")
+    return Decimal(f"{encode_decimal(amount_minor)}e-{currency_exponent(currency)}")
 
 
 def parse_quantity(text: str, *, decimal: str | None = None) -> int:
@@ -138,10 +154,25 @@ def parse_quantity(text: str, *, decimal: str | None = None) -> int:
     return quantity_milli
 
 
+def parse_quantity_input(text: str) -> Quantity:
+    """Parse a quantity to order, ship or return that a user typed: "3", "0.35", "0,35". Raises InvalidInputError."""
+    try:
+        # "1,000" may mean a thousand. Forms never fill in trailing zeros, so their own values are not ambiguous.
+        quantity_milli = parse_quantity(text, decimal=None if text.strip().endswith("0") else ".,")
+    except ParseError:
+        raise InvalidInputError("Enter the quantity as a number, such as 3 or 0.35.") from None
+    return decode_decimal(Decimal(quantity_milli) / 1_000)
+
+
 def format_milli(quantity_milli: int) -> str:
     """Format a quantity given in thousandths without trailing zeros: "12", "2.5"."""
     integer, fraction = divmod(quantity_milli, 1000)
     return f"{integer}.{fraction:03d}".rstrip("0").rstrip(".")
+
+
+def format_tax_rate(rate_bp: ExactNumber | str) -> str:
+    """Format a rate as a percentage without the sign, for form fields and files: "7", "8.875"."""
+    return str(encode_decimal(Decimal(rate_bp) / 100))
 
 
 def parse_number(text: str, *, decimal: str | None = None) -> Decimal:

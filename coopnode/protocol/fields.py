@@ -37,6 +37,12 @@ def validate_unit_code(value: Any, name: str) -> None:
         raise ProtocolError(RejectionReason.WRONG_SHAPE, f"'{name}' must be a UN/ECE Recommendation 20 code")
 
 
+def validate_region(value: Any, name: str) -> None:
+    """Validate a state or province: an ISO 3166-2 code without its country, such as NY."""
+    if type(value) is not str or not 1 <= len(value) <= 3 or not _UPPER_DIGITS.issuperset(value):
+        raise ProtocolError(RejectionReason.WRONG_SHAPE, f"'{name}' must be 1 to 3 capital letters or digits")
+
+
 def validate_gtin(value: Any, name: str) -> None:
     """Validate a GTIN (barcode number)."""
     if type(value) is not str or not is_valid_gtin(value):

@@ -6,16 +6,21 @@ sellers; anyone with the resulting access token can then act as the buyer.
 
 from __future__ import annotations
 
+from decimal import Decimal
 from typing import Annotated, Any, Literal
 
 from msgspec import Meta, field
 
-from coopnode.catalog.schemas import PriceSchema
+from coopnode.catalog.schemas import PriceSchema, UnitPriceSchema
 from coopnode.common.schemas import ApiRequest, ApiResponse, Count, HexHash, MemberId, TimestampMs, describe_field
+from coopnode.protocol.decimals import Quantity
 from coopnode.shopping.schemas import LatLonText
 
 Sku = Annotated[str, Meta(min_length=1, max_length=64)]
-OrderQuantity = Annotated[int, Meta(ge=1, le=100_000)]
+OrderQuantity = Annotated[
+    Annotated[int, Meta(ge=1, le=100_000)] | Decimal,
+    describe_field('Units of sale. Goods sold by measure take up to three decimals, as in "0.35" or 0.35.'),
+]
 CountryCode = Annotated[str, Meta(pattern="^([A-Z]{2})?$", description="ISO 3166-1 alpha-2 country code.")]
 OrderId = Annotated[str, Meta(pattern="^[0-9a-f]{32}$", description="Order ID.")]
 ShippingMethodName = Annotated[
@@ -24,6 +29,12 @@ ShippingMethodName = Annotated[
 ShippingKindName = Annotated[
     Literal["ship", "pickup", "hub"],
     describe_field("ship: shipped. pickup: picked up by the buyer. hub: delivered by another member."),
+]
+
+
+WeightTolerance = Annotated[
+    int | None,
+    describe_field("Set for goods billed by final weight: how far it may exceed the quantity, in basis points."),
 ]
 
 
@@ -60,20 +71,22 @@ class CartLineSchema(ApiResponse, frozen=True, kw_only=True):
     sku: str
     title: str
     unit: Annotated[str, describe_field("Unit of measure for goods not sold by the piece (UN/ECE Recommendation 20).")]
-    requested_quantity: int
-    quantity: Annotated[int, describe_field("Quantity that can be supplied; 0 if none.")]
+    requested_quantity: Quantity
+    quantity: Annotated[Quantity, describe_field("Quantity that can be supplied; 0 if none.")]
     unavailable_reason: Annotated[
         str,
         describe_field(
             "Why the line differs from the request: unknown_sku, no_price, sold_out, limited_stock, minimum_quantity, "
-            "other_currency. Empty if it does not."
+            "quantity_step, other_currency. Empty if it does not."
         ),
     ]
-    unit_price: PriceSchema | None
+    unit_price: UnitPriceSchema | None
     amount: PriceSchema | None
     tax_included: Annotated[bool, describe_field("Whether the line prices include tax. Totals always do.")]
     discounts: Annotated[tuple[str, ...], describe_field("Names of the applied discounts.")]
     tier_quantity: Annotated[int | None, describe_field("Minimum quantity of the applied price tier.")]
+    deposit: Annotated[PriceSchema | None, describe_field("Refundable deposit, in addition to `amount`.")] = None
+    weight_tolerance_bp: WeightTolerance = None
 
 
 class ShippingOptionSchema(ApiResponse, frozen=True, kw_only=True):
@@ -260,15 +273,18 @@ class OrderLineSchema(ApiResponse, frozen=True, kw_only=True):
     line: Annotated[int, describe_field("Line number, used in order events.")]
     sku: str
     title: str
-    quantity: Annotated[int, describe_field("Quantity currently billable.")]
-    unit_price: PriceSchema
+    quantity: Annotated[Quantity, describe_field("Quantity currently billable.")]
+    unit_price: UnitPriceSchema
     amount: PriceSchema
-    accepted: int
-    canceled: int
-    fulfilled: Annotated[int, describe_field("Quantity in shipments.")]
-    received: int
-    returning: int
-    returned: int
+    unit: Annotated[str, describe_field("Unit of measure for goods not sold by the piece (UN/ECE Recommendation 20).")]
+    is_deposit: Annotated[bool, describe_field("Whether this is the refundable deposit for the line before it.")]
+    weight_tolerance_bp: WeightTolerance
+    accepted: Quantity
+    canceled: Quantity
+    fulfilled: Annotated[Quantity, describe_field("Quantity in shipments.")]
+    received: Quantity
+    returning: Quantity
+    returned: Quantity
 
 
 class QuoteSchema(ApiResponse, frozen=True, kw_only=True):
@@ -291,7 +307,7 @@ class ShipmentSchema(ApiResponse, frozen=True, kw_only=True):
     number: int
     status: Literal["ready", "shipped", "delivered"]
     received: bool
-    lines: Annotated[tuple[tuple[int, int], ...], describe_field("(line number, quantity)")]
+    lines: Annotated[tuple[tuple[int, Quantity], ...], describe_field("(line number, quantity)")]
     eta_ms: Annotated[TimestampMs | None, describe_field("Expected arrival.")] = None
     carrier: str = ""
     tracking_number: str = ""

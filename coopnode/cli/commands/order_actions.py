@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 
@@ -10,6 +11,7 @@ import click
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, F, json_option, pass_state, with_examples
 from coopnode.common.errors import InvalidInputError
+from coopnode.protocol.decimals import Quantity, decode_decimal, encode_decimal
 from coopnode.sales.invoices.rpc_schemas import VoidInvoice
 from coopnode.sales.orders.rpc_schemas import (
     EraseCustomerData,
@@ -22,6 +24,8 @@ from coopnode.sales.schemas import PostalAddress, QuoteSchema
 
 SHORT_ID_LENGTH = 8
 """Length of the ID prefix that identifies an order without a number."""
+DEPOSIT_SUFFIX = ":deposit"
+"""Appended to a SKU to name its deposit, for returning empty containers."""
 SELLER, BUYER = "seller", "buyer"
 _ADDRESS_OPTIONS = {
     "name": "person or company",
@@ -422,20 +426,21 @@ class _LineSelection:
 
     items: tuple[str, ...]
     """SKU or SKU=QUANTITY"""
-    get_default_quantity: Callable[[OrderLineView], int]
+    get_default_quantity: Callable[[OrderLineView], Quantity]
     is_required: bool = False
     """Whether the event must list its lines even if it covers all of them."""
 
-    def resolve(self, lines: list[OrderLineView]) -> Iterable[list[int]]:
+    def resolve(self, lines: list[OrderLineView]) -> Iterable[list[int | str]]:
         """Yield [line number, quantity] for each selected order line. Raises InvalidInputError for an unknown SKU."""
-        by_sku = {line.sku: line for line in lines}
-        items = self.items or [line.sku for line in lines if self.get_default_quantity(line)]
+        by_sku = {line.sku + (DEPOSIT_SUFFIX if line.is_deposit else ""): line for line in lines}
+        items = self.items or [sku for sku, line in by_sku.items() if self.get_default_quantity(line)]
         for sku, quantity in map(parse_sku_quantity, items):
             if sku not in by_sku:
                 raise InvalidInputError(
                     "'{sku}' is not in this order. Its SKUs are: {skus}.", sku=sku, skus=", ".join(by_sku)
                 )
-            yield [by_sku[sku].line, self.get_default_quantity(by_sku[sku]) if quantity is None else quantity]
+            line = by_sku[sku]
+            yield [line.line, encode_decimal(self.get_default_quantity(line) if quantity is None else quantity)]
 
 
 def _submit_action(
@@ -459,10 +464,14 @@ def _submit_action(
     print_action_result(view, action, as_json=as_json)
 
 
-def parse_sku_quantity(text: str) -> tuple[str, int | None]:
-    """Parse "flour-1kg=4" into SKU and quantity. The quantity is None if omitted."""
+def parse_sku_quantity(text: str) -> tuple[str, Quantity | None]:
+    """Parse "flour-1kg=4" or "cheese=0.35" into SKU and quantity. The quantity is None if omitted."""
     sku, _, quantity = text.rpartition("=")
-    return (sku, int(quantity)) if sku and quantity.isascii() and quantity.isdigit() else (text, None)
+    return (
+        (sku, decode_decimal(quantity))
+        if sku and re.fullmatch(r"[0-9]{1,12}(\.[0-9]{1,9})?", quantity)
+        else (text, None)
+    )
 
 
 def parse_amount_option(text: str, currency: str) -> int:

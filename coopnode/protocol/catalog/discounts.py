@@ -10,6 +10,8 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from coopnode.protocol.decimals import Quantity
+
 DISCOUNT = "discount"
 """Collection of discount rules, visible to members only."""
 MEMBERS, CRITERION, NAMED, MUTUAL = "members", "criterion", "named", "mutual"
@@ -62,7 +64,7 @@ def calculate_price(
     buyer: DiscountBuyer,
     sku: str,
     listing: Mapping[str, Any],
-    quantity: int,
+    quantity: Quantity,
     now_ms: int,
 ) -> DiscountedPrice:
     """Return the unit price that a member pays for `quantity` after the best discount. The listing must have a price.

@@ -19,6 +19,7 @@ from coopnode.protocol.fields import is_valid_gtin as is_valid_gtin
 from coopnode.protocol.fields import validate_coordinates as validate_coordinates
 from coopnode.protocol.fields import validate_currency as validate_currency  # Re-exported for order validation.
 from coopnode.protocol.fields import validate_gtin, validate_unit_code, validate_url
+from coopnode.protocol.fields import validate_region as validate_region
 from coopnode.protocol.limits import (
     MAX_COLLECTION_BYTES,
     MAX_CRITERION_BYTES,

@@ -7,18 +7,19 @@ author's own goods, so licenses cannot chain or form cycles. See protocol/spec/c
 from __future__ import annotations
 
 import hashlib
-from collections import defaultdict
+from collections import Counter
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
+from fractions import Fraction
 from typing import Any
 
 from coopnode.protocol import validation
 from coopnode.protocol.catalog import discounts, records
+from coopnode.protocol.decimals import round_half_up
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_KEY_BYTES, MAX_PRICE_MINOR, MAX_TEXT_BYTES
 from coopnode.protocol.messaging.messages import THREAD_ID_BYTES
 from coopnode.protocol.orders.models import OrderState
-from coopnode.protocol.orders.totals import compute_total
 
 LICENSE = "license"
 """Kind of the catalog records that grant a storefront license, and of the messages that request one."""
@@ -60,15 +61,15 @@ def get_commission_bp(
 
 
 def calculate_commission_minor(order: OrderState) -> int:
-    """Return the storefront's commission on the goods that the buyer keeps, excluding tax and shipping.
+    """Return the storefront's commission on the goods that the buyer keeps, excluding tax, deposits and shipping.
 
     Lines with the same commission rate are summed first, and each result is rounded half up.
     """
-    by_rate: defaultdict[int, list[tuple[Mapping[str, Any], int]]] = defaultdict(list)
-    for line in order.lines:
-        by_rate[line.quoted.get("commission_bp", 0)].append((line.quoted, order.get_billable_quantity(line)))
-    shares = (2 * compute_total(rows).net_minor * rate_bp + BASIS_POINTS for rate_bp, rows in by_rate.items())
-    return sum(share // (2 * BASIS_POINTS) for share in shares)
+    net_by_rate = Counter[int]()
+    for line in order.total.lines:
+        if not line.is_deposit:
+            net_by_rate[line.quoted.get("commission_bp", 0)] += line.net_minor
+    return sum(round_half_up(Fraction(net_minor * rate_bp, BASIS_POINTS)) for rate_bp, net_minor in net_by_rate.items())
 
 
 # Messages

@@ -14,6 +14,7 @@ from coopnode.protocol import validation
 from coopnode.protocol.allocation import MAX_SHAPLEY_PARTIES
 from coopnode.protocol.catalog import records
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
+from coopnode.protocol.decimals import PRICE_PLACES, decimal_validator, validate_quantity, validate_tax_rate
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import (
     MAX_KEY_BYTES,
@@ -102,7 +103,9 @@ _MS = validation.integer(0, 2**53)
 _MINOR = validation.integer(0, MAX_PRICE_MINOR)
 _AMOUNT_DELTA = validation.integer(-MAX_PRICE_MINOR, MAX_PRICE_MINOR)
 """Validator for a change to a running total, such as the amount paid. A negative value corrects a mistake."""
-_QUANTITY = validation.integer(1, 10**9)
+_QUANTITY = validate_quantity
+_COUNT = validation.integer(1, 10**9)
+_UNIT_PRICE = decimal_validator(0, MAX_PRICE_MINOR, PRICE_PLACES)
 _LINE = validation.integer(0, MAX_ORDER_LINES - 1)
 _SHORT_TEXT = validation.text(1, 100)
 _TEXT = validation.text(1, MAX_TEXT_BYTES, multiline=True)
@@ -138,24 +141,37 @@ _COMMISSION = _map_schema(
     {"member": _MEMBER, "storefront": validation.text(1, MAX_KEY_BYTES)},
     {"on_statement": validation.boolean},  # settled through the monthly statement
 )
+_TAX_FIELDS = {
+    "exemption_reason": validation.text(1, 500),
+    "tax_bp": validate_tax_rate,
+    "tax_category": validation.one_of("E", "O", "AE", "K", "G"),  # why no tax is charged (UNCL 5305)
+}
 QUOTED_LINE = _map_schema(
-    {"sku": _SKU, "title": validation.text(1, MAX_TITLE_BYTES), "quantity": _QUANTITY, "unit_price_minor": _MINOR},
+    {"sku": _SKU, "title": validation.text(1, MAX_TITLE_BYTES), "quantity": _QUANTITY, "unit_price_minor": _UNIT_PRICE},
     {
+        **_TAX_FIELDS,
+        "base_quantity": _COUNT,  # the number of units that the prices refer to
         "commission_bp": _BP,  # paid by the seller to the storefront in `commission`
+        "deposit": validation.boolean,  # the deposit for the line before it
         "discounts": validation.array(validation.text(1, 200), 1, 8),  # names of the applied discounts
         "gtin": validation.text(8, 14),
-        "list_price_minor": _MINOR,  # unit price before discounts
+        "list_price_minor": _UNIT_PRICE,  # unit price before discounts
         "pack_milli": validation.integer(1, MAX_QUANTITY_MILLI),
-        "tax_bp": _BP,
         "tax_included": validation.boolean,
-        "tier_quantity": _QUANTITY,  # minimum quantity of the applied price tier
+        "tier_quantity": _COUNT,  # minimum quantity of the applied price tier
         "unit": validation.text(2, 3),
         "weight_g": _GRAMS,
+        "weight_tolerance_bp": _BP,  # billed by final weight, which may exceed the quantity by this much
     },
 )
 SHIPPING_METHOD = _map_schema(
     {"name": validation.text(1, MAX_NAME_BYTES), "kind": validation.one_of(*ShippingKind), "fee_minor": _MINOR},
-    {"days": _DAYS, "tax_bp": _BP, "text": _TEXT, "location": validation.text(1, 500, multiline=True)},
+    {
+        "days": _DAYS,
+        "tax_included": validation.boolean,
+        "text": _TEXT,
+        "location": validation.text(1, 500, multiline=True),
+    },
 )
 _ACCOUNT = _map_schema(
     {"name": validation.text(1, 70), "iban": validation.text(15, 34)},
@@ -206,6 +222,7 @@ EVENT_SCHEMAS: dict[
             "place": records.validate_coordinates,  # approximate destination, for shipping rates
             "group_buy": _SKU,  # a share of this group buy, quoted after the organizer has bought
             "postcode": validation.text(1, 16),
+            "region": records.validate_region,
             # For a consolidated delivery: the sellers to collect from and the approximate weights.
             "stops": validation.array(
                 validation.tuple_of(("member", _MEMBER), ("grams", _GRAMS)), 1, MAX_SHAPLEY_PARTIES
@@ -282,6 +299,8 @@ EVENT_SCHEMAS: dict[
             "due_ms": _MS,
             "lines": _LINES,
             "seller": INVOICE_ISSUER,
+            # States the tax of lines that were quoted without any.
+            "taxes": validation.array(_map_schema({"line": _LINE}, _TAX_FIELDS), 1, MAX_ORDER_LINES),
             "text": _TEXT,
         },
     ),

@@ -13,7 +13,7 @@ from enum import StrEnum
 from typing import Any
 
 from coopnode.protocol.allocation import allocate_by_weight
-from coopnode.protocol.orders.models import OrderState, compute_quote_total
+from coopnode.protocol.orders.models import OrderState, compute_quote_total, sum_by_sku
 
 GROUP_BUY = "group_buy"
 """The `request_quote` field that marks an order as a share of a group buy."""
@@ -141,9 +141,10 @@ def is_quote_within_limit(request: Mapping[str, Any], quote: Mapping[str, Any], 
     `max_total_minor` covers the full requested quantity. The quote may offer fewer pieces, but not other SKUs or a
     higher price per piece.
     """
-    requested: int = sum(quantity for _, quantity in request["items"])
-    quoted: int = sum(line["quantity"] for line in quote["lines"])
-    if {line["sku"] for line in quote["lines"]} != {sku for sku, _ in request["items"]} or quoted > requested:
+    requested_by_sku = sum_by_sku(request["items"])
+    quoted_by_sku = sum_by_sku((line["sku"], line["quantity"]) for line in quote["lines"])
+    requested, quoted = sum(requested_by_sku.values()), sum(quoted_by_sku.values())
+    if quoted_by_sku.keys() != requested_by_sku.keys() or quoted > requested:
         return False
     total_minor = compute_quote_total(quote, 0).total_minor
     return (total_minor - ROUNDING_MINOR) * requested <= max_total_minor * quoted

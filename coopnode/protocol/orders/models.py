@@ -6,15 +6,16 @@ derived from them. See protocol/spec/orders.md.
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Mapping
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from coopnode.protocol.decimals import Quantity, decode_decimal
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
 from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus
-from coopnode.protocol.orders.totals import OrderTotal, compute_total
+from coopnode.protocol.orders.totals import BasketLine, OrderTotal, compute_total, is_deposit, list_quoted_lines
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 
 EventBody = Mapping[str, Any]
@@ -27,32 +28,32 @@ class OrderLine:
     """A line of the current quote with its fulfillment quantities."""
 
     quoted: EventBody
-    ordered: int = 0
-    accepted: int = 0
-    canceled: int = 0
-    fulfilled: int = 0
+    ordered: Quantity = 0
+    accepted: Quantity = 0
+    canceled: Quantity = 0
+    fulfilled: Quantity = 0
     """Shipped or ready for pickup."""
-    received: int = 0
-    returning: int = 0
+    received: Quantity = 0
+    returning: Quantity = 0
     """Requested for return by the buyer."""
-    returned: int = 0
-    invoiced: int = 0
+    returned: Quantity = 0
+    invoiced: Quantity = 0
     """Invoiced, net of credit notes."""
 
     @property
-    def unfulfilled(self) -> int:
+    def unfulfilled(self) -> Quantity:
         """The quantity still to be shipped."""
-        return self.accepted - self.canceled - self.fulfilled
+        return decode_decimal(self.accepted - self.canceled - self.fulfilled)
 
     @property
-    def in_transit(self) -> int:
+    def in_transit(self) -> Quantity:
         """The quantity that was shipped but has been neither received nor returned."""
-        return self.fulfilled - max(self.received, self.returned)
+        return decode_decimal(self.fulfilled - max(self.received, self.returned))
 
     @property
-    def uninvoiced(self) -> int:
+    def uninvoiced(self) -> Quantity:
         """The quantity not yet invoiced; negative if invoiced goods were canceled or returned."""
-        return self.accepted - self.canceled - self.returned - self.invoiced
+        return decode_decimal(self.accepted - self.canceled - self.returned - self.invoiced)
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,7 +62,7 @@ class OrderShipment:
 
     number: int
     status: ShipmentStatus
-    lines: tuple[tuple[int, int], ...]
+    lines: tuple[tuple[int, Quantity], ...]
     """(line number, quantity)"""
     details: EventBody
     """The latest carrier, tracking and pickup details."""
@@ -75,10 +76,13 @@ class OrderInvoice:
     message_id: bytes
     number: str
     issued_ms: int
-    lines: tuple[tuple[int, int], ...]
+    lines: tuple[tuple[int, Quantity], ...]
     includes_shipping: bool
     total: OrderTotal
+    """Its `lines` correspond to `lines`. Its rounding amount makes the order's documents add up to the order total."""
     body: EventBody
+    tax_basis: tuple[BasketLine, ...] = ()
+    """The order's `tax_basis` when it was issued."""
     prepaid_minor: int = 0
     """The amount already paid when it was issued."""
     credited_invoice: str = ""
@@ -149,11 +153,11 @@ class OrderState:
         """The currency of all amounts; "" until there is a quote."""
         return "" if self.quote is None else str(self.quote["currency"])
 
-    def get_billable_quantity(self, line: OrderLine) -> int:
+    def get_billable_quantity(self, line: OrderLine) -> Quantity:
         """Return the quantity to be paid for. Before acceptance, this is the quoted quantity."""
         if self.number:  # accepted, so the rest of the quote no longer matters
-            return line.accepted - line.canceled - line.returned
-        return int(line.quoted["quantity"])
+            return decode_decimal(line.accepted - line.canceled - line.returned)
+        return decode_decimal(line.quoted["quantity"])
 
     @property
     def has_shipping_fee(self) -> bool:
@@ -161,11 +165,38 @@ class OrderState:
         return self.shipping_method is not None and any(map(self.get_billable_quantity, self.lines))
 
     @property
+    def is_shipping_invoiced(self) -> bool:
+        """Whether the shipping fee is on an invoice and has not been credited."""
+        return sum(invoice.includes_shipping for invoice in self.invoices) > sum(
+            note.includes_shipping for note in self.credit_notes
+        )
+
+    @property
+    def invoiced_minor(self) -> int:
+        """The total of all invoices, less that of all credit notes."""
+        return sum(invoice.total.total_minor for invoice in self.invoices) - sum(
+            note.total.total_minor for note in self.credit_notes
+        )
+
+    @property
+    def tax_basis(self) -> tuple[BasketLine, ...]:
+        """The goods over whose tax rates the shipping fee is split: all that are shipped, even if they come back.
+
+        An invoice for the fee fixes the split, so that later cancellations cannot contradict it.
+        """
+        if self.is_shipping_invoiced:
+            return next(invoice for invoice in reversed(self.invoices) if invoice.includes_shipping).tax_basis
+        if self.number:
+            return tuple((line.quoted, line.accepted - line.canceled) for line in self.lines)
+        return tuple(list_quoted_lines(line.quoted for line in self.lines))
+
+    @property
     def total(self) -> OrderTotal:
-        """The current total of goods and shipping."""
+        """The current total of goods and shipping. Its `lines` correspond to the order's."""
         return compute_total(
             ((line.quoted, self.get_billable_quantity(line)) for line in self.lines),
             self.shipping_method if self.has_shipping_fee else None,
+            basis=self.tax_basis,
         )
 
     @property
@@ -203,7 +234,7 @@ class OrderState:
 
 def compute_quote_total(quote: EventBody, method_index: int) -> OrderTotal:
     """Return a quote's total with the chosen shipping method. The buyer must repeat this total when ordering."""
-    return compute_total(((line, line["quantity"]) for line in quote["lines"]), quote["shipping_methods"][method_index])
+    return compute_total(list_quoted_lines(quote["lines"]), quote["shipping_methods"][method_index])
 
 
 def quote_matches_request(quote: EventBody, request: EventBody) -> bool:
@@ -211,9 +242,13 @@ def quote_matches_request(quote: EventBody, request: EventBody) -> bool:
 
     Automatic ordering checks this because a price limit alone would let the seller substitute other goods.
     """
-    quoted, requested = Counter[str](), Counter[str]()
-    for line in quote["lines"]:
-        quoted[line["sku"]] += line["quantity"]
-    for sku, quantity in request["items"]:
-        requested[sku] += quantity
-    return quoted == requested
+    goods = [(line["sku"], line["quantity"]) for line in quote["lines"] if not is_deposit(line)]
+    return sum_by_sku(goods) == sum_by_sku(request["items"])
+
+
+def sum_by_sku(items: Iterable[Sequence[Any]]) -> dict[str, Quantity]:
+    """Return the total quantity of each SKU, given (SKU, quantity) rows as they appear in events."""
+    quantities: defaultdict[str, Quantity] = defaultdict(int)
+    for sku, quantity in items:
+        quantities[sku] = decode_decimal(quantities[sku] + decode_decimal(quantity))
+    return dict(quantities)

@@ -7,10 +7,11 @@ See protocol/spec/orders.md.
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
+from typing import Any
 
+from coopnode.protocol.decimals import Quantity, decode_decimal
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_PRICE_MINOR
 from coopnode.protocol.messaging.messages import DirectMessage
@@ -25,7 +26,7 @@ from coopnode.protocol.orders.models import (
     OrderState,
     compute_quote_total,
 )
-from coopnode.protocol.orders.totals import compute_total
+from coopnode.protocol.orders.totals import TaxCategory, compute_total, get_tax_rate, is_deposit
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus, StatusRule
 
 
@@ -90,6 +91,13 @@ def _on_quote(order: OrderState, body: EventBody, message_id: bytes) -> OrderSta
         raise ProtocolError(
             RejectionReason.QUOTE_MISMATCH, f"the currency cannot change after a payment in {order.currency}"
         )
+    for previous, line in zip([None, *body["lines"]], body["lines"], strict=False):
+        if is_deposit(line) and (
+            previous is None
+            or is_deposit(previous)
+            or any(line[name] != previous[name] for name in ("sku", "quantity"))
+        ):
+            raise ProtocolError(RejectionReason.OUT_OF_RANGE, "a deposit must follow its goods, with the same quantity")
     lines = tuple(map(OrderLine, body["lines"]))
     return replace(
         order,
@@ -116,7 +124,7 @@ def _on_place_order(order: OrderState, body: EventBody, _: bytes) -> OrderState:
         )
     return replace(
         order,
-        lines=tuple(replace(line, ordered=line.quoted["quantity"]) for line in order.lines),
+        lines=tuple(replace(line, ordered=decode_decimal(line.quoted["quantity"])) for line in order.lines),
         shipping_method=order.quote["shipping_methods"][body["shipping_method"]],
         reference=body.get("reference", ""),
         payment_method=payments.select_payment_method(order.quote, body),
@@ -189,22 +197,20 @@ def _on_receive_return(order: OrderState, body: EventBody, _: bytes) -> OrderSta
 
 
 def _on_invoice(order: OrderState, body: EventBody, message_id: bytes) -> OrderState:
+    if "taxes" in body:
+        order = _state_taxes(order, body["taxes"])
     quantities = _select_quantities(order, body, [line.uninvoiced for line in order.lines])
-    is_shipping_invoiced = sum(issued.includes_shipping for issued in order.invoices) > sum(
-        note.includes_shipping for note in order.credit_notes
-    )
-    can_invoice_shipping = order.has_shipping_fee and not is_shipping_invoiced
+    can_invoice_shipping = order.has_shipping_fee and not order.is_shipping_invoiced
     if body.get("includes_shipping") and not can_invoice_shipping:
         raise ProtocolError(RejectionReason.LIMIT_EXCEEDED, "shipping is already invoiced, or no billable goods remain")
     invoice = _build_invoice(
         order, body, message_id, quantities, body.get("includes_shipping", "lines" not in body and can_invoice_shipping)
     )
-    invoiced_minor = sum(issued.total.total_minor for issued in order.invoices) - sum(
-        note.total.total_minor for note in order.credit_notes
-    )
-    unallocated_minor = order.paid_minor - order.refunded_minor - invoiced_minor
+    updated = replace(_add_quantities(order, "invoiced", quantities), invoices=(*order.invoices, invoice))
+    invoice = _absorb_rounding(invoice, _price_invoiced_goods(updated) - order.invoiced_minor)
+    unallocated_minor = order.paid_minor - order.refunded_minor - order.invoiced_minor
     invoice = replace(invoice, prepaid_minor=min(max(unallocated_minor, 0), invoice.total.total_minor))
-    return replace(_add_quantities(order, "invoiced", quantities), invoices=(*order.invoices, invoice))
+    return replace(updated, invoices=(*order.invoices, invoice))
 
 
 def _on_credit_note(order: OrderState, body: EventBody, message_id: bytes) -> OrderState:
@@ -212,10 +218,10 @@ def _on_credit_note(order: OrderState, body: EventBody, message_id: bytes) -> Or
     if invoice is None:
         raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"invoice {body['invoice']} does not exist")
     earlier_notes = [note for note in order.credit_notes if note.credited_invoice == invoice.number]
-    uncredited = Counter[int](dict(invoice.lines))
-    for note in earlier_notes:
-        uncredited.subtract(dict(note.lines))
-    available = [uncredited[number] for number in range(len(order.lines))]
+    available: list[Quantity] = [0] * len(order.lines)
+    for sign, document in ((1, invoice), *((-1, note) for note in earlier_notes)):
+        for number, quantity in document.lines:
+            available[number] += sign * quantity
     if "lines" not in body:  # default to everything on the invoice that was since canceled or returned
         available = [min(quantity, -line.uninvoiced) for quantity, line in zip(available, order.lines, strict=True)]
     quantities = _select_quantities(order, body, available)
@@ -229,22 +235,52 @@ def _on_credit_note(order: OrderState, body: EventBody, message_id: bytes) -> Or
         _build_invoice(order, body, message_id, quantities, includes_shipping), credited_invoice=invoice.number
     )
     deltas = {line: -quantity for line, quantity in quantities.items()}
-    return replace(_add_quantities(order, "invoiced", deltas), credit_notes=(*order.credit_notes, credit_note))
+    updated = replace(_add_quantities(order, "invoiced", deltas), credit_notes=(*order.credit_notes, credit_note))
+    credit_note = _absorb_rounding(credit_note, order.invoiced_minor - _price_invoiced_goods(updated))
+    return replace(updated, credit_notes=(*order.credit_notes, credit_note))
 
 
 def _build_invoice(
-    order: OrderState, body: EventBody, message_id: bytes, quantities: Mapping[int, int], includes_shipping: bool
+    order: OrderState, body: EventBody, message_id: bytes, quantities: Mapping[int, Quantity], includes_shipping: bool
 ) -> OrderInvoice:
     if any(issued.number == body["number"] for issued in (*order.invoices, *order.credit_notes)):
         raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"number {body['number']} is already in use")
     if not quantities and not includes_shipping:
         raise ProtocolError(RejectionReason.LIMIT_EXCEEDED, "the document would be empty")
-    lines = tuple(quantities.items())
+    lines, basis = tuple(quantities.items()), order.tax_basis
     total = compute_total(
         ((order.lines[line].quoted, quantity) for line, quantity in lines),
         order.shipping_method if includes_shipping else None,
+        basis=basis,
     )
-    return OrderInvoice(message_id, body["number"], body["issued_ms"], lines, includes_shipping, total, body)
+    return OrderInvoice(message_id, body["number"], body["issued_ms"], lines, includes_shipping, total, body, basis)
+
+
+def _price_invoiced_goods(order: OrderState) -> int:
+    """Return the total that a single invoice would have for everything that is invoiced and not credited."""
+    lines = [(line.quoted, line.invoiced) for line in order.lines]
+    shipping = order.shipping_method if order.is_shipping_invoiced else None
+    return compute_total(lines, shipping, basis=order.tax_basis).total_minor
+
+
+def _absorb_rounding(document: OrderInvoice, total_minor: int) -> OrderInvoice:
+    """Give a document the total *total_minor*, so that rounding each document leaves no remainder on the order."""
+    return replace(document, total=replace(document.total, rounding_minor=total_minor - document.total.gross_minor))
+
+
+def _state_taxes(order: OrderState, taxes: Sequence[EventBody]) -> OrderState:
+    """Set the tax of lines that were quoted without any. Their prices count as gross, so the total stays as agreed."""
+    lines = list(order.lines)
+    for stated in taxes:
+        number = stated["line"]
+        if number >= len(lines) or get_tax_rate(lines[number].quoted).category is not TaxCategory.UNKNOWN:
+            raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"line {number} does not exist or already has a tax")
+        fields = {name: stated[name] for name in ("exemption_reason", "tax_bp", "tax_category") if name in stated}
+        lines[number] = replace(lines[number], quoted={**lines[number].quoted, **fields, "tax_included": True})
+    updated = replace(order, lines=tuple(lines))
+    if updated.total.total_minor != order.total.total_minor:
+        raise ProtocolError(RejectionReason.TOTAL_MISMATCH, "stating the tax must not change the order total")
+    return updated
 
 
 def _on_dispute(order: OrderState, body: EventBody, _: bytes) -> OrderState:
@@ -287,32 +323,46 @@ _HANDLERS: dict[OrderEventKind, Callable[[OrderState, EventBody, bytes], OrderSt
 
 # Quantities
 
+_DEPOSIT_EVENTS = frozenset(
+    {OrderEventKind.REQUEST_RETURN, OrderEventKind.RECEIVE_RETURN, OrderEventKind.INVOICE, OrderEventKind.CREDIT_NOTE}
+)
 
-def _select_quantities(order: OrderState, body: EventBody, available: Sequence[int]) -> dict[int, int]:
+
+def _select_quantities(order: OrderState, body: EventBody, available: Sequence[Quantity]) -> dict[int, Quantity]:
     """Return the quantity per order line that an event applies to; all of *available* if it lists no lines.
 
-    Raises ProtocolError (out_of_range, limit_exceeded).
+    A deposit follows its goods. It can be listed only in a return or on a document, so that empty containers can come
+    back alone. Raises ProtocolError (out_of_range, limit_exceeded).
     """
     if "lines" not in body:
-        return {line: quantity for line, quantity in enumerate(available) if quantity > 0}
-    quantities: dict[int, int] = {}
-    for line, quantity in body["lines"]:
+        return {line: decode_decimal(quantity) for line, quantity in enumerate(available) if quantity > 0}
+    quantities: dict[int, Quantity] = {}
+    for line, encoded in body["lines"]:
+        quantity = decode_decimal(encoded)
         if line >= len(available):
             raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"line {line} does not exist")
         sku = order.lines[line].quoted["sku"]
         if line in quantities:
             raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"'{sku}' is listed twice")
+        if is_deposit(order.lines[line].quoted) and body["event"] not in _DEPOSIT_EVENTS:
+            raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"the deposit for '{sku}' cannot be listed by itself")
         if quantity > available[line]:
             raise ProtocolError(RejectionReason.LIMIT_EXCEEDED, f"{quantity} exceeds the remaining quantity of '{sku}'")
         quantities[line] = quantity
-    return quantities
+    deposits = {
+        line + 1: decode_decimal(min(quantity, available[line + 1]))
+        for line, quantity in quantities.items()
+        if line + 1 < len(available) and is_deposit(order.lines[line + 1].quoted) and available[line + 1] > 0
+    }
+    return dict(sorted((deposits | quantities).items()))
 
 
-def _add_quantities(order: OrderState, field_name: str, deltas: Mapping[int, int]) -> OrderState:
+def _add_quantities(order: OrderState, field_name: str, deltas: Mapping[int, Quantity]) -> OrderState:
     """Add *deltas*, keyed by line number, to one quantity field (such as `accepted`) of the order's lines."""
     lines = list(order.lines)
     for number, delta in deltas.items():
-        lines[number] = replace(lines[number], **{field_name: getattr(lines[number], field_name) + delta})
+        changes: dict[str, Any] = {field_name: decode_decimal(getattr(lines[number], field_name) + delta)}
+        lines[number] = replace(lines[number], **changes)
     return replace(order, lines=tuple(lines))
 
 

@@ -1,79 +1,337 @@
-"""Order totals and tax in integer minor units.
+"""The pricing module: every amount of a cart, quote, order, invoice, export or fee comes from `compute_total`.
 
-Tax is computed once per rate on that rate's subtotal and rounded half up. Rounding per line would give different
-results. See protocol/spec/orders.md.
+A line's amount is rounded once, as quoted: with tax for a gross price, without for a net price. Tax is rounded once for
+each tax rate. The result satisfies the calculation rules of EN 16931 (BR-CO-10 to BR-CO-17, BR-S-08, BR-S-09), and the
+total of gross prices is their plain sum. Some gross totals cannot be reached from a net amount: at 19 %, none gives
+119.03. The difference is the rounding amount (BT-114). Amounts are integers in minor currency units. See
+protocol/spec/orders.md, section 4.
 """
 
 from __future__ import annotations
 
-from collections import defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from enum import StrEnum
+from fractions import Fraction
+from itertools import count
 from typing import Any
 
+from coopnode.protocol.allocation import allocate_by_weight
+from coopnode.protocol.decimals import ExactNumber, Quantity, decode_decimal, round_half_up, round_to_places
+
 BP_SCALE = 10_000
+BasketLine = tuple[Mapping[str, Any], Quantity]
+"""A line of a quote, and the quantity of it to be priced."""
+
+
+class TaxCategory(StrEnum):
+    """A tax category code (UNCL 5305), or UNKNOWN."""
+
+    UNKNOWN = ""
+    """The seller has stated neither a rate nor a reason for charging none. An invoice cannot use this category."""
+    STANDARD = "S"
+    """Any rate above zero, including reduced rates."""
+    ZERO_RATED = "Z"
+    EXEMPT = "E"
+    OUT_OF_SCOPE = "O"
+    REVERSE_CHARGE = "AE"
+    INTRA_COMMUNITY = "K"
+    EXPORT = "G"
+
+
+@dataclass(frozen=True, slots=True, order=True)
+class TaxRate:
+    """A tax category and its rate, which is 0 unless the category is STANDARD."""
+
+    category: TaxCategory
+    rate_bp: ExactNumber = 0
+    """In basis points: 887.5 for 8.875 %."""
+
+    def to_net(self, gross_minor: ExactNumber | Fraction) -> Fraction:
+        """Return an amount without the tax that it includes, unrounded."""
+        return Fraction(gross_minor) * BP_SCALE / Fraction(BP_SCALE + self.rate_bp)
+
+    def compute_tax(self, net_minor: int) -> int:
+        """Return the tax on a net amount (BR-CO-17)."""
+        return _scale(net_minor, self.rate_bp, BP_SCALE)
 
 
 @dataclass(frozen=True, slots=True)
-class RateSubtotal:
-    """The net and tax amounts for one tax rate."""
+class PricedLine:
+    """A line with its amounts (BG-25): quantity x net price / base quantity - discount = net amount."""
 
-    tax_bp: int | None
-    """None if no rate is stated."""
+    quoted: Mapping[str, Any]
+    """The line of the quote."""
+    quantity: Quantity
+    tax: TaxRate
+    amount_minor: int
+    """The amount that the buyer is shown; it includes tax if `tax_included`."""
+    net_minor: int
+    """BT-131."""
+
+    @property
+    def tax_included(self) -> bool:
+        """Whether the quoted price is a gross price."""
+        return is_tax_included(self.quoted)
+
+    @property
+    def is_deposit(self) -> bool:
+        """Whether the line is the refundable deposit for the packaging of another line."""
+        return is_deposit(self.quoted)
+
+    @property
+    def unit_price_minor(self) -> ExactNumber:
+        """The quoted price of `base_quantity` units, after any discount."""
+        return decode_decimal(self.quoted["unit_price_minor"])
+
+    @property
+    def base_quantity(self) -> int:
+        """The number of units that a price refers to (BT-149)."""
+        return int(self.quoted.get("base_quantity", 1))
+
+    @property
+    def discount_minor(self) -> int:
+        """The net amount saved against the list price through a price tier or member discount (BT-136)."""
+        saved_minor = self._list_price_minor - self.unit_price_minor
+        return round_half_up(self._to_net(saved_minor) * Fraction(self.quantity) / self.base_quantity)
+
+    @property
+    def net_price_minor(self) -> ExactNumber:
+        """The net price before the discount (BT-146), with the fewest decimals that reproduce the net amount."""
+        units, amount_minor = Fraction(self.quantity) / self.base_quantity, self.net_minor + self.discount_minor
+        exact = self._to_net(self._list_price_minor)
+        prices = (
+            round_to_places(price, places)
+            for places in count(0, 2)
+            for price in (exact, amount_minor / units if units else exact)
+        )
+        return next(price for price in prices if round_half_up(Fraction(price) * units) == amount_minor)
+
+    @property
+    def _list_price_minor(self) -> ExactNumber:
+        return max(decode_decimal(self.quoted.get("list_price_minor", 0)), self.unit_price_minor)
+
+    def _to_net(self, price_minor: ExactNumber) -> Fraction:
+        return self.tax.to_net(price_minor) if self.tax_included else Fraction(price_minor)
+
+
+@dataclass(frozen=True, slots=True)
+class OrderAllowance:
+    """An amount taken off the goods as a whole, such as a goodwill discount."""
+
+    amount_minor: int
+    reason: str = ""
+    tax_included: bool = True
+
+
+@dataclass(frozen=True, slots=True)
+class TaxedShare:
+    """The part of a shipping fee (BG-21) or allowance (BG-20) that falls under one tax rate. Never negative."""
+
+    reason: str
+    """The name of the shipping method, or the reason for the allowance."""
+    tax: TaxRate
+    amount_minor: int
+    """The part of the stated amount; it includes tax if that does."""
+    net_minor: int
+
+
+@dataclass(frozen=True, slots=True)
+class TaxSubtotal:
+    """The taxable amount and the tax for one tax category and rate (BG-23)."""
+
+    tax: TaxRate
     net_minor: int
     tax_minor: int
 
 
 @dataclass(frozen=True, slots=True)
 class OrderTotal:
-    """A total, broken down by tax rate."""
+    """A priced basket: total = lines - allowances + shipping + tax + rounding."""
 
-    rates: tuple[RateSubtotal, ...]
+    lines: tuple[PricedLine, ...] = ()
+    """One for each line that was passed in, in the same order, even if its quantity is 0."""
+    allowances: tuple[TaxedShare, ...] = ()
+    shipping: tuple[TaxedShare, ...] = ()
+    subtotals: tuple[TaxSubtotal, ...] = ()
+    """Sorted by category code, then by rate."""
+    rounding_minor: int = 0
+    """BT-114."""
+
+    @property
+    def lines_net_minor(self) -> int:
+        """The sum of the net line amounts (BT-106)."""
+        return sum(line.net_minor for line in self.lines)
+
+    @property
+    def allowances_net_minor(self) -> int:
+        """BT-107."""
+        return sum(share.net_minor for share in self.allowances)
+
+    @property
+    def shipping_net_minor(self) -> int:
+        """BT-108."""
+        return sum(share.net_minor for share in self.shipping)
+
+    @property
+    def goods_net_minor(self) -> int:
+        """The net price of the goods after allowances, without deposits or shipping: the base of the co-op's fee."""
+        return sum(line.net_minor for line in self.lines if not line.is_deposit) - self.allowances_net_minor
 
     @property
     def net_minor(self) -> int:
-        """The total without tax."""
-        return sum(rate.net_minor for rate in self.rates)
+        """The total without tax (BT-109)."""
+        return sum(subtotal.net_minor for subtotal in self.subtotals)
 
     @property
     def tax_minor(self) -> int:
-        """The total tax."""
-        return sum(rate.tax_minor for rate in self.rates)
+        """The total tax (BT-110)."""
+        return sum(subtotal.tax_minor for subtotal in self.subtotals)
+
+    @property
+    def gross_minor(self) -> int:
+        """The total with tax, before the rounding amount (BT-112)."""
+        return self.net_minor + self.tax_minor
 
     @property
     def total_minor(self) -> int:
-        """The total with tax."""
-        return self.net_minor + self.tax_minor
+        """What the buyer pays."""
+        return self.gross_minor + self.rounding_minor
+
+    @property
+    def has_unknown_tax(self) -> bool:
+        """Whether any part of the total has no stated tax."""
+        return any(subtotal.tax.category is TaxCategory.UNKNOWN for subtotal in self.subtotals)
+
+
+def get_tax_rate(fields: Mapping[str, Any]) -> TaxRate:
+    """Return the tax that a listing or a quote line states."""
+    if "tax_category" in fields:
+        return TaxRate(TaxCategory(fields["tax_category"]))
+    if "tax_bp" not in fields:
+        return TaxRate(TaxCategory.UNKNOWN)
+    rate_bp = decode_decimal(fields["tax_bp"])
+    return TaxRate(TaxCategory.STANDARD if rate_bp else TaxCategory.ZERO_RATED, rate_bp)
+
+
+def is_tax_included(fields: Mapping[str, Any]) -> bool:
+    """Return whether the price of a listing, quote line or shipping method is a gross price."""
+    return bool(fields.get("tax_included", True))
+
+
+def is_deposit(line: Mapping[str, Any]) -> bool:
+    """Return whether a quote line is the deposit for the line before it."""
+    return bool(line.get("deposit"))
+
+
+def list_quoted_lines(lines: Iterable[Mapping[str, Any]]) -> list[BasketLine]:
+    """Pair each line of a quote with its quoted quantity."""
+    return [(line, decode_decimal(line["quantity"])) for line in lines]
+
+
+def compute_line_amount(line: Mapping[str, Any], quantity: Quantity) -> int:
+    """Return price x quantity / base quantity for a quote line, rounded half up. It includes tax if the price does."""
+    numerator, denominator = decode_decimal(line["unit_price_minor"]).as_integer_ratio()
+    return _scale(numerator, quantity, denominator * line.get("base_quantity", 1))
 
 
 def compute_total(
-    lines: Iterable[tuple[Mapping[str, Any], int]], shipping: Mapping[str, Any] | None = None
+    lines: Iterable[BasketLine],
+    shipping: Mapping[str, Any] | None = None,
+    *,
+    allowances: Sequence[OrderAllowance] = (),
+    basis: Sequence[BasketLine] | None = None,
 ) -> OrderTotal:
-    """Total (quoted line, quantity) pairs and an optional shipping method.
+    """Price a basket of quote lines, with an optional shipping method of the quote.
 
-    Prices include tax unless the line says otherwise. Shipping always includes tax.
+    The shipping fee and each allowance are split over the tax rates of the goods in proportion to their value. Those
+    goods are *basis*, or else *lines*. A document that covers only part of an order passes the order's goods there.
+    The caller makes sure that allowances do not exceed the goods.
     """
-    gross_by_rate: defaultdict[int | None, int] = defaultdict(int)
-    net_by_rate: defaultdict[int | None, int] = defaultdict(int)
-    for line, quantity in lines:
-        by_rate = gross_by_rate if line.get("tax_included", True) else net_by_rate
-        if quantity:
-            by_rate[line.get("tax_bp")] += line["unit_price_minor"] * quantity
-    if shipping is not None and shipping["fee_minor"]:
-        gross_by_rate[shipping.get("tax_bp")] += shipping["fee_minor"]
-    rates = []
-    for tax_bp in sorted({*gross_by_rate, *net_by_rate}, key=lambda rate_bp: -1 if rate_bp is None else rate_bp):
-        gross, rate = gross_by_rate[tax_bp], tax_bp or 0
-        included_tax = _divide_half_up(gross * rate, BP_SCALE + rate)
-        rates.append(
-            RateSubtotal(
-                tax_bp,
-                gross - included_tax + net_by_rate[tax_bp],
-                included_tax + _divide_half_up(net_by_rate[tax_bp] * rate, BP_SCALE),
-            )
-        )
-    return OrderTotal(tuple(rates))
+    lines = list(lines)
+    basis = lines if basis is None else basis
+    ledger = _TaxLedger()
+    # Goods come first, so that their net amounts, and with them the co-op's fee, do not depend on deposits or shipping.
+    priced = {index: ledger.add_line(*line) for index, line in enumerate(lines) if not is_deposit(line[0])}
+    allowance_shares = [
+        TaxedShare(allowance.reason, tax, part_minor, -ledger.add(tax, -part_minor, allowance.tax_included))
+        for allowance in allowances
+        for tax, part_minor in _split_by_tax_rate(allowance.amount_minor, allowance.tax_included, basis)
+    ]
+    priced |= {index: ledger.add_line(*line) for index, line in enumerate(lines) if index not in priced}
+    method = shipping or {"fee_minor": 0}
+    shipping_shares = [
+        TaxedShare(method.get("name", ""), tax, part_minor, ledger.add(tax, part_minor, is_tax_included(method)))
+        for tax, part_minor in _split_by_tax_rate(method["fee_minor"], is_tax_included(method), basis)
+    ]
+    subtotals, rounding_minor = ledger.close()
+    return OrderTotal(
+        tuple(priced[index] for index in range(len(lines))),
+        tuple(allowance_shares),
+        tuple(shipping_shares),
+        subtotals,
+        rounding_minor,
+    )
 
 
-def _divide_half_up(numerator: int, denominator: int) -> int:
+class _TaxLedger:
+    """Running sums of the gross and of the net amounts under each tax rate."""
+
+    def __init__(self) -> None:
+        self._sums: dict[TaxRate, tuple[int, int]] = {}
+
+    def add_line(self, quoted: Mapping[str, Any], quantity: Quantity) -> PricedLine:
+        tax, amount_minor = get_tax_rate(quoted), compute_line_amount(quoted, quantity)
+        net_minor = self.add(tax, amount_minor, is_tax_included(quoted)) if quantity else 0
+        return PricedLine(quoted, quantity, tax, amount_minor, net_minor)
+
+    def add(self, tax: TaxRate, amount_minor: int, tax_included: bool) -> int:
+        """Add an amount and return its net amount. Rounding the running sum keeps errors from accumulating."""
+        gross_minor, net_minor = self._sums.get(tax, (0, 0))
+        if not tax_included:
+            self._sums[tax] = gross_minor, net_minor + amount_minor
+            return amount_minor
+        self._sums[tax] = gross_minor + amount_minor, net_minor
+        return _round_net(gross_minor + amount_minor, tax) - _round_net(gross_minor, tax)
+
+    def close(self) -> tuple[tuple[TaxSubtotal, ...], int]:
+        """Return the subtotals and the rounding amount."""
+        subtotals, rounding_minor = [], 0
+        for tax, (gross_minor, net_minor) in sorted(self._sums.items()):
+            taxable_minor = _round_net(gross_minor, tax) + net_minor
+            tax_minor = tax.compute_tax(taxable_minor)
+            subtotals.append(TaxSubtotal(tax, taxable_minor, tax_minor))
+            rounding_minor += gross_minor + net_minor + tax.compute_tax(net_minor) - taxable_minor - tax_minor
+        return tuple(subtotals), rounding_minor
+
+
+def _split_by_tax_rate(amount_minor: int, tax_included: bool, basis: Sequence[BasketLine]) -> list[tuple[TaxRate, int]]:
+    """Split a gross amount by the gross value of the goods under each rate, or a net amount by their net value."""
+    if not amount_minor:
+        return []
+    values: dict[TaxRate, int] = {}
+    for quoted, quantity in basis:
+        if quantity and not is_deposit(quoted):
+            tax, value_minor = get_tax_rate(quoted), compute_line_amount(quoted, quantity)
+            if is_tax_included(quoted) != tax_included:
+                value_minor = (
+                    value_minor + tax.compute_tax(value_minor) if tax_included else _round_net(value_minor, tax)
+                )
+            values[tax] = values.get(tax, 0) + value_minor
+    rates = sorted(values) or [TaxRate(TaxCategory.UNKNOWN)]
+    parts = allocate_by_weight(amount_minor, [values.get(tax, 0) for tax in rates])
+    return [(tax, part_minor) for tax, part_minor in zip(rates, parts, strict=True) if part_minor]
+
+
+def _round_net(gross_minor: int, tax: TaxRate) -> int:
+    return _scale(gross_minor, BP_SCALE, BP_SCALE + tax.rate_bp)
+
+
+def _scale(value: int, multiplier: ExactNumber, divisor: ExactNumber) -> int:
+    """Return value x multiplier / divisor, rounded half up. Several times faster than the same with `Fraction`."""
+    (multiplier_top, multiplier_bottom), (divisor_top, divisor_bottom) = (
+        multiplier.as_integer_ratio(),
+        divisor.as_integer_ratio(),
+    )
+    numerator, denominator = value * multiplier_top * divisor_bottom, multiplier_bottom * divisor_top
     return (2 * numerator + denominator) // (2 * denominator)

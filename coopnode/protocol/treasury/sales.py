@@ -17,7 +17,6 @@ from coopnode.protocol.messaging.messages import DirectMessage, get_party_member
 from coopnode.protocol.orders import group_buys
 from coopnode.protocol.orders import reducer as order_reducer
 from coopnode.protocol.orders.models import OrderState
-from coopnode.protocol.orders.totals import compute_total
 from coopnode.protocol.orders.transitions import OrderStatus
 
 BP_SCALE = 10_000
@@ -71,7 +70,7 @@ def derive_order_sales(
             quote_id, quoted_ms = order.quote_id, latest_ms
         if order.status not in FULFILLED_STATUSES and not sales:
             continue
-        net = compute_total((line.quoted, order.get_billable_quantity(line)) for line in order.lines).net_minor
+        net = order.total.goods_net_minor
         owed_minor = order.balance_due_minor if order.is_centrally_billed else 0
         if (net, owed_minor) == (recognized_minor, billed_minor):
             continue

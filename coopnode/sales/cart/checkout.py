@@ -21,6 +21,7 @@ from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.cart import guest_retention
@@ -46,7 +47,7 @@ class SellerOrderDraft:
     """The items to request from one seller."""
 
     seller: bytes
-    items: tuple[tuple[str, int], ...]
+    items: tuple[tuple[str, Quantity], ...]
     """(SKU, quantity)"""
     price_limit: PriceLimit | None
     """None if the buyer wants to review the quote first."""

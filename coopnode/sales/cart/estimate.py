@@ -11,9 +11,11 @@ from dataclasses import dataclass
 from typing import Any
 
 from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.schemas import UnitPriceSchema
 from coopnode.core.context import NodeContext
 from coopnode.protocol.catalog.discounts import DiscountBuyer
-from coopnode.protocol.orders.totals import OrderTotal, compute_total
+from coopnode.protocol.decimals import decode_decimal
+from coopnode.protocol.orders.totals import OrderTotal, compute_line_amount, compute_total
 from coopnode.sales.cart.models import CartItem, ShoppingCart
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.orders import quotes, reservations
@@ -60,7 +62,9 @@ class SellerEstimate:
 
     def compute_total(self, method_index: int) -> OrderTotal:
         """Return the total with the given shipping method."""
-        lines = [(line.quoted, line.quoted["quantity"]) for line in self.lines if line.quoted is not None]
+        lines = [
+            (line.quoted, decode_decimal(line.quoted["quantity"])) for line in self.lines if line.quoted is not None
+        ]
         return compute_total(lines, self.shipping_methods[method_index] if self.shipping_methods else None)
 
     @property
@@ -119,15 +123,16 @@ def build_seller_cart(estimate: SellerEstimate, catalog: CatalogReader) -> Selle
 
 def _build_line(row: EstimateLine, currency: str) -> CartLineSchema:
     line, item, listing = row.quoted or {}, row.item, row.listing or {}
+    quantity = decode_decimal(line.get("quantity", 0))
     return CartLineSchema(
         sku=item.sku,
         title=listing.get("title", item.sku),
         unit=listing.get("unit", "") if "pack_milli" not in listing else "",
         requested_quantity=item.quantity,
-        quantity=line.get("quantity", 0),
+        quantity=quantity,
         unavailable_reason=row.unavailable_reason,
-        unit_price=build_optional_price(line["unit_price_minor"], currency) if line else None,
-        amount=build_optional_price(line["unit_price_minor"] * line["quantity"], currency) if line else None,
+        unit_price=UnitPriceSchema.from_line(line, currency) if line else None,
+        amount=build_optional_price(compute_line_amount(line, quantity), currency) if line else None,
         tax_included=line.get("tax_included", True),
         discounts=tuple(line.get("discounts", ())),
         tier_quantity=line.get("tier_quantity"),

@@ -10,11 +10,13 @@ import zlib
 from base64 import urlsafe_b64decode, urlsafe_b64encode
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
+from decimal import Decimal
 from typing import Any
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.protocol.catalog import records
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
+from coopnode.protocol.decimals import QUANTITY_PLACES, Quantity, decode_decimal, encode_decimal
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_KEY_BYTES, MAX_NAME_BYTES
 
@@ -33,7 +35,7 @@ class CartItem:
 
     seller: bytes
     sku: str
-    quantity: int
+    quantity: Quantity
 
     @property
     def key(self) -> tuple[bytes, str]:
@@ -120,7 +122,7 @@ def encode_cart(cart: ShoppingCart) -> str:
     """Encode a cart as base64url. Raises InvalidInputError if it does not fit in a cookie."""
     items_by_seller: dict[str, list[list[object]]] = {}
     for item in cart.items:
-        items_by_seller.setdefault(item.seller.hex(), []).append([item.sku, item.quantity])
+        items_by_seller.setdefault(item.seller.hex(), []).append([item.sku, encode_decimal(item.quantity)])
     shipping_methods = {
         seller.hex(): method for seller, method in cart.shipping_methods.items() if seller.hex() in items_by_seller
     }
@@ -146,7 +148,7 @@ def decode_cart(text: str) -> ShoppingCart:
             zlib.decompressobj().decompress(data, _MAX_DECOMPRESSED_BYTES)
         )
         items = [
-            CartItem(bytes.fromhex(seller), sku, quantity)
+            CartItem(bytes.fromhex(seller), sku, Decimal(quantity) if type(quantity) is str else quantity)
             for seller, rows in items_by_seller.items()
             for sku, quantity in rows
         ]
@@ -159,7 +161,7 @@ def decode_cart(text: str) -> ShoppingCart:
         return ShoppingCart(
             (), methods, str(country)[:2], str(near)[:_MAX_LOCATION_CHARS], consolidate is True, referrals
         ).with_items(items)
-    except (ValueError, TypeError, AttributeError, zlib.error, RecursionError, InvalidInputError):
+    except (ValueError, ArithmeticError, TypeError, AttributeError, zlib.error, RecursionError, InvalidInputError):
         return ShoppingCart()
 
 
@@ -177,9 +179,17 @@ def _validate_item(item: CartItem) -> CartItem:
         raise InvalidInputError("Product not found.") from None
     if len(item.seller) != MEMBER_ID_BYTES:
         raise InvalidInputError("Product not found.")
-    if type(item.quantity) is not int or not 0 < item.quantity <= MAX_ITEM_QUANTITY:
-        raise InvalidInputError("The quantity must be between 1 and {limit}.", limit=MAX_ITEM_QUANTITY)
-    return item
+    return replace(item, quantity=validate_item_quantity(item.quantity))
+
+
+def validate_item_quantity(quantity: Quantity) -> Quantity:
+    """Return a quantity to be ordered, without trailing zeros. Raises InvalidInputError if it is out of range."""
+    is_number = type(quantity) is int or (type(quantity) is Decimal and quantity.is_finite())
+    if not is_number or not 0 < quantity <= MAX_ITEM_QUANTITY or round(quantity, QUANTITY_PLACES) != quantity:
+        raise InvalidInputError(
+            "The quantity must be above 0 and at most {limit}, with at most three decimals.", limit=MAX_ITEM_QUANTITY
+        )
+    return decode_decimal(quantity)
 
 
 def _cart_full_error() -> InvalidInputError:

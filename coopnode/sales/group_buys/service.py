@@ -19,6 +19,7 @@ from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.allocation import allocate_by_weight
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY
+from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.limits import MAX_GROUP_BUY_SHARES
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders import events
@@ -266,18 +267,14 @@ def _review_quote(mailbox: MessageBox, key: str, group_buy: GroupBuy, thread_id:
 
 def _quote_shares(mailbox: MessageBox, key: str, group_buy: GroupBuy, purchase: OrderState) -> None:
     """Send each group buy participant a quote for their part of the purchased goods and of the shipping cost."""
-    billable = [(line.quoted, purchase.get_billable_quantity(line)) for line in purchase.lines]
-    total_pieces = sum(quantity for _, quantity in billable) * group_buy.pieces_per_unit
+    total = purchase.total
+    total_pieces = int(sum(line.quantity for line in total.lines if not line.is_deposit) * group_buy.pieces_per_unit)
     shares = _load_shares(mailbox, key, group_buy)
     allocated = allocate_pieces(total_pieces, [group_buy.organizer_pieces, *(enrolled.pieces for enrolled in shares)])
-    fee_minor = (
-        purchase.shipping_method["fee_minor"]
-        if purchase.shipping_method is not None and purchase.has_shipping_fee
-        else 0
-    )
+    goods_minor = compute_total((line.quoted, line.quantity) for line in total.lines).total_minor
     goods, fees = (
-        allocate_by_weight(compute_total(billable).total_minor, allocated),
-        allocate_by_weight(fee_minor, allocated),
+        allocate_by_weight(goods_minor, allocated),
+        allocate_by_weight(total.total_minor - goods_minor, allocated),
     )
     queries.publish_group_buy(
         mailbox,
@@ -307,12 +304,14 @@ def _build_share_quote(
     """Build the quote for one group buy participant. Prices include tax at the supplier's rate."""
     assert purchase.quote is not None, "a purchase always has a quote"
     quoted = purchase.lines[0].quoted
-    line = {"sku": key, "title": group_buy.title, **({"tax_bp": quoted["tax_bp"]} if "tax_bp" in quoted else {})}
+    line = {
+        "sku": key,
+        "title": group_buy.title,
+        **{name: quoted[name] for name in ("exemption_reason", "tax_bp", "tax_category") if name in quoted},
+    }
     method = {"name": PICKUP_METHOD_NAME, "kind": ShippingKind.PICKUP.value, "fee_minor": fee_minor}
     if group_buy.pickup_location:
         method["location"] = group_buy.pickup_location
-    if purchase.shipping_method is not None and "tax_bp" in purchase.shipping_method:
-        method["tax_bp"] = purchase.shipping_method["tax_bp"]
     roster = mailbox.context.require_membership().roster
     return {
         "event": OrderEventKind.QUOTE.value,
@@ -349,7 +348,8 @@ def _load_shares(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> list[_Sh
 def _get_rejection_message(mailbox: MessageBox, order: OrderState, group_buy: GroupBuy | None) -> Message | None:
     """Return why a request to join the group buy cannot be accepted, or None."""
     request = queries.get_initial_request(order)
-    if order.buyer[-1] or len(request["items"]) != 1 or request["items"][0][0] != request[GROUP_BUY]:
+    (sku, pieces), *others = request["items"]
+    if order.buyer[-1] or others or sku != request[GROUP_BUY] or not isinstance(pieces, int):
         return INVALID_SHARE_MESSAGE
     if (
         group_buy is None
@@ -373,7 +373,7 @@ def _get_rejection_message(mailbox: MessageBox, order: OrderState, group_buy: Gr
 
 def get_share_pieces(order: OrderState) -> int:
     """Return how many pieces a participant's order requests from a group buy."""
-    return int(queries.get_initial_request(order)["items"][0][1])
+    return int(decode_decimal(queries.get_initial_request(order)["items"][0][1]))
 
 
 def _is_due_to_close(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> bool:

@@ -82,7 +82,7 @@ def render_payment_qr(document: OrderDocument) -> str:
 
     Returns "" if nothing is due, the transfer is not SEPA, or the account is invalid (it may come from another node).
     """
-    account, amount_minor = document.account, document.totals.payable_minor
+    account, amount_minor = document.account, document.payable_minor
     if document.kind is not DocumentKind.INVOICE or account is None or not is_sepa(account.iban, document.currency):
         return ""
     if not 0 < amount_minor <= _MAX_EPC_AMOUNT_MINOR:

@@ -10,20 +10,12 @@ from dataclasses import replace
 from typing import Any
 
 from coopnode.common.errors import NotFoundError, truncate_input
+from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import EventBody, OrderEvent, OrderInvoice, OrderLine, OrderShipment, OrderState
 from coopnode.protocol.orders.totals import OrderTotal, compute_total
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.sales.invoices import tax_ids
-from coopnode.sales.invoices.amounts import (
-    DocumentTotals,
-    QuotedCost,
-    ShippingCharge,
-    compute_line_amounts,
-    compute_net_amounts,
-    get_tax_category,
-    group_by_tax_category,
-)
 from coopnode.sales.invoices.models import BankAccount, DocumentKind, DocumentLine, DocumentParty, OrderDocument
 
 PIECE_UNIT_CODE = "C62"
@@ -97,10 +89,9 @@ def _build_order_document(order: OrderState, base: OrderDocument) -> OrderDocume
     entry = _find_last_event(order, event_kind)
     assert entry is not None, "every listed document has an event"
     quantities = {index: line.accepted if is_confirmation else line.ordered for index, line in enumerate(order.lines)}
-    nonzero = {index: quantity for index, quantity in quantities.items() if quantity}
-    shipping = order.shipping_method if nonzero else None
-    total = compute_total(((order.lines[index].quoted, quantity) for index, quantity in nonzero.items()), shipping)
-    document = _add_priced_lines(order, base, quantities if is_confirmation else nonzero, shipping, total)
+    shipping = order.shipping_method if any(quantities.values()) else None
+    total = compute_total(((order.lines[index].quoted, quantity) for index, quantity in quantities.items()), shipping)
+    document = _add_priced_lines(order, base, quantities, total)
     return replace(
         document,
         issued_ms=entry.message.sent_at_ms,
@@ -144,9 +135,7 @@ def _build_invoice(order: OrderState, invoice: OrderInvoice, base: OrderDocument
         exemption_code=issuer.get("exemption_code", ""),
     )
     base = replace(base, exemption_category=base.exemption_category or _infer_exemption_category(order, base))
-    document = _add_priced_lines(
-        order, base, dict(invoice.lines), order.shipping_method if invoice.includes_shipping else None, invoice.total
-    )
+    document = _add_priced_lines(order, base, dict(invoice.lines), invoice.total)
     original = next((candidate for candidate in order.invoices if candidate.number == invoice.credited_invoice), None)
     return replace(
         document,
@@ -154,7 +143,7 @@ def _build_invoice(order: OrderState, invoice: OrderInvoice, base: OrderDocument
         text=body.get("text", ""),
         due_ms=body.get("due_ms", 0),
         shipped_ms=_get_last_shipped_ms(order, invoice),
-        totals=replace(document.totals, prepaid_minor=invoice.prepaid_minor),
+        prepaid_minor=invoice.prepaid_minor,
         account=None
         if account is None
         else BankAccount(
@@ -171,7 +160,7 @@ def _infer_exemption_category(order: OrderState, base: OrderDocument) -> str:
     It is "out of scope" if the seller has no tax ID and charges no tax, "exempt" if a reason is given, and otherwise
     "".
     """
-    rates = {*(line.quoted.get("tax_bp") for line in order.lines), (order.shipping_method or {}).get("tax_bp")}
+    rates = {line.quoted.get("tax_bp") for line in order.lines}
     is_registered = bool(base.seller.vat_id or base.seller.tax_number)
     if not is_registered and (rates == {None} or (base.exemption_reason and rates <= {None, 0})):
         return tax_ids.OUT_OF_SCOPE
@@ -182,30 +171,18 @@ def _infer_exemption_category(order: OrderState, base: OrderDocument) -> str:
 
 
 def _add_priced_lines(
-    order: OrderState, base: OrderDocument, quantities: Mapping[int, int], shipping: EventBody | None, total: OrderTotal
+    order: OrderState, base: OrderDocument, quantities: Mapping[int, Quantity], total: OrderTotal
 ) -> OrderDocument:
     """Add lines and totals to a document. A line with quantity 0 was not accepted and has no amounts."""
-    costs = [
-        _build_cost(order.lines[index].quoted, quantity, base.exemption_category)
-        for index, quantity in quantities.items()
-        if quantity
-    ]
-    fee_minor = 0 if shipping is None else shipping["fee_minor"]
-    if shipping is not None and fee_minor:
-        costs.append(
-            QuotedCost(fee_minor, get_tax_category(shipping.get("tax_bp"), base.exemption_category), includes_tax=True)
+    lines = (
+        replace(
+            _build_line(index, order.lines[index], quantity),
+            amounts=priced if quantity else None,
+            discount_reasons=tuple(_list_discount_reasons(priced.quoted)),
         )
-    nets, taxes, rounding_minor = compute_net_amounts(costs, group_by_tax_category(total, base.exemption_category))
-    fee = ShippingCharge(base.shipping_method, costs[-1], nets[-1]) if fee_minor else None
-    goods_minor = sum(nets) - (0 if fee is None else fee.net_minor)
-    amounts = iter(zip(costs, nets, strict=True))
-    lines = []
-    for index, quantity in quantities.items():
-        line = order.lines[index]
-        line_amounts = compute_line_amounts(*next(amounts), _list_discount_reasons(line.quoted)) if quantity else None
-        lines.append(replace(_build_line(index, line, quantity), amounts=line_amounts))
-    totals = DocumentTotals(taxes, goods_minor, 0 if fee is None else fee.net_minor, rounding_minor)
-    return replace(base, lines=tuple(lines), totals=totals, shipping_charge=fee)
+        for (index, quantity), priced in zip(quantities.items(), total.lines, strict=True)
+    )
+    return replace(base, lines=tuple(lines), totals=total)
 
 
 def _list_discount_reasons(quoted: EventBody) -> list[str]:
@@ -213,19 +190,7 @@ def _list_discount_reasons(quoted: EventBody) -> list[str]:
     return [*tier, *quoted.get("discounts", ())]
 
 
-def _build_cost(quoted: EventBody, quantity: int, exemption_category: str) -> QuotedCost:
-    unit_price_minor = quoted["unit_price_minor"]
-    list_price_minor = quoted.get("list_price_minor", 0)
-    return QuotedCost(
-        unit_price_minor * quantity,
-        get_tax_category(quoted.get("tax_bp"), exemption_category),
-        quoted.get("tax_included", True),
-        list_price_minor * quantity if list_price_minor > unit_price_minor else 0,
-        quantity,
-    )
-
-
-def _build_line(index: int, line: OrderLine, quantity: int, outstanding: int = 0) -> DocumentLine:
+def _build_line(index: int, line: OrderLine, quantity: Quantity, outstanding: Quantity = 0) -> DocumentLine:
     quoted = line.quoted
     # Use the unit of measure only if one unit of sale is exactly one of it; otherwise count pieces.
     unit = (

@@ -5,7 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from enum import StrEnum
 
-from coopnode.sales.invoices.amounts import DocumentTotals, LineAmounts, ShippingCharge
+from coopnode.protocol.decimals import Quantity
+from coopnode.protocol.orders.totals import OrderTotal, PricedLine
 
 
 class DocumentKind(StrEnum):
@@ -60,17 +61,18 @@ class DocumentLine:
     """1-based line number in the quote, shared by all of the order's documents."""
     sku: str
     title: str
-    quantity: int
+    quantity: Quantity
     """The accepted quantity on a confirmation; the shipped quantity on a packing slip."""
-    ordered: int
+    ordered: Quantity
     """The quantity in the whole order."""
-    outstanding: int = 0
+    outstanding: Quantity = 0
     """The quantity still to be shipped. Packing slips only."""
     gtin: str = ""
     unit: str = "C62"
     """Unit of measure (UN/ECE Recommendation 20)."""
-    amounts: LineAmounts | None = None
+    amounts: PricedLine | None = None
     """None on a packing slip, which may accompany a gift."""
+    discount_reasons: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,8 +93,9 @@ class OrderDocument:
     buyer: DocumentParty
     currency: str
     lines: tuple[DocumentLine, ...]
-    totals: DocumentTotals = field(default_factory=DocumentTotals)
-    shipping_charge: ShippingCharge | None = None
+    totals: OrderTotal = field(default_factory=OrderTotal)
+    prepaid_minor: int = 0
+    """Paid before the document was issued."""
     shipping_method: str = ""
     """Name of the shipping method."""
     text: str = ""
@@ -116,6 +119,11 @@ class OrderDocument:
     tracking_number: str = ""
     is_rejected: bool = False
     """Whether a confirmation rejects the order."""
+
+    @property
+    def payable_minor(self) -> int:
+        """The amount due."""
+        return self.totals.total_minor - self.prepaid_minor
 
     @property
     def buyer_reference(self) -> str:

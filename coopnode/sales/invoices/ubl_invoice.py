@@ -37,10 +37,10 @@ def render_invoice(document: OrderDocument) -> str:
         )
         + aggregate_element("Delivery", _render_delivery(document))
         + _render_payment(document, is_credit)
-        + ubl_parts.render_shipping_charge(document.shipping_charge, document.currency)
+        + ubl_parts.render_shipping_charges(document)
         + _render_tax_total(document)
         + ubl_parts.render_totals("LegalMonetaryTotal", document)
-        + "".join("\n" + _render_line(line, document.currency, is_credit) for line in document.lines)
+        + "".join("\n" + _render_line(line, document, is_credit) for line in document.lines)
         + "\n"
         + close_document(name)
     )
@@ -130,16 +130,17 @@ def _render_tax_total(document: OrderDocument) -> str:
                 + aggregate_element(
                     "TaxCategory",
                     ubl_parts.render_tax_category(
-                        subtotal.tax, ubl_parts.render_exemption_reason(subtotal.tax, document)
+                        subtotal.tax, document, ubl_parts.render_exemption_reason(subtotal.tax, document)
                     ),
                 ),
             )
-            for subtotal in document.totals.taxes
+            for subtotal in document.totals.subtotals
         ),
     )
 
 
-def _render_line(line: DocumentLine, currency: str, is_credit: bool) -> str:
+def _render_line(line: DocumentLine, document: OrderDocument, is_credit: bool) -> str:
+    currency = document.currency
     assert line.amounts is not None, "invoice lines always have amounts"
     name, quantity = ("CreditNoteLine", "CreditedQuantity") if is_credit else ("InvoiceLine", "InvoicedQuantity")
     return aggregate_element(
@@ -148,7 +149,7 @@ def _render_line(line: DocumentLine, currency: str, is_credit: bool) -> str:
         + basic_element(quantity, str(line.quantity), unitCode=line.unit)
         + amount_element("LineExtensionAmount", line.amounts.net_minor, currency)
         + aggregate_element("OrderLineReference", basic_element("LineID", str(line.number)))
-        + ubl_parts.render_allowance(line.amounts, currency)
-        + ubl_parts.render_item(line, line.amounts.cost.tax)
+        + ubl_parts.render_allowance(line, currency)
+        + ubl_parts.render_item(line, document)
         + ubl_parts.render_price(line.amounts, currency),
     )

@@ -34,10 +34,10 @@ def render_order(document: OrderDocument) -> str:
         + aggregate_element(
             "SellerSupplierParty", ubl_parts.render_party(document.seller, "name", "address", "contact")
         )
-        + ubl_parts.render_shipping_charge(document.shipping_charge, currency)
+        + ubl_parts.render_shipping_charges(document)
         + aggregate_element("TaxTotal", amount_element("TaxAmount", document.totals.tax_minor, currency))
         + ubl_parts.render_totals("AnticipatedMonetaryTotal", document)
-        + "".join("\n" + aggregate_element("OrderLine", _render_order_line(line, currency)) for line in document.lines)
+        + "".join("\n" + aggregate_element("OrderLine", _render_order_line(line, document)) for line in document.lines)
         + "\n"
         + close_document("Order")
     )
@@ -96,16 +96,17 @@ def _render_header(document: OrderDocument, transaction: str, profile: str, numb
     )
 
 
-def _render_order_line(line: DocumentLine, currency: str) -> str:
+def _render_order_line(line: DocumentLine, document: OrderDocument) -> str:
+    currency = document.currency
     assert line.amounts is not None, "order lines always have amounts"
     return aggregate_element(
         "LineItem",
         basic_element("ID", str(line.number))
         + basic_element("Quantity", str(line.quantity), unitCode=line.unit)
         + amount_element("LineExtensionAmount", line.amounts.net_minor, currency)
-        + ubl_parts.render_allowance(line.amounts, currency)
+        + ubl_parts.render_allowance(line, currency)
         + ubl_parts.render_price(line.amounts, currency)
-        + ubl_parts.render_item(line, line.amounts.cost.tax),
+        + ubl_parts.render_item(line, document),
     )
 
 

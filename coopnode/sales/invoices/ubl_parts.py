@@ -8,9 +8,10 @@ from __future__ import annotations
 
 from datetime import UTC, datetime
 
+from coopnode.common.money import format_tax_rate
 from coopnode.common.ubl import aggregate_element, amount_element, basic_element
+from coopnode.protocol.orders.totals import PricedLine, TaxCategory, TaxRate
 from coopnode.sales.invoices import tax_ids
-from coopnode.sales.invoices.amounts import LineAmounts, ShippingCharge, TaxCategory
 from coopnode.sales.invoices.models import DocumentLine, DocumentParty, OrderDocument
 
 VAT, FISCAL = "VAT", "FC"
@@ -42,28 +43,47 @@ def render_party(party: DocumentParty, *sections: str) -> str:
     )
 
 
-def render_item(line: DocumentLine, tax: TaxCategory | None = None) -> str:
-    """Render a line's product as UBL XML, with its tax category if *tax* is given."""
+def render_item(line: DocumentLine, document: OrderDocument | None = None) -> str:
+    """Render a line's product as UBL XML, with its tax category if *document* is given."""
     return aggregate_element(
         "Item",
         basic_element("Name", line.title)
         + aggregate_element("SellersItemIdentification", basic_element("ID", line.sku))
         + aggregate_element("StandardItemIdentification", basic_element("ID", line.gtin, schemeID="0160"))
-        + ("" if tax is None else aggregate_element("ClassifiedTaxCategory", render_tax_category(tax))),
+        + (
+            ""
+            if document is None or line.amounts is None
+            else aggregate_element("ClassifiedTaxCategory", render_tax_category(line.amounts.tax, document))
+        ),
     )
 
 
-def render_tax_category(tax: TaxCategory, exemption: str = "") -> str:
+def _get_category_code(tax: TaxRate, document: OrderDocument) -> str:
+    if tax.category in (TaxCategory.UNKNOWN, TaxCategory.ZERO_RATED):
+        return document.exemption_category or tax.category.value or tax_ids.EXEMPT
+    return tax.category.value
+
+
+def render_tax_category(tax: TaxRate, document: OrderDocument, exemption: str = "") -> str:
     """Render the contents of a tax category. *exemption* comes from `render_exemption_reason`."""
-    rate = "" if tax.code == tax_ids.OUT_OF_SCOPE else basic_element("Percent", format_percent(tax.rate_bp))  # BR-O-05
-    return basic_element("ID", tax.code) + rate + exemption + aggregate_element("TaxScheme", basic_element("ID", VAT))
+    rate = (
+        ""
+        if _get_category_code(tax, document) == tax_ids.OUT_OF_SCOPE
+        else basic_element("Percent", format_tax_rate(tax.rate_bp))
+    )  # BR-O-05
+    return (
+        basic_element("ID", _get_category_code(tax, document))
+        + rate
+        + exemption
+        + aggregate_element("TaxScheme", basic_element("ID", VAT))
+    )
 
 
-def render_exemption_reason(tax: TaxCategory, document: OrderDocument) -> str:
+def render_exemption_reason(tax: TaxRate, document: OrderDocument) -> str:
     """Render the tax exemption reason, if any (BR-E-10, BR-O-10, BR-AE-10, BR-IC-10)."""
-    if tax.code in (tax_ids.STANDARD, tax_ids.ZERO_RATED):
+    if _get_category_code(tax, document) in (tax_ids.STANDARD, tax_ids.ZERO_RATED):
         return ""
-    standard_reason = tax_ids.EXEMPTION_REASONS.get(tax.code)
+    standard_reason = tax_ids.EXEMPTION_REASONS.get(_get_category_code(tax, document))
     code = document.exemption_code if standard_reason is None else standard_reason.code
     text = NO_TAX_STATED if standard_reason is None else standard_reason.text
     return basic_element("TaxExemptionReasonCode", code) + basic_element(
@@ -71,35 +91,41 @@ def render_exemption_reason(tax: TaxCategory, document: OrderDocument) -> str:
     )
 
 
-def render_allowance(amounts: LineAmounts, currency: str) -> str:
+def render_allowance(line: DocumentLine, currency: str) -> str:
     """Render a line discount with its reason."""
-    if not amounts.discount_minor:
+    if line.amounts is None or not line.amounts.discount_minor:
         return ""
     return aggregate_element(
         "AllowanceCharge",
         basic_element("ChargeIndicator", "false")
         + basic_element("AllowanceChargeReasonCode", DISCOUNT_CODE)
-        + basic_element("AllowanceChargeReason", ", ".join(amounts.discount_reasons))
-        + amount_element("Amount", amounts.discount_minor, currency),
+        + basic_element("AllowanceChargeReason", ", ".join(line.discount_reasons))
+        + amount_element("Amount", line.amounts.discount_minor, currency),
     )
 
 
-def render_shipping_charge(charge: ShippingCharge | None, currency: str) -> str:
-    if charge is None:
-        return ""
-    return aggregate_element(
-        "AllowanceCharge",
-        basic_element("ChargeIndicator", "true")
-        + basic_element("AllowanceChargeReasonCode", DELIVERY_CODE)
-        + basic_element("AllowanceChargeReason", charge.name)
-        + amount_element("Amount", charge.net_minor, currency)
-        + aggregate_element("TaxCategory", render_tax_category(charge.cost.tax)),
+def render_shipping_charges(document: OrderDocument) -> str:
+    """Render the shipping fee as one charge for each tax rate."""
+    return "".join(
+        aggregate_element(
+            "AllowanceCharge",
+            basic_element("ChargeIndicator", "true")
+            + basic_element("AllowanceChargeReasonCode", DELIVERY_CODE)
+            + basic_element("AllowanceChargeReason", share.reason)
+            + amount_element("Amount", share.net_minor, document.currency)
+            + aggregate_element("TaxCategory", render_tax_category(share.tax, document)),
+        )
+        for share in document.totals.shipping
     )
 
 
-def render_price(amounts: LineAmounts, currency: str) -> str:
+def render_price(amounts: PricedLine, currency: str) -> str:
     """Render the net unit price."""
-    return aggregate_element("Price", amount_element("PriceAmount", amounts.price_minor, currency))
+    return aggregate_element(
+        "Price",
+        amount_element("PriceAmount", amounts.net_price_minor, currency)
+        + (basic_element("BaseQuantity", str(amounts.base_quantity)) if amounts.base_quantity > 1 else ""),
+    )
 
 
 def render_totals(name: str, document: OrderDocument) -> str:
@@ -107,13 +133,13 @@ def render_totals(name: str, document: OrderDocument) -> str:
     totals, currency = document.totals, document.currency
     return aggregate_element(
         name,
-        amount_element("LineExtensionAmount", totals.goods_minor, currency)
+        amount_element("LineExtensionAmount", totals.lines_net_minor, currency)
         + amount_element("TaxExclusiveAmount", totals.net_minor, currency)
         + amount_element("TaxInclusiveAmount", totals.gross_minor, currency)
-        + (amount_element("ChargeTotalAmount", totals.shipping_minor, currency) if document.shipping_charge else "")
-        + (amount_element("PrepaidAmount", totals.prepaid_minor, currency) if totals.prepaid_minor else "")
+        + (amount_element("ChargeTotalAmount", totals.shipping_net_minor, currency) if totals.shipping else "")
+        + (amount_element("PrepaidAmount", document.prepaid_minor, currency) if document.prepaid_minor else "")
         + (amount_element("PayableRoundingAmount", totals.rounding_minor, currency) if totals.rounding_minor else "")
-        + amount_element("PayableAmount", totals.payable_minor, currency),
+        + amount_element("PayableAmount", document.payable_minor, currency),
     )
 
 
@@ -125,12 +151,6 @@ def render_date(name: str, time_ms: int) -> str:
 def render_time(name: str, time_ms: int) -> str:
     """Render a UTC time element."""
     return basic_element(name, f"{_to_datetime(time_ms):%H:%M:%SZ}") if 0 < time_ms < _MAX_DATE_MS else ""
-
-
-def format_percent(rate_bp: int) -> str:
-    """Format a rate without trailing zeros: "7", "7.5"."""
-    whole, fraction = divmod(rate_bp, 100)
-    return f"{whole}.{fraction:02}".rstrip("0").rstrip(".")
 
 
 def _to_datetime(time_ms: int) -> datetime:

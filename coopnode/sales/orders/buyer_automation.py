@@ -15,6 +15,7 @@ import msgspec
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.decimals import Quantity, encode_decimal
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_PRICE_MINOR
 from coopnode.protocol.messaging import messages
@@ -51,7 +52,7 @@ class PriceLimit:
 def request_quote(
     mailbox: MessageBox,
     seller: bytes,
-    items: Sequence[tuple[str, int]],
+    items: Sequence[tuple[str, Quantity]],
     request_fields: Mapping[str, Any],
     private: Mapping[str, Any],
     checkout_id: bytes,
@@ -80,7 +81,11 @@ def request_quote(
         customers.check_destination(terms, address, price_limit.shipping_method)
     if address is not None and address.country:  # shipping rates and tax depend on where the goods really go
         request_fields = {**request_fields, "country": address.country}
-    body = {"event": OrderEventKind.REQUEST_QUOTE.value, "items": [list(item) for item in items], **request_fields}
+    body = {
+        "event": OrderEventKind.REQUEST_QUOTE.value,
+        "items": [[sku, encode_decimal(quantity)] for sku, quantity in items],
+        **request_fields,
+    }
     if seat == GUEST_SEAT:
         body["guest"] = True
     if (

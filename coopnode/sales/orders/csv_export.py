@@ -1,4 +1,4 @@
-"""Export orders as CSV, with one row for each order line and one for shipping."""
+"""Export orders as CSV, with one row for each order line and one for shipping at each tax rate."""
 
 from __future__ import annotations
 
@@ -6,14 +6,17 @@ import csv
 import io
 from collections.abc import Iterator
 from datetime import UTC, datetime
+from fractions import Fraction
 
 from coopnode.catalog.queries import CatalogReader
-from coopnode.common.money import format_amount, format_milli
+from coopnode.common.money import format_amount, format_tax_rate
 from coopnode.common.text import escape_csv_formula
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import query
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.decimals import PRICE_PLACES, round_to_places
 from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.totals import TaxCategory, TaxRate, is_tax_included
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.sales.orders.operations import MAX_ORDER_ROWS, build_order_filter, load_order
 from coopnode.sales.orders.rpc_schemas import (
@@ -63,31 +66,33 @@ def _iter_csv_rows(order_row: OrderRow, order: OrderState, catalog: CatalogReade
         escape_csv_formula(member),
     )
 
-    for line in order.lines:
-        quoted, quantity = line.quoted, 0 if order.status in _UNSOLD_STATUSES else order.get_billable_quantity(line)
-        tax = format_milli(quoted["tax_bp"] * 10) if "tax_bp" in quoted else ""
-        included = "" if not tax else "yes" if quoted.get("tax_included", True) else "no"
-        price = (
-            format_amount(quoted["unit_price_minor"], order.currency),
-            format_amount(quoted["unit_price_minor"] * quantity, order.currency),
-            order.currency,
-        )
-        fulfillment = str(line.fulfilled), str(line.received), str(line.returned)
+    is_sold, total = order.status not in _UNSOLD_STATUSES, order.total
+    for line, priced in zip(order.lines, total.lines, strict=True):
+        unit_price_minor = round_to_places(Fraction(priced.unit_price_minor) / priced.base_quantity, PRICE_PLACES)
         yield (
             *order_cells,
-            escape_csv_formula(quoted["sku"]),
-            escape_csv_formula(quoted["title"]),
-            str(quantity),
-            *price,
-            tax,
-            included,
-            *fulfillment,
+            escape_csv_formula(line.quoted["sku"]),
+            escape_csv_formula(line.quoted["title"]),
+            str(priced.quantity if is_sold else 0),
+            format_amount(unit_price_minor, order.currency),
+            format_amount(priced.amount_minor if is_sold else 0, order.currency),
+            order.currency,
+            *_format_tax(priced.tax, priced.tax_included),
+            *(str(line.fulfilled), str(line.received), str(line.returned)),
         )
-    if order.shipping_method is not None and order.has_shipping_fee and order.status not in _UNSOLD_STATUSES:
-        fee = format_amount(order.shipping_method["fee_minor"], order.currency)
-        tax = format_milli(order.shipping_method["tax_bp"] * 10) if "tax_bp" in order.shipping_method else ""
-        name = escape_csv_formula(order.shipping_method["name"])
-        yield *order_cells, SHIPPING_SKU, name, "1", fee, fee, order.currency, tax, "yes" if tax else "", "", "", ""
+    method = order.shipping_method
+    if method is not None and order.has_shipping_fee and is_sold:
+        parts = [(share.amount_minor, share.tax) for share in total.shipping] or [(0, TaxRate(TaxCategory.UNKNOWN))]
+        for fee_minor, tax in parts:
+            fee, name = format_amount(fee_minor, order.currency), escape_csv_formula(method["name"])
+            tax_cells = _format_tax(tax, is_tax_included(method))
+            yield *order_cells, SHIPPING_SKU, name, "1", fee, fee, order.currency, *tax_cells, "", "", ""
+
+
+def _format_tax(tax: TaxRate, tax_included: bool) -> tuple[str, str]:
+    if tax.category is TaxCategory.UNKNOWN:
+        return "", ""
+    return format_tax_rate(tax.rate_bp), "yes" if tax_included else "no"
 
 
 OPERATIONS = (query(ExportOrders, export_orders),)

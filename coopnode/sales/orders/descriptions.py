@@ -10,7 +10,8 @@ from typing import Any
 
 from coopnode.common import i18n
 from coopnode.common.i18n import Message
-from coopnode.common.money import format_money
+from coopnode.common.money import format_money, format_number
+from coopnode.protocol.decimals import Quantity, decode_decimal
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus
 from coopnode.protocol.orders.models import OrderEvent, OrderState, compute_quote_total
@@ -249,9 +250,9 @@ def format_notification(kind: str, side: str, *, number: str, name: str) -> str:
     return labels[OrderEventKind(kind)]
 
 
-def format_line_quantities(order: OrderState, rows: Iterable[tuple[int, int]]) -> str:
+def format_line_quantities(order: OrderState, rows: Iterable[tuple[int, Quantity]]) -> str:
     """Format quantities as "2 × Flour, 1 × Salt", abbreviating long lists."""
-    items = [f"{i18n.format_integer(quantity)} × {order.lines[number].quoted['title']}" for number, quantity in rows]
+    items = [f"{format_number(quantity)} × {order.lines[number].quoted['title']}" for number, quantity in rows]
     if len(items) > _MAX_TITLES + 1:
         hidden_count = len(items) - _MAX_TITLES
         items[_MAX_TITLES:] = [ngettext("{number} more", "{number} more", hidden_count)]
@@ -270,8 +271,12 @@ def _describe_shipment(order: OrderState, body: Mapping[str, Any]) -> str:
 
 def _format_partial_suffix(order: OrderState, body: Mapping[str, Any]) -> str:
     """Return a suffix listing the affected items, or "" if the event covers the whole order."""
-    rows = [(number, quantity) for number, quantity in body.get("lines", ()) if number < len(order.lines)]
-    is_all = sorted(rows) == [(number, line.quoted["quantity"]) for number, line in enumerate(order.lines)]
+    rows = [
+        (number, decode_decimal(quantity)) for number, quantity in body.get("lines", ()) if number < len(order.lines)
+    ]
+    is_all = sorted(rows) == [
+        (number, decode_decimal(line.quoted["quantity"])) for number, line in enumerate(order.lines)
+    ]
     return f": {format_line_quantities(order, rows)}" if rows and not is_all else ""
 
 

@@ -16,6 +16,7 @@ from coopnode.core.rpc import mutation, query
 from coopnode.p2p.messaging.addresses_and_relays import get_contact
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol import validation
+from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.orders import events, transitions
 from coopnode.protocol.orders.events import OrderEventKind
@@ -240,7 +241,9 @@ def send_order_event(
         seller_automation.require_synced(mailbox.context)
     _validate_event(order, side, kind, fields)
     if side is OrderSide.SELLER and kind is OrderEventKind.ACCEPT and order.status is OrderStatus.ORDERED:
-        seller_automation.check_can_accept(mailbox, thread_id, order, dict(fields.get("lines", ())))
+        seller_automation.check_can_accept(
+            mailbox, thread_id, order, {line: decode_decimal(quantity) for line, quantity in fields.get("lines", ())}
+        )
     try:
         if kind is OrderEventKind.PLACE_ORDER:
             message = buyer_automation.place_order(mailbox, thread_id, order, fields.get("shipping_method", 0), fields)

@@ -7,7 +7,6 @@ signed.
 from __future__ import annotations
 
 from coopnode.catalog.queries import CatalogReader
-from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.schemas import Json
 from coopnode.core.consensus import state_proofs
@@ -17,7 +16,6 @@ from coopnode.protocol.governance.state_proofs import MEMBER_PREFIX
 from coopnode.protocol.messaging import messages as messages_module
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders import order_proof
-from coopnode.protocol.orders.models import EventBody
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.orders import descriptions, views
 from coopnode.storage import Transaction
@@ -60,10 +58,10 @@ def verify_order_record(membership: CoopMembership, catalog: CatalogReader, data
         "lines": [
             {
                 "title": line.quoted["title"],
-                "quantity": order.get_billable_quantity(line),
-                "amount": _build_line_total(order.currency, line.quoted, order.get_billable_quantity(line)),
+                "quantity": line.quantity,
+                "amount": views.build_optional_price(line.amount_minor, order.currency),
             }
-            for line in order.lines
+            for line in order.total.lines
         ],
         "shipping_method": {
             "name": method["name"],
@@ -84,7 +82,3 @@ def verify_order_record(membership: CoopMembership, catalog: CatalogReader, data
             for event in order.history
         ],
     }
-
-
-def _build_line_total(currency: str, quoted: EventBody, quantity: int) -> PriceSchema | None:
-    return views.build_optional_price(quoted["unit_price_minor"] * quantity, currency)

@@ -6,6 +6,8 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import query
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.decimals import decode_decimal
+from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.orders.loading import reduce_thread
 from coopnode.sales.orders.operations import MAX_ORDER_ROWS
@@ -24,10 +26,10 @@ def get_pick_list(tx: Transaction, context: NodeContext, _: GetPickList) -> Pick
         order = reduce_thread(mailbox.load_thread(row.thread_id))
         buyer = row.customer or catalog.get_member_name(row.member_id)
         for line in () if order is None else order.lines:
-            if line.unfulfilled > 0:
+            if line.unfulfilled > 0 and not is_deposit(line.quoted):
                 sku = line.quoted["sku"]
                 item = items.setdefault(sku, PickListItem(sku, line.quoted["title"], 0, []))
-                item.quantity += line.unfulfilled
+                item.quantity = decode_decimal(item.quantity + line.unfulfilled)
                 item.orders.append(PickListOrder(row.thread_id.hex(), row.number, buyer, line.unfulfilled))
     return PickList(len(rows), sorted(items.values(), key=lambda item: (item.title.casefold(), item.sku)))
 

@@ -6,7 +6,6 @@ in `unavailable` with the reason.
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any
@@ -16,15 +15,18 @@ from coopnode.catalog.search.seller_ranking_factors import compute_distance_m
 from coopnode.catalog.shipping_terms import ShippingTerms
 from coopnode.protocol.catalog import discounts
 from coopnode.protocol.catalog.discounts import DiscountBuyer
+from coopnode.protocol.decimals import Quantity, encode_decimal
 from coopnode.protocol.limits import MAX_SHIPPING_METHODS
 from coopnode.protocol.orders.events import ShippingKind
+from coopnode.protocol.orders.models import sum_by_sku
+from coopnode.protocol.orders.totals import compute_line_amount, list_quoted_lines
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.invoices import tax_ids
 
 QuoteFields = dict[str, Any]
 PICKUP_METHOD_NAME = "pick-up"
 """The name of the pickup shipping method."""
-AvailabilityLookup = Callable[[str], int | None]
+AvailabilityLookup = Callable[[str], Quantity | None]
 """Maps a SKU to its available quantity, or None if stock is not tracked."""
 
 UNKNOWN_SKU, NO_PRICE, SOLD_OUT, LIMITED_STOCK, MINIMUM_QUANTITY, OTHER_CURRENCY = (
@@ -85,7 +87,7 @@ def compute_quote(
     lines: list[QuoteFields] = []
     unavailable: list[tuple[str, str]] = []
     currency = ""
-    for sku, quantity in _merge_items(request["items"]).items():
+    for sku, quantity in sum_by_sku(request["items"]).items():
         listing = terms.get_listing(sku)
         if listing is None:
             unavailable.append((sku, UNKNOWN_SKU))
@@ -100,7 +102,7 @@ def compute_quote(
                 unavailable.append((sku, MINIMUM_QUANTITY))
             if available is not None and available < quantity:
                 unavailable.append((sku, LIMITED_STOCK if available >= min_quantity else SOLD_OUT))
-                quantity = available
+                quantity = int(available)
             if quantity >= min_quantity:
                 currency = listing["currency"]
                 line = _build_line(sku, listing, quantity)
@@ -129,20 +131,17 @@ def _get_referral(request: Mapping[str, Any], buyer: DiscountBuyer | None) -> Qu
     return {name: referral[name] for name in ("member", "storefront")}
 
 
-def _merge_items(items: list[list[Any]]) -> dict[str, int]:
-    """Return quantities by SKU, merging duplicates."""
-    quantities: defaultdict[str, int] = defaultdict(int)
-    for sku, quantity in items:
-        quantities[sku] += quantity
-    return quantities
-
-
-def _build_line(sku: str, listing: Mapping[str, Any], quantity: int) -> QuoteFields:
+def _build_line(sku: str, listing: Mapping[str, Any], quantity: Quantity) -> QuoteFields:
     min_quantity, unit_price_minor = 1, listing["price_minor"]
     for tier_quantity, price_minor in listing.get("price_tiers", ()):
         if quantity >= tier_quantity:
             min_quantity, unit_price_minor = tier_quantity, price_minor
-    line = {"sku": sku, "title": listing["title"], "quantity": quantity, "unit_price_minor": unit_price_minor}
+    line = {
+        "sku": sku,
+        "title": listing["title"],
+        "quantity": encode_decimal(quantity),
+        "unit_price_minor": unit_price_minor,
+    }
     if unit_price_minor < listing["price_minor"]:
         line |= {"list_price_minor": listing["price_minor"], "tier_quantity": min_quantity}
     copied_fields = ("gtin", "pack_milli", "tax_bp", "tax_included", "unit", "weight_g")
@@ -170,10 +169,10 @@ def _list_shipping_methods(
     if not lines:
         return []
     profile = terms.get_profile()
-    goods_minor = sum(line["unit_price_minor"] * line["quantity"] for line in lines)
+    goods_minor = sum(compute_line_amount(*line) for line in list_quoted_lines(lines))
     distance = _get_distance_m(request.get("place"), profile.get("place"))
     methods = [
-        _build_shipping_method(shipping_terms, goods_minor, lines)
+        _build_shipping_method(shipping_terms, goods_minor)
         for shipping_terms in terms.list_shipping_methods()
         if shipping_terms.currency == currency
         and goods_minor >= shipping_terms.minimum_minor
@@ -185,7 +184,7 @@ def _list_shipping_methods(
     return [*methods[: MAX_SHIPPING_METHODS - 1], pickup | ({"location": location} if location else {})]
 
 
-def _build_shipping_method(shipping_terms: ShippingTerms, goods_minor: int, lines: list[QuoteFields]) -> QuoteFields:
+def _build_shipping_method(shipping_terms: ShippingTerms, goods_minor: int) -> QuoteFields:
     is_free = shipping_terms.free_from_minor is not None and goods_minor >= shipping_terms.free_from_minor
     method: QuoteFields = {
         "name": shipping_terms.name or "delivery",
@@ -194,17 +193,7 @@ def _build_shipping_method(shipping_terms: ShippingTerms, goods_minor: int, line
     }
     if shipping_terms.days is not None:
         method["days"] = list(shipping_terms.days)
-    tax_bp = _get_main_tax_rate(lines)
-    return method if tax_bp is None else method | {"tax_bp": tax_bp}
-
-
-def _get_main_tax_rate(lines: list[QuoteFields]) -> int | None:
-    """Return the tax rate with the largest subtotal in a quote, which also applies to shipping."""
-    by_rate: defaultdict[int, int] = defaultdict(int)
-    for line in lines:
-        if "tax_bp" in line:
-            by_rate[line["tax_bp"]] += line["unit_price_minor"] * line["quantity"]
-    return max(by_rate, key=lambda rate: (by_rate[rate], rate)) if by_rate else None
+    return method
 
 
 def _get_distance_m(buyer: Mapping[str, int] | None, seller: Mapping[str, int] | None) -> int | None:

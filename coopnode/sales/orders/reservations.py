@@ -8,13 +8,16 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
+from decimal import Decimal
 
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import STOCK
+from coopnode.protocol.decimals import Quantity, decode_decimal
 from coopnode.protocol.orders.models import EventBody, OrderState
+from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.storage import Transaction
@@ -33,7 +36,7 @@ DEFAULT_LOCATION = ""
 
 def get_available_quantity(
     tx: Transaction, context: NodeContext, terms: SellerTerms, sku: str, thread_id: bytes
-) -> int | None:
+) -> Quantity | None:
     """Return the stock of a SKU that is available to an order, or None if its stock is not tracked."""
     stock = terms.get_stock(sku)
     if "quantity_milli" not in stock:
@@ -43,7 +46,7 @@ def get_available_quantity(
         if terms.is_own
         else 0
     )
-    return int(max(0, stock["quantity_milli"] - reserved_milli) // 1_000)
+    return decode_decimal(Decimal(max(0, stock["quantity_milli"] - reserved_milli)) / 1_000)
 
 
 def reserve_for_quote(
@@ -165,7 +168,8 @@ def sync_order_stock(mailbox: MessageBox, thread_id: bytes, order: OrderState) -
             rows.append((STOCK, records.make_stock_key(sku), updated))
         # Queued for the source system. The event count in the key makes a replay idempotent.
         sale_key = f"order {thread_id.hex()} {len(order.history)} {sku}"
-        if tx.feed_sales.add(sale_key, sku, DEFAULT_LOCATION, -change // 1_000, now_ms):
+        whole_units = deducted.get(sku, 0) // 1_000 - sold.get(sku, 0) // 1_000  # shop systems count no fractions
+        if whole_units and tx.feed_sales.add(sale_key, sku, DEFAULT_LOCATION, whole_units, now_ms):
             mailbox.post_commit.has_sales_to_report = True
     if rows:
         mailbox.post_commit.merge(own_records.publish_records(tx, context, rows))
@@ -190,7 +194,8 @@ def _get_quoted_quantities(order: OrderState) -> Mapping[str, int]:
 def _sum_quantities_milli(lines: Iterable[EventBody]) -> Mapping[str, int]:
     quantities: defaultdict[str, int] = defaultdict(int)
     for line in lines:
-        quantities[line["sku"]] += line["quantity"] * 1_000
+        if not is_deposit(line):
+            quantities[line["sku"]] += int(decode_decimal(line["quantity"]) * 1_000)
     return quantities
 
 
@@ -198,7 +203,8 @@ def _get_sold_quantities(order: OrderState) -> Mapping[str, int]:
     """Return the sold quantity per SKU in thousandths, whether shipped or not."""
     quantities: defaultdict[str, int] = defaultdict(int)
     for line in order.lines:
-        quantities[line.quoted["sku"]] += (line.accepted - line.canceled - line.returned) * 1_000
+        if not is_deposit(line.quoted):
+            quantities[line.quoted["sku"]] += int((line.accepted - line.canceled - line.returned) * 1_000)
     return quantities
 
 

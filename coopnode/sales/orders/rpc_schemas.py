@@ -13,6 +13,7 @@ from msgspec import Struct, field
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import Message
 from coopnode.common.rpc import RpcRequest
+from coopnode.protocol.decimals import ExactNumber, Quantity
 from coopnode.sales.schemas import (
     OrderEventSchema,
     OrderLineSchema,
@@ -71,7 +72,7 @@ class RequestedItem(Struct):
 
     sku: str
     title: str
-    quantity: int
+    quantity: Quantity
 
 
 class OrderLineView(OrderLineSchema, frozen=True, kw_only=True):
@@ -79,22 +80,24 @@ class OrderLineView(OrderLineSchema, frozen=True, kw_only=True):
 
     discounts: list[str]
     tier_quantity: int | None
-    tax_bp: int | None
-    ordered: int
-    invoiced: int
-    uninvoiced: int
+    tax_bp: ExactNumber | None
+    ordered: Quantity
+    invoiced: Quantity
+    uninvoiced: Quantity
     """Negative if invoiced items were canceled or returned."""
-    unfulfilled: int
-    in_transit: int
-    returnable: int
+    unfulfilled: Quantity
+    in_transit: Quantity
+    returnable: Quantity
     """Fulfilled, and neither returned nor requested for return."""
-    unreturned: int
+    unreturned: Quantity
 
 
 class TaxRateTotal(Struct):
     """The net amount and the tax for one rate."""
 
-    tax_bp: int | None
+    category: str
+    """UNCL 5305; empty if the tax is unknown."""
+    tax_bp: ExactNumber
     net: PriceSchema
     tax: PriceSchema
 
@@ -263,7 +266,7 @@ class BuyItems(RpcRequest[OrderView], tag="order.buy"):
 
     member: str
     """A name or an ID prefix."""
-    items: list[tuple[str, int]]
+    items: list[tuple[str, Quantity]]
     """(SKU, quantity)"""
     data: dict[str, Any] = field(default_factory=dict)
     """Optional fields of the `request_quote` event, such as the destination country; see protocol/spec/orders.md."""
@@ -316,7 +319,7 @@ class PickListOrder(Struct):
     id: str
     number: str
     buyer: str
-    quantity: int
+    quantity: Quantity
 
 
 class PickListItem(Struct):
@@ -324,7 +327,7 @@ class PickListItem(Struct):
 
     sku: str
     title: str
-    quantity: int
+    quantity: Quantity
     orders: list[PickListOrder]
 
 

@@ -12,6 +12,7 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core.context import NodeContext
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog.discounts import DiscountBuyer
+from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import parameters
 from coopnode.protocol.messaging.messages import get_party_member_id
@@ -113,7 +114,9 @@ def _send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> Non
     _send_event(mailbox, thread_id, order, body)
 
 
-def check_can_accept(mailbox: MessageBox, thread_id: bytes, order: OrderState, quantities: Mapping[int, int]) -> None:
+def check_can_accept(
+    mailbox: MessageBox, thread_id: bytes, order: OrderState, quantities: Mapping[int, Quantity]
+) -> None:
     """Raise InvalidInputError if accepting the order would exceed the stock.
 
     *quantities* gives the quantity to accept for each order line; {} accepts everything.

@@ -11,9 +11,10 @@ from dataclasses import replace
 from typing import Any
 
 from coopnode.common.errors import InvalidInputError
+from coopnode.protocol.decimals import PRICE_PLACES, decode_decimal, encode_decimal, round_to_places
 from coopnode.protocol.orders.events import ShippingKind
 from coopnode.protocol.orders.group_buys import FOR_GROUP_BUY, GROUP_BUY
-from coopnode.protocol.orders.totals import BP_SCALE
+from coopnode.protocol.orders.totals import compute_total, get_tax_rate, is_tax_included, list_quoted_lines
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.invoices import settings as invoice_settings
 from coopnode.sales.invoices import tax_ids
@@ -65,35 +66,32 @@ def apply_tax_exemption(
 def _apply_domestic_reverse_charge(terms: SellerTerms, quote: QuoteDraft, tag: str) -> QuoteDraft:
     """Remove the tax from quote lines whose listing has *tag*, because a domestic business buyer owes that tax."""
     skus = {line["sku"] for line in quote.lines if tag in (terms.get_listing(line["sku"]) or {}).get("tags", ())}
-    other_lines = [line for line in quote.lines if line["sku"] not in skus]
-    if not skus or not all(
-        line.get("tax_bp") for line in other_lines
-    ):  # an invoice could not distinguish reverse-charge lines from zero-rated ones
-        return quote
-    return _remove_tax(quote, tax_ids.REVERSE_CHARGE, skus)
+    return _remove_tax(quote, tax_ids.REVERSE_CHARGE, skus) if skus else quote
 
 
 def _remove_tax(quote: QuoteDraft, category: str, skus: Collection[str] | None = None) -> QuoteDraft:
-    """Remove the tax from all lines of a quote, or only from *skus*. Shipping is untaxed only if every line is."""
-    lines = tuple(_remove_line_tax(line) if skus is None or line["sku"] in skus else line for line in quote.lines)
-    if any(line.get("tax_bp") for line in lines):
-        return replace(quote, lines=lines, exemption_category=category)
+    """Remove the tax from all lines of a quote, or only from *skus*. Shipping fees become net and follow the goods."""
+    lines = tuple(
+        _remove_line_tax(line, category) if skus is None or line["sku"] in skus else line for line in quote.lines
+    )
+    taxed_lines = list_quoted_lines(quote.lines)
     methods = tuple(
-        method | {"fee_minor": _to_net(method["fee_minor"], method.get("tax_bp", 0)), "tax_bp": 0}
+        method | {"fee_minor": compute_total((), method, basis=taxed_lines).net_minor, "tax_included": False}
         for method in quote.shipping_methods
     )
     return replace(quote, lines=lines, shipping_methods=methods, exemption_category=category)
 
 
-def _remove_line_tax(line: QuoteFields) -> QuoteFields:
-    rate_bp = line.get("tax_bp", 0) if line.get("tax_included", True) else 0
-    prices = {name: _to_net(line[name], rate_bp) for name in ("unit_price_minor", "list_price_minor") if name in line}
-    return line | prices | {"tax_bp": 0, "tax_included": False}
-
-
-def _to_net(gross_minor: int, rate_bp: int) -> int:
-    """Convert a gross price to net, rounding half up."""
-    return (2 * gross_minor * BP_SCALE + BP_SCALE + rate_bp) // (2 * (BP_SCALE + rate_bp))
+def _remove_line_tax(line: QuoteFields, category: str) -> QuoteFields:
+    """Return the line at its net price, which keeps enough decimals for the amount to be rounded only once."""
+    tax = get_tax_rate(line if is_tax_included(line) else {})
+    prices = {
+        name: encode_decimal(round_to_places(tax.to_net(decode_decimal(line[name])), PRICE_PLACES))
+        for name in ("unit_price_minor", "list_price_minor")
+        if name in line
+    }
+    untaxed = {name: value for name, value in line.items() if name not in ("exemption_reason", "tax_bp")}
+    return untaxed | prices | {"tax_category": category, "tax_included": False}
 
 
 def _normalize_vat_id(vat_id: str) -> str:

@@ -8,9 +8,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from coopnode.catalog.queries import CatalogReader
-from coopnode.catalog.schemas import PriceSchema
+from coopnode.catalog.schemas import PriceSchema, UnitPriceSchema
+from coopnode.catalog.unit_prices import get_measure_unit
 from coopnode.common.money import format_minor
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders import commissions, transitions
 from coopnode.protocol.orders.events import OrderEventKind
@@ -24,7 +26,7 @@ from coopnode.protocol.orders.models import (
     OrderState,
     compute_quote_total,
 )
-from coopnode.protocol.orders.totals import OrderTotal, compute_total
+from coopnode.protocol.orders.totals import OrderTotal, compute_line_amount, is_deposit
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.protocol.treasury import sales
 from coopnode.sales.invoices import builder
@@ -90,7 +92,7 @@ def build_order_view(
         allowed_actions=sorted(kind.value for kind in transitions.get_allowed_events(side, order.status)),
         currency=currency,
         requested_items=[
-            RequestedItem(sku, (catalog.get_listing(seller_id, sku) or {}).get("title", sku), quantity)
+            RequestedItem(sku, (catalog.get_listing(seller_id, sku) or {}).get("title", sku), decode_decimal(quantity))
             for sku, quantity in request["items"]
         ],
         lines=[_build_line(number, line, order) for number, line in enumerate(order.lines)],
@@ -188,11 +190,12 @@ def build_event_view(event: OrderEvent, order: OrderState) -> OrderEventView:
 def _build_tax_rates(total: OrderTotal, currency: str) -> list[TaxRateTotal]:
     return [
         TaxRateTotal(
-            rate.tax_bp,
+            rate.tax.category.value,
+            rate.tax.rate_bp,
             PriceSchema.from_minor(rate.net_minor, currency),
             PriceSchema.from_minor(rate.tax_minor, currency),
         )
-        for rate in total.rates
+        for rate in total.subtotals
     ]
 
 
@@ -203,11 +206,14 @@ def _build_line(number: int, line: OrderLine, order: OrderState) -> OrderLineVie
         sku=quoted["sku"],
         title=quoted["title"],
         quantity=quantity,
-        unit_price=PriceSchema.from_minor(quoted["unit_price_minor"], order.currency),
-        amount=PriceSchema.from_minor(quoted["unit_price_minor"] * quantity, order.currency),
+        unit_price=UnitPriceSchema.from_line(quoted, order.currency),
+        amount=PriceSchema.from_minor(compute_line_amount(quoted, quantity), order.currency),
+        unit=get_measure_unit(quoted),
+        is_deposit=is_deposit(quoted),
+        weight_tolerance_bp=quoted.get("weight_tolerance_bp"),
         discounts=list(quoted.get("discounts", ())),
         tier_quantity=quoted.get("tier_quantity"),
-        tax_bp=quoted.get("tax_bp"),
+        tax_bp=decode_decimal(quoted["tax_bp"]) if "tax_bp" in quoted else None,
         ordered=line.ordered,
         accepted=line.accepted,
         canceled=line.canceled,
@@ -219,8 +225,8 @@ def _build_line(number: int, line: OrderLine, order: OrderState) -> OrderLineVie
         uninvoiced=line.uninvoiced,
         unfulfilled=line.unfulfilled,
         in_transit=line.in_transit,
-        returnable=line.fulfilled - line.returned - line.returning,
-        unreturned=line.fulfilled - line.returned,
+        returnable=decode_decimal(line.fulfilled - line.returned - line.returning),
+        unreturned=decode_decimal(line.fulfilled - line.returned),
     )
 
 
@@ -257,7 +263,7 @@ def _build_coop_fee(order: OrderState, catalog: CatalogReader) -> OrderCoopFee |
     fee_bp = quote.get("fee_bp", 0)
     if not fee_bp:
         return None
-    net_minor = compute_total((line.quoted, order.get_billable_quantity(line)) for line in order.lines).net_minor
+    net_minor = order.total.goods_net_minor
     fee_minor, has_other_payer = (
         sales.compute_fee(net_minor, fee_bp),
         is_group_buy_share(order) and "fee_payer" in quote,

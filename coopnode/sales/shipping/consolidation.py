@@ -9,6 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from heapq import nsmallest
 from itertools import islice
+from math import ceil
 from typing import Any
 
 from coopnode.catalog.models import SearchLocation
@@ -17,6 +18,7 @@ from coopnode.catalog.schemas import PriceSchema
 from coopnode.catalog.search.seller_ranking_factors import compute_distance_m
 from coopnode.core.context import NodeContext
 from coopnode.protocol.allocation import MAX_SHAPLEY_PARTIES
+from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.orders.events import ShippingKind
 from coopnode.sales.cart.estimate import SellerEstimate
 from coopnode.sales.cart.pricing_inputs import SellerTerms
@@ -160,5 +162,5 @@ def _estimate_grams(estimate: SellerEstimate) -> int:
     for row in estimate.lines:
         if row.quoted is not None and row.listing is not None:
             default_grams = row.listing.get("pack_milli", 1_000) if row.listing.get("unit") == "KGM" else 0
-            total_grams += row.quoted["quantity"] * row.listing.get("weight_g", default_grams)
+            total_grams += ceil(decode_decimal(row.quoted["quantity"]) * row.listing.get("weight_g", default_grams))
     return int(total_grams)

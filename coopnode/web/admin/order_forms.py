@@ -9,6 +9,7 @@ from __future__ import annotations
 from coopnode.common import money
 from coopnode.common.errors import InvalidInputError, ParseError
 from coopnode.common.schemas import Json
+from coopnode.protocol.decimals import encode_decimal
 from coopnode.web.admin.auth import Form
 
 QUANTITY_PREFIX = "quantity"
@@ -27,12 +28,12 @@ def parse_event_data(form: Form) -> Json:
         except ParseError as error:
             raise InvalidInputError("{reason:sentence}", reason=error) from error
     rows = [
-        (_parse_int(name.removeprefix(QUANTITY_PREFIX)), _parse_int(text.strip() or "0"))
+        (_parse_int(name.removeprefix(QUANTITY_PREFIX)), money.parse_quantity_input(text.strip() or "0"))
         for name, text in form.items()
         if name.startswith(QUANTITY_PREFIX)
     ]
     if rows:
-        data["lines"] = [[line, quantity] for line, quantity in rows if quantity]
+        data["lines"] = [[line, encode_decimal(quantity)] for line, quantity in rows if quantity]
         if not data["lines"]:
             raise InvalidInputError("Select at least one item.")
     return data

@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator
 from datetime import datetime
+from decimal import Decimal
 from typing import Any
 from urllib.parse import quote, urlsplit
 
@@ -16,13 +17,14 @@ from markupsafe import Markup, escape
 
 from coopnode.catalog import unit_prices
 from coopnode.catalog.models import SearchLocation
-from coopnode.catalog.schemas import PriceSchema
+from coopnode.catalog.schemas import PriceSchema, UnitPriceSchema
 from coopnode.common import i18n, image_processing, units
-from coopnode.common.money import format_amount, format_money
+from coopnode.common.money import format_amount, format_base_price, format_money, format_number
 from coopnode.common.schemas import Json
 from coopnode.common.units import BaseUnit
 from coopnode.governance import labels as governance_labels
 from coopnode.governance.schemas import PolicyParameterSchema
+from coopnode.protocol.decimals import ExactNumber
 from coopnode.protocol.governance import charter, state
 from coopnode.protocol.governance.parameters import CRITERION_PREFIX, PolicyValue
 from coopnode.sales.orders import descriptions as order_descriptions
@@ -71,6 +73,8 @@ def translate_html_plural(singular: str, plural: str, number: int, /, **values: 
 def _format_value(value: Any) -> str:
     if isinstance(value, int):
         return count(value)
+    if isinstance(value, Decimal):
+        return format_number(value)
     if isinstance(value, Markup):
         return value
     text = sanitize_text(str(value))
@@ -103,8 +107,10 @@ def format_optimality_gap(trip: ShoppingTrip) -> str:
     )
 
 
-def format_price(price: PriceSchema | Json) -> str:
-    """Format an amount of money."""
+def format_price(price: PriceSchema | UnitPriceSchema | Json) -> str:
+    """Format an amount of money, or a unit price with its base quantity."""
+    if isinstance(price, UnitPriceSchema):
+        return format_base_price(price.minor, price.currency, price.base_quantity)
     if isinstance(price, PriceSchema):
         return format_money(price.minor, price.currency)
     return format_money(price["minor"], price["currency"])
@@ -186,9 +192,9 @@ def get_map_url(place: Json) -> str:
     return f"https://www.openstreetmap.org/?mlat={latitude}&mlon={longitude}#map=16/{latitude}/{longitude}"
 
 
-def format_percent(share_bp: int) -> str:
-    """Format basis points as a percentage: "19 %", "5.5 %"."""
-    return governance_labels.format_percent(share_bp)
+def format_percent(share_bp: ExactNumber | str) -> str:
+    """Format basis points as a percentage: "19 %", "8.875 %"."""
+    return f"{format_number(Decimal(share_bp) / 100)} %"
 
 
 def format_datetime(time_ms: int) -> Markup:
@@ -374,6 +380,7 @@ def get_geo_uri(place: SearchLocation) -> str:
 FILTERS: dict[str, Callable[..., Any]] = {
     "age": format_age,
     "avatar_class": get_avatar_class,
+    "base_price": format_base_price,
     "date": format_date,
     "datetime": format_datetime,
     "inline_code": render_inline_code,
@@ -394,6 +401,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "map_url": get_map_url,
     "member_status": format_member_status,
     "next_action": order_descriptions.get_next_action_label,
+    "number": format_number,
     "offer_quantity": shopping_labels.format_offer_quantity,
     "message": render_message,
     "opening_hours": opening_hours.format_opening_hours,

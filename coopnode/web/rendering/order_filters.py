@@ -10,6 +10,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from coopnode.common import i18n, units
+from coopnode.common.money import format_number
+from coopnode.protocol.decimals import Quantity
 from coopnode.sales.cart.checkout import CheckoutOrderView
 from coopnode.sales.orders import quotes
 from coopnode.sales.orders.quotes import PICKUP_METHOD_NAME
@@ -31,9 +33,9 @@ class BuyerOrderStatus:
     text: str
 
 
-def format_unavailable_reason(reason: str, available: int) -> str:
+def format_unavailable_reason(reason: str, available: Quantity) -> str:
     """Explain why a cart line cannot be supplied as requested."""
-    quantity = i18n.format_integer(available)
+    quantity = format_number(available)
     labels = {
         quotes.UNKNOWN_SKU: _("No longer available"),
         quotes.NO_PRICE: _("Price on request: contact the seller"),

@@ -24,7 +24,7 @@ from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.sales.cart import checkout, estimate
 from coopnode.sales.cart.checkout import SellerOrderDraft
-from coopnode.sales.cart.models import ShoppingCart, StorefrontReferral
+from coopnode.sales.cart.models import ShoppingCart, StorefrontReferral, validate_item_quantity
 from coopnode.sales.orders import buyer_automation
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.schemas import (
@@ -194,7 +194,7 @@ def to_seller_order(order: SellerOrderInput) -> SellerOrderDraft:
     if order.max_total is not None:
         collector = bytes.fromhex(order.collector) if order.collector else None
         price_limit = PriceLimit(order.max_total.minor, order.max_total.currency, order.shipping_method, collector)
-    items = tuple((item.sku, item.quantity) for item in order.items)
+    items = tuple((item.sku, validate_item_quantity(item.quantity)) for item in order.items)
     stops = tuple((bytes.fromhex(stop.member), stop.weight_g) for stop in order.stops)
     referrer = (
         None

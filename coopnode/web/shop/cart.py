@@ -19,10 +19,12 @@ from coopnode.catalog.schemas import PriceSchema
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import get_locale, list_countries, translate_message
+from coopnode.common.money import parse_quantity_input
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import parse_member_id
 from coopnode.node.runtime import NodeRuntime
+from coopnode.protocol.decimals import Quantity
 from coopnode.sales import addresses
 from coopnode.sales.cart import checkout as cart_checkout
 from coopnode.sales.cart import models as cart_models
@@ -114,7 +116,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
         items = [_parse_item(str(value)) for value in form.getall("add", ())]
         quantity = str(form.get("quantity", ""))
         if quantity and len(items) == 1:
-            items = [CartItem(items[0].seller, items[0].sku, _parse_quantity(quantity))]
+            items = [CartItem(items[0].seller, items[0].sku, parse_quantity_input(quantity))]
         shipping_methods = dict(_parse_shipping_method(str(value)) for value in form.getall("shipping_method", ()))
         via = cart_models.parse_referral(str(form.get("via", "")))
         return_params = {} if via is None else {"via": str(via)}
@@ -132,7 +134,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
         try:
             rows = zip(form.getall("item", ()), form.getall("quantity", ()), strict=False)
             items = [
-                _parse_item(str(item_text), _parse_quantity(str(quantity)))
+                _parse_item(str(item_text), parse_quantity_input(str(quantity)))
                 for item_text, quantity in rows
                 if item_text != removed
             ]
@@ -262,18 +264,11 @@ def mark_no_store(response: web.Response) -> web.Response:
 # Form parsing
 
 
-def _parse_item(text: str, quantity: int | None = None) -> CartItem:
+def _parse_item(text: str, quantity: Quantity | None = None) -> CartItem:
     """Parse member:quantity:sku. Raises InvalidInputError."""
     member, _unused, rest = text.partition(":")
     quantity_text, _unused, sku = rest.partition(":")
-    return CartItem(parse_member_id(member), sku, _parse_quantity(quantity_text) if quantity is None else quantity)
-
-
-def _parse_quantity(text: str) -> int:
-    digits = text.strip()
-    if not (digits.isascii() and digits.isdigit() and len(digits) < 10):
-        raise InvalidInputError("Enter the quantity as a whole number, such as 3.")
-    return int(digits)
+    return CartItem(parse_member_id(member), sku, parse_quantity_input(quantity_text) if quantity is None else quantity)
 
 
 def _parse_shipping_method(text: str) -> tuple[bytes, str]:

@@ -7,7 +7,6 @@ link. The page shows the same data as the file, in the viewer's language.
 from __future__ import annotations
 
 from collections.abc import Callable
-from decimal import ROUND_HALF_UP
 
 from aiohttp import web
 from markupsafe import Markup
@@ -19,7 +18,7 @@ from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.invoices import bank_details, xml_export
 from coopnode.sales.invoices import operations as invoice_operations
-from coopnode.sales.invoices.models import DocumentLine, OrderDocument
+from coopnode.sales.invoices.models import OrderDocument
 from coopnode.storage import Transaction
 from coopnode.web.rendering.templates import render_page
 
@@ -76,17 +75,10 @@ def build_document_context(document: OrderDocument) -> Json:
             for name in ("issued", "shipped", "due", "credited_invoice")
         },
         # If any price excludes tax, show all prices net so that the amounts add up.
-        "is_net": any(not line.cost.includes_tax for line in priced),
-        "net_price": get_net_unit_price,
+        "is_net": any(not line.tax_included for line in priced),
         "iban": "" if document.account is None else bank_details.format_iban(document.account.iban),
         "payment_qr": Markup(bank_details.render_payment_qr(document)),  # noqa: S704 - (SVG that we generate ourselves)
     }
-
-
-def get_net_unit_price(row: DocumentLine) -> int:
-    """Return the unit price excluding tax, rounded to whole minor units."""
-    assert row.amounts is not None, "only called for priced rows"
-    return int(row.amounts.price_minor.to_integral_value(ROUND_HALF_UP))
 
 
 def _format_date(time_ms: int) -> str:

@@ -17,9 +17,11 @@ from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import _, translate_message
+from coopnode.common.money import parse_quantity_input
 from coopnode.common.schemas import Json
 from coopnode.core.post_commit import PostCommit
 from coopnode.node.runtime import NodeRuntime
+from coopnode.protocol.decimals import encode_decimal
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.sales.cart import checkout
@@ -298,11 +300,11 @@ def _parse_buyer_event(form: Mapping[str, str]) -> tuple[OrderEventKind, dict[st
         )
     if kind is OrderEventKind.REQUEST_RETURN:
         rows = [
-            (int(field.removeprefix("quantity")), _parse_int(quantity))
+            (int(field.removeprefix("quantity")), parse_quantity_input(quantity))
             for field, quantity in form.items()
             if _is_line_field(field) and quantity.strip()
         ]
-        data["lines"] = [[line, quantity] for line, quantity in rows if quantity]
+        data["lines"] = [[line, encode_decimal(quantity)] for line, quantity in rows if quantity]
         if not data["lines"] or not text:
             raise InvalidInputError("Enter the quantity to return and a reason.")
     if kind is OrderEventKind.RECEIVE and form.get("shipment"):

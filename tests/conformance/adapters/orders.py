@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from coopnode.protocol import allocation
+from coopnode.protocol.decimals import encode_decimal
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging import envelopes, messages
 from coopnode.protocol.orders import reducer as order_reducer
 from coopnode.protocol.orders.models import OrderState
-from coopnode.protocol.orders.totals import OrderTotal, compute_total
+from coopnode.protocol.orders.totals import OrderTotal, compute_total, list_quoted_lines
 from tests.conformance.adapters.base import VectorInput, VectorOutput, format_diagnostic, identity_from_input, unhex
 
 LINE_COUNTERS = ("ordered", "accepted", "canceled", "fulfilled", "received", "returning", "returned", "invoiced")
@@ -80,7 +81,7 @@ def op_order(inputs: VectorInput) -> VectorOutput:
 def order_to_json(order: OrderState) -> VectorOutput:
     return {
         "status": order.status.value,
-        "quantities": [[getattr(item, name) for name in LINE_COUNTERS] for item in order.lines],
+        "quantities": [[encode_decimal(getattr(item, name)) for name in LINE_COUNTERS] for item in order.lines],
         "shipments": [[item.status.value, item.received] for item in order.shipments],
         "invoices": [
             [item.number, item.total.total_minor]
@@ -97,8 +98,11 @@ def history_index(order: OrderState, message_id: bytes) -> int:
     return [entry.message.message_id for entry in order.history].index(message_id)
 
 
-def totals_to_json(order_totals: OrderTotal) -> list[list[int | None]]:
-    return [[rate.tax_bp, rate.net_minor, rate.tax_minor] for rate in order_totals.rates]
+def totals_to_json(order_totals: OrderTotal) -> list[list[int | str]]:
+    return [
+        [rate.tax.category.value, encode_decimal(rate.tax.rate_bp), rate.net_minor, rate.tax_minor]
+        for rate in order_totals.subtotals
+    ]
 
 
 def op_order_split(inputs: VectorInput) -> VectorOutput:
@@ -111,5 +115,5 @@ def op_order_split(inputs: VectorInput) -> VectorOutput:
 
 
 def op_order_total(inputs: VectorInput) -> VectorOutput:
-    order_totals = compute_total(((item, item["quantity"]) for item in inputs["lines"]), inputs["shipping_method"])
+    order_totals = compute_total(list_quoted_lines(inputs["lines"]), inputs["shipping_method"])
     return {"rates": totals_to_json(order_totals), "total": order_totals.total_minor}

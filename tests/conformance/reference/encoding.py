@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import hashlib
 import json
+import re
 import zlib
 from collections.abc import Callable
+from fractions import Fraction
 from typing import Any
 
 from cryptography.exceptions import InvalidSignature
@@ -257,6 +259,21 @@ def integer(low: int, high: int) -> Validator:
         require(low <= value <= high, "out_of_range")
 
     return check
+
+
+def decimal(low: int, high: int, places: int) -> Validator:
+    def check(value: Any) -> None:
+        if type(value) is not str or not re.fullmatch(r"(0|[1-9][0-9]{0,15})[.][0-9]{0,15}[1-9]", value):
+            integer(low, high)(value)
+        else:
+            require(Fraction(value) <= high and (Fraction(value) * 10**places).denominator == 1, "out_of_range")
+
+    return check
+
+
+def format_decimal(number: Fraction | int) -> int | str:
+    whole, fraction = divmod(int(number * 10**8), 10**8)
+    return f"{whole}.{fraction:08}".rstrip("0") if fraction else whole
 
 
 def binary(low: int, high: int | None = None) -> Validator:

@@ -21,6 +21,8 @@ from tests.conformance.reference.encoding import (
     binary,
     boolean,
     check_fields,
+    decimal,
+    format_decimal,
     integer,
     one_of,
     require,
@@ -33,7 +35,7 @@ from tests.conformance.reference.messaging import parse_message
 Order = dict[str, Any]
 MAX_MINOR = 10**15
 QUANTITY, MINOR, MS, AMOUNT = (
-    integer(1, 10**9),
+    decimal(1, 10**9, 3),
     integer(0, MAX_MINOR),
     integer(0, 2**53),
     integer(-MAX_MINOR, MAX_MINOR),
@@ -48,6 +50,10 @@ def check_currency(value: Any) -> None:
     check_alphabet(value, UPPER, 3, 3)
 
 
+def check_region(value: Any) -> None:
+    check_alphabet(value, UPPER + "0123456789", 1, 3)
+
+
 def check_coordinates(value: Any) -> None:
     check_fields(value, {"lat_e7": integer(-900000000, 900000000), "lon_e7": integer(-1800000000, 1800000000)})
 
@@ -56,24 +62,33 @@ def open_map(required: dict[str, Validator], optional: dict[str, Validator]) -> 
     return lambda value: check_fields(value, required, optional, allow_unknown=True)
 
 
+UNIT_PRICE = decimal(0, MAX_MINOR, 8)
+TAX_FIELDS = {
+    "exemption_reason": text_field(1, 500),
+    "tax_bp": decimal(0, 10000, 2),
+    "tax_category": one_of("E", "O", "AE", "K", "G"),
+}
 LINE = open_map(
-    {"sku": SKU, "title": text_field(1, 500), "quantity": QUANTITY, "unit_price_minor": MINOR},
+    {"sku": SKU, "title": text_field(1, 500), "quantity": QUANTITY, "unit_price_minor": UNIT_PRICE},
     {
         "commission_bp": TAX,
         "gtin": text_field(8, 14),
-        "list_price_minor": MINOR,
+        "list_price_minor": UNIT_PRICE,
         "pack_milli": integer(1, MAX_MINOR),
-        "tax_bp": TAX,
+        **TAX_FIELDS,
+        "base_quantity": integer(1, 10**9),
+        "deposit": boolean,
+        "weight_tolerance_bp": TAX,
         "tax_included": boolean,
         "unit": text_field(2, 3),
         "weight_g": integer(0, 10**9),
         "discounts": array_of(1, 8, text_field(1, 200)),
-        "tier_quantity": QUANTITY,
+        "tier_quantity": integer(1, 10**9),
     },
 )
 SHIPPING_METHOD = open_map(
     {"name": text_field(1, 120), "kind": one_of("ship", "pickup", "hub"), "fee_minor": MINOR},
-    {"days": tuple_of(integer(0, 365), integer(0, 365)), "tax_bp": TAX, "text": TEXT, "location": ADDRESS},
+    {"days": tuple_of(integer(0, 365), integer(0, 365)), "tax_included": boolean, "text": TEXT, "location": ADDRESS},
 )
 ACCOUNT = open_map(
     {"name": text_field(1, 70), "iban": text_field(15, 34)}, {"bic": text_field(8, 11), "reference": text_field(1, 140)}
@@ -114,6 +129,7 @@ EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
             "place": check_coordinates,
             "group_buy": SKU,
             "postcode": text_field(1, 16),
+            "region": check_region,
             "stops": array_of(1, 10, tuple_of(binary(20), integer(0, 10**9))),
             "text": TEXT,
             "vat_id": text_field(4, 20),
@@ -179,6 +195,7 @@ EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
             "due_ms": MS,
             "lines": LINES,
             "seller": SELLER_DETAILS,
+            "taxes": array_of(1, 1000, open_map({"line": integer(0, 999)}, TAX_FIELDS)),
             "text": TEXT,
         },
     ),
@@ -230,22 +247,55 @@ LINE_COUNTERS = ("ordered", "accepted", "canceled", "fulfilled", "received", "re
 # Totals
 
 
-def compute_totals(lines: list[tuple[dict[str, Any], int]], shipping_method: dict[str, Any] | None) -> list[list[Any]]:
-    """Return one [rate, net, tax] row per tax rate."""
+Basket = list[tuple[dict[str, Any], Any]]
+Tax = tuple[str, Fraction]
+
+
+def tax_of(line: dict[str, Any]) -> Tax:
+    """Return the category and the rate, as a fraction of 1."""
+    if "tax_category" in line or "tax_bp" not in line:
+        return line.get("tax_category", ""), Fraction(0)
+    return "S" if line["tax_bp"] else "Z", Fraction(line["tax_bp"]) / 10000
+
+
+def line_amount(line: dict[str, Any], quantity: Any) -> int:
+    return round_half_up(Fraction(line["unit_price_minor"]) * Fraction(quantity) / line.get("base_quantity", 1))
+
+
+def split_pro_rata(amount: int, is_gross: bool, basis: Basket) -> list[tuple[Tax, int]]:
+    values: dict[Tax, int] = {}
+    for line, quantity in basis:
+        if quantity and not line.get("deposit"):
+            tax, value = tax_of(line), line_amount(line, quantity)
+            if line.get("tax_included", True) != is_gross:
+                value = round_half_up(value * (1 + tax[1]) if is_gross else value / (1 + tax[1]))
+            values[tax] = values.get(tax, 0) + value
+    if not any(values.values()):
+        values = dict.fromkeys(values or [("", Fraction(0))], 1)
+    parts = round_largest_remainder([Fraction(amount * values[tax], sum(values.values())) for tax in sorted(values)])
+    return [(tax, part) for tax, part in zip(sorted(values), parts, strict=True) if part]
+
+
+def compute_totals(
+    lines: Basket, shipping_method: dict[str, Any] | None, basis: Basket | None = None
+) -> list[list[Any]]:
+    """Return one [category, rate, net, tax, rounding] row per tax category and rate."""
     amounts = [
-        (item.get("tax_bp"), item.get("tax_included", True), item["unit_price_minor"] * quantity)
+        (tax_of(item), item.get("tax_included", True), line_amount(item, quantity))
         for item, quantity in lines
         if quantity
     ]
-    if shipping_method is not None and shipping_method["fee_minor"]:
-        amounts.append((shipping_method.get("tax_bp"), True, shipping_method["fee_minor"]))
+    if shipping_method is not None:
+        is_gross = shipping_method.get("tax_included", True)
+        parts = split_pro_rata(shipping_method["fee_minor"], is_gross, lines if basis is None else basis)
+        amounts += [(tax, is_gross, part) for tax, part in parts]
     rows = []
-    for rate in sorted({item[0] for item in amounts}, key=lambda item: (item is not None, item)):
-        gross = sum(amount for item_rate, included, amount in amounts if item_rate == rate and included)
-        net = sum(amount for item_rate, included, amount in amounts if item_rate == rate and not included)
-        contained = round_half_up(Fraction(gross * (rate or 0), 10000 + (rate or 0)))
-        added = round_half_up(Fraction(net * (rate or 0), 10000))
-        rows.append([rate, gross - contained + net, contained + added])
+    for category, rate in sorted({item[0] for item in amounts}):
+        inclusive = sum(amount for tax, included, amount in amounts if tax == (category, rate) and included)
+        exclusive = sum(amount for tax, included, amount in amounts if tax == (category, rate) and not included)
+        net = round_half_up(inclusive / (1 + rate)) + exclusive
+        due, tax_amount = inclusive + round_half_up(exclusive * (1 + rate)), round_half_up(net * rate)
+        rows.append([category, format_decimal(rate * 10000), net, tax_amount, due - net - tax_amount])
     return rows
 
 
@@ -254,7 +304,7 @@ def round_half_up(number: Fraction) -> int:
 
 
 def grand_total(rows: list[list[Any]]) -> int:
-    return sum(net + tax for _, net, tax in rows)
+    return sum(sum(row[2:]) for row in rows)
 
 
 # Reducer
@@ -276,16 +326,32 @@ def new_order() -> Order:
     }
 
 
-def effective_quantities(order: Order) -> list[int]:
+def effective_quantities(order: Order) -> list[Any]:
     if "number" not in order:
-        return [item["quoted"]["quantity"] for item in order["lines"]]
+        return [Fraction(item["quoted"]["quantity"]) for item in order["lines"]]
     return [item["accepted"] - item["canceled"] - item["returned"] for item in order["lines"]]
+
+
+def is_fee_invoiced(order: Order) -> bool:
+    return bool(sum(item["fee"] if item["of"] is None else -item["fee"] for item in order["invoices"]))
+
+
+def tax_basis(order: Order) -> Basket:
+    if is_fee_invoiced(order):
+        return list([item for item in order["invoices"] if item["fee"] and item["of"] is None][-1]["basis"])
+    return [
+        (
+            item["quoted"],
+            item["accepted"] - item["canceled"] if "number" in order else Fraction(item["quoted"]["quantity"]),
+        )
+        for item in order["lines"]
+    ]
 
 
 def order_totals(order: Order) -> list[list[Any]]:
     quantities = effective_quantities(order)
     lines = [(item["quoted"], number) for item, number in zip(order["lines"], quantities, strict=True)]
-    return compute_totals(lines, order["shipping_method"] if any(quantities) else None)
+    return compute_totals(lines, order["shipping_method"] if any(quantities) else None, tax_basis(order))
 
 
 def amount_owed(order: Order) -> int:
@@ -293,36 +359,41 @@ def amount_owed(order: Order) -> int:
     return int(due - max(order["paid"] - order["refunded"], 0))
 
 
-def select_quantities(body: dict[str, Any], available: list[int]) -> list[int]:
+def select_quantities(order: Order, body: dict[str, Any], available: list[Any]) -> list[Any]:
     """Return the quantity that the event selects for each line; by default, all that is available."""
     if "lines" not in body:
         return [max(0, item) for item in available]
-    chosen = [0] * len(available)
+    deposits = [number for number, item in enumerate(order["lines"]) if item["quoted"].get("deposit")]
+    can_list_deposits = body["event"] in ("request_return", "receive_return", "invoice", "credit_note")
+    chosen = [Fraction(0)] * len(available)
     for number, quantity in body["lines"]:
         require(number < len(available) and not chosen[number], "out_of_range")
-        require(quantity <= available[number], "limit_exceeded")
-        chosen[number] = quantity
+        require(can_list_deposits or number not in deposits, "out_of_range")
+        require(Fraction(quantity) <= available[number], "limit_exceeded")
+        chosen[number] = Fraction(quantity)
+    for number in deposits:
+        chosen[number] = chosen[number] or max(Fraction(0), min(chosen[number - 1], available[number]))
     return chosen
 
 
-def add_to_counter(order: Order, name: str, chosen: list[int], sign: int = 1) -> None:
+def add_to_counter(order: Order, name: str, chosen: list[Any], sign: int = 1) -> None:
     for line, quantity in zip(order["lines"], chosen, strict=True):
         line[name] += sign * quantity
 
 
-def unshipped(line: dict[str, Any]) -> int:
-    return int(line["accepted"] - line["canceled"] - line["fulfilled"])
+def unshipped(line: dict[str, Any]) -> Fraction:
+    return Fraction(line["accepted"] - line["canceled"] - line["fulfilled"])
 
 
-def in_transit(line: dict[str, Any]) -> int:
-    return int(line["fulfilled"] - max(line["received"], line["returned"]))
+def in_transit(line: dict[str, Any]) -> Fraction:
+    return Fraction(line["fulfilled"] - max(line["received"], line["returned"]))
 
 
-def uninvoiced(line: dict[str, Any]) -> int:
-    return int(line["accepted"] - line["canceled"] - line["returned"] - line["invoiced"])
+def uninvoiced(line: dict[str, Any]) -> Fraction:
+    return Fraction(line["accepted"] - line["canceled"] - line["returned"] - line["invoiced"])
 
 
-def map_lines(order: Order, rule: Callable[[dict[str, Any]], int]) -> list[int]:
+def map_lines(order: Order, rule: Callable[[dict[str, Any]], Fraction]) -> list[Fraction]:
     return [rule(item) for item in order["lines"]]
 
 
@@ -331,7 +402,7 @@ def do_request_quote(order: Order, body: dict[str, Any], _: bytes) -> None:
 
 
 def do_quote(order: Order, body: dict[str, Any], message_id: bytes) -> None:
-    quoted_lines = [(item, item["quantity"]) for item in body["lines"]]
+    quoted_lines = [(item, Fraction(item["quantity"])) for item in body["lines"]]
     require(
         all(
             grand_total(compute_totals(quoted_lines, shipping_method)) <= MAX_MINOR
@@ -341,6 +412,11 @@ def do_quote(order: Order, body: dict[str, Any], message_id: bytes) -> None:
     )
     if order["reported"] or order["payment_ids"]:
         require(body["currency"] == order["quote"]["currency"], "quote_mismatch")
+    for number, item in enumerate(body["lines"]):
+        if item.get("deposit"):
+            goods = body["lines"][number - 1]
+            require(number > 0 and not goods.get("deposit"), "out_of_range")
+            require((goods["sku"], goods["quantity"]) == (item["sku"], item["quantity"]), "out_of_range")
     order["quote"], order["quote_id"], order["shipping_method"] = body, message_id, None
     order["lines"] = [{"quoted": item, **dict.fromkeys(LINE_COUNTERS, 0)} for item in body["lines"]]
 
@@ -351,7 +427,9 @@ def do_place_order(order: Order, body: dict[str, Any], _: bytes) -> None:
     shipping_method = order["quote"]["shipping_methods"][body["shipping_method"]]
     require(
         body["total_minor"]
-        == grand_total(compute_totals([(item, item["quantity"]) for item in order["quote"]["lines"]], shipping_method)),
+        == grand_total(
+            compute_totals([(item, Fraction(item["quantity"])) for item in order["quote"]["lines"]], shipping_method)
+        ),
         "total_mismatch",
     )
     offered = order["quote"].get("payment_methods", [])
@@ -360,11 +438,13 @@ def do_place_order(order: Order, body: dict[str, Any], _: bytes) -> None:
         in_person = shipping_method["kind"] == "pickup" and "collector" not in body
         require(in_person or offered[body["payment_method"]]["kind"] != "pickup", "out_of_range")
     order["shipping_method"] = shipping_method
-    add_to_counter(order, "ordered", [item["quoted"]["quantity"] for item in order["lines"]])
+    add_to_counter(order, "ordered", [Fraction(item["quoted"]["quantity"]) for item in order["lines"]])
 
 
 def do_accept(order: Order, body: dict[str, Any], _: bytes) -> None:
-    add_to_counter(order, "accepted", select_quantities(body, map_lines(order, lambda item: int(item["ordered"]))))
+    add_to_counter(
+        order, "accepted", select_quantities(order, body, map_lines(order, lambda item: Fraction(item["ordered"])))
+    )
     order["number"] = body["number"]
 
 
@@ -373,7 +453,7 @@ def do_reject(order: Order, body: dict[str, Any], _: bytes) -> None:
 
 
 def do_cancel(order: Order, body: dict[str, Any], _: bytes) -> None:
-    add_to_counter(order, "canceled", select_quantities(body, map_lines(order, unshipped)))
+    add_to_counter(order, "canceled", select_quantities(order, body, map_lines(order, unshipped)))
 
 
 def do_shipment(order: Order, body: dict[str, Any], _: bytes) -> None:
@@ -383,7 +463,7 @@ def do_shipment(order: Order, body: dict[str, Any], _: bytes) -> None:
         shipments[body["shipment"] - 1]["status"] = body["status"]
         return
     require(body["shipment"] == len(shipments) + 1, "out_of_range")
-    chosen = select_quantities(body, map_lines(order, unshipped))
+    chosen = select_quantities(order, body, map_lines(order, unshipped))
     require(any(chosen), "limit_exceeded")
     add_to_counter(order, "fulfilled", chosen)
     shipments.append({"status": body["status"], "in": chosen, "received": False})
@@ -396,7 +476,7 @@ def do_receive(order: Order, body: dict[str, Any], _: bytes) -> None:
         require(body["shipment"] <= len(shipments) and not shipments[body["shipment"] - 1]["received"], "out_of_range")
         shipments = [shipments[body["shipment"] - 1]]
         coming = [min(pair) for pair in zip(coming, shipments[0]["in"], strict=True)]
-    chosen = select_quantities(body, coming)
+    chosen = select_quantities(order, body, coming)
     require(any(chosen), "limit_exceeded")
     add_to_counter(order, "received", chosen)
     if "shipment" in body or "lines" not in body:
@@ -405,12 +485,14 @@ def do_receive(order: Order, body: dict[str, Any], _: bytes) -> None:
 
 
 def do_request_return(order: Order, body: dict[str, Any], _: bytes) -> None:
-    returnable = map_lines(order, lambda item: int(item["fulfilled"] - item["returned"] - item["returning"]))
-    add_to_counter(order, "returning", select_quantities(body, returnable))
+    returnable = map_lines(order, lambda item: Fraction(item["fulfilled"] - item["returned"] - item["returning"]))
+    add_to_counter(order, "returning", select_quantities(order, body, returnable))
 
 
 def do_receive_return(order: Order, body: dict[str, Any], _: bytes) -> None:
-    chosen = select_quantities(body, map_lines(order, lambda item: int(item["fulfilled"] - item["returned"])))
+    chosen = select_quantities(
+        order, body, map_lines(order, lambda item: Fraction(item["fulfilled"] - item["returned"]))
+    )
     add_to_counter(order, "returned", chosen)
     for line, quantity in zip(order["lines"], chosen, strict=True):
         line["returning"] = max(0, line["returning"] - quantity)
@@ -420,21 +502,29 @@ def do_complete(order: Order, body: dict[str, Any], _: bytes) -> None:
     pass
 
 
-def add_document(order: Order, body: dict[str, Any], chosen: list[int], fee: bool, invoice_number: str | None) -> None:
+def add_document(order: Order, body: dict[str, Any], chosen: list[Any], fee: bool, invoice_number: str | None) -> None:
     require(body["number"] not in [item["number"] for item in order["invoices"]], "out_of_range")
     require(any(chosen) or fee, "limit_exceeded")
-    lines = [(item["quoted"], quantity) for item, quantity in zip(order["lines"], chosen, strict=True) if quantity]
-    amount = grand_total(compute_totals(lines, order["shipping_method"] if fee else None))
-    order["invoices"].append(
-        {"number": body["number"], "of": invoice_number, "in": chosen, "fee": fee, "amount": amount}
-    )
+    before = sum(item["amount"] if item["of"] is None else -item["amount"] for item in order["invoices"])
+    document = {"number": body["number"], "of": invoice_number, "in": chosen, "fee": fee, "basis": tax_basis(order)}
+    order["invoices"].append(document)
     add_to_counter(order, "invoiced", chosen, 1 if invoice_number is None else -1)
+    lines = [(item["quoted"], item["invoiced"]) for item in order["lines"]]
+    method = order["shipping_method"] if is_fee_invoiced(order) else None
+    after = grand_total(compute_totals(lines, method, tax_basis(order)))
+    document["amount"] = after - before if invoice_number is None else before - after
 
 
 def do_invoice(order: Order, body: dict[str, Any], _: bytes) -> None:
-    chosen = select_quantities(body, map_lines(order, uninvoiced))
-    invoiced = sum(item["fee"] if item["of"] is None else -item["fee"] for item in order["invoices"])
-    possible = any(effective_quantities(order)) and not invoiced
+    agreed = grand_total(order_totals(order))
+    for stated in body.get("taxes", []):
+        require(stated["line"] < len(order["lines"]), "out_of_range")
+        quoted = order["lines"][stated["line"]]["quoted"]
+        require(tax_of(quoted)[0] == "", "out_of_range")
+        quoted.update({name: stated[name] for name in TAX_FIELDS if name in stated}, tax_included=True)
+    require(grand_total(order_totals(order)) == agreed, "total_mismatch")
+    chosen = select_quantities(order, body, map_lines(order, uninvoiced))
+    possible = any(effective_quantities(order)) and not is_fee_invoiced(order)
     require(possible or not body.get("includes_shipping"), "limit_exceeded")
     add_document(order, body, chosen, body.get("includes_shipping", possible and "lines" not in body), None)
 
@@ -450,7 +540,7 @@ def do_credit_note(order: Order, body: dict[str, Any], _: bytes) -> None:
         creditable = [
             min(quantity, -uninvoiced(line)) for quantity, line in zip(creditable, order["lines"], strict=True)
         ]
-    chosen = select_quantities(body, creditable)
+    chosen = select_quantities(order, body, creditable)
     possible = invoices[0]["fee"] and not any(item["fee"] for item in credit_notes)
     require(possible or not body.get("includes_shipping"), "limit_exceeded")
     add_document(
@@ -523,7 +613,7 @@ def status_from_lines(order: Order) -> str:
 def deep_copy(value: Any) -> Any:
     if type(value) is dict:
         return {name: deep_copy(item) for name, item in value.items()}
-    return [deep_copy(item) for item in value] if type(value) is list else value
+    return type(value)(deep_copy(item) for item in value) if type(value) in (list, tuple) else value
 
 
 def validate_event(body: dict[str, Any]) -> str:
@@ -565,10 +655,10 @@ def reduce_order(messages: list[dict[str, Any]]) -> tuple[Order, list[str | None
 def order_to_json(order: Order) -> VectorOutput:
     return {
         "status": order["status"],
-        "quantities": [[item[name] for name in LINE_COUNTERS] for item in order["lines"]],
+        "quantities": [[format_decimal(item[name]) for name in LINE_COUNTERS] for item in order["lines"]],
         "shipments": [[item["status"], item["received"]] for item in order["shipments"]],
         "invoices": [[item["number"], item["amount"]] for item in order["invoices"]],
-        "totals": order_totals(order),
+        "totals": [row[:4] for row in order_totals(order)],
         "balance_due": amount_owed(order),
     }
 
@@ -611,5 +701,5 @@ def op_order_split(inputs: VectorInput) -> VectorOutput:
 
 
 def op_order_total(inputs: VectorInput) -> VectorOutput:
-    rows = compute_totals([(item, item["quantity"]) for item in inputs["lines"]], inputs["shipping_method"])
-    return {"rates": rows, "total": grand_total(rows)}
+    rows = compute_totals([(item, Fraction(item["quantity"])) for item in inputs["lines"]], inputs["shipping_method"])
+    return {"rates": [row[:4] for row in rows], "total": grand_total(rows)}

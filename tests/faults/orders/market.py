@@ -414,7 +414,7 @@ class SimulatedMarket:
         for placed in self.orders:
             order = order_handlers.reduce_thread(self._merge_messages(placed))
             for line in () if order is None else order.lines:
-                quantities[placed.seller, line.quoted["sku"]] += line.accepted - line.canceled - line.returned
+                quantities[placed.seller, line.quoted["sku"]] += int(line.accepted - line.canceled - line.returned)
         return quantities
 
     def _merge_messages(self, placed: PlacedOrder) -> MessageThread:

@@ -102,6 +102,7 @@ OPTIONAL_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
         "place": {"lat_e7": 1, "lon_e7": 1},
         "group_buy": "pool-1",
         "postcode": "6000",
+        "region": "LU",
         "stops": [[bytes(20), 1]],
         "text": "Hello",
         "vat_id": "DE136695976",
@@ -180,6 +181,7 @@ OPTIONAL_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
     OrderEventKind.INVOICE: {
         "account": {"name": "Mill", "iban": "DE02120300000000202051", "bic": "BYLADEM1001", "reference": "R1"},
         "includes_shipping": True,
+        "taxes": [{"line": 0, "tax_bp": "887.5", "tax_category": "E", "exemption_reason": "Medical care"}],
         "due_ms": 1,
         "lines": LINES,
         "seller": SELLER_DETAILS,

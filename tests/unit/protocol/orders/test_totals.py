@@ -1,7 +1,8 @@
-"""Order totals: goods, shipping and tax."""
+"""The pricing module: lines, allowances, shipping and tax."""
 
 from __future__ import annotations
 
+from decimal import Decimal
 from fractions import Fraction
 from typing import Any
 
@@ -9,85 +10,142 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from coopnode.protocol.orders.totals import RateSubtotal, compute_total
-from tests.conformance.reference import orders
+from coopnode.protocol.decimals import encode_decimal
+from coopnode.protocol.orders.totals import (
+    BasketLine,
+    OrderAllowance,
+    OrderTotal,
+    TaxCategory,
+    compute_total,
+    list_quoted_lines,
+)
+from tests.conformance.reference import orders as reference
 from tests.unit.protocol.builders import FAST_SETTINGS
+from tests.unit.protocol.orders.strategies import QUOTE_LINES, SHIPPING_METHODS
 
-RATES = st.sampled_from([None, 0, 550, 700, 1900, 10_000])
 
-
-def make_line(unit_price_minor: int, tax_bp: int | None = None, **extra: Any) -> dict[str, Any]:
+def make_line(unit_price_minor: int | str, tax_bp: int | str | None = None, **extra: Any) -> dict[str, Any]:
     return {"unit_price_minor": unit_price_minor, **({} if tax_bp is None else {"tax_bp": tax_bp}), **extra}
 
 
-def test_tax_inclusive_price_is_the_total() -> None:
-    totals = compute_total([(make_line(250, 700), 6)])
-    assert totals.rates == (RateSubtotal(700, 1_402, 98),)
-    assert totals.total_minor == 1_500
+def list_subtotals(total: OrderTotal) -> list[tuple[str, int | str, int, int]]:
+    return [
+        (row.tax.category.value, encode_decimal(row.tax.rate_bp), row.net_minor, row.tax_minor)
+        for row in total.subtotals
+    ]
 
 
-def test_tax_is_added_to_tax_exclusive_price() -> None:
-    totals = compute_total([(make_line(399, 1_900, tax_included=False), 2)])
-    assert (totals.net_minor, totals.tax_minor, totals.total_minor) == (798, 152, 950)
+def test_gross_price_is_the_total() -> None:
+    total = compute_total([(make_line(250, 700), 6)])
+    assert (list_subtotals(total), total.total_minor) == ([("S", 700, 1_402, 98)], 1_500)
+
+
+def test_tax_is_added_to_a_net_price() -> None:
+    total = compute_total([(make_line(10_000, "887.5", tax_included=False), 2)])
+    assert (total.net_minor, total.tax_minor, total.total_minor) == (20_000, 1_775, 21_775)
+
+
+@pytest.mark.parametrize(
+    ("line", "quantity", "amount_minor"),
+    [
+        (make_line(2_490, 700), Decimal("0.35"), 872),
+        (make_line(380, 1_900, base_quantity=100), 250, 950),
+        (make_line(380, 1_900, base_quantity=100), 1, 4),
+        (make_line("2.5210084"), 10_000, 25_210),
+    ],
+)
+def test_line_amount_is_rounded_once(line: dict[str, Any], quantity: int | Decimal, amount_minor: int) -> None:
+    assert compute_total([(line, quantity)]).total_minor == amount_minor
 
 
 def test_tax_is_rounded_once_per_rate() -> None:
     cheap_line = make_line(10, 500, tax_included=False)
     assert compute_total([(cheap_line, 1)]).tax_minor == 1  # half a cent rounds up
     assert compute_total([(cheap_line, 1)] * 3).tax_minor == 2
-    assert compute_total([(cheap_line, 3)]) == compute_total([(cheap_line, 1)] * 3)
 
 
-def test_shipping_is_taxed_at_its_own_rate() -> None:
-    totals = compute_total([(make_line(100, 700), 1)], {"fee_minor": 119, "tax_bp": 1_900})
-    assert totals.rates == (RateSubtotal(700, 93, 7), RateSubtotal(1_900, 100, 19))
-    assert compute_total([(make_line(100, 700), 1)], {"fee_minor": 0, "tax_bp": 1_900}).total_minor == 100
+def test_gross_total_that_no_net_amount_gives_has_a_rounding_amount() -> None:
+    total = compute_total([(make_line(11_903, 1_900), 1)])
+    assert (total.net_minor, total.tax_minor, total.rounding_minor, total.total_minor) == (10_003, 1_901, -1, 11_903)
 
 
-def test_lines_without_tax_rate_are_grouped_first() -> None:
-    assert compute_total([(make_line(100, 0), 1), (make_line(50), 1)]).rates == (
-        RateSubtotal(None, 50, 0),
-        RateSubtotal(0, 100, 0),
-    )
+def test_shipping_is_taxed_pro_rata() -> None:
+    total = compute_total([(make_line(1_070, 700), 1), (make_line(1_190, 1_900), 1)], {"fee_minor": 595})
+    assert [(share.tax.rate_bp, share.amount_minor, share.net_minor) for share in total.shipping] == [
+        (700, 282, 264),
+        (1_900, 313, 263),
+    ]
+    assert (total.tax_minor, total.total_minor) == (70 + 190 + 68, 2_855)
+
+
+def test_unknown_tax_is_neither_zero_nor_exempt() -> None:
+    total = compute_total([(make_line(100, 0), 1), (make_line(50), 1), (make_line(20, tax_category="E"), 1)])
+    assert list_subtotals(total) == [("", 0, 50, 0), ("E", 0, 20, 0), ("Z", 0, 100, 0)]
+    assert total.has_unknown_tax
+    assert not compute_total([(make_line(100, 0), 1), (make_line(50), 0)]).has_unknown_tax
+
+
+def test_shipping_without_goods_has_unknown_tax() -> None:
+    assert compute_total([], {"fee_minor": 100}).shipping[0].tax.category is TaxCategory.UNKNOWN
+
+
+def test_allowance_is_split_over_the_basis() -> None:
+    total = compute_total([], allowances=[OrderAllowance(300, "Dent")], basis=[(make_line(1_190, 1_900), 2)])
+    assert (total.allowances_net_minor, total.tax_minor, total.total_minor) == (252, -48, -300)
+
+
+def test_deposit_is_not_part_of_the_goods() -> None:
+    lines = [(make_line(107, 700), 10), (make_line(119, 1_900, deposit=True), 10)]
+    total = compute_total(lines, {"fee_minor": 107})
+    assert (total.goods_net_minor, total.lines_net_minor, total.total_minor) == (1_000, 2_000, 2_367)
+    assert [share.tax.rate_bp for share in total.shipping] == [700]
+
+
+def test_net_price_and_discount_of_a_gross_line() -> None:
+    (line,) = compute_total([(make_line(1_071, 1_900, list_price_minor=1_190), 3)]).lines
+    assert (line.net_price_minor, line.discount_minor, line.net_minor) == (1_000, 300, 2_700)
 
 
 @pytest.mark.parametrize("lines", [[], [(make_line(100, 700), 0)]])
-def test_empty_order_totals_zero(lines: list[tuple[dict[str, Any], int]]) -> None:
-    totals = compute_total(lines)
-    assert (totals.rates, totals.total_minor) == ((), 0)
+def test_empty_order_totals_zero(lines: list[BasketLine]) -> None:
+    total = compute_total(lines)
+    assert (total.subtotals, total.total_minor) == ((), 0)
 
 
-LINES = st.lists(
-    st.tuples(
-        st.builds(
-            lambda minor, rate, included: make_line(minor, rate, tax_included=included),
-            st.integers(0, 10**6),
-            RATES,
-            st.booleans(),
-        ),
-        st.integers(0, 1_000),
-    ),
-    max_size=8,
-)
+def assert_follows_en_16931(total: OrderTotal) -> None:
+    """Check the calculation rules of EN 16931 in exact fractions."""
+    for line in total.lines:  # PEPPOL-EN16931-R120
+        exact = Fraction(line.net_price_minor) * Fraction(line.quantity) / line.base_quantity
+        assert reference.round_half_up(exact) - line.discount_minor == line.net_minor >= 0
+    for subtotal in total.subtotals:
+        added = sum(part.net_minor for part in total.lines if part.tax == subtotal.tax)
+        added += sum(part.net_minor for part in total.shipping if part.tax == subtotal.tax)
+        taken_off = sum(share.net_minor for share in total.allowances if share.tax == subtotal.tax)
+        assert subtotal.net_minor == added - taken_off  # BR-S-08
+        exact_tax = subtotal.net_minor * Fraction(subtotal.tax.rate_bp) / 10_000
+        assert subtotal.tax_minor == reference.round_half_up(exact_tax)  # BR-CO-17
+    assert total.net_minor == total.lines_net_minor - total.allowances_net_minor + total.shipping_net_minor  # BR-CO-13
 
 
 @FAST_SETTINGS
-@given(LINES, st.integers(0, 10_000), RATES)
-def test_totals_match_reference_and_exact_arithmetic(
-    lines: list[tuple[dict[str, Any], int]], fee_minor: int, rate: int
+@given(QUOTE_LINES, SHIPPING_METHODS)
+def test_total_matches_the_reference(lines: list[dict[str, Any]], method: dict[str, Any]) -> None:
+    total = compute_total(list_quoted_lines(lines), method)
+    rows = reference.compute_totals([(line, Fraction(line["quantity"])) for line in lines], method)
+    assert list_subtotals(total) == [tuple(row[:4]) for row in rows]
+    assert total.total_minor == reference.grand_total(rows)
+    assert total.goods_net_minor == compute_total(list_quoted_lines(lines)).goods_net_minor
+    assert_follows_en_16931(total)
+
+
+@FAST_SETTINGS
+@given(QUOTE_LINES, SHIPPING_METHODS, st.integers(0, 100))
+def test_gross_allowance_lowers_the_total_by_its_amount(
+    lines: list[dict[str, Any]], method: dict[str, Any], percent: int
 ) -> None:
-    shipping_method = {"fee_minor": fee_minor, **({} if rate is None else {"tax_bp": rate})}
-    totals = compute_total(lines, shipping_method)
-    assert [[item.tax_bp, item.net_minor, item.tax_minor] for item in totals.rates] == orders.compute_totals(
-        lines, shipping_method
-    )
-    included = sum(item["unit_price_minor"] * quantity for item, quantity in lines if item["tax_included"]) + fee_minor
-    tax_exclusive = [
-        (item["unit_price_minor"] * quantity, item.get("tax_bp", 0))
-        for item, quantity in lines
-        if not item["tax_included"]
-    ]
-    exact = included + sum(Fraction(amount * (10_000 + tax_bp), 10_000) for amount, tax_bp in tax_exclusive)
-    assert abs(totals.total_minor - exact) <= Fraction(len(totals.rates), 2)
-    assert totals.total_minor == totals.net_minor + totals.tax_minor
-    assert all(item.net_minor >= 0 <= item.tax_minor for item in totals.rates)
+    basket = list_quoted_lines(lines)
+    full = compute_total(basket, method)
+    amount_minor = full.goods_net_minor * percent // 100
+    total = compute_total(basket, method, allowances=[OrderAllowance(amount_minor)])
+    assert total.total_minor == full.total_minor - amount_minor
+    assert_follows_en_16931(total)

@@ -8,15 +8,16 @@ import pytest
 import segno
 
 from coopnode.common.errors import InvalidInputError
+from coopnode.protocol.orders.totals import compute_total
 from coopnode.sales.invoices import bank_details
-from coopnode.sales.invoices.amounts import DocumentTotals
 from coopnode.sales.invoices.models import BankAccount, DocumentKind, DocumentParty, OrderDocument
 
 IBAN = "DE89370400440532013000"
 ACCOUNT = BankAccount("Mill & Söhne", IBAN, "COBADEFFXXX", "2027-00001")
 INVOICE = OrderDocument(
     *(DocumentKind.INVOICE, "2027-00001", 0, "ab", "", "", DocumentParty("Mill"), DocumentParty("Ada"), "EUR", ()),
-    totals=DocumentTotals(goods_minor=12_300, prepaid_minor=300),
+    totals=compute_total([({"unit_price_minor": 12_300}, 1)]),
+    prepaid_minor=300,
     account=ACCOUNT,
 )
 
@@ -68,7 +69,7 @@ def test_qr_code_encodes_payee_amount_and_reference() -> None:
         replace(INVOICE, account=replace(ACCOUNT, bic="COBADEFFX")),
         replace(INVOICE, account=replace(ACCOUNT, name=" ")),
         replace(INVOICE, account=replace(ACCOUNT, iban="TR330006100519786457841326")),
-        replace(INVOICE, totals=replace(INVOICE.totals, prepaid_minor=12_300)),
+        replace(INVOICE, prepaid_minor=12_300),
     ],
     ids=[
         "non-euro currency",

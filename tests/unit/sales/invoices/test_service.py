@@ -241,7 +241,7 @@ def test_eu_business_order_is_tax_exempt_and_needs_manual_acceptance(
     order = order_env.buy()
     details = order_env.view_order("anna", order)
     assert (details["status"], details["tax_exemption"], details["vat_id"]) == ("ordered", code, "ATU12345678")
-    assert details["total"]["minor"] == 3 * 234 + 2 * 84, "2.50 and 1.00 without 7 and 19 %"
+    assert details["total"]["minor"] == 701 + 168, "7.50 and 2.00 without 7 and 19 %"
     order_env.send_event("anna", order, "accept")
     order_env.send_event("anna", order, "invoice")
     xml = export_document(order_env, "anna", order, "invoice")
@@ -259,7 +259,7 @@ def test_export_outside_the_eu_is_tax_exempt(order_env: OrderEnvironment) -> Non
     assert (details["status"], details["tax_exemption"], details["total"]["minor"]) == (
         "accepted",
         "G",
-        3 * 234 + 2 * 84,
+        701 + 168,
     )
     order_env.send_event("anna", order, "invoice")
     xml = export_document(order_env, "bert", order, "invoice")

@@ -8,6 +8,7 @@ from typing import Any, cast
 
 import pytest
 
+from coopnode.protocol.orders.totals import compute_total, list_quoted_lines
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.invoices import settings as invoice_settings
 from coopnode.sales.invoices.rpc_schemas import SetInvoiceSettings
@@ -18,7 +19,7 @@ from coopnode.storage import Transaction, open_database
 INVOICE_SETTINGS = SetInvoiceSettings(
     vat_id="DE136695976", tax_free_eu_sales="goods", reverse_charge_tag="scrap", tax_free_exports=True
 )
-SHIPPING, PICKUP = {"kind": "ship", "fee_minor": 119, "tax_bp": 1_900}, {"kind": "pickup", "fee_minor": 0}
+SHIPPING, PICKUP = {"kind": "ship", "fee_minor": 119}, {"kind": "pickup", "fee_minor": 0}
 
 
 @pytest.fixture
@@ -37,7 +38,9 @@ class FakeSeller:
 
 
 def make_quote(tx: Transaction, request: dict[str, Any], vat_id: str = "", *lines: dict[str, Any]) -> QuoteDraft:
-    quote_lines = lines or ({"sku": "tea", "unit_price_minor": 119, "tax_bp": 1_900},)
+    quote_lines = tuple(
+        {"quantity": 1, **line} for line in lines or [{"sku": "tea", "unit_price_minor": 119, "tax_bp": 1_900}]
+    )
     return tax_exemptions.apply_tax_exemption(
         tx, cast(SellerTerms, FakeSeller()), request, vat_id, QuoteDraft("EUR", quote_lines, (), (SHIPPING, PICKUP))
     )
@@ -75,17 +78,11 @@ def test_exemption_depends_on_destination_and_vat_id(
 def test_domestic_reverse_charge_applies_to_tagged_products(tx: Transaction) -> None:
     tea, scrap = ({"sku": sku, "unit_price_minor": 119, "tax_bp": 1_900} for sku in ("tea", "scrap"))
     quote = make_quote(tx, {}, "DE123456789", tea, scrap)
-    assert [item["tax_bp"] for item in (*quote.lines, quote.shipping_methods[0])] == [1_900, 0, 1_900]
-    scrap_only = make_quote(tx, {}, "DE123456789", scrap)
-    assert (
-        scrap_only.exemption_category,
-        scrap_only.shipping_methods[0]["fee_minor"],
-        scrap_only.shipping_methods[0]["tax_bp"],
-    ) == ("AE", 100, 0)
-    book = {"sku": "book", "unit_price_minor": 100, "tax_bp": 0}
-    assert make_quote(tx, {}, "DE123456789", book, scrap).exemption_category == "", (
-        "zero-rated and reverse-charge lines would be indistinguishable on the invoice"
-    )
+    total = compute_total(list_quoted_lines(quote.lines), quote.shipping_methods[0])
+    assert [(row.tax.category, row.net_minor, row.tax_minor) for row in total.subtotals] == [
+        ("AE", 150, 0),
+        ("S", 150, 29),
+    ]
     assert make_quote(tx, {}, "", scrap).exemption_category == ""
 
 
@@ -100,4 +97,4 @@ def test_included_tax_is_removed_from_prices_and_fees(tx: Transaction) -> None:
     )
     assert [item["unit_price_minor"] for item in quote.lines] == [100, 100, 100]
     assert quote.lines[0]["list_price_minor"] == 200
-    assert [(item["fee_minor"], item["tax_bp"]) for item in quote.shipping_methods] == [(100, 0), (0, 0)]
+    assert [item["fee_minor"] for item in quote.shipping_methods] == [110, 0], "1.19 x 300 / 326"
