@@ -52,6 +52,7 @@ OPTIONAL_OR_INDIRECT_LIBRARIES = {
     "ortools",
     "pg8000",
     "requests",
+    "stripe",
     "yarl",
 }
 IMPORT_NAMES = {"pillow": "PIL", "opening-hours-py": "opening_hours", "markdown-it-py": "markdown_it"}

@@ -41,6 +41,7 @@ TOPICS = {
         "feed": CommandEntry("feed:feed", "Sync your products from a file, URL or web shop."),
         "order": CommandEntry("order:order", "Manage your sales and purchases."),
         "shipping": CommandEntry("shipping:shipping", "Manage shipping methods and rates."),
+        "payment": CommandEntry("payment:payment", "Manage payment methods and refund card payments."),
         "pickup-route": CommandEntry(
             "pickup_route:pickup_route", "Collect a buyer's orders from several sellers and deliver them."
         ),

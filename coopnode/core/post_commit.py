@@ -28,6 +28,8 @@ class PostCommit:
     """Whether direct messages are waiting for delivery."""
     has_sales_to_report: bool = False
     """Whether sales must be reported to the systems that listings were imported from."""
+    has_payment_tasks: bool = False
+    """Whether orders are waiting to be checked with the payment provider."""
     recovery_requests: list[tuple[bytes, int]] = field(default_factory=list)
     """(member ID, since_ms) for restored members that request their messages again."""
 
@@ -40,4 +42,5 @@ class PostCommit:
         self.roster_changed = self.roster_changed or other.roster_changed
         self.has_outgoing_messages = self.has_outgoing_messages or other.has_outgoing_messages
         self.has_sales_to_report = self.has_sales_to_report or other.has_sales_to_report
+        self.has_payment_tasks = self.has_payment_tasks or other.has_payment_tasks
         self.recovery_requests.extend(other.recovery_requests)

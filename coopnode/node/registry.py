@@ -37,6 +37,7 @@ from coopnode.sales.orders import (
 )
 from coopnode.sales.orders import handlers as order_handlers
 from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.payments import operations as payment_operations
 from coopnode.sales.shipping import operations as shipping_operations
 from coopnode.sales.shipping import pickup_route_operations
 from coopnode.sales.storefronts import earnings, licenses, sections
@@ -75,6 +76,7 @@ OPERATIONS: Mapping[str, RpcOperation] = {
         *pick_list.OPERATIONS,
         *csv_export.OPERATIONS,
         *saved_replies.OPERATIONS,
+        *payment_operations.OPERATIONS,
         *shipping_operations.OPERATIONS,
         *pickup_route_operations.OPERATIONS,
         *earnings.OPERATIONS,

@@ -59,6 +59,7 @@ from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.p2p.channel import ChannelService
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.protocol.p2p.overlay import is_full_mesh
+from coopnode.sales.payments.stripe_reconciler import StripeReconciler
 from coopnode.storage import StorageError, StorageUnavailableError, Transaction
 
 P = ParamSpec("P")
@@ -98,6 +99,7 @@ class NodeRuntime:
         self.forwarder = QueryForwarder(self, self.peer_client)
         self.cut_off_monitor = CutOffMonitor(context, self.gossiper, self.write)
         self.feeds = FeedScheduler(self)
+        self.stripe = StripeReconciler(self)
         self.certificates = CertificateManager(context.data_dir, context.config, context.env)
         self.delivery_loop = MessageDeliveryService(self, self.peer_client)
         self.reachability = ReachabilityService(self, self.delivery_loop.announce)
@@ -141,6 +143,7 @@ class NodeRuntime:
             ("ballot confirmation", partial(run_confirmations, self, self._dialer.visit)),
             ("join", partial(poll_for_admission, self, self.peer_client)),
             ("feeds", self.feeds.run_forever),
+            ("stripe", self.stripe.run_forever),
             ("message delivery", self.delivery_loop.run),
             ("images", partial(image_gc.run_image_gc, self)),
             ("periodic-tasks", partial(periodic_tasks.run_periodic_tasks, self)),
@@ -244,6 +247,8 @@ class NodeRuntime:
             self.delivery_loop.wake()
         if post_commit.has_sales_to_report:
             self.feeds.wake()
+        if post_commit.has_payment_tasks:
+            self.stripe.wake()
         if post_commit.recovery_requests:
             await self.run_action(
                 lambda tx: (None, recovery.serve_recovery_requests(tx, self.context, post_commit.recovery_requests))

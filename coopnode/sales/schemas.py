@@ -14,6 +14,7 @@ from msgspec import Meta, field
 from coopnode.catalog.schemas import PriceSchema, UnitPriceSchema
 from coopnode.common.schemas import ApiRequest, ApiResponse, Count, HexHash, MemberId, TimestampMs, describe_field
 from coopnode.protocol.decimals import Quantity
+from coopnode.sales.payments.schemas import OrderPaymentSchema, PaymentMethodName, PaymentOptionSchema
 from coopnode.shopping.schemas import LatLonText
 
 Sku = Annotated[str, Meta(min_length=1, max_length=64)]
@@ -112,6 +113,10 @@ class SellerCartSchema(ApiResponse, frozen=True, kw_only=True):
     lines: tuple[CartLineSchema, ...]
     shipping_methods: tuple[ShippingOptionSchema, ...]
     selected_method: Annotated[int, describe_field("Index of the selected method in `shipping_methods`.")]
+    payment_methods: Annotated[
+        tuple[PaymentOptionSchema, ...],
+        describe_field("The kind pickup applies only if the buyer collects the goods in person."),
+    ]
     offers_shipping: Annotated[bool, describe_field("Whether the seller offers shipping.")]
     collector: Annotated[MemberId | None, describe_field("With `consolidate`: the member that collects the goods.")]
     total: PriceSchema | None
@@ -193,6 +198,7 @@ class SellerOrderInput(ApiRequest, frozen=True, kw_only=True):
         ),
     ] = None
     shipping_method: ShippingMethodName = ""
+    payment_method: PaymentMethodName = ""
     collector: Annotated[
         str,
         Meta(
@@ -299,6 +305,7 @@ class QuoteSchema(ApiResponse, frozen=True, kw_only=True):
         tuple[tuple[str, str], ...], describe_field("(SKU, reason) for items that cannot be supplied as requested.")
     ]
     shipping_methods: tuple[ShippingOptionSchema, ...]
+    payment_methods: tuple[PaymentOptionSchema, ...]
 
 
 class ShipmentSchema(ApiResponse, frozen=True, kw_only=True):
@@ -350,6 +357,7 @@ class BuyerOrderSchema(ApiResponse, frozen=True, kw_only=True):
     quote: QuoteSchema | None
     total: Annotated[PriceSchema | None, describe_field("Null until there is a quote.")]
     balance_due: Annotated[PriceSchema | None, describe_field("Balance due; negative if a refund is due.")]
+    payment: OrderPaymentSchema
     shipments: tuple[ShipmentSchema, ...]
     history: tuple[OrderEventSchema, ...]
     pending_messages: tuple[PendingMessageSchema, ...]
@@ -368,7 +376,15 @@ class OrderEventRequest(ApiRequest, frozen=True, kw_only=True):
 
     order: OrderId
     action: Literal[
-        "place_order", "cancel", "receive", "request_return", "dispute", "close_dispute", "report_payment", "comment"
+        "place_order",
+        "cancel",
+        "receive",
+        "request_return",
+        "dispute",
+        "close_dispute",
+        "report_payment",
+        "request_payment_link",
+        "comment",
     ]
     data: Annotated[dict[str, Any], describe_field("The event's fields, as defined in protocol/spec/orders.md.")] = (
         field(default_factory=dict)

@@ -27,6 +27,7 @@ from coopnode.storage.tables.messages import MessageTable
 from coopnode.storage.tables.notifications import NotificationTable
 from coopnode.storage.tables.orders import OrderTable
 from coopnode.storage.tables.own_trades import TreasurySaleTable
+from coopnode.storage.tables.payment_tasks import PaymentTaskTable
 from coopnode.storage.tables.peers import PeerTable
 from coopnode.storage.tables.pending_edits import PendingEditTable
 from coopnode.storage.tables.poll_archive import PollArchiveTable
@@ -94,6 +95,7 @@ class Transaction:
     messages: MessageTable
     relay: RelayTable
     orders: OrderTable
+    payment_tasks: PaymentTaskTable
     treasury_sales: TreasurySaleTable
     treasury_totals: TreasuryTotalsTable
     storefronts: StorefrontTable
@@ -260,6 +262,7 @@ def bind_tables(connection: sqlite3.Connection, chunk_cache: ChunkCache) -> Tran
         MessageTable(connection),
         RelayTable(connection),
         OrderTable(connection),
+        PaymentTaskTable(connection),
         TreasurySaleTable(connection),
         TreasuryTotalsTable(connection),
         StorefrontTable(connection),

@@ -342,11 +342,15 @@ CREATE TABLE orders (
     customer TEXT NOT NULL DEFAULT '',
     for_guest INTEGER NOT NULL DEFAULT 0,
     notified_count INTEGER NOT NULL DEFAULT 0,
+    payment_status TEXT NOT NULL DEFAULT '',
+    payment_due_ms INTEGER,
+    payment_reference TEXT NOT NULL DEFAULT '',
     PRIMARY KEY (thread, side)
 ) STRICT;
 CREATE INDEX orders_by_updated ON orders (side, updated_at_ms);
 CREATE INDEX orders_by_cart ON orders (cart_id);
 CREATE INDEX orders_by_number ON orders (number);
+CREATE INDEX orders_by_payment_reference ON orders (payment_reference);
 CREATE INDEX orders_needing_action ON orders (side) WHERE next_action <> '';
 
 -- Stock reserved for quotes and orders.
@@ -375,8 +379,22 @@ CREATE TABLE price_limits (
     currency TEXT NOT NULL,
     shipping_method TEXT NOT NULL,
     private TEXT NOT NULL,
-    collector_id BLOB
+    collector_id BLOB,
+    payment_method TEXT NOT NULL
 ) STRICT;
+
+-- Sales to check with the seller's payment provider.
+CREATE TABLE payment_tasks (
+    thread BLOB PRIMARY KEY,
+    revision INTEGER NOT NULL,
+    changed_ms INTEGER NOT NULL,
+    next_check_ms INTEGER NOT NULL,
+    error TEXT NOT NULL,
+    refund_key TEXT NOT NULL,
+    refund_minor INTEGER NOT NULL,
+    refund_error TEXT NOT NULL
+) STRICT;
+CREATE INDEX payment_tasks_by_due ON payment_tasks (next_check_ms, changed_ms);
 
 -- Order notifications and their delivery status per channel.
 CREATE TABLE notifications (

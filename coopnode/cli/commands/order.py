@@ -39,7 +39,7 @@ from coopnode.sales.orders.rpc_schemas import (
 )
 from coopnode.sales.schemas import PostalAddress
 
-ORDER_FILTERS = ("all", "placed", "open", "closed", "quotes")
+ORDER_FILTERS = ("all", "placed", "open", "closed", "quotes", "unpaid", "partly_paid", "overdue", "paid", "refund_due")
 
 
 # Viewing
@@ -74,6 +74,7 @@ def list_orders(
         (
             entry.number or entry.id[:SHORT_ID_LENGTH],
             order_descriptions.get_status_label(entry.status),
+            entry.payment_status.replace("_", " "),
             order_descriptions.get_next_action_label(entry.next_action),
             entry.customer_name
             or (f"guest of {entry.member_name}" if entry.for_guest and not purchases else entry.member_name),
@@ -83,7 +84,7 @@ def list_orders(
         for entry in response.orders
     ]
     output.print_table(
-        ("order", "status", "next action", "seller" if purchases else "buyer", ">total", "updated"), rows
+        ("order", "status", "payment", "next action", "seller" if purchases else "buyer", ">total", "updated"), rows
     )
     if response.total > len(rows):
         output.print_note(f"{response.total - len(rows):,} more. Raise --limit to see them.")
@@ -204,6 +205,7 @@ def show_outbox(state: CliContext, *, as_json: bool) -> None:
 @click.option("--shipping", "shipping_method", default="", help="Shipping method. Default: the cheapest.")
 @address_options("", "Shipping address")
 @address_options("billing-", "Billing address")
+@click.option("--payment", "payment_method", default="", help="Payment method. Default: the seller's first.")
 @click.option("--email", default="", help="Contact email address.")
 @click.option("--phone", default="", help="Contact phone number.")
 @json_option
@@ -222,6 +224,7 @@ def buy_items(
     max_total: str | None,
     currency: str | None,
     shipping_method: str,
+    payment_method: str,
     as_json: bool,
     **details: str,
 ) -> None:
@@ -251,6 +254,7 @@ def buy_items(
             {},
             customer,
             price_limit,
+            payment_method,
         )
     )
     if as_json:
@@ -266,11 +270,14 @@ def buy_items(
 @order.command("place")
 @click.argument("name", metavar="ORDER")
 @click.option("--shipping", "shipping_method", default="", help="Shipping method. Default: the first one offered.")
+@click.option("--payment", "payment_method", default="", help="Payment method. Default: the first one offered.")
 @click.option("--reference", help="Your own order reference.")
 @json_option
 @with_examples("coopnode order place 7c1f --shipping parcel")
 @pass_state
-def place_order(state: CliContext, name: str, *, shipping_method: str, reference: str | None, as_json: bool) -> None:
+def place_order(
+    state: CliContext, name: str, *, shipping_method: str, payment_method: str, reference: str | None, as_json: bool
+) -> None:
     """Accept a seller's quote and place the order."""
     quote = state.execute(GetOrder(name, "buyer")).quote
     methods = [] if quote is None else [method.name for method in quote.shipping_methods]
@@ -281,6 +288,15 @@ def place_order(state: CliContext, name: str, *, shipping_method: str, reference
             choices=", ".join(methods) or Message("there is no quote yet"),
         )
     data: dict[str, object] = {"shipping_method": methods.index(shipping_method) if shipping_method else 0}
+    if payment_method:
+        names = [] if quote is None else [method.name for method in quote.payment_methods]
+        if payment_method not in names:
+            raise InvalidInputError(
+                "The payment method '{name}' is not available for this order. Choose one of: {choices}.",
+                name=payment_method,
+                choices=", ".join(names) or "-",
+            )
+        data["payment_method"] = names.index(payment_method)
     if reference:
         data["reference"] = reference
     view = state.execute_and_broadcast(SubmitOrderAction(name, "place_order", data, "buyer"))

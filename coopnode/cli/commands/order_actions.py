@@ -87,6 +87,10 @@ def parse_address_options(options: Mapping[str, str], prefix: str) -> PostalAddr
     return address if any(values) else None
 
 
+def _currency_option(function: F) -> F:
+    return click.option("--currency", help="Currency of --amount, if it is not the order's.")(function)
+
+
 # Seller actions
 
 
@@ -213,23 +217,56 @@ def receive_return(state: CliContext, name: str, *, lines: tuple[str, ...], text
 @order.command("confirm-payment")
 @_order_argument
 @_payment_options
+@_currency_option
 @json_option
 @with_examples("coopnode order confirm-payment 2027-00012 --amount 12.50")
 @pass_state
-def confirm_payment(state: CliContext, name: str, *, amount: str | None, method: str | None, as_json: bool) -> None:
+def confirm_payment(
+    state: CliContext, name: str, *, amount: str | None, method: str | None, currency: str | None, as_json: bool
+) -> None:
     """Confirm the buyer's payment."""
-    _submit_action(state, name, "confirm_payment", SELLER, {"method": method}, amount=amount, as_json=as_json)
+    _submit_action(
+        state,
+        name,
+        "confirm_payment",
+        SELLER,
+        {"method": method, "currency": currency and currency.upper()},
+        amount=amount,
+        as_json=as_json,
+    )
 
 
 @order.command("refund")
 @_order_argument
 @_payment_options
+@_currency_option
 @json_option
 @with_examples("coopnode order refund 2027-00012 --amount 2.50 --method cash")
 @pass_state
-def record_refund(state: CliContext, name: str, *, amount: str | None, method: str | None, as_json: bool) -> None:
-    """Record a refund. This does not transfer any money."""
-    _submit_action(state, name, "refund", SELLER, {"method": method}, amount=amount, as_json=as_json)
+def record_refund(
+    state: CliContext, name: str, *, amount: str | None, method: str | None, currency: str | None, as_json: bool
+) -> None:
+    """Record a refund. This does not transfer any money; for card payments, use `coopnode payment refund`."""
+    _submit_action(
+        state,
+        name,
+        "refund",
+        SELLER,
+        {"method": method, "currency": currency and currency.upper()},
+        amount=amount,
+        as_json=as_json,
+    )
+
+
+@order.command("remind")
+@_order_argument
+@_text_option
+@json_option
+@with_examples("coopnode order remind 2027-00012 --text 'Please pay by Friday.'")
+@pass_state
+def send_payment_reminder(state: CliContext, name: str, *, text: str | None, as_json: bool) -> None:
+    """Remind the buyer to pay."""
+    _submit_action(state, name, "payment_reminder", SELLER, {"text": text}, as_json=as_json)
 
 
 @order.command("complete")
@@ -459,7 +496,9 @@ def _submit_action(
     if lines is not None and (lines.items or lines.is_required):
         data["lines"] = list(lines.resolve(state.execute(GetOrder(name, side)).lines))
     if amount is not None:
-        data["amount_minor"] = parse_amount_option(amount, state.execute(GetOrder(name, side)).currency)
+        data["amount_minor"] = parse_amount_option(
+            amount, str(data.get("currency") or state.execute(GetOrder(name, side)).currency)
+        )
     view = state.execute_and_broadcast(SubmitOrderAction(name, action, data, side))
     print_action_result(view, action, as_json=as_json)
 
@@ -521,6 +560,7 @@ def print_order(view: OrderView) -> None:
             f"Reverse charge to the business with VAT ID {view.vat_id}. Verify that the ID belongs to the buyer."
         )
     _print_amounts(view)
+    _print_payment(view)
     output.print_line()
     for event in view.history:
         author = "you" if event.side == view.side else counterparty.lower()
@@ -554,10 +594,36 @@ def _print_amounts(view: OrderView) -> None:
         output.print_line(f"{label}: {fee.text} ({fee.fee_bp / 100:g} %)")
 
 
+def _print_payment(view: OrderView) -> None:
+    """Print an order's payment status, and how to pay the rest."""
+    payment = view.payment
+    if not payment.status:
+        return
+    method = f" ({payment.method.name})" if payment.method else ""
+    amount = f", {payment.amount_due.text} due" if payment.amount_due else ""
+    due = f" by {output.format_time(payment.due_ms)[:10]}" if payment.due_ms else ""
+    output.print_line(f"Payment{method}: {payment.status.replace('_', ' ')}{amount}{due}")
+    details = [f"{held.text} arrived in the wrong currency and is due back." for held in payment.other_currencies]
+    if account := payment.account:
+        details.append(f"Pay to {account.name}, IBAN {account.iban} {account.bic}".rstrip())
+    if payment.url:
+        details.append(f"Pay at {payment.url}")
+    if payment.amount_due and payment.reference:
+        details.append(f"Reference: {payment.reference}")
+    if view.stripe and view.stripe.pending_refund:
+        details.append(f"A refund of {view.stripe.pending_refund.text} is waiting for Stripe's confirmation.")
+    if view.stripe and view.stripe.problem:
+        details.append(str(view.stripe.problem))
+    for text in details:
+        output.print_line(f"   {text}")
+
+
 def _print_quote(view: OrderView, quote: QuoteSchema) -> None:
     """Print a quote's total for each shipping method."""
     for method in quote.shipping_methods:
         output.print_line(f"   {method.total.text} with shipping method '{method.name}'")
+    if quote.payment_methods:
+        output.print_line(f"Payment methods: {', '.join(option.name for option in quote.payment_methods)}")
     if quote.reserved_until_ms:
         output.print_line(f"Reserved until {output.format_time(quote.reserved_until_ms)[:16]}.")
     if view.side == BUYER:

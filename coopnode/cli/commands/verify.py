@@ -159,6 +159,7 @@ def _describe_order(order_proof: OrderProof) -> VerifiedClaim:
     """Describe an order and its status, given the order's verified proof."""
     from coopnode.common.money import format_minor
     from coopnode.protocol.messaging.messages import get_party_member_id
+    from coopnode.sales.payments.views import list_signed_accounts, list_signed_urls
 
     order = order_proof.order
     seller, buyer = get_party_member_id(order.seller).hex(), get_party_member_id(order.buyer).hex()
@@ -176,8 +177,19 @@ def _describe_order(order_proof: OrderProof) -> VerifiedClaim:
     text += (
         f"; {items}; {total}. Signed by {signers}, last updated {_format_ago(order.history[-1].message.sent_at_ms)}."
     )
+    accounts, urls = list_signed_accounts(order), list_signed_urls(order)
+    reference = (order.quote or {}).get("payment_reference", "")
+    details = [*(f"{account.name}, IBAN {account.iban} {account.bic}".rstrip() for account in accounts), *urls]
+    if details:
+        text += f" Pay only to what the seller signed: {'; '.join(details)}."
+        text += f" Payment reference: {reference}." if reference else ""
+    else:
+        text += " The seller has signed no bank account or payment page."
     fields = {
         "kind": "order",
+        "accounts": accounts,
+        "payment_urls": urls,
+        "payment_reference": reference,
         "name": order_proof.thread_id.hex(),
         "seller": seller,
         "buyer": buyer,

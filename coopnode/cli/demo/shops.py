@@ -9,6 +9,7 @@ from pathlib import Path
 from coopnode.catalog.schemas import CoordinatesSchema
 from coopnode.common.errors import NodeError
 from coopnode.node.rpc_schemas import ProfileInput
+from coopnode.sales.payments.rpc_schemas import PaymentMethodSettings
 from coopnode.sales.shipping.rpc_schemas import SetPickupRoute, SetShippingMethod
 
 REPO_ROOT = Path(__file__).resolve().parents[3]
@@ -29,6 +30,7 @@ class DemoShop:
     opening_hours: str
     """Opening hours in OpenStreetMap syntax."""
     shipping: tuple[SetShippingMethod | SetPickupRoute, ...]
+    payment_methods: tuple[PaymentMethodSettings, ...]
     extra_stock_file: str | None = None
 
     @property
@@ -47,6 +49,11 @@ class DemoShop:
 
 _PARCEL_SHIPPING = SetShippingMethod("Parcel", 490, "EUR", free_from_minor=6_000, days=(2, 3))
 _BIKE_SHIPPING = SetShippingMethod("Cargo bike", 250, "EUR", within_m=5_000, days=(1, 1))
+_AT_PICKUP = PaymentMethodSettings("pickup", text="Cash or card")
+_EXAMPLE_IBAN = "DE89370400440532013000"
+_TRANSFER = PaymentMethodSettings("transfer", due_days=7, iban=_EXAMPLE_IBAN, text="This is a demo. Do not send money.")
+_INVOICE = PaymentMethodSettings("invoice", due_days=14, iban=_EXAMPLE_IBAN)
+_LINK = PaymentMethodSettings("link", "Example Pay", url="https://pay.example.org/bicycles")
 
 SHOPS = (
     DemoShop(
@@ -58,6 +65,7 @@ SHOPS = (
         "Mill Lane 4, Upper Valley",
         "Tu-Sa 06:30-13:00",
         (_BIKE_SHIPPING,),
+        (_AT_PICKUP, _INVOICE),
     ),
     DemoShop(
         "hardware",
@@ -68,6 +76,7 @@ SHOPS = (
         "Station Road 12, Valley Bridge",
         "Mo-Fr 08:00-18:00; Sa 08:00-16:00",
         (_PARCEL_SHIPPING,),
+        (_TRANSFER, _AT_PICKUP, _INVOICE),
     ),
     DemoShop(
         "garden",
@@ -78,6 +87,7 @@ SHOPS = (
         "Nursery Path 1, Lower Valley",
         "Mo-Sa 09:00-18:00",
         (_PARCEL_SHIPPING, _BIKE_SHIPPING),
+        (_TRANSFER, _AT_PICKUP),
         "woocommerce_sample_products.csv",
     ),
     DemoShop(
@@ -89,6 +99,7 @@ SHOPS = (
         "Bridge Street 3, Valley Bridge",
         "Tu-Fr 10:00-18:30; Sa 10:00-14:00",
         (_PARCEL_SHIPPING, SetPickupRoute("Cargo bike route", 100, "EUR", per_stop_minor=50, per_km_minor=20)),
+        (_INVOICE, _LINK, _AT_PICKUP),
         "shopify_apparel.csv",
     ),
     DemoShop(
@@ -100,6 +111,7 @@ SHOPS = (
         "Market Square 7, Lower Valley",
         "Mo-Sa 09:00-18:00",
         (),
+        (_AT_PICKUP, _TRANSFER),
     ),
 )
 

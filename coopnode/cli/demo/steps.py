@@ -34,6 +34,7 @@ from coopnode.governance.labels import format_percent
 from coopnode.governance.members.rpc_schemas import CreateCoop, CreateInvitation, JoinCoop
 from coopnode.governance.rpc_schemas import CastBallot, CreateProposal, GetPolicyParameter, MedianEffect
 from coopnode.node.rpc_schemas import GetStatus, SetProfile
+from coopnode.sales.payments.rpc_schemas import AddPaymentMethod
 from coopnode.sales.schemas import MoneyInput, OrderItemInput, SellerCartSchema
 from coopnode.sales.storefronts.rpc_schemas import AddSectionItem, GrantLicense, SetSection, SetStorefront
 from coopnode.shopping.rpc_schemas import PlanShoppingTrip
@@ -123,6 +124,8 @@ class DemoScenario:
                 node.execute(SetProfile(node.shop.profile))
                 for request in node.shop.shipping:
                     node.execute(request)
+                for method in node.shop.payment_methods:
+                    node.execute(AddPaymentMethod(method))
                 for file in get_stock_files(node.shop):
                     client = node.get_client()
                     if client is None:

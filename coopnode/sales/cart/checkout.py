@@ -26,6 +26,7 @@ from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.cart import guest_retention
 from coopnode.sales.cart.models import StorefrontReferral
+from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.orders import buyer_automation
 from coopnode.sales.orders import notifications as order_notifications
 from coopnode.sales.orders import operations as order_operations
@@ -34,6 +35,8 @@ from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.rpc_schemas import (
     OrderView,
 )
+from coopnode.sales.payments.methods import list_announced_methods
+from coopnode.sales.payments.status import PREPAID_KINDS, get_payment_kind
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow
 
@@ -55,6 +58,8 @@ class SellerOrderDraft:
     """For a pickup route: (seller, grams) at each stop."""
     referral: StorefrontReferral | None = None
     """The referring storefront."""
+    payment_method: str = ""
+    """Name or kind of the payment method; empty for the seller's first."""
 
 
 class CheckoutOrderView(OrderView, kw_only=True):
@@ -115,6 +120,7 @@ def check_out(
             checkout_id,
             seat=seat,
             price_limit=draft.price_limit,
+            payment_method=draft.payment_method,
         )
     if seat == buyer_automation.GUEST_SEAT and customer.get("email") and context.config.smtp_server:
         order_notifications.request_email_opt_in(
@@ -160,6 +166,19 @@ def build_checkout_views(
             )
         )
     return views
+
+
+def is_payment_expected(tx: Transaction, context: NodeContext, access_token: str) -> bool:
+    """Return whether the buyer has chosen to pay any order of a checkout in advance. Raises NotFoundError."""
+    mailbox = MessageBox(tx, context)
+    for row in list_checkout_orders(tx, access_token):
+        kinds: list[str | None] = [get_payment_kind(order_operations.load_order(mailbox, row.thread_id))]
+        if (pending := tx.orders.get_price_limit(row.thread_id)) is not None:  # the seller may not have quoted yet
+            announced = list_announced_methods(SellerTerms(tx, context, row.member_id))
+            kinds += [method.kind for method in announced if method.name == pending.payment_method]
+        if not PREPAID_KINDS.isdisjoint(kinds):
+            return True
+    return False
 
 
 def submit_buyer_event(

@@ -10,16 +10,21 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+import msgspec
+
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import UnitPriceSchema
 from coopnode.core.context import NodeContext
 from coopnode.protocol.catalog.discounts import DiscountBuyer
 from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.orders.totals import OrderTotal, compute_line_amount, compute_total
+from coopnode.protocol.treasury import statements
 from coopnode.sales.cart.models import CartItem, ShoppingCart
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.orders import quotes, reservations
 from coopnode.sales.orders.views import build_optional_price, build_shipping_option
+from coopnode.sales.payments import methods as payment_methods
+from coopnode.sales.payments.schemas import PaymentOptionSchema
 from coopnode.sales.schemas import CartLineSchema, SellerCartSchema
 from coopnode.storage import Transaction
 
@@ -54,6 +59,7 @@ class SellerEstimate:
     """Whether the seller ships at all, even if not to this destination or for this amount."""
     collector_id: bytes | None = None
     """The member that collects and delivers the goods on a pickup route."""
+    payment_methods: tuple[PaymentOptionSchema, ...] = ()
 
     @property
     def can_be_ordered(self) -> bool:
@@ -114,6 +120,7 @@ def build_seller_cart(estimate: SellerEstimate, catalog: CatalogReader) -> Selle
             for index, method in enumerate(estimate.shipping_methods)
         ),
         selected_method=estimate.method_index,
+        payment_methods=estimate.payment_methods,
         offers_shipping=estimate.offers_shipping,
         collector=None if estimate.collector_id is None else estimate.collector_id.hex(),
         total=build_optional_price(total.total_minor, currency) if estimate.can_be_ordered else None,
@@ -175,7 +182,27 @@ def _estimate_seller(
             (number for number, method in enumerate(quoted.shipping_methods) if method["name"] == method_name), 0
         )
         offers_shipping = any(shipping.currency == currency for shipping in shipping_terms)
-        yield SellerEstimate(seller, currency, tuple(rows), quoted.shipping_methods, number, offers_shipping)
+        yield SellerEstimate(
+            seller,
+            currency,
+            tuple(rows),
+            quoted.shipping_methods,
+            number,
+            offers_shipping,
+            payment_methods=_list_payment_options(context, seller_terms, currency, is_guest=buyer is None),
+        )
+
+
+def _list_payment_options(
+    context: NodeContext, terms: SellerTerms, currency: str, *, is_guest: bool
+) -> tuple[PaymentOptionSchema, ...]:
+    if not currency or (
+        not is_guest and statements.is_central_billing_enabled(context.require_membership().roster.policy)
+    ):
+        return ()
+    announced = payment_methods.list_announced_methods(terms)
+    methods = payment_methods.filter_methods(announced, currency, is_guest=is_guest, can_collect=True)
+    return msgspec.convert(methods, tuple[PaymentOptionSchema, ...], from_attributes=True)
 
 
 def _get_currency(listing: RecordBody | None, currencies: Sequence[str]) -> str:

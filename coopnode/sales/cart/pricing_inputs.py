@@ -87,14 +87,18 @@ class SellerTerms:
             and self.now_ms <= record.get("until_ms", self.now_ms)
         ]
 
-    @cached_property
-    def _licenses(self) -> list[dict[str, Any]]:
+    def list_policies(self, kind: str) -> list[dict[str, Any]]:
+        """Return the seller's valid `policy` records of one kind, in key order."""
         if self.is_own:
             rows = own_records.get_own_records(self._tx, self._context, POLICY)
         else:
             rows = dict(self._tx.catalogs.iter_records(StreamId(self.member_id, STREAM_PUBLIC), POLICY))
-        parsed = (_parse_record(POLICY, key, row) for key, row in rows.items())
-        return [record for record in parsed if record is not None and record["kind"] == LICENSE]
+        parsed = (_parse_record(POLICY, key, row) for key, row in sorted(rows.items()))
+        return [record for record in parsed if record is not None and record["kind"] == kind]
+
+    @cached_property
+    def _licenses(self) -> list[dict[str, Any]]:
+        return self.list_policies(LICENSE)
 
     def _get_operator(self, member_id: bytes) -> StorefrontOperator:
         if member_id not in self._operators:

@@ -51,6 +51,7 @@ from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.loading import reduce_thread
 from coopnode.sales.orders.numbering import ORDER_SERIES, allocate_number
 from coopnode.sales.orders.quotes import LIMITED_STOCK, PICKUP_METHOD_NAME
+from coopnode.sales.payments import methods as payment_methods
 from coopnode.storage.tables.orders import OrderRow
 
 MAX_GROUP_BUY_PIECES = 10**6
@@ -288,6 +289,7 @@ def _quote_shares(mailbox: MessageBox, key: str, group_buy: GroupBuy, purchase: 
             )
             if pieces < share.pieces:
                 body["unavailable"] = [[key, LIMITED_STOCK]]
+            body |= payment_methods.build_quote_fields(mailbox.tx, mailbox.context, share.thread_id, share.order, body)
             _send_event(mailbox, share.thread_id, share.order, body)
         else:
             _reject_share(mailbox, share.thread_id, share.order, SHORTAGE_MESSAGE)

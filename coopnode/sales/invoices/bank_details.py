@@ -50,7 +50,7 @@ def parse_iban(text: str) -> str:
             iban=iban[:2],
             count=len(iban),
         )
-    if int("".join(str(int(char, 36)) for char in iban[4:] + iban[:4])) % 97 != 1:
+    if compute_mod97(iban) != 1:
         raise InvalidInputError(
             "'{text}' is not a valid IBAN: the check digits do not match. Check for typos.", text=truncate_input(text)
         )
@@ -77,23 +77,42 @@ def is_sepa(iban: str, currency: str) -> bool:
     return currency == "EUR" and iban[:2] in _SEPA_COUNTRIES
 
 
+def is_creditor_reference(text: str) -> bool:
+    """Return whether *text* is a valid ISO 11649 creditor reference in electronic format."""
+    return re.fullmatch("RF[0-9]{2}[A-Z0-9]{1,21}", text) is not None and compute_mod97(text) == 1
+
+
+def compute_mod97(text: str) -> int:
+    """Return the ISO 7064 MOD 97-10 remainder of an IBAN or creditor reference, which is 1 if it is valid."""
+    return int("".join(str(int(char, 36)) for char in text[4:] + text[:4])) % 97
+
+
 def render_payment_qr(document: OrderDocument) -> str:
-    """Return an invoice's EPC069-12 payment QR code as SVG.
+    """Return an invoice's payment QR code as SVG, or "" if it has none."""
+    account = document.account
+    if document.kind is not DocumentKind.INVOICE or account is None:
+        return ""
+    return render_transfer_qr(
+        account.name, account.iban, account.bic, account.reference, document.payable_minor, document.currency
+    )
+
+
+def render_transfer_qr(name: str, iban: str, bic: str, reference: str, amount_minor: int, currency: str) -> str:
+    """Return the EPC069-12 QR code of a bank transfer as SVG.
 
     Returns "" if nothing is due, the transfer is not SEPA, or the account is invalid (it may come from another node).
     """
-    account, amount_minor = document.account, document.payable_minor
-    if document.kind is not DocumentKind.INVOICE or account is None or not is_sepa(account.iban, document.currency):
+    if not is_sepa(iban, currency) or not 0 < amount_minor <= _MAX_EPC_AMOUNT_MINOR:
         return ""
-    if not 0 < amount_minor <= _MAX_EPC_AMOUNT_MINOR:
-        return ""
+    is_structured = is_creditor_reference(reference)
     try:
         qr = segno.helpers.make_epc_qr(
-            name=account.name[:_MAX_NAME_CHARS],
-            iban=parse_iban(account.iban),
+            name=name[:_MAX_NAME_CHARS],
+            iban=parse_iban(iban),
             amount=Decimal(amount_minor).scaleb(-2),
-            text=account.reference[:_MAX_REFERENCE_CHARS],
-            bic=parse_bic(account.bic) if account.bic else None,
+            text=None if is_structured else reference[:_MAX_REFERENCE_CHARS],
+            reference=reference if is_structured else None,
+            bic=parse_bic(bic) if bic else None,
             encoding="utf-8",
         )
     except (InvalidInputError, ValueError):

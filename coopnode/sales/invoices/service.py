@@ -27,6 +27,7 @@ from coopnode.sales.invoices.rpc_schemas import (
 )
 from coopnode.sales.invoices.settings import get_issuer, load_invoice_settings
 from coopnode.sales.orders.numbering import INVOICE_SERIES, allocate_number
+from coopnode.sales.payments.status import apply_agreed_terms
 from coopnode.storage import Transaction
 
 DAY_MS = 24 * 3_600 * 1_000
@@ -82,7 +83,7 @@ def build_invoice_fields(
     if settings.iban:
         holder = (settings.account_holder or seller["name"]).encode()[:_MAX_HOLDER_BYTES].decode(errors="ignore")
         fields["account"] = {"name": holder, "iban": settings.iban} | ({"bic": settings.bic} if settings.bic else {})
-    return fields
+    return apply_agreed_terms(order, fields, now_ms)
 
 
 def build_full_credit_note(order: OrderState, number: str) -> Json:

@@ -28,6 +28,7 @@ from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.orders import customers
 from coopnode.sales.orders.quotes import PICKUP_METHOD_NAME
+from coopnode.sales.payments import methods as payment_methods
 from coopnode.storage.tables.orders import PriceLimitRow
 
 PRICE_LIMIT_TTL_MS = 7 * 24 * 3600 * 1000
@@ -59,6 +60,7 @@ def request_quote(
     *,
     seat: int = MEMBER_SEAT,
     price_limit: PriceLimit | None = None,
+    payment_method: str = "",
 ) -> bytes:
     """Request a quote for (SKU, quantity) items from one seller and return the new order's ID.
 
@@ -102,7 +104,7 @@ def request_quote(
             "Cannot place this order: {detail}.", detail=error.detail, code=error.reason.value
         ) from error
     thread_id = mailbox.context.env.random_bytes(messages.THREAD_ID_BYTES)
-    save_authorization(mailbox, thread_id, checkout_id, private, price_limit or PriceLimit(-1, ""))
+    save_authorization(mailbox, thread_id, checkout_id, private, price_limit or PriceLimit(-1, ""), payment_method)
     # The VAT ID may affect the quoted tax. All other private data is sent with the order.
     tax_details = {name: value for name, value in private.items() if name == "vat_id" and value}
     mailbox.send(
@@ -117,9 +119,14 @@ def request_quote(
 
 
 def save_authorization(
-    mailbox: MessageBox, thread_id: bytes, checkout_id: bytes, private: Mapping[str, Any], price_limit: PriceLimit
+    mailbox: MessageBox,
+    thread_id: bytes,
+    checkout_id: bytes,
+    private: Mapping[str, Any],
+    price_limit: PriceLimit,
+    payment_method: str = "",
 ) -> PriceLimitRow:
-    """Store the buyer's price limit and the customer data to send with the order."""
+    """Store the buyer's price limit, payment method and the customer data to send with the order."""
     private_json = json.dumps(dict(private), ensure_ascii=False)
     max_total_minor = min(price_limit.max_total_minor, MAX_PRICE_MINOR)  # no order total can be higher
     authorization = PriceLimitRow(
@@ -130,6 +137,7 @@ def save_authorization(
         price_limit.shipping_method,
         private_json,
         price_limit.collector_id,
+        payment_method,
     )
     mailbox.tx.orders.save_price_limit(authorization)
     return authorization
@@ -165,7 +173,7 @@ def _is_request_recent(order: OrderState, now_ms: int) -> bool:
 def find_authorized_method(order: OrderState, authorization: PriceLimitRow) -> int | None:
     """Return the index of the shipping method to order with automatically, or None if the buyer must decide.
 
-    The quote must match the request and stay within the buyer's price limit.
+    The quote must match the request, offer the chosen payment method and stay within the buyer's price limit.
     """
     if order.status is not OrderStatus.QUOTED or order.quote is None or order.request is None:
         return None
@@ -181,10 +189,25 @@ def find_authorized_method(order: OrderState, authorization: PriceLimitRow) -> i
     )
     if method_index is None or order.currency != authorization.currency:
         return None
+    try:
+        _choose_payment_method(order.quote, {"shipping_method": method_index}, authorization)
+    except InvalidInputError:
+        return None
     return (
         method_index
         if compute_quote_total(order.quote, method_index).total_minor <= authorization.max_total_minor
         else None
+    )
+
+
+def _choose_payment_method(
+    quote: Mapping[str, Any], placement: Mapping[str, Any], authorization: PriceLimitRow | None
+) -> Mapping[str, Any]:
+    """Return the `payment_method` field for placing an order. Raises InvalidInputError."""
+    if authorization is not None and authorization.collector_id is not None:
+        placement = {**placement, "collector": authorization.collector_id}
+    return payment_methods.choose_payment_method(
+        quote, placement, authorization.payment_method if authorization else ""
     )
 
 
@@ -258,6 +281,7 @@ def place_order(
     events.parse_event_kind(body)
     if authorization is not None and authorization.collector_id is not None:
         body["collector"] = authorization.collector_id
+    body |= _choose_payment_method(order.quote, body, authorization)
     private = {} if authorization is None else json.loads(authorization.private)
     if method["kind"] == ShippingKind.PICKUP:
         private.pop("shipping_address", None)

@@ -42,7 +42,9 @@ SHIPPING_SKU = "shipping"
 def export_orders(tx: Transaction, context: NodeContext, request: ExportOrders) -> OrderCsvBatch:
     """Export one batch of orders as CSV, oldest first."""
     mailbox, catalog = MessageBox(tx, context), CatalogReader(tx, context)
-    order_filter = build_order_filter(tx, catalog, ListOrders(request.side, status=request.status, query=request.query))
+    order_filter = build_order_filter(
+        tx, catalog, ListOrders(request.side, status=request.status, query=request.query), context.env.now_ms()
+    )
     limit = max(0, min(request.limit, MAX_ORDER_ROWS))
     order_rows = tx.orders.search(order_filter, limit, max(0, request.offset), oldest_first=True)
     output = io.StringIO()

@@ -31,6 +31,7 @@ from coopnode.sales.orders import (
 )
 from coopnode.sales.orders.loading import load_customer as load_customer
 from coopnode.sales.orders.loading import reduce_thread as reduce_thread  # re-exported
+from coopnode.sales.payments import status as payment_status
 from coopnode.storage.tables.messages import MAX_INT64
 from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow
 
@@ -176,6 +177,9 @@ def _index_order(
             customer.name if side is OrderSide.SELLER else "",
             order.buyer[-1] != 0,
             notified_count,
+            payment_status.get_payment_status(order),
+            payment_status.get_due_ms(order),
+            (order.quote or {}).get("payment_reference", ""),
         )
     )
     if side is OrderSide.BUYER and previous is not None and previous.status != order.status and checkout_id is not None:

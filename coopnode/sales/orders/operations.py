@@ -43,6 +43,7 @@ from coopnode.sales.orders.rpc_schemas import (
     OutboxView,
     SubmitOrderAction,
 )
+from coopnode.sales.payments import status as payment_status
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderFilter, OrderRow
 
@@ -76,36 +77,53 @@ STATUS_FILTERS: dict[str, tuple[OrderStatus, ...]] = {
     "quotes": (REQUESTED, QUOTED),
 }
 """Named status filters. Quotes are separate because few of them become orders."""
+PAYMENT_FILTERS: dict[str, tuple[str, ...]] = {
+    "unpaid": payment_status.OPEN_STATUSES,
+    "partly_paid": ("partly_paid",),
+    "overdue": payment_status.OPEN_STATUSES,
+    "paid": ("paid",),
+    "refund_due": ("refund_due",),
+}
+"""Named filters by payment status. Unpaid orders include those that are partly paid or overdue."""
 
 
 def list_orders(tx: Transaction, context: NodeContext, request: ListOrders) -> OrderList:
     """Return one page of sales or purchases."""
-    catalog = CatalogReader(tx, context)
-    order_filter = build_order_filter(tx, catalog, request)
+    catalog, now_ms = CatalogReader(tx, context), context.env.now_ms()
+    order_filter = build_order_filter(tx, catalog, request, now_ms)
     rows = tx.orders.search(order_filter, max(0, min(request.limit, MAX_ORDER_ROWS)), max(0, request.offset))
     unread = tx.notifications.get_unseen(request.side, [row.thread_id for row in rows])
     return OrderList(
         tx.orders.count(order_filter),
         {side.value: tx.orders.count(OrderFilter(side, needs_action=True)) for side in OrderSide},
         request.offset,
-        [views.build_order_summary(row, catalog, unread.get(row.thread_id, ())) for row in rows],
+        [views.build_order_summary(row, catalog, unread.get(row.thread_id, ()), now_ms) for row in rows],
     )
 
 
-def build_order_filter(tx: Transaction, catalog: CatalogReader, request: ListOrders) -> OrderFilter:
+def build_order_filter(tx: Transaction, catalog: CatalogReader, request: ListOrders, now_ms: int) -> OrderFilter:
     """Build an order filter from user input. Raises InvalidInputError."""
     if request.side not in set(OrderSide):
         raise InvalidInputError("The side must be 'seller' or 'buyer'.")
-    if request.status not in STATUS_FILTERS:
-        raise InvalidInputError("Unknown status filter. Choose one of: {choices}.", choices=", ".join(STATUS_FILTERS))
+    choices = [*STATUS_FILTERS, *PAYMENT_FILTERS]
+    if request.status not in choices:
+        raise InvalidInputError("Unknown status filter. Choose one of: {choices}.", choices=", ".join(choices))
     text = request.query.strip()
     members = tuple(
         member_id
         for member_id in (tx.orders.list_counterparties(request.side) if text else ())
         if text.casefold() in catalog.get_member_name(member_id).casefold()
     )
-    statuses = tuple(status.value for status in STATUS_FILTERS[request.status])
-    return OrderFilter(request.side, request.needs_action, statuses, text, members[:MAX_MEMBER_MATCHES])
+    statuses = tuple(status.value for status in STATUS_FILTERS.get(request.status, ()))
+    return OrderFilter(
+        request.side,
+        request.needs_action,
+        statuses,
+        text,
+        members[:MAX_MEMBER_MATCHES],
+        PAYMENT_FILTERS.get(request.status, ()),
+        now_ms if request.status == "overdue" else None,
+    )
 
 
 def get_order(tx: Transaction, context: NodeContext, request: GetOrder) -> OrderView:
@@ -138,6 +156,7 @@ def buy_items(tx: Transaction, context: NodeContext, request: BuyItems) -> tuple
         customer,
         checkout_id,
         price_limit=None if limit is None else PriceLimit(limit.max_total_minor, limit.currency, limit.shipping_method),
+        payment_method=request.payment_method,
     )
     return load_order_view(mailbox, thread_id, OrderSide.BUYER), mailbox.post_commit
 
@@ -237,6 +256,10 @@ def send_order_event(
         raise InvalidInputError(
             "This order is settled through the co-op's monthly statement. Do not pay it separately."
         )
+    if kind is OrderEventKind.PAYMENT_REMINDER and not payment_status.get_amount_due_minor(order):
+        raise InvalidInputError("The customer owes nothing on this order.")
+    if kind is OrderEventKind.REQUEST_PAYMENT_LINK and payment_status.get_link_request(order) is not None:
+        return  # double submission
     if side is OrderSide.SELLER and kind in REQUIRES_SYNC:
         seller_automation.require_synced(mailbox.context)
     _validate_event(order, side, kind, fields)
@@ -312,6 +335,8 @@ def _get_default_fields(
         case OrderEventKind.REPORT_PAYMENT | OrderEventKind.CONFIRM_PAYMENT | OrderEventKind.REFUND if (
             "amount_minor" not in fields
         ):
+            if fields.get("currency", order.currency) != order.currency:
+                raise InvalidInputError("Enter the amount in {currency}.", currency=fields["currency"])
             return {"amount_minor": _get_default_amount(order, kind)}
         case OrderEventKind.RECEIVE_RETURN:
             rows = [[number, line.returning] for number, line in enumerate(order.lines) if line.returning]

@@ -18,6 +18,7 @@ from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders import order_proof
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.orders import descriptions, views
+from coopnode.sales.payments import views as payment_views
 from coopnode.storage import Transaction
 
 
@@ -71,6 +72,9 @@ def verify_order_record(membership: CoopMembership, catalog: CatalogReader, data
         else None,
         "total": views.build_optional_price(order.total.total_minor, order.currency),
         "paid": views.build_optional_price(order.paid_minor, order.currency),
+        "payment": payment_views.build_payment_view(order, 0),
+        "accounts": payment_views.list_signed_accounts(order),
+        "payment_urls": payment_views.list_signed_urls(order),
         "history": [
             {
                 "is_seller": event.side is OrderSide.SELLER,

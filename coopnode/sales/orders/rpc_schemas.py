@@ -14,6 +14,8 @@ from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import Message
 from coopnode.common.rpc import RpcRequest
 from coopnode.protocol.decimals import ExactNumber, Quantity
+from coopnode.sales.payments.rpc_schemas import StripeOrderStatus
+from coopnode.sales.payments.schemas import OrderPaymentSchema
 from coopnode.sales.schemas import (
     OrderEventSchema,
     OrderLineSchema,
@@ -48,6 +50,7 @@ class OrderSummary(Struct, kw_only=True):
     member: str
     member_name: str
     total: PriceSchema | None
+    payment_status: str
     customer_name: str
     for_guest: bool
     next_action: str
@@ -216,6 +219,9 @@ class OrderView(Struct, kw_only=True):
     refunded: PriceSchema | None
     balance_due: PriceSchema | None
     """Negative if a refund is due."""
+    payment: OrderPaymentSchema
+    stripe: StripeOrderStatus | None
+    """Shown only to the seller."""
     on_statement: bool
     """Whether the order is settled through the co-op's monthly billing statement."""
     statement_month: int
@@ -238,7 +244,7 @@ class ListOrders(RpcRequest[OrderList], tag="order.list"):
     side: str = "seller"
     needs_action: bool = False
     status: str = "all"
-    """One of all, placed, open, closed and quotes."""
+    """One of all, placed, open, closed, quotes, unpaid, partly_paid, overdue, paid and refund_due."""
     query: str = ""
     """Matches the order number, product titles, customer name or member name."""
     limit: int = 100
@@ -272,6 +278,8 @@ class BuyItems(RpcRequest[OrderView], tag="order.buy"):
     """Optional fields of the `request_quote` event, such as the destination country; see protocol/spec/orders.md."""
     customer: CustomerDetails | None = None
     price_limit: OrderPriceLimit | None = None
+    payment_method: str = ""
+    """Name or kind of one of the seller's payment methods; empty for their first."""
 
 
 class SubmitOrderAction(RpcRequest[OrderView], tag="order.submit_action"):

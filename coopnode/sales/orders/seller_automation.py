@@ -29,6 +29,8 @@ from coopnode.sales.invoices import service as invoice_service
 from coopnode.sales.orders import commissions, customers, loading, reservations, tax_exemptions
 from coopnode.sales.orders.numbering import ORDER_SERIES, advance_counters, allocate_number
 from coopnode.sales.orders.quotes import SOLD_OUT, AvailabilityLookup, QuoteDraft, compute_quote
+from coopnode.sales.payments import methods as payment_methods
+from coopnode.sales.payments import stripe_account
 from coopnode.sales.shipping import pickup_routes
 
 QUOTE_TTL_MS = 24 * 3600 * 1000
@@ -43,6 +45,7 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
     """Take any automatic seller-side action that the order's state requires."""
     context = mailbox.context
     advance_counters(mailbox.tx, order)
+    stripe_account.watch_order(mailbox, thread_id, order)
     if GROUP_BUY in group_buy_queries.get_initial_request(order) and group_buy_service.handle_share(
         mailbox, thread_id, order
     ):
@@ -107,6 +110,7 @@ def _send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> Non
         roster.policy
     ):  # commissions are between members, even if the buyer is a guest
         body["commission"] = {**draft.commission, "on_statement": True}
+    body |= payment_methods.build_quote_fields(tx, context, thread_id, order, body)
     try:
         order_reducer.validate_event(order, OrderSide.SELLER, body)
     except ProtocolError as error:  # an invalid quote would be resent forever
@@ -147,9 +151,11 @@ def require_synced(context: NodeContext) -> None:
 
 
 def _can_honor_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
-    """Return whether the quoted goods are in stock and, if the quote has expired, its terms are unchanged."""
+    """Return whether the goods and payment method are available and, if the quote has expired, its terms still hold."""
     tx, context = mailbox.tx, mailbox.context
     assert order.quote is not None, "an order can be placed only after a quote"
+    if not payment_methods.is_still_offered(tx, context, order):
+        return False
     terms = SellerTerms(tx, context, context.member_id)
     for line in order.lines:
         available = reservations.get_available_quantity(tx, context, terms, line.quoted["sku"], thread_id)

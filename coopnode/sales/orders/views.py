@@ -46,12 +46,17 @@ from coopnode.sales.orders.rpc_schemas import (
     RoutePickup,
     TaxRateTotal,
 )
+from coopnode.sales.payments import stripe_account
+from coopnode.sales.payments import views as payment_views
+from coopnode.sales.payments.status import mark_overdue
 from coopnode.sales.schemas import QuoteSchema, ShipmentSchema, ShippingOptionSchema
 from coopnode.storage.tables.messages import OutboxEntry
 from coopnode.storage.tables.orders import OrderRow
 
 
-def build_order_summary(row: OrderRow, catalog: CatalogReader, unread_events: Sequence[str]) -> OrderSummary:
+def build_order_summary(
+    row: OrderRow, catalog: CatalogReader, unread_events: Sequence[str], now_ms: int
+) -> OrderSummary:
     """Return the summary of an order that is shown in order lists."""
     return OrderSummary(
         id=row.thread_id.hex(),
@@ -62,6 +67,7 @@ def build_order_summary(row: OrderRow, catalog: CatalogReader, unread_events: Se
         member=row.member_id.hex(),
         member_name=catalog.get_member_name(row.member_id),
         total=build_optional_price(row.total_minor, row.currency),
+        payment_status=mark_overdue(row.payment_status, row.payment_due_ms, now_ms),
         customer_name=row.customer,
         for_guest=row.for_guest,
         next_action=row.next_action,
@@ -115,6 +121,8 @@ def build_order_view(
         paid=build_optional_price(order.paid_minor, currency),
         refunded=build_optional_price(order.refunded_minor, currency),
         balance_due=build_optional_price(order.balance_due_minor, currency),
+        payment=payment_views.build_payment_view(order, mailbox.context.env.now_ms()),
+        stripe=stripe_account.build_stripe_status(mailbox.tx, thread_id, order) if side is OrderSide.SELLER else None,
         on_statement=order.is_centrally_billed,
         statement_month=_get_statement_month(thread_id, order),
         shipments=[_build_shipment(shipment) for shipment in order.shipments],
@@ -299,6 +307,7 @@ def _build_quote(order: OrderState, now_ms: int) -> QuoteSchema | None:
             build_shipping_option(method, compute_quote_total(order.quote, index).total_minor, order.currency)
             for index, method in enumerate(order.quote["shipping_methods"])
         ),
+        payment_methods=tuple(map(payment_views.build_payment_option, order.quote.get("payment_methods", ()))),
     )
 
 

@@ -29,6 +29,7 @@ _UPDATABLE_COLUMNS = (
         "updated_at_ms",
     ),
     *("cart_id", "customer", "for_guest", "notified_count"),
+    *("payment_status", "payment_due_ms", "payment_reference"),
 )
 
 
@@ -59,6 +60,11 @@ class OrderRow:
     """Whether the buyer's node ordered on behalf of a non-member."""
     notified_count: int = 0
     """Number of the other side's messages that have been checked for notifications."""
+    payment_status: str = ""
+    """Never "overdue", which follows from `payment_due_ms`."""
+    payment_due_ms: int | None = None
+    """None unless money is owed by a certain date."""
+    payment_reference: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,6 +79,9 @@ class OrderFilter:
     text: str = ""
     """Matches the order number, customer name or title. Orders with one of `members` match as well."""
     members: tuple[bytes, ...] = ()
+    payment_statuses: tuple[str, ...] = ()
+    """Only orders with one of these payment statuses; empty means any."""
+    due_before_ms: int | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,6 +110,8 @@ class PriceLimitRow:
     """Name and address as JSON. Deleted once they have been sent with the order."""
     collector_id: bytes | None = None
     """The member that picks up the goods, if not the buyer."""
+    payment_method: str = ""
+    """Name or kind of the payment method; empty for the seller's first."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -143,6 +154,7 @@ class OrderTable:
                 order.for_guest,
                 order.notified_count,
             ),
+            *(order.payment_status, order.payment_due_ms, order.payment_reference),
         )
         # Update in place, so that a cart's orders keep their rowid order.
         assignments = ", ".join(f"{column} = excluded.{column}" for column in _UPDATABLE_COLUMNS)
@@ -190,6 +202,11 @@ class OrderTable:
         rows = self._db.execute(
             "SELECT * FROM orders WHERE cart_id = ? AND side <> 'seller' ORDER BY rowid", (cart_id,)
         )
+        return [_parse_row(row) for row in rows]
+
+    def list_by_payment_reference(self, reference: str) -> list[OrderRow]:
+        """Return this member's sales with a payment reference. There are several only if a buyer forced a collision."""
+        rows = self._db.execute("SELECT * FROM orders WHERE payment_reference = ? AND side = 'seller'", (reference,))
         return [_parse_row(row) for row in rows]
 
     def list_group_buy_shares(self, cart_id: bytes) -> list[OrderRow]:
@@ -299,8 +316,9 @@ class OrderTable:
             price_limit.shipping_method,
             price_limit.private,
             price_limit.collector_id,
+            price_limit.payment_method,
         )
-        self._db.execute("INSERT OR REPLACE INTO price_limits VALUES (?, ?, ?, ?, ?, ?, ?)", values)
+        self._db.execute("INSERT OR REPLACE INTO price_limits VALUES (?, ?, ?, ?, ?, ?, ?, ?)", values)
 
     def get_price_limit(self, thread_id: bytes) -> PriceLimitRow | None:
         """Return the price limit that the buyer set for an order, or None."""
@@ -359,6 +377,12 @@ def _build_where(order_filter: OrderFilter) -> tuple[str, list[Any]]:
     if order_filter.statuses:
         conditions.append(f"status IN ({', '.join('?' * len(order_filter.statuses))})")
         values += order_filter.statuses
+    if order_filter.payment_statuses:
+        conditions.append(f"payment_status IN ({', '.join('?' * len(order_filter.payment_statuses))})")
+        values += order_filter.payment_statuses
+    if order_filter.due_before_ms is not None:
+        conditions.append("payment_due_ms < ?")
+        values.append(order_filter.due_before_ms)
     if order_filter.text:
         text_conditions = [f"instr(lower({name}), lower(?)) > 0" for name in ("number", "customer", "title")]
         member_condition = (

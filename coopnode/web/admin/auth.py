@@ -151,6 +151,7 @@ def get_flash_message(key: str) -> str:
             "Request sent. Once the seller approves, you can add their products to your storefront."
         ),
         "response_sent": _("Your response has been sent."),
+        "refund_requested": _("Refund requested. It is recorded here as soon as Stripe confirms it."),
         "commission_paid": _("Marked as paid."),
         "storefront_item_added": _("Added to your storefront."),
         "feed_removed": _("Feed removed. Its products were kept."),

@@ -15,7 +15,7 @@ from coopnode.web.admin.auth import Form
 QUANTITY_PREFIX = "quantity"
 """Followed by the line number, names the quantity field of an order line."""
 TEXT_FIELDS = ("text", "reason", "carrier", "tracking_number", "location", "method", "status")
-NUMBER_FIELDS = ("shipment", "shipping_method")
+NUMBER_FIELDS = ("shipment", "shipping_method", "payment_method")
 
 
 def parse_event_data(form: Form) -> Json:
@@ -27,6 +27,8 @@ def parse_event_data(form: Form) -> Json:
             data["amount_minor"] = money.parse_amount(form["amount"], form.get("currency", ""))
         except ParseError as error:
             raise InvalidInputError("{reason:sentence}", reason=error) from error
+    if form.get("foreign_currency"):
+        data["currency"] = form.get("currency", "")
     rows = [
         (_parse_int(name.removeprefix(QUANTITY_PREFIX)), money.parse_quantity_input(text.strip() or "0"))
         for name, text in form.items()

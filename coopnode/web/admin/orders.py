@@ -30,6 +30,7 @@ from coopnode.sales.orders.rpc_schemas import (
     SetSavedReply,
     SubmitOrderAction,
 )
+from coopnode.sales.payments.rpc_schemas import RefundCardPayment
 from coopnode.web.admin import order_forms
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 from coopnode.web.api import catalog
@@ -93,6 +94,17 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 request, form, order_descriptions.describe_action_error(error.code) or translate_message(error), 400
             )
         return see_other(f"{PATH}/{order}", side=form.get("side", ""), done="order_updated")
+
+    async def refund_card_payment(request: web.Request, form: Form) -> web.StreamResponse:
+        """Have Stripe pay an amount back to the buyer."""
+        order = request.match_info["order"]
+        try:
+            version = int(form["version"]) if form.get("version", "").isdecimal() else None
+            amount_minor = order_forms.parse_event_data(form).get("amount_minor")
+            await admin.node.execute(RefundCardPayment(order, amount_minor, version))
+        except NodeError as error:
+            return await render_order(request, form, translate_message(error), 400)
+        return see_other(f"{PATH}/{order}", side=OrderSide.SELLER.value, done="refund_requested")
 
     async def erase_customer_data(request: web.Request, _: Form) -> web.StreamResponse:
         """Erase the buyer's personal data."""
@@ -159,6 +171,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield admin.form_route(f"{PATH}/replies/remove", remove_reply)
     yield admin.page_route(f"{PATH}/{{order}}", show_order)
     yield admin.form_route(f"{PATH}/{{order}}", post_order_event)
+    yield admin.form_route(f"{PATH}/{{order}}/refund", refund_card_payment)
     yield admin.form_route(f"{PATH}/{{order}}/erase", erase_customer_data)
 
 

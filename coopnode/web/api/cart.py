@@ -18,6 +18,7 @@ from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.sales.cart import checkout as cart_checkout
 from coopnode.sales.cart.checkout import CheckoutOrderView
 from coopnode.sales.cart.models import CartItem, ShoppingCart
+from coopnode.sales.payments.stripe_account import RETURN_PATH
 from coopnode.sales.schemas import (
     BuyerOrderSchema,
     CartEstimateRequest,
@@ -62,6 +63,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
         addresses = {"billing_address": body.billing_address, "shipping_address": body.shipping_address}
         customer = msgspec.to_builtins(body.customer) | msgspec.to_builtins(addresses)
         destination = build_destination(body.country, parse_location(body.near))
+        destination["return_url"] = catalog.get_site_url(node) + RETURN_PATH
         await checkout.place_orders(
             request, access_token, [to_seller_order(order) for order in body.orders], customer, destination
         )

@@ -1,15 +1,24 @@
-"""Inbound webhooks from external shop systems. A webhook only makes the shop's inventory feed run early."""
+"""Inbound webhooks from external shop systems and from Stripe.
+
+A webhook's content is never trusted. It only makes the node ask the sender's API sooner than it would have.
+"""
 
 from __future__ import annotations
 
+import asyncio
 import hmac
+import re
 
 from aiohttp import web
 
 from coopnode.common.errors import NodeError, NotFoundError
+from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.feeds import credentials, webhooks
 from coopnode.inventory.feeds import models as feed_models
 from coopnode.node.runtime import NodeRuntime
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.sales.payments import stripe_account
 from coopnode.storage import Transaction
 
 PATH = "/webhooks/{token}"
@@ -21,7 +30,7 @@ The body is read only to check its signature; shops disable webhooks that fail.
 
 
 def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
-    """Return the webhook route."""
+    """Return the webhook routes."""
 
     async def handle_webhook(request: web.Request) -> web.Response:
         """Verify an external shop's change notification and schedule a run of its inventory feed."""
@@ -47,4 +56,30 @@ def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
                 return row.name, settings, webhooks.get_webhook_secret(node.context.keys, settings, secrets.credentials)
         raise NotFoundError("Page not found.")
 
-    return [web.post(PATH, handle_webhook)]
+    async def handle_stripe_webhook(request: web.Request) -> web.Response:
+        """Verify a Stripe event and have the order that it concerns checked with Stripe."""
+        account = await node.read(stripe_account.load_credentials, node.context)
+        if account is None or not account.webhook_secret:
+            raise NotFoundError("Page not found.")
+        body, signature = await request.read(), request.headers.get("Stripe-Signature", "")
+        order_id = await asyncio.to_thread(_verify_stripe_event, body, signature, account.webhook_secret)
+        if order_id is None:
+            raise NodeError("Invalid or expired signature. Check the webhook's signing secret.", status=401)
+
+        def request_check(tx: Transaction) -> tuple[None, PostCommit]:
+            mailbox = MessageBox(tx, node.context)
+            if tx.orders.get(bytes.fromhex(order_id), OrderSide.SELLER) is not None:
+                stripe_account.request_check(mailbox, bytes.fromhex(order_id))
+            return None, mailbox.post_commit
+
+        if re.fullmatch("[0-9a-f]{32}", order_id):  # the account may also serve other shops
+            await node.run_action(request_check)
+        return web.Response(status=204)
+
+    return [web.post(stripe_account.WEBHOOK_PATH, handle_stripe_webhook), web.post(PATH, handle_webhook)]
+
+
+def _verify_stripe_event(body: bytes, signature: str, secret: str) -> str | None:
+    from coopnode.sales.payments import stripe_gateway  # slow to import, and optional
+
+    return stripe_gateway.verify_webhook(body, signature, secret)

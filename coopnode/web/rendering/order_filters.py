@@ -9,12 +9,17 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from markupsafe import Markup
+
 from coopnode.common import i18n, units
 from coopnode.common.money import format_number
 from coopnode.protocol.decimals import Quantity
 from coopnode.sales.cart.checkout import CheckoutOrderView
+from coopnode.sales.invoices import bank_details
 from coopnode.sales.orders import quotes
 from coopnode.sales.orders.quotes import PICKUP_METHOD_NAME
+from coopnode.sales.payments import views as payment_views
+from coopnode.sales.payments.schemas import OrderPaymentSchema, PaymentOptionSchema
 from coopnode.shopping.match_models import LineMatch, SellerOffer
 from coopnode.shopping.trip_itinerary import ShoppingTrip
 
@@ -127,6 +132,30 @@ def _describe_next_step(order: CheckoutOrderView, *, is_pickup: bool) -> str:
     return _("Your order is being prepared for shipping.")
 
 
+# Payment
+
+
+def format_payment_method(method: PaymentOptionSchema) -> str:
+    """Return a payment method's name and terms."""
+    return payment_views.describe_payment_method(method.name, method.kind, method.due_days)
+
+
+def format_payment_reference(reference: str) -> str:
+    """Return a creditor reference in groups of four, as ISO 11649 prints it, and any other reference unchanged."""
+    return bank_details.format_iban(reference) if bank_details.is_creditor_reference(reference) else reference
+
+
+def render_transfer_qr(payment: OrderPaymentSchema) -> Markup:
+    """Return the QR code for transferring the amount due, or nothing if it is not a SEPA transfer."""
+    account, amount = payment.account, payment.amount_due
+    if account is None or amount is None:
+        return Markup()
+    svg = bank_details.render_transfer_qr(
+        account.name, account.iban, account.bic, payment.reference, amount.minor, amount.currency
+    )
+    return Markup(svg)  # noqa: S704 - consists of the library's path data only
+
+
 # Add-to-cart forms
 
 
@@ -163,5 +192,11 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "plan_cart_fields": get_plan_cart_fields,
     "availability_note": format_unavailable_reason,
     "buyer_status": get_buyer_status,
+    "iban": bank_details.format_iban,
+    "payment_kind": payment_views.get_kind_label,
+    "payment_method": format_payment_method,
+    "payment_reference": format_payment_reference,
+    "payment_status": payment_views.get_payment_status_label,
+    "transfer_qr": render_transfer_qr,
     "unit_symbol": format_unit,
 }

@@ -201,4 +201,4 @@ def to_seller_order(order: SellerOrderInput) -> SellerOrderDraft:
         if order.referrer is None
         else StorefrontReferral(bytes.fromhex(order.referrer.member), order.referrer.storefront)
     )
-    return SellerOrderDraft(bytes.fromhex(order.member), items, price_limit, stops, referrer)
+    return SellerOrderDraft(bytes.fromhex(order.member), items, price_limit, stops, referrer, order.payment_method)

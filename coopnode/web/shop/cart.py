@@ -12,6 +12,7 @@ from typing import Any
 
 import msgspec
 from aiohttp import web
+from msgspec.structs import replace
 
 from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.queries import CatalogCache, CatalogReader
@@ -25,12 +26,14 @@ from coopnode.core.context import NodeContext
 from coopnode.core.rpc import parse_member_id
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.decimals import Quantity
+from coopnode.protocol.limits import MAX_NAME_BYTES
 from coopnode.sales import addresses
 from coopnode.sales.cart import checkout as cart_checkout
 from coopnode.sales.cart import models as cart_models
 from coopnode.sales.cart.models import CartItem, ShoppingCart, StorefrontReferral
 from coopnode.sales.invoices import settings as invoice_settings
 from coopnode.sales.orders import buyer_automation
+from coopnode.sales.payments.stripe_account import RETURN_PATH
 from coopnode.sales.schemas import (
     ConsolidatedDeliverySchema,
     MoneyInput,
@@ -181,6 +184,8 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
                 "access_token": cart_checkout.generate_access_token(node.context.env),
                 "customer": submitted or defaults,
                 "countries": list_countries(addresses.list_country_codes()),
+                "payment_choices": [submitted.get(f"payment_method{index}", "") for index in range(len(parts))],
+                "delivered": list(map(_is_delivered, parts)),
                 "needs_address": any(map(_is_delivered, parts)),
                 "cart": cart,
                 "retention_days": node.context.config.guest_retention_days,
@@ -206,12 +211,16 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
             csrf.check_csrf_token(auth.get_session_token(request), form)
             seat = buyer_automation.MEMBER_SEAT
         try:
-            orders = _parse_orders(form.get("orders", ""))
+            orders = [
+                replace(order, payment_method=form.get(f"payment_method{index}", "")[:MAX_NAME_BYTES])
+                for index, order in enumerate(_parse_orders(form.get("orders", "")))
+            ]
             customer = _parse_customer(form)
             location = await node.read(
                 lambda tx: _resolve_location(CatalogReader(tx, node.context, catalog_cache), cart.near)
             )
             details = {**build_destination(cart.country, location), "language": get_locale()}
+            details["return_url"] = _get_origin(request, node.context.config.public_url) + RETURN_PATH
             await checkout.place_orders(
                 request,
                 form.get("access_token", ""),
@@ -225,9 +234,9 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
         remaining = cart.remove_items(
             (parse_member_id(order.member), item.sku) for order in orders for item in order.items
         )
-        return save_cart(
-            request, remaining, see_other(f"/order/{form['access_token']}", remaining=str(len(remaining.items)))
-        )
+        must_pay = await node.read(cart_checkout.is_payment_expected, node.context, form["access_token"])
+        next_path = f"/order/{form['access_token']}{'/pay' if must_pay else ''}"
+        return save_cart(request, remaining, see_other(next_path, remaining=str(len(remaining.items))))
 
     # Cart cookie
 
@@ -259,6 +268,11 @@ def mark_no_store(response: web.Response) -> web.Response:
     """Forbid caching, even by the browser, which may be shared."""
     response.headers["Cache-Control"] = "no-store"
     return response
+
+
+def _get_origin(request: web.Request, public_url: str) -> str:
+    """Return the address at which the visitor's browser, and so its cookies, know this site."""
+    return f"{'https' if csrf.is_https(request, public_url) else 'http'}://{request.host}"
 
 
 # Form parsing

@@ -29,6 +29,7 @@ from coopnode.sales.cart.checkout import CheckoutOrderView
 from coopnode.sales.orders import descriptions as order_descriptions
 from coopnode.sales.orders import notifications as order_notifications
 from coopnode.sales.orders import order_file
+from coopnode.sales.payments.stripe_account import RETURN_PATH
 from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import GuestEmailConsent
 from coopnode.storage.tables.orders import GUEST_SIDE
@@ -50,6 +51,7 @@ BUYER_EVENT_KINDS = frozenset(
         OrderEventKind.DISPUTE,
         OrderEventKind.CLOSE_DISPUTE,
         OrderEventKind.REPORT_PAYMENT,
+        OrderEventKind.REQUEST_PAYMENT_LINK,
         OrderEventKind.COMMENT,
     )
 )
@@ -58,13 +60,14 @@ BUYER_EVENT_KINDS = frozenset(
 def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[web.RouteDef]:
     """Return the order page routes."""
     auth = AdminAuth(node, catalog_cache)
+    return_cookie = f"pay_{node.context.member_id.hex()[:12]}"
 
     @cache
     def get_search_service() -> SearchService:
         return SearchService(node.indexer, node.context)
 
     async def show_orders(request: web.Request) -> web.Response:
-        """Show the status of a checkout's orders."""
+        """Show the status of a checkout's orders, or at `/pay` only how to pay them."""
         access_token = request.match_info["access_token"]
         if not await can_access(request, access_token):
             return mark_no_store(see_other("/login"))
@@ -72,6 +75,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
 
     async def render_orders(request: web.Request, access_token: str, error_message: str = "") -> web.Response:
         left_in_cart = request.query.get("remaining", "")
+        template = "shop/pay.html" if request.path.endswith("/pay") else "shop/order_status.html"
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             orders = checkout.build_checkout_views(tx, node.context, catalog, access_token)
@@ -80,7 +84,8 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
                 "unavailable_lines": {order.id: _get_unavailable_lines(order) for order in orders},
                 "alternatives": find_alternatives(tx, catalog, orders),
                 "page_path": f"/order/{access_token}",
-                "is_pending": any(order.status in AWAITING_SELLER or order.is_waiting_for_stops for order in orders),
+                "is_pending": any(map(_is_pending, orders)),
+                "just_paid": request.query.get("paid", ""),
                 "is_guest": checkout.list_checkout_orders(tx, access_token)[0].side == GUEST_SIDE,
                 "remaining": int(left_in_cart)
                 if left_in_cart.isascii() and left_in_cart.isdigit() and len(left_in_cart) < 4
@@ -92,12 +97,27 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
             }
 
         response = mark_no_store(
-            await render_page(
-                node, catalog_cache, request, "shop/order_status.html", build, status=400 if error_message else 200
-            )
+            await render_page(node, catalog_cache, request, template, build, status=400 if error_message else 200)
         )
         response.headers["X-Robots-Tag"] = "noindex"
+        if await node.read(checkout.is_payment_expected, node.context, access_token):
+            is_secure = csrf.is_https(request, node.context.config.public_url)
+            response.set_cookie(
+                return_cookie, access_token, path=RETURN_PATH, httponly=True, samesite="Lax", secure=is_secure
+            )
         return response
+
+    async def return_from_provider(request: web.Request) -> web.Response:
+        """Take a buyer who comes back from a payment provider to their payment page.
+
+        The provider and the seller know this URL, so the access token comes from a cookie instead.
+        """
+        access_token, paid = request.cookies.get(return_cookie, ""), request.query.get("paid", "")
+        if re.fullmatch("[A-Za-z0-9_-]+", access_token):
+            return mark_no_store(see_other(f"/order/{access_token}/pay", **({"paid": paid} if paid else {})))
+        return mark_no_store(
+            await render_page(node, catalog_cache, request, "shop/payment_return.html", lambda *_unused: {})
+        )
 
     def find_alternatives(
         tx: Transaction, catalog: CatalogReader, orders: list[CheckoutOrderView]
@@ -137,7 +157,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
                 if is_rejection
                 else translate_message(error),
             )
-        return mark_no_store(see_other(f"/order/{access_token}#{form['order']}"))
+        return mark_no_store(see_other(f"{request.path}#{form['order']}"))
 
     async def erase_customer_data(request: web.Request) -> web.Response:
         """Erase a guest's personal data."""
@@ -249,7 +269,10 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
 
     yield web.get("/order/verify", show_verify_form)
     yield web.post("/order/verify", verify_order_record)
+    yield web.get(RETURN_PATH, return_from_provider)
     yield web.get("/order/{access_token}", show_orders)
+    yield web.get("/order/{access_token}/pay", show_orders)
+    yield web.post("/order/{access_token}/pay", post_order_event)
     yield web.post("/order/{access_token}", post_order_event)
     yield web.post("/order/{access_token}/erase", erase_customer_data)
     yield web.get("/order/{access_token}/{order}/file", download_order_record)
@@ -258,6 +281,11 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
     yield web.get("/order/{access_token}/{order}/{kind:order|confirmation}", show_document)
     yield web.get("/order/{access_token}/{order}/{kind:packing-slip|invoice|credit-note}/{number}", show_document)
     yield web.get("/cart/erased", show_erased)
+
+
+def _is_pending(order: CheckoutOrderView) -> bool:
+    """Return whether the seller's node is expected to respond shortly."""
+    return order.status in AWAITING_SELLER or order.is_waiting_for_stops or order.payment.link_status == "preparing"
 
 
 def _get_unavailable_lines(order: CheckoutOrderView) -> list[Json]:
@@ -290,7 +318,7 @@ def _parse_buyer_event(form: Mapping[str, str]) -> tuple[OrderEventKind, dict[st
             "shipping_method": _parse_int(number),
             "total_minor": _parse_int(minor),
             "quote": form.get("quote", ""),
-        }
+        } | ({"payment_method": _parse_int(form["payment_method"])} if "payment_method" in form else {})
     if kind in (OrderEventKind.COMMENT, OrderEventKind.DISPUTE) and not text:
         raise InvalidInputError("Enter a message.")
     data: dict[str, Any] = {}

@@ -31,8 +31,10 @@ if (cartLink && navigator.cookieEnabled) {
 }
 
 // Reload pages that await a response, unless the user has started interacting.
-if (document.querySelector("[data-auto-refresh]")) {
-  const timer = setTimeout(() => location.replace(location.pathname), 8_000);
+// The attribute's value is the query string to keep.
+const refreshing = document.querySelector("[data-auto-refresh]");
+if (refreshing) {
+  const timer = setTimeout(() => location.replace(location.pathname + refreshing.dataset.autoRefresh), 8_000);
   document.querySelector("main").addEventListener("click", () => clearTimeout(timer), { once: true });
 }
 

@@ -101,6 +101,12 @@ VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
     "saved_reply.set": {"name": "a", "text": "b"},
     "saved_reply.list": {},
     "saved_reply.remove": {"name": "a"},
+    "payment.add": {
+        "method": {"kind": "link", "name": "Pay", "url": "https://pay.example", "due_days": 1, "currency": "EUR"}
+    },
+    "payment.list": {},
+    "payment.refund": {"order": "1", "amount_minor": 1, "expected_version": 1},
+    "payment.remove": {"name": "Pay"},
     "pickup_route.list": {},
     "pickup_route.remove": {"name": "van"},
     "pickup_route.set": {"name": "van", "fee_minor": 1, "currency": "EUR", "within_m": 5, "countries": ["CH"]},

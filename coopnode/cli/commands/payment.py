@@ -1,0 +1,131 @@
+"""The `coopnode payment` commands: payment methods, and refunds through Stripe."""
+
+from __future__ import annotations
+
+import os
+import sys
+from typing import Any
+
+import click
+
+from coopnode.cli import output
+from coopnode.cli.commands.order_actions import parse_amount_option
+from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.sales.orders.rpc_schemas import GetOrder
+from coopnode.sales.payments.rpc_schemas import (
+    AddPaymentMethod,
+    ListPaymentMethods,
+    PaymentMethodSettings,
+    RefundCardPayment,
+    RemovePaymentMethod,
+)
+
+KINDS = ("pickup", "invoice", "transfer", "link", "stripe")
+API_KEY_VARIABLE, WEBHOOK_SECRET_VARIABLE = "COOPNODE_STRIPE_API_KEY", "COOPNODE_STRIPE_WEBHOOK_SECRET"
+
+
+@click.group("payment")
+@with_examples("coopnode payment add transfer --iban DE89370400440532013000 --days 7", "coopnode payment list")
+def payment() -> None:
+    """Manage payment methods and refund card payments."""
+
+
+@payment.command("add")
+@click.argument("kind", type=click.Choice(KINDS))
+@click.option("--name", default="", help="Name shown to buyers. An existing name is replaced. Default: the kind.")
+@click.option("--days", "due_days", type=click.IntRange(0, 365), help="Days to pay before the order is overdue.")
+@click.option("--iban", default="", help="For transfer and invoice. Default: the account in your invoice settings.")
+@click.option("--bic", default="", help="BIC of that account.")
+@click.option("--account-holder", default="", help="Holder of that account. Default: your business name.")
+@click.option("--url", default="", help="For link: the address of your payment page.")
+@click.option("--text", default="", help="Instructions for the buyer.")
+@click.option("--currency", default="", help="Offer the method only for orders in this currency.")
+@click.option("--members-only", is_flag=True, help="Do not offer the method to guests.")
+@json_option
+@with_examples(
+    "coopnode payment add pickup --text 'Cash or card'",
+    "coopnode payment add invoice --days 30 --members-only",
+    "coopnode payment add link --name PayPal --url https://paypal.me/example",
+    "coopnode payment add stripe",
+)
+@pass_state
+def add_payment_method(state: CliContext, /, *, as_json: bool, **settings: Any) -> None:
+    """Offer a payment method to buyers.
+
+    For stripe, the API key and the webhook's signing secret are asked for, or read from COOPNODE_STRIPE_API_KEY and
+    COOPNODE_STRIPE_WEBHOOK_SECRET. An empty answer keeps the stored value.
+    """
+    request = AddPaymentMethod(PaymentMethodSettings(**settings))
+    if request.method.kind == "stripe":
+        request = AddPaymentMethod(
+            request.method,
+            _read_secret(API_KEY_VARIABLE, "Stripe API key"),
+            _read_secret(WEBHOOK_SECRET_VARIABLE, "Webhook signing secret (optional)"),
+        )
+    name = request.method.name or request.method.kind
+    output.print_published(state.execute(request), f"Saved payment method '{name}'.", as_json=as_json)
+
+
+@payment.command("list")
+@json_option
+@with_examples("coopnode payment list")
+@pass_state
+def list_payment_methods(state: CliContext, *, as_json: bool) -> None:
+    """List your payment methods, and any problems with card payments."""
+    result = state.execute(ListPaymentMethods())
+    if as_json:
+        output.print_json(result)
+        return
+    output.print_table(("method", "kind", ">days", "paid into", "only for"), map(_format_row, result.payment_methods))
+    if result.is_default:
+        output.print_note("These are the defaults. The first `coopnode payment add` replaces them.")
+    if result.webhook_url:
+        output.print_line(f"Stripe webhook URL: {result.webhook_url}")
+    for problem in result.problems:
+        output.print_line(f"Order {problem.order}: {problem.message}")
+    output.print_publication_status(result.publication)
+
+
+@payment.command("remove")
+@click.argument("name")
+@json_option
+@with_examples("coopnode payment remove PayPal")
+@pass_state
+def remove_payment_method(state: CliContext, name: str, *, as_json: bool) -> None:
+    """Stop offering a payment method. Orders that chose it can still be paid."""
+    output.print_published(state.execute(RemovePaymentMethod(name)), f"Removed '{name}'.", as_json=as_json)
+
+
+@payment.command("refund")
+@click.argument("name", metavar="ORDER")
+@click.option("--amount", help="Amount. Default: what the buyer has overpaid.")
+@json_option
+@with_examples("coopnode payment refund 2027-00012", "coopnode payment refund 2027-00012 --amount 2.50")
+@pass_state
+def refund_card_payment(state: CliContext, name: str, *, amount: str | None, as_json: bool) -> None:
+    """Pay a card payment back through Stripe."""
+    order = state.execute(GetOrder(name, "seller"))
+    amount_minor = None if amount is None else parse_amount_option(amount, order.currency)
+    refund = state.execute(RefundCardPayment(order.id, amount_minor, order.version))
+    if as_json:
+        output.print_json(refund)
+    else:
+        output.print_line(f"Refund of {refund.text} queued. The running node sends it to Stripe and records it.")
+
+
+def _read_secret(variable: str, prompt: str) -> str:
+    """Read a secret from the environment or the terminal. An option would expose it to other users and the history."""
+    if variable in os.environ or not (sys.stdin and sys.stdin.isatty()):
+        return os.environ.get(variable, "")
+    return str(click.prompt(prompt, default="", show_default=False, hide_input=True, err=True))
+
+
+def _format_row(method: PaymentMethodSettings) -> tuple[object, ...]:
+    audience = ", ".join(filter(None, (method.currency, "members" if method.members_only else "")))
+    return (
+        method.name,
+        method.kind,
+        "" if method.due_days is None else method.due_days,
+        method.iban or method.url,
+        audience,
+    )

@@ -1,0 +1,219 @@
+"""A seller's payment methods: storing them, offering them in quotes, and choosing one as a buyer.
+
+The catalog announces only each method's name, kind and terms, so that buyers can choose at checkout. Accounts and
+links stay on the seller's node and reach a buyer in the signed quote.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import msgspec
+from msgspec.structs import replace
+
+from coopnode.common.errors import InvalidInputError, truncate_input
+from coopnode.common.schemas import Json
+from coopnode.core import own_records
+from coopnode.core.context import NodeContext
+from coopnode.core.own_records import omit_empty
+from coopnode.core.post_commit import PostCommit
+from coopnode.protocol.catalog.records import POLICY
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.limits import MAX_PAYMENT_METHODS
+from coopnode.protocol.orders import events, payments
+from coopnode.protocol.orders.events import PaymentKind, ShippingKind
+from coopnode.protocol.orders.models import EventBody, OrderState
+from coopnode.sales.cart.pricing_inputs import SellerTerms
+from coopnode.sales.invoices import bank_details
+from coopnode.sales.invoices.settings import load_invoice_settings
+from coopnode.sales.payments import references
+from coopnode.sales.payments.rpc_schemas import PaymentMethodSettings
+from coopnode.sales.payments.status import PREPAID_KINDS
+from coopnode.storage import Transaction
+
+POLICY_KIND = "payment"
+DEFAULT_METHODS = tuple(
+    PaymentMethodSettings(kind.value, kind.value) for kind in (PaymentKind.PICKUP, PaymentKind.INVOICE)
+)
+"""What a seller offers who has set up nothing. The invoice's terms and account come from the invoice settings."""
+_SETTINGS_KEY = "payment_methods"
+_POLICY_PREFIX = b"payment/"
+_KINDS_WITH_ACCOUNT = (PaymentKind.TRANSFER, PaymentKind.INVOICE)
+_MAX_HOLDER_BYTES = 70
+"""The limit for an account holder's name in a bank transfer."""
+
+
+# Settings
+
+
+def load_payment_methods(tx: Transaction) -> list[PaymentMethodSettings]:
+    """Return the methods that this member has set up, which may be none."""
+    return msgspec.json.decode(tx.meta.get(_SETTINGS_KEY) or b"[]", type=list[PaymentMethodSettings])
+
+
+def save_payment_methods(tx: Transaction, context: NodeContext, methods: Sequence[PaymentMethodSettings]) -> PostCommit:
+    """Replace this member's methods and announce them in the catalog. Raises InvalidInputError."""
+    if len(methods) > MAX_PAYMENT_METHODS:
+        raise InvalidInputError("You can offer at most {limit} payment methods.", limit=MAX_PAYMENT_METHODS)
+    tx.meta.set(_SETTINGS_KEY, msgspec.json.encode(methods))
+    policies: dict[bytes, Json | None] = {
+        key: None for key in own_records.get_own_records(tx, context, POLICY) if key.startswith(_POLICY_PREFIX)
+    }
+    for position, method in enumerate(methods):
+        terms = {name: getattr(method, name) for name in ("name", "currency", "due_days", "members_only")}
+        policies[b"%b%02d" % (_POLICY_PREFIX, position)] = omit_empty(
+            {"kind": POLICY_KIND, "method": method.kind, **terms}
+        )
+    return own_records.publish_records(tx, context, [(POLICY, key, policy) for key, policy in policies.items()])
+
+
+def validate_payment_method(
+    tx: Transaction, context: NodeContext, method: PaymentMethodSettings
+) -> PaymentMethodSettings:
+    """Return a method in normalized form. Raises InvalidInputError."""
+    if method.kind not in set(PaymentKind):
+        raise InvalidInputError(
+            "Unknown payment method '{name}'. Choose one of: {choices}.",
+            name=truncate_input(method.kind),
+            choices=", ".join(PaymentKind),
+        )
+    method = replace(
+        method,
+        name=" ".join(method.name.split()) or method.kind,
+        text=" ".join(method.text.split()),
+        iban=bank_details.parse_iban(method.iban) if method.iban else "",
+        bic=bank_details.parse_bic(method.bic) if method.bic else "",
+        currency=method.currency.upper(),
+    )
+    if method.iban and method.kind not in _KINDS_WITH_ACCOUNT:
+        raise InvalidInputError("A bank account applies only to payment by transfer or invoice.")
+    if (method.bic or method.account_holder) and not method.iban:
+        raise InvalidInputError("Enter the IBAN of the account that buyers should pay into.")
+    if method.url and method.kind != PaymentKind.LINK:
+        raise InvalidInputError("A URL applies only to payment by link.")
+    if method.kind == PaymentKind.LINK and not is_secure_url(method.url):
+        raise InvalidInputError("Enter the address of your payment page, starting with https://.")
+    offer = build_offer(tx, context, method)
+    if method.kind == PaymentKind.TRANSFER and "account" not in offer:
+        raise InvalidInputError("Enter the IBAN of the account that buyers should pay into.")
+    try:
+        events.PAYMENT_METHOD(offer, method.kind)
+    except ProtocolError as error:
+        raise InvalidInputError("Invalid input: {detail}.", detail=error.detail) from error
+    if method.kind == PaymentKind.TRANSFER:  # must outlive the account in the invoice settings
+        account = offer["account"]
+        return replace(method, iban=account["iban"], bic=account.get("bic", ""), account_holder=account["name"])
+    return method
+
+
+def is_secure_url(url: str) -> bool:
+    """Return whether a URL may be offered to a buyer: HTTPS, and no user name that could disguise the host."""
+    return re.fullmatch(r"https://[A-Za-z0-9.-]+(:[0-9]+)?([/?#]\S*)?", url) is not None
+
+
+# Selling
+
+
+def build_offer(tx: Transaction, context: NodeContext, method: PaymentMethodSettings) -> Json:
+    """Return a method as it appears in a quote, with what it leaves open taken from the invoice settings."""
+    offer = omit_empty({name: getattr(method, name) for name in ("name", "kind", "due_days", "text", "url")})
+    if method.kind not in _KINDS_WITH_ACCOUNT:
+        return offer
+    settings = load_invoice_settings(tx)
+    if method.kind == PaymentKind.INVOICE and method.due_days is None and settings.payment_days:
+        offer["due_days"] = settings.payment_days
+    source = method if method.iban else settings
+    if source.iban:
+        holder = source.account_holder or settings.name or context.config.name
+        name = holder.encode()[:_MAX_HOLDER_BYTES].decode(errors="ignore")
+        offer["account"] = omit_empty({"name": name, "iban": source.iban, "bic": source.bic})
+    return offer
+
+
+def build_quote_fields(
+    tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState, quote: EventBody
+) -> Json:
+    """Return the payment methods and reference to add to a quote; none if it goes on the monthly statement."""
+    if quote.get("on_statement") and not order.buyer[-1]:
+        return {}
+    methods = filter_methods(
+        load_payment_methods(tx) or DEFAULT_METHODS,
+        quote["currency"],
+        is_guest=bool(order.buyer[-1]),
+        can_collect=any(method["kind"] == ShippingKind.PICKUP for method in quote["shipping_methods"]),
+    )
+    offers = [build_offer(tx, context, method) for method in methods]
+    return omit_empty({"payment_methods": offers, "payment_reference": references.derive_payment_reference(thread_id)})
+
+
+def is_still_offered(tx: Transaction, context: NodeContext, order: OrderState) -> bool:
+    """Return False if the buyer chose to pay in advance with details that the seller has since changed or removed."""
+    chosen = order.payment_method
+    if chosen is None or chosen["kind"] not in PREPAID_KINDS or order.payments or order.reported_paid_minor:
+        return True
+    return any(build_offer(tx, context, method) == chosen for method in load_payment_methods(tx))
+
+
+def filter_methods(
+    methods: Sequence[PaymentMethodSettings], currency: str, *, is_guest: bool, can_collect: bool
+) -> list[PaymentMethodSettings]:
+    """Return the methods that apply to an order."""
+    return [
+        method
+        for method in methods
+        if method.currency in ("", currency)
+        and not (is_guest and method.members_only)
+        and (can_collect or method.kind != PaymentKind.PICKUP)
+    ]
+
+
+# Buying
+
+
+def list_announced_methods(terms: SellerTerms) -> Sequence[PaymentMethodSettings]:
+    """Return a seller's methods as far as their catalog describes them."""
+    methods = [
+        PaymentMethodSettings(
+            policy["method"],
+            policy["name"],
+            policy.get("due_days"),
+            currency=policy.get("currency", ""),
+            members_only=policy.get("members_only", False),
+        )
+        for policy in terms.list_policies(POLICY_KIND)
+        if "name" in policy and policy.get("method") in set(PaymentKind)
+    ]
+    return methods[:MAX_PAYMENT_METHODS] or DEFAULT_METHODS
+
+
+def choose_payment_method(quote: EventBody, placement: Mapping[str, Any], name: str) -> Json:
+    """Return the `payment_method` field of a `place_order` event, or {} if the quote offers no methods.
+
+    A choice in *placement* is only checked. Otherwise *name* is a method's name or kind, or "" for the first that suits
+    the shipping method. Raises InvalidInputError if there is no such method: no other is chosen on the buyer's behalf.
+    """
+    if "payment_methods" not in quote:
+        return {}
+    can_collect = payments.is_collected_in_person(quote, placement)
+    usable = {
+        index: method
+        for index, method in enumerate(quote["payment_methods"])
+        if can_collect or method["kind"] != PaymentKind.PICKUP
+    }
+    if not usable:
+        raise InvalidInputError("This shop takes payment only at pickup. Choose pickup as the delivery method.")
+    if "payment_method" in placement:
+        if placement["payment_method"] not in usable:
+            raise InvalidInputError("This payment method is not available with this delivery method. Choose another.")
+        return {}
+    for field in ("name", "kind"):
+        for index, method in usable.items():
+            if name.casefold() in ("", method[field].casefold()):
+                return {"payment_method": index}
+    raise InvalidInputError(
+        "The payment method '{name}' is not available for this order. Choose one of: {choices}.",
+        name=truncate_input(name),
+        choices=", ".join(method["name"] for method in usable.values()),
+    )

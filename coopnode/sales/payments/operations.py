@@ -1,0 +1,110 @@
+"""RPC operations on payment methods and Stripe refunds."""
+
+from __future__ import annotations
+
+from coopnode.catalog.publication_status import get_publication_status
+from coopnode.catalog.rpc_schemas import PublishResult
+from coopnode.catalog.schemas import PriceSchema
+from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
+from coopnode.common.money import format_money
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import mutation, query
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.orders.events import PaymentKind
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.sales.orders.operations import find_order
+from coopnode.sales.orders.views import get_order_version
+from coopnode.sales.payments import methods, recording, stripe_account
+from coopnode.sales.payments.rpc_schemas import (
+    AddPaymentMethod,
+    ListPaymentMethods,
+    PaymentMethodList,
+    RefundCardPayment,
+    RemovePaymentMethod,
+    StripeProblem,
+)
+from coopnode.storage import Transaction
+
+MAX_LISTED_PROBLEMS = 20
+
+
+def add_payment_method(
+    tx: Transaction, context: NodeContext, request: AddPaymentMethod
+) -> tuple[PublishResult, PostCommit]:
+    """Add a payment method, or replace the one with the same name in its place."""
+    method, mailbox = methods.validate_payment_method(tx, context, request.method), MessageBox(tx, context)
+    if method.kind == PaymentKind.STRIPE:
+        stripe_account.save_credentials(mailbox, request.api_key, request.webhook_secret)
+    by_name = {existing.name.casefold(): existing for existing in (*methods.load_payment_methods(tx), method)}
+    mailbox.post_commit.merge(methods.save_payment_methods(tx, context, list(by_name.values())))
+    stripe_account.delete_unused_credentials(tx)
+    return PublishResult(get_publication_status(tx, context)), mailbox.post_commit
+
+
+def remove_payment_method(
+    tx: Transaction, context: NodeContext, request: RemovePaymentMethod
+) -> tuple[PublishResult, PostCommit]:
+    """Stop offering a payment method."""
+    existing = methods.load_payment_methods(tx)
+    remaining = [method for method in existing if method.name.casefold() != request.name.casefold()]
+    if remaining == existing:
+        raise NotFoundError("You have not set up a payment method named '{name}'.", name=truncate_input(request.name))
+    post_commit = methods.save_payment_methods(tx, context, remaining)
+    stripe_account.delete_unused_credentials(tx)
+    return PublishResult(get_publication_status(tx, context)), post_commit
+
+
+def list_payment_methods(tx: Transaction, context: NodeContext, _: ListPaymentMethods) -> PaymentMethodList:
+    """Return this member's payment methods, and the orders that have a problem with Stripe."""
+    configured, public_url = methods.load_payment_methods(tx), context.config.public_url.rstrip("/")
+    problems = [
+        StripeProblem(row.number or row.thread_id.hex(), message)
+        for task in tx.payment_tasks.list_failing()[:MAX_LISTED_PROBLEMS]
+        if (message := stripe_account.describe_problem(task))
+        and (row := tx.orders.get(task.thread_id, OrderSide.SELLER))
+    ]
+    return PaymentMethodList(
+        get_publication_status(tx, context),
+        configured or list(methods.DEFAULT_METHODS),
+        not configured,
+        public_url + stripe_account.WEBHOOK_PATH if public_url and stripe_account.has_credentials(tx) else "",
+        problems,
+    )
+
+
+def refund_card_payment(
+    tx: Transaction, context: NodeContext, request: RefundCardPayment
+) -> tuple[PriceSchema, PostCommit]:
+    """Queue a refund through Stripe and return its amount."""
+    mailbox, thread_id = MessageBox(tx, context), find_order(tx, request.order, OrderSide.SELLER).thread_id
+    order, task = recording.load_sale(mailbox, thread_id), tx.payment_tasks.get(thread_id)
+    if request.expected_version not in (None, get_order_version(order)):
+        raise InvalidInputError(
+            "This order has changed since you viewed it. Nothing was done; review it and try again."
+        )
+    if task is not None and task.refund_key:
+        raise InvalidInputError("A refund for this order is already in progress. Wait until Stripe has confirmed it.")
+    refundable_minor = stripe_account.get_refundable_minor(order)
+    if not refundable_minor:
+        raise InvalidInputError("This order has no card payment left to refund.")
+    amount_minor = request.amount_minor
+    if amount_minor is None:
+        if order.balance_due_minor >= 0:
+            raise InvalidInputError("No refund is due. To refund an amount anyway, enter it explicitly.")
+        amount_minor = min(-order.balance_due_minor, refundable_minor)
+    if not 0 < amount_minor <= refundable_minor:
+        raise InvalidInputError(
+            "Enter an amount above zero and up to {limit}.", limit=format_money(refundable_minor, order.currency)
+        )
+    stripe_account.request_check(mailbox, thread_id)
+    tx.payment_tasks.set_refund(thread_id, context.env.random_bytes(16).hex(), amount_minor, "")
+    return PriceSchema.from_minor(amount_minor, order.currency), mailbox.post_commit
+
+
+OPERATIONS = (
+    mutation(AddPaymentMethod, add_payment_method),
+    mutation(RemovePaymentMethod, remove_payment_method),
+    query(ListPaymentMethods, list_payment_methods),
+    mutation(RefundCardPayment, refund_card_payment),
+)

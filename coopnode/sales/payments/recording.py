@@ -1,0 +1,116 @@
+"""Record money that a provider or bank reports for an order.
+
+Every source calls `record_payment`. The transaction's ID is the idempotency key and is stored in the signed event, so
+reporting a transaction again has no effect, even after a restore from backup. Money is never turned away: what the
+order does not need shows as a refund due.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import StrEnum
+
+from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
+from coopnode.common.schemas import Json
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.messaging.messages import make_party_id
+from coopnode.protocol.orders import events, payments, reducer
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.sales.orders import loading
+
+
+@dataclass(frozen=True, slots=True)
+class ReportedTransaction:
+    """A payment or refund as a provider or bank reports it."""
+
+    payment_id: str
+    """Unique among the order's payments and refunds; at most 255 bytes. The buyer sees it."""
+    amount_minor: int
+    """Negative to reverse an earlier transaction, which needs an ID of its own."""
+    currency: str
+    method: str
+    """Such as "transfer" or "stripe"."""
+    paid_ms: int | None = None
+    """When the money moved; None for now."""
+
+
+class PaymentOutcome(StrEnum):
+    """What a reported payment did to its order. All but DUPLICATE mean that it was recorded."""
+
+    PAID = "paid"
+    PARTIAL = "partial"
+    OVERPAID = "overpaid"
+    """The excess is due as a refund."""
+    ORDER_CLOSED = "order_closed"
+    """The order was canceled or rejected, so all of it is due as a refund."""
+    OTHER_CURRENCY = "other_currency"
+    """It does not count toward the balance and is due as a refund."""
+    DUPLICATE = "duplicate"
+
+
+def record_payment(mailbox: MessageBox, thread_id: bytes, payment: ReportedTransaction) -> PaymentOutcome:
+    """Record a payment for one of this member's sales and tell the buyer. Runs in a write transaction.
+
+    Raises:
+        NotFoundError: This member is not the order's seller.
+        InvalidInputError: The order has no quote, or the payment is malformed or reverses more than was paid.
+        NodeError: The node cannot sign now, or is still recovering the order. Report the payment again later.
+    """
+    if not _record(mailbox, thread_id, OrderEventKind.CONFIRM_PAYMENT, payment):
+        return PaymentOutcome.DUPLICATE
+    order = load_sale(mailbox, thread_id)
+    if payment.currency != order.currency:
+        return PaymentOutcome.OTHER_CURRENCY
+    if order.status in (OrderStatus.CANCELED, OrderStatus.REJECTED):
+        return PaymentOutcome.ORDER_CLOSED
+    if order.balance_due_minor < 0:
+        return PaymentOutcome.OVERPAID
+    return PaymentOutcome.PARTIAL if order.balance_due_minor else PaymentOutcome.PAID
+
+
+def record_refund(mailbox: MessageBox, thread_id: bytes, refund: ReportedTransaction) -> bool:
+    """Record money paid back to the buyer, and return whether it was new. Raises as `record_payment` does."""
+    return _record(mailbox, thread_id, OrderEventKind.REFUND, refund)
+
+
+def load_sale(mailbox: MessageBox, thread_id: bytes) -> OrderState:
+    """Return the complete state of one of this member's sales. Raises NotFoundError or NodeError."""
+    thread = mailbox.load_thread(thread_id)
+    if thread.has_gaps:  # a missing message could be the very payment
+        raise NodeError("This order's history is still being recovered after a restore from backup. Try again later.")
+    order = loading.reduce_thread(thread)
+    if order is None or order.seller != make_party_id(mailbox.context.member_id):
+        raise NotFoundError("Order not found.")
+    return order
+
+
+def send_seller_event(mailbox: MessageBox, thread_id: bytes, order: OrderState, body: Json) -> None:
+    """Send an event as the seller. Raises InvalidInputError if the order would reject it."""
+    try:
+        reducer.validate_event(order, OrderSide.SELLER, body)
+        mailbox.send(events.ORDER_MESSAGE_KIND, body, thread_id=thread_id, to=[order.buyer])
+    except ProtocolError as error:
+        raise InvalidInputError(
+            "This action is not possible now: {detail}.", detail=error.detail, code=error.reason.value
+        ) from error
+
+
+def _record(mailbox: MessageBox, thread_id: bytes, kind: OrderEventKind, transaction: ReportedTransaction) -> bool:
+    order = load_sale(mailbox, thread_id)
+    if transaction.payment_id and payments.has_payment(order, transaction.payment_id):
+        return False
+    body: Json = {
+        "event": kind.value,
+        "amount_minor": transaction.amount_minor,
+        "method": transaction.method,
+        "payment_id": transaction.payment_id,
+    }
+    if transaction.currency != order.currency:
+        body["currency"] = transaction.currency
+    if transaction.paid_ms is not None:
+        body["paid_ms"] = transaction.paid_ms
+    send_seller_event(mailbox, thread_id, order, body)
+    return True

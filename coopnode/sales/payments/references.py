@@ -1,0 +1,35 @@
+"""Creditor references (ISO 11649), which tie a bank transfer to an order.
+
+The reference is part of the signed quote. `OrderTable.list_by_payment_reference` finds the order again.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import re
+
+from coopnode.sales.invoices.bank_details import compute_mod97, is_creditor_reference
+
+_ALPHABET = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
+"""Crockford's Base32, which omits the letters that are misread when typed from paper."""
+_BODY_CHARS = 12
+_REFERENCE = re.compile(rf"(?=(RF[0-9]{{2}}[{_ALPHABET}]{{{_BODY_CHARS}}}))")
+
+
+def derive_payment_reference(thread_id: bytes) -> str:
+    """Return an order's reference: RF, two check digits and 12 characters.
+
+    The buyer chooses the order's ID, so it is hashed: taking over another order's reference needs 2**60 attempts.
+    """
+    digest = hashlib.sha256(b"coopnode/payment-reference/v1\0" + thread_id).digest()
+    body = "".join(_ALPHABET[byte % len(_ALPHABET)] for byte in digest[:_BODY_CHARS])
+    return f"RF{98 - compute_mod97(f'RF00{body}'):02}{body}"
+
+
+def find_payment_references(text: str) -> list[str]:
+    """Return the order references with valid check digits in a transfer's remittance text.
+
+    Case, spaces and punctuation are ignored, since banks wrap lines anywhere.
+    """
+    candidates = _REFERENCE.findall(re.sub("[^0-9A-Z]", "", text.upper()))
+    return [reference for reference in dict.fromkeys(candidates) if is_creditor_reference(reference)]

@@ -1,0 +1,88 @@
+"""Requests and results of the RPC operations on payment methods and Stripe refunds."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from coopnode.catalog.rpc_schemas import PublishResult
+from coopnode.catalog.schemas import PriceSchema
+from coopnode.common.i18n import Message
+from coopnode.common.rpc import RpcRequest
+
+
+class PaymentMethodSettings(Struct, frozen=True):
+    """One of this member's payment methods."""
+
+    kind: str
+    """One of pickup, invoice, transfer, link and stripe."""
+    name: str = ""
+    """Defaults to the kind, which buyers see translated."""
+    due_days: int | None = None
+    """Days to pay, counted from the invoice for the kind invoice and otherwise from acceptance."""
+    iban: str = ""
+    """For transfer and invoice. Defaults to the account in the invoice settings."""
+    bic: str = ""
+    account_holder: str = ""
+    url: str = ""
+    """For link."""
+    text: str = ""
+    """Instructions for the buyer."""
+    currency: str = ""
+    """Restricts the method to orders in this currency."""
+    members_only: bool = False
+
+
+class StripeProblem(Struct):
+    """Why an order's Stripe payment or refund needs the seller's attention."""
+
+    order: str
+    message: Message
+
+
+class PaymentMethodList(PublishResult):
+    """The member's payment methods, in the order in which buyers see them."""
+
+    payment_methods: list[PaymentMethodSettings]
+    is_default: bool
+    """Whether these are the defaults, because none are set up."""
+    webhook_url: str
+    """The URL to register with Stripe; empty without Stripe or without a public URL."""
+    problems: list[StripeProblem]
+
+
+class ListPaymentMethods(RpcRequest[PaymentMethodList], tag="payment.list"):
+    """List this member's payment methods."""
+
+
+class AddPaymentMethod(RpcRequest[PublishResult], tag="payment.add"):
+    """Add a payment method, or replace the one with the same name."""
+
+    method: PaymentMethodSettings
+    api_key: str = ""
+    """For stripe: a secret or restricted key. Empty keeps the stored one."""
+    webhook_secret: str = ""
+    """For stripe: the signing secret of the webhook. Empty keeps the stored one."""
+
+
+class RemovePaymentMethod(RpcRequest[PublishResult], tag="payment.remove"):
+    """Stop offering a payment method. Orders that chose it can still be paid."""
+
+    name: str
+
+
+class StripeOrderStatus(Struct):
+    """The seller's view of an order that is paid through Stripe."""
+
+    refundable: PriceSchema
+    pending_refund: PriceSchema | None
+    problem: Message | None
+
+
+class RefundCardPayment(RpcRequest[PriceSchema], tag="payment.refund"):
+    """Have Stripe pay money back. The refund is recorded on the order once Stripe confirms it."""
+
+    order: str
+    amount_minor: int | None = None
+    """By default, what the buyer has overpaid."""
+    expected_version: int | None = None
+    """As in `SubmitOrderAction`."""

@@ -1,0 +1,115 @@
+"""Derive an order's payment status, due date and payment links from its events."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import Literal, TypeVar
+
+from coopnode.common.schemas import Json
+from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
+from coopnode.protocol.orders.models import OrderEvent, OrderState
+from coopnode.sales.payments.schemas import PaymentStatusName
+
+_StatusT = TypeVar("_StatusT", bound=str)
+DAY_MS = 24 * 3_600 * 1_000
+PREPAID_KINDS = frozenset({PaymentKind.TRANSFER, PaymentKind.LINK, PaymentKind.STRIPE})
+OPEN_STATUSES: tuple[PaymentStatusName, ...] = ("unpaid", "partly_paid")
+
+
+@dataclass(frozen=True, slots=True)
+class PaymentLink:
+    """A page of the seller's payment provider that was created for one order."""
+
+    payment_id: str
+    url: str
+    amount_minor: int
+    until_ms: int
+
+
+def get_payment_kind(order: OrderState) -> PaymentKind | None:
+    """Return the kind of the chosen payment method, or None if none was chosen."""
+    return None if order.payment_method is None else PaymentKind(order.payment_method["kind"])
+
+
+def get_payment_status(order: OrderState) -> PaymentStatusName:
+    """Return how far an order is paid. Never "overdue", which depends on the time; see `mark_overdue`."""
+    balance_minor, has_paid = order.balance_due_minor, order.paid_minor > order.refunded_minor
+    if balance_minor < 0:
+        return "refund_due"
+    if balance_minor > 0 and not order.is_centrally_billed:
+        return "partly_paid" if has_paid else "unpaid"
+    if order.foreign_balances:
+        return "refund_due"
+    if has_paid:
+        return "paid"
+    return "refunded" if order.refunded_minor else ""
+
+
+def mark_overdue(status: _StatusT, due_ms: int | None, now_ms: int) -> _StatusT | Literal["overdue"]:
+    """Return "overdue" if money is owed past the due date, and otherwise *status*."""
+    return "overdue" if status in OPEN_STATUSES and due_ms is not None and due_ms < now_ms else status
+
+
+def get_due_ms(order: OrderState) -> int | None:
+    """Return when the oldest unpaid amount is due, or None if nothing is owed or no date was agreed.
+
+    Payments count toward the oldest invoice first. Only the seller's clock is used.
+    """
+    if get_payment_status(order) not in OPEN_STATUSES:
+        return None
+    if get_payment_kind(order) in PREPAID_KINDS and "due_days" in (method := order.payment_method or {}):
+        accepted = next(iter_events(order, OrderEventKind.ACCEPT), None)
+        return None if accepted is None else accepted.message.sent_at_ms + method["due_days"] * DAY_MS
+    remaining_minor, dates_ms = order.paid_minor - order.refunded_minor, []
+    for invoice in order.invoices:
+        notes = (note for note in order.credit_notes if note.credited_invoice == invoice.number)
+        amount_minor = invoice.total.total_minor - sum(note.total.total_minor for note in notes)
+        remaining_minor -= amount_minor
+        if amount_minor and remaining_minor < 0 and "due_ms" in invoice.body:
+            dates_ms.append(invoice.body["due_ms"])
+    return min(dates_ms, default=None)
+
+
+def get_amount_due_minor(order: OrderState) -> int:
+    """Return what the buyer should pay now: the balance, or only its invoiced part if they pay by invoice."""
+    if get_payment_status(order) not in OPEN_STATUSES:
+        return 0
+    invoiced_minor = sum(invoice.total.total_minor for invoice in order.invoices)
+    credited_minor = sum(note.total.total_minor for note in order.credit_notes)
+    open_minor = invoiced_minor - credited_minor - order.paid_minor + order.refunded_minor
+    if get_payment_kind(order) not in PREPAID_KINDS and open_minor > 0:
+        return min(open_minor, order.balance_due_minor)
+    return order.balance_due_minor
+
+
+def apply_agreed_terms(order: OrderState, invoice: Json, now_ms: int) -> Json:
+    """Return the fields of a new invoice with the agreed account and due date, and the order's payment reference."""
+    method, invoice = order.payment_method or {}, dict(invoice)
+    if get_payment_kind(order) is PaymentKind.INVOICE and "due_days" in method:
+        invoice["due_ms"] = now_ms + method["due_days"] * DAY_MS
+    if account := method.get("account") or invoice.get("account"):
+        reference = (order.quote or {}).get("payment_reference")
+        invoice["account"] = {**account, "reference": reference} if reference else account
+    return invoice
+
+
+def list_payment_links(order: OrderState) -> list[PaymentLink]:
+    """Return the payment links that the seller has sent, oldest first."""
+    bodies = (event.message.body for event in iter_events(order, OrderEventKind.PAYMENT_LINK))
+    return [PaymentLink(body["payment_id"], body["url"], body["amount_minor"], body["until_ms"]) for body in bodies]
+
+
+def get_link_request(order: OrderState) -> OrderEvent | None:
+    """Return the buyer's event that still awaits a payment link, if any."""
+    if get_payment_kind(order) is not PaymentKind.STRIPE:
+        return None
+    *_, last = iter_events(
+        order, OrderEventKind.PLACE_ORDER, OrderEventKind.REQUEST_PAYMENT_LINK, OrderEventKind.PAYMENT_LINK
+    )
+    return last if last.kind is not OrderEventKind.PAYMENT_LINK and get_amount_due_minor(order) else None
+
+
+def iter_events(order: OrderState, *kinds: OrderEventKind) -> Iterator[OrderEvent]:
+    """Yield an order's applied events of the given kinds, oldest first."""
+    return (event for event in order.history if event.reason is None and event.kind in kinds)

@@ -1,0 +1,140 @@
+"""The seller's Stripe credentials, and the queue of orders to check with Stripe.
+
+Credentials are encrypted with the node's keys and never appear in logs, responses or messages. Nothing here uses the
+network or imports the Stripe library.
+"""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass, field
+from enum import StrEnum
+from importlib.util import find_spec
+
+from coopnode.catalog.schemas import PriceSchema
+from coopnode.common.errors import InvalidInputError
+from coopnode.common.i18n import Message
+from coopnode.core import keystore
+from coopnode.core.context import NodeContext
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.orders.events import PaymentKind
+from coopnode.protocol.orders.models import OrderState
+from coopnode.sales.payments import methods, status, views
+from coopnode.sales.payments.rpc_schemas import StripeOrderStatus
+from coopnode.storage import Transaction
+from coopnode.storage.tables.payment_tasks import PaymentTask
+
+WEBHOOK_PATH = "/webhooks/stripe"
+RETURN_PATH = "/order/return"
+"""Where buyers come back from the provider's page."""
+_CREDENTIALS_KEY = "stripe_credentials"
+
+
+@dataclass(frozen=True, slots=True)
+class StripeCredentials:
+    """An API key, and the signing secret of the webhook if there is one."""
+
+    api_key: str = field(repr=False)
+    webhook_secret: str = field(repr=False)
+
+
+class StripeFailure(StrEnum):
+    """Failures that have a message of their own. Any other is stored as Stripe worded it."""
+
+    UNREACHABLE = "unreachable"
+    UNAUTHORIZED = "unauthorized"
+
+
+def load_credentials(tx: Transaction, context: NodeContext) -> StripeCredentials | None:
+    """Return the credentials, or None if there are none or they were encrypted with keys that the node has lost."""
+    ciphertext = tx.meta.get(_CREDENTIALS_KEY)
+    if ciphertext is None:
+        return None
+    try:
+        return StripeCredentials(
+            *keystore.decrypt_secret(context.keys, ciphertext, _CREDENTIALS_KEY).decode().split("\n")
+        )
+    except keystore.SecretDecryptionError:
+        return None
+
+
+def save_credentials(mailbox: MessageBox, api_key: str, webhook_secret: str) -> None:
+    """Store credentials, keeping those that are not given, and check all open orders. Raises InvalidInputError."""
+    tx, context = mailbox.tx, mailbox.context
+    if find_spec("stripe") is None:
+        raise InvalidInputError("Card payments need the Stripe library. Install it: pip install 'coopnode[stripe]'")
+    stored = load_credentials(tx, context) or StripeCredentials("", "")
+    api_key, webhook_secret = api_key.strip() or stored.api_key, webhook_secret.strip() or stored.webhook_secret
+    if not re.fullmatch(r"[sr]k_(test|live)_\w{1,255}", api_key, re.ASCII):
+        raise InvalidInputError("Enter a restricted or secret Stripe API key. It starts with rk_ or sk_.")
+    if not re.fullmatch(r"(whsec_[!-~]{1,255})?", webhook_secret):
+        raise InvalidInputError("The signing secret of a Stripe webhook starts with whsec_.")
+    secret = f"{api_key}\n{webhook_secret}".encode()
+    tx.meta.set(
+        _CREDENTIALS_KEY, keystore.encrypt_secret(context.keys, secret, _CREDENTIALS_KEY, context.env.random_bytes)
+    )
+    for task in tx.payment_tasks.list_failing():
+        request_check(mailbox, task.thread_id)
+
+
+def delete_unused_credentials(tx: Transaction) -> None:
+    """Delete the credentials once Stripe is no longer offered and no order needs them."""
+    is_offered = any(method.kind == PaymentKind.STRIPE for method in methods.load_payment_methods(tx))
+    if not is_offered and tx.payment_tasks.get_next() is None:
+        tx.meta.set(_CREDENTIALS_KEY, None)
+
+
+def has_credentials(tx: Transaction) -> bool:
+    """Return whether credentials are stored."""
+    return tx.meta.get(_CREDENTIALS_KEY) is not None
+
+
+def watch_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
+    """Have a changed order checked with Stripe if it has or needs a payment link.
+
+    The queue thus follows from the orders' events, and refills itself when they are recovered after a restore.
+    """
+    if status.get_link_request(order) is not None or (status.list_payment_links(order) and has_credentials(mailbox.tx)):
+        request_check(mailbox, thread_id)
+
+
+def request_check(mailbox: MessageBox, thread_id: bytes) -> None:
+    """Have an order checked with Stripe right after the transaction commits."""
+    mailbox.tx.payment_tasks.schedule(thread_id, mailbox.context.env.now_ms())
+    mailbox.post_commit.has_payment_tasks = True
+
+
+def get_refundable_minor(order: OrderState) -> int:
+    """Return how much of an order's payments Stripe can still pay back."""
+    held_minor = sum(
+        transaction.amount.minor
+        for transaction in views.list_transactions(order)
+        if transaction.payment_id
+        and (transaction.method, transaction.amount.currency) == (PaymentKind.STRIPE, order.currency)
+    )
+    return max(0, min(held_minor, order.paid_minor - order.refunded_minor))
+
+
+def build_stripe_status(tx: Transaction, thread_id: bytes, order: OrderState) -> StripeOrderStatus | None:
+    """Return the seller's view of an order's Stripe payments, or None if it does not use Stripe."""
+    if status.get_payment_kind(order) is not PaymentKind.STRIPE and not status.list_payment_links(order):
+        return None
+    task = tx.payment_tasks.get(thread_id)
+    return StripeOrderStatus(
+        PriceSchema.from_minor(get_refundable_minor(order), order.currency),
+        PriceSchema.from_minor(task.refund_minor, order.currency) if task and task.refund_key else None,
+        describe_problem(task) if task else None,
+    )
+
+
+def describe_problem(task: PaymentTask) -> Message | None:
+    """Return what went wrong when an order was last checked with Stripe, if anything."""
+    if task.error == StripeFailure.UNREACHABLE:
+        return Message("Stripe is not responding. This order is checked again automatically; no payment is lost.")
+    if task.error == StripeFailure.UNAUTHORIZED:
+        return Message("Your Stripe API key is missing, invalid or lacks permissions. Enter it again under Payments.")
+    if task.error:
+        return Message("This order could not be checked with Stripe and will be retried: {detail}", detail=task.error)
+    if task.refund_error:
+        return Message("The refund failed and the buyer has not received it: {detail}", detail=task.refund_error)
+    return None

@@ -1,0 +1,55 @@
+"""What the node needs to know about Stripe's objects, in its own units and without importing Stripe's library."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import Enum, auto
+
+
+class SessionState(Enum):
+    """The state of a Checkout page."""
+
+    OPEN = auto()
+    PROCESSING = auto()
+    """The buyer has used a method that takes days to succeed or fail, such as a direct debit."""
+    PAID = auto()
+    CLOSED = auto()
+    """It has expired, or its payment has failed."""
+
+
+@dataclass(frozen=True, slots=True)
+class CheckoutSession:
+    """A hosted Checkout page. Its ID is the `payment_id` of the payment made on it."""
+
+    session_id: str
+    state: SessionState
+    url: str
+    amount_minor: int
+    currency: str
+    until_ms: int
+    payment_intent_id: str
+
+
+@dataclass(frozen=True, slots=True)
+class StripeRefund:
+    """A refund, which is pending until it has succeeded or failed. One that has succeeded can still fail."""
+
+    refund_id: str
+    amount_minor: int
+    currency: str
+    key: str
+    """The `refund_key` of the request that caused it; "" if it was made in Stripe's dashboard."""
+    has_succeeded: bool
+    failure: str
+    """Stripe's reason code if it has failed."""
+
+
+class StripeCallError(Exception):
+    """A call failed. The message is a `StripeFailure` or Stripe's own text.
+
+    Only with `is_final` is it certain that Stripe did nothing.
+    """
+
+    def __init__(self, message: str, *, is_final: bool = False) -> None:
+        super().__init__(message)
+        self.is_final = is_final

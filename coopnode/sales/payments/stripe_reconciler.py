@@ -1,0 +1,277 @@
+"""Keep orders in step with the seller's Stripe account: create payment links, and record payments and refunds.
+
+There is one procedure, which compares an order's events with what Stripe's API says now. Polling, webhooks and order
+changes only decide when it runs. A payment is therefore never taken from a webhook's word, and a run that is repeated
+or cut short by a crash is harmless:
+
+- A Checkout page can be paid only after its link is committed as an order event, so every payable page is known.
+- Payments and refunds are recorded under Stripe's IDs, which the order accepts once.
+- A refund request is stored before Stripe is called, and its key is looked for among Stripe's refunds first.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+import re
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from importlib import import_module
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+
+from coopnode.common.errors import NodeError
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.orders import payments
+from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
+from coopnode.protocol.orders.models import OrderState
+from coopnode.sales.payments import recording, status, stripe_account
+from coopnode.sales.payments.recording import ReportedTransaction
+from coopnode.sales.payments.stripe_account import StripeFailure
+from coopnode.sales.payments.stripe_models import CheckoutSession, SessionState, StripeCallError, StripeRefund
+from coopnode.storage import StorageError, Transaction
+from coopnode.storage.tables.payment_tasks import PaymentTask
+
+if TYPE_CHECKING:
+    from coopnode.sales.payments.stripe_gateway import StripeGateway
+
+T = TypeVar("T")
+log = logging.getLogger(__name__)
+MIN_INTERVAL_MS, MAX_INTERVAL_MS = 5_000, 30 * 60_000
+"""An order that awaits a payment or a retry is checked after a tenth of the time since it changed, within these."""
+FOLLOW_UP_MS = 30 * status.DAY_MS
+"""How long a paid order is still checked daily for refunds that were made in the dashboard or have failed."""
+MAX_LINKS_PER_ORDER = 20
+"""Keeps a buyer from using up the seller's messages for the order, which are needed to record payments."""
+_MAX_SLEEP_S = 60.0
+_MAX_ERROR_CHARS = 300
+
+
+class ReconcilerHost(Protocol):
+    """The part of the node runtime that the reconciler uses."""
+
+    context: NodeContext
+    url: str
+
+    async def read(self, function: Callable[[Transaction], T], /) -> T:
+        """Run `function` in a read snapshot."""
+
+    async def run_action(self, action: Callable[[Transaction], tuple[T, PostCommit]]) -> T:
+        """Run `action` in a write transaction, then its post-commit work."""
+
+
+class StripeReconciler:
+    """Works through the queue of orders to check with Stripe, one at a time."""
+
+    def __init__(self, host: ReconcilerHost) -> None:
+        self._host = host
+        self._wake = asyncio.Event()
+
+    def wake(self) -> None:
+        """Look at the queue now."""
+        self._wake.set()
+
+    async def run_forever(self) -> None:
+        """Check orders as they fall due, until canceled."""
+        while True:
+            self._wake.clear()
+            wait_s = await self.run_due()
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(wait_s):
+                    await self._wake.wait()
+
+    async def run_due(self) -> float:
+        """Check all orders that are due, and return the seconds until the next call."""
+        while (task := await self._host.read(lambda tx: tx.payment_tasks.get_next())) is not None:
+            wait_ms = task.next_check_ms - self._host.context.env.now_ms()
+            if wait_ms > 0:
+                return min(wait_ms / 1_000, _MAX_SLEEP_S)
+            await self._run_task(task)
+        return _MAX_SLEEP_S
+
+    async def _run_task(self, task: PaymentTask) -> None:
+        sessions, is_waiting, error = [], True, ""
+        try:
+            sessions, is_waiting = await self._reconcile(task)
+        except StorageError:
+            raise
+        except (StripeCallError, NodeError) as failure:
+            error = str(failure)[:_MAX_ERROR_CHARS]
+            if error != task.error:
+                log.warning("could not check order %s with Stripe: %s", task.thread_id.hex(), error)
+        except Exception:  # an unexpected response must not stop the node or the other orders
+            log.exception("could not check order %s with Stripe", task.thread_id.hex())
+            error = StripeFailure.UNREACHABLE
+        now_ms = self._host.context.env.now_ms()
+        age_ms, next_check_ms = now_ms - task.changed_ms, None
+        if is_waiting:
+            next_check_ms = now_ms + min(max(age_ms // 10, MIN_INTERVAL_MS), MAX_INTERVAL_MS)
+        elif age_ms < FOLLOW_UP_MS and any(session.state is SessionState.PAID for session in sessions):
+            next_check_ms = now_ms + status.DAY_MS
+
+        def finish(mailbox: MessageBox) -> None:
+            mailbox.tx.payment_tasks.finish(task, next_check_ms, error)
+            stripe_account.delete_unused_credentials(mailbox.tx)
+
+        await self._write(finish)
+
+    async def _reconcile(self, task: PaymentTask) -> tuple[list[CheckoutSession], bool]:
+        """Bring one order up to date. Return its sessions, and whether a payment or refund is still expected."""
+        order = await self._load(task)
+        links = status.list_payment_links(order)
+        if not links and status.get_link_request(order) is None:
+            return [], False
+        gateway = await self._connect()
+        sessions, refunds = [], {}
+        for session_id in dict.fromkeys(link.payment_id for link in links):
+            session = await asyncio.to_thread(gateway.get_session, session_id)
+            if session.state is SessionState.OPEN and not _is_payable(order, session):
+                session = await asyncio.to_thread(gateway.expire_session, session_id)
+            if session.state is SessionState.PAID:
+                payment = ReportedTransaction(
+                    session_id, session.amount_minor, session.currency, PaymentKind.STRIPE.value
+                )
+                await self._write(recording.record_payment, task.thread_id, payment)
+                refunds[session] = await asyncio.to_thread(gateway.list_refunds, session)
+                await self._write(_record_refunds, task.thread_id, refunds[session])
+            sessions.append(session)
+        if task.refund_key:
+            await self._refund(gateway, task, order.currency, refunds)
+        await self._send_link(gateway, task, sessions)
+        is_pending = any(_is_pending(refund) for listed in refunds.values() for refund in listed)
+        return sessions, is_pending or any(
+            session.state in (SessionState.OPEN, SessionState.PROCESSING) for session in sessions
+        )
+
+    async def _send_link(self, gateway: StripeGateway, task: PaymentTask, sessions: Sequence[CheckoutSession]) -> None:
+        """Answer the buyer's request for a payment link. At most one page of an order is open at a time."""
+        order = await self._load(task)
+        if status.get_link_request(order) is None or len(status.list_payment_links(order)) >= MAX_LINKS_PER_ORDER:
+            return
+        if any(session.state is SessionState.PROCESSING for session in sessions):
+            return  # another page would invite paying twice
+        session = next((session for session in sessions if session.state is SessionState.OPEN), None)
+        if session is None:
+            title = f"{self._host.context.config.name} {order.number or (order.quote or {})['payment_reference']}"
+            session = await asyncio.to_thread(
+                gateway.create_session,
+                task.thread_id.hex(),
+                title,
+                order.balance_due_minor,
+                order.currency,
+                self._get_return_url(order),
+            )
+        body = {
+            "event": OrderEventKind.PAYMENT_LINK.value,
+            "amount_minor": session.amount_minor,
+            "payment_id": session.session_id,
+            "until_ms": session.until_ms,
+            "url": session.url,
+        }
+        await self._write(recording.send_seller_event, task.thread_id, order, body)
+
+    async def _refund(
+        self,
+        gateway: StripeGateway,
+        task: PaymentTask,
+        currency: str,
+        refunds: dict[CheckoutSession, list[StripeRefund]],
+    ) -> None:
+        """Carry out what is left of the seller's refund request, newest payment first, and add to *refunds*."""
+
+        def list_own() -> list[StripeRefund]:
+            return [refund for listed in refunds.values() for refund in listed if refund.key == task.refund_key]
+
+        error = ""
+        for session, listed in reversed(refunds.items()):
+            remaining_minor = task.refund_minor - sum(refund.amount_minor for refund in list_own())
+            available_minor = session.amount_minor - sum(refund.amount_minor for refund in listed if not refund.failure)
+            amount_minor = min(remaining_minor, available_minor)
+            if (
+                amount_minor <= 0
+                or session.currency != currency
+                or any(refund.key == task.refund_key for refund in listed)
+            ):
+                continue
+            try:
+                listed.append(
+                    await asyncio.to_thread(
+                        gateway.create_refund, task.thread_id.hex(), session, amount_minor, task.refund_key
+                    )
+                )
+            except StripeCallError as failure:
+                if not failure.is_final:
+                    raise
+                error = str(failure)[:_MAX_ERROR_CHARS]
+                break
+            await self._write(_record_refunds, task.thread_id, listed)
+        own = list_own()
+        if any(map(_is_pending, own)):
+            return
+        if sum(refund.amount_minor for refund in own if refund.has_succeeded) < task.refund_minor:
+            error = error or next((refund.failure for refund in own if refund.failure), "charge_already_refunded")
+        await self._write(lambda mailbox: mailbox.tx.payment_tasks.set_refund(task.thread_id, "", 0, error))
+
+    def _get_return_url(self, order: OrderState) -> str:
+        requested = str((order.request or {}).get("return_url", ""))
+        if re.fullmatch(r"https?://[^\s?#]+", requested):
+            return requested
+        return (self._host.context.config.public_url.rstrip("/") or self._host.url) + stripe_account.RETURN_PATH
+
+    async def _connect(self) -> StripeGateway:
+        credentials = await self._host.read(lambda tx: stripe_account.load_credentials(tx, self._host.context))
+        if credentials is None:
+            raise StripeCallError(StripeFailure.UNAUTHORIZED)
+        try:
+            module = await asyncio.to_thread(import_module, "coopnode.sales.payments.stripe_gateway")
+        except ImportError as error:
+            raise NodeError(
+                "Card payments need the Stripe library. Install it: pip install 'coopnode[stripe]'"
+            ) from error
+        gateway: StripeGateway = module.StripeGateway(credentials.api_key)
+        return gateway
+
+    async def _load(self, task: PaymentTask) -> OrderState:
+        def load(tx: Transaction) -> OrderState:
+            mailbox = MessageBox(tx, self._host.context)
+            if not mailbox.can_auto_reply:
+                raise NodeError("This node cannot send messages at the moment.")
+            return recording.load_sale(mailbox, task.thread_id)
+
+        return await self._host.read(load)
+
+    async def _write(self, function: Callable[..., object], *args: Any) -> None:
+        """Call `function(mailbox, *args)` in a write transaction."""
+
+        def action(tx: Transaction) -> tuple[None, PostCommit]:
+            mailbox = MessageBox(tx, self._host.context)
+            function(mailbox, *args)
+            return None, mailbox.post_commit
+
+        await self._host.run_action(action)
+
+
+def _is_payable(order: OrderState, session: CheckoutSession) -> bool:
+    """Return whether an open page charges exactly what the order still needs."""
+    is_chosen = status.get_payment_kind(order) is PaymentKind.STRIPE
+    return is_chosen and (session.amount_minor, session.currency) == (order.balance_due_minor, order.currency)
+
+
+def _is_pending(refund: StripeRefund) -> bool:
+    return not refund.has_succeeded and not refund.failure
+
+
+def _record_refunds(mailbox: MessageBox, thread_id: bytes, refunds: Sequence[StripeRefund]) -> None:
+    """Record the refunds that have succeeded, and reverse those that were recorded and have since failed."""
+    for refund in sorted(refunds, key=lambda refund: refund.has_succeeded):  # reversals make room for new refunds
+        transaction = ReportedTransaction(
+            refund.refund_id, refund.amount_minor, refund.currency, PaymentKind.STRIPE.value
+        )
+        if refund.has_succeeded:
+            recording.record_refund(mailbox, thread_id, transaction)
+        elif refund.failure and payments.has_payment(recording.load_sale(mailbox, thread_id), refund.refund_id):
+            reversal = replace(transaction, payment_id=f"{refund.refund_id}/failed", amount_minor=-refund.amount_minor)
+            if recording.record_refund(mailbox, thread_id, reversal):
+                mailbox.tx.payment_tasks.set_refund_error(thread_id, refund.failure)

@@ -1,0 +1,130 @@
+"""Build the views of an order's payment for the pages, API and CLI."""
+
+from __future__ import annotations
+
+from coopnode.catalog.schemas import PriceSchema
+from coopnode.common.i18n import _, ngettext
+from coopnode.protocol.orders import payments
+from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
+from coopnode.protocol.orders.models import EventBody, OrderState
+from coopnode.sales.payments import status
+from coopnode.sales.payments.methods import is_secure_url
+from coopnode.sales.payments.schemas import (
+    BankAccountSchema,
+    OrderPaymentSchema,
+    PaymentLinkStatus,
+    PaymentOptionSchema,
+    TransactionSchema,
+)
+
+LINK_DELAY_MS = 30_000
+"""How long the buyer waits for a payment link before being told that something is wrong."""
+
+
+def build_payment_view(order: OrderState, now_ms: int) -> OrderPaymentSchema:
+    """Return an order's payment status with instructions for paying the rest."""
+    amount_minor, due_ms = status.get_amount_due_minor(order), status.get_due_ms(order)
+    method, kind = order.payment_method or {}, status.get_payment_kind(order)
+    invoiced = next((invoice.body["account"] for invoice in reversed(order.invoices) if "account" in invoice.body), {})
+    account = invoiced or (method.get("account") if kind is PaymentKind.TRANSFER else None)
+    link_status, url = _get_link(order, now_ms) if kind is PaymentKind.STRIPE else ("", method.get("url", ""))
+    return OrderPaymentSchema(
+        status=status.mark_overdue(status.get_payment_status(order), due_ms, now_ms),
+        method=build_payment_option(method) if method else None,
+        due_ms=due_ms,
+        amount_due=PriceSchema.from_minor(amount_minor, order.currency) if amount_minor else None,
+        reference=invoiced.get("reference") or (order.quote or {}).get("payment_reference", ""),
+        account=_build_account(account) if account and amount_minor else None,
+        url=url if amount_minor and is_secure_url(url) else "",
+        link_status=link_status if amount_minor else "",
+        transactions=list_transactions(order),
+        other_currencies=tuple(
+            PriceSchema.from_minor(minor, currency) for currency, minor in order.foreign_balances.items()
+        ),
+    )
+
+
+def build_payment_option(method: EventBody) -> PaymentOptionSchema:
+    """Return the view of a quoted payment method."""
+    return PaymentOptionSchema(
+        name=method["name"], kind=method["kind"], due_days=method.get("due_days"), text=method.get("text", "")
+    )
+
+
+def list_transactions(order: OrderState) -> tuple[TransactionSchema, ...]:
+    """Return an order's confirmed payments and refunds, oldest first."""
+    messages = (
+        event.message for event in status.iter_events(order, OrderEventKind.CONFIRM_PAYMENT, OrderEventKind.REFUND)
+    )
+    return tuple(
+        TransactionSchema(
+            amount=PriceSchema.from_minor(payment.amount_minor, payment.currency),
+            paid_ms=message.body.get("paid_ms", message.sent_at_ms),
+            method=message.body.get("method", ""),
+            payment_id=payment.payment_id,
+        )
+        for payment, message in zip(order.payments, messages, strict=True)
+    )
+
+
+def list_signed_accounts(order: OrderState) -> list[BankAccountSchema]:
+    """Return every bank account that the seller has signed in the current quote or in an invoice."""
+    bodies = (*(order.quote or {}).get("payment_methods", ()), *(invoice.body for invoice in order.invoices))
+    return list(dict.fromkeys(_build_account(body["account"]) for body in bodies if "account" in body))
+
+
+def list_signed_urls(order: OrderState) -> list[str]:
+    """Return the payment pages that the seller has signed: those in the quote, and the latest payment link."""
+    quoted = [method["url"] for method in (order.quote or {}).get("payment_methods", ()) if "url" in method]
+    return quoted + [link.url for link in status.list_payment_links(order)[-1:]]
+
+
+def _build_account(account: EventBody) -> BankAccountSchema:
+    return BankAccountSchema(name=account["name"], iban=account["iban"], bic=account.get("bic", ""))
+
+
+def _get_link(order: OrderState, now_ms: int) -> tuple[PaymentLinkStatus, str]:
+    request = status.get_link_request(order)
+    if request is not None:
+        return "delayed" if now_ms - request.message.sent_at_ms > LINK_DELAY_MS else "preparing", ""
+    for link in status.list_payment_links(order)[-1:]:
+        is_current = link.amount_minor == order.balance_due_minor and not payments.has_payment(order, link.payment_id)
+        if is_current and now_ms < link.until_ms:
+            return "ready", link.url
+    return "expired", ""
+
+
+# Labels
+
+
+def get_kind_label(kind: str) -> str:
+    """Return the buyer's name for a kind of payment method; other text is returned as it is."""
+    labels: dict[str, str] = {
+        PaymentKind.PICKUP: _("Pay at pickup"),
+        PaymentKind.INVOICE: _("Invoice"),
+        PaymentKind.TRANSFER: _("Bank transfer in advance"),
+        PaymentKind.LINK: _("Payment link"),
+        PaymentKind.STRIPE: _("Card or wallet"),
+    }
+    return labels.get(kind, kind)
+
+
+def describe_payment_method(name: str, kind: str, due_days: int | None) -> str:
+    """Return a method's name with its kind and terms, such as "Invoice, due in 14 days"."""
+    label = get_kind_label(kind) if name == kind else f"{name} ({get_kind_label(kind)})"
+    if not due_days or kind == PaymentKind.PICKUP:
+        return label
+    return f"{label}, " + ngettext("due in {number} day", "due in {number} days", due_days)
+
+
+def get_payment_status_label(name: str) -> str:
+    """Return the label of a payment status; "" if there is nothing to pay."""
+    labels = {
+        "unpaid": _("unpaid"),
+        "partly_paid": _("partly paid"),
+        "overdue": _("overdue"),
+        "paid": _("paid"),
+        "refund_due": _("refund due"),
+        "refunded": _("refunded"),
+    }
+    return labels.get(name, "")
