@@ -6,6 +6,7 @@ Every call blocks. Amounts are converted between ISO 4217 minor units and Stripe
 
 from __future__ import annotations
 
+import logging
 import os
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -30,6 +31,7 @@ _EXPONENTS = {
 }
 
 stripe.enable_telemetry = False
+logging.getLogger("stripe").setLevel(logging.WARNING)  # below that it logs error messages that quote part of the key
 
 
 class StripeGateway:

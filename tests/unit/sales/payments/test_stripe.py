@@ -237,7 +237,7 @@ async def test_key_is_encrypted_never_shown_and_deleted_after_the_last_order(
     card.set_key("sk_test_revoked")
     await card.poll(0)
     assert "API key is missing, invalid" in card.problems
-    assert "revoked" not in card.problems + "".join(r.getMessage() for r in caplog.records if "coopnode" in r.name)
+    assert "revoked" not in card.problems + caplog.text
     assert b"revoked" not in (await card.read(lambda tx: tx.meta.get("stripe_credentials")) or b"revoked")
     card.set_key(API_KEY)
     card.shop.net.run_operation("anna", rpc(RemovePaymentMethod), name="stripe")

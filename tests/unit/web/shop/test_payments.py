@@ -1,0 +1,192 @@
+"""Paying on a running node: the payment page, the API, Stripe's webhook, verification and the admin pages."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator
+from pathlib import Path
+from typing import Any
+
+import aiohttp
+import pytest
+import segno
+from click.testing import CliRunner
+
+from coopnode.cli import main
+from coopnode.sales.invoices.rpc_schemas import SetInvoiceSettings
+from coopnode.sales.orders.rpc_schemas import GetOrder, ListOrders, OrderView
+from coopnode.sales.payments import stripe_reconciler
+from coopnode.sales.payments.rpc_schemas import AddPaymentMethod, PaymentMethodSettings
+from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
+from tests.support.stripe_server import API_KEY, WEBHOOK_SECRET, StripeServer, running_stripe, sign_webhook
+from tests.unit.web.admin.test_admin_pages import log_in_admin
+from tests.unit.web.guest_browser import GuestBrowser
+from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, running_node, wait_until
+from tests.unit.web.shop.test_catalog import parse_page
+
+IBAN, PRINTED_IBAN = "DE89370400440532013000", "DE89 3704 0044 0532 0130 00"
+
+
+@pytest.fixture
+async def shop(tmp_path: Path) -> AsyncIterator[RunningNode]:
+    coop = LocalCoop(tmp_path)
+    (mill,) = coop.create("The Mill")
+    mill.publish_records([listing_record("flour", "Flour", price_minor=250, currency="EUR", tax_bp=700)])
+    async with running_node(mill) as node:
+        yield node
+    coop.close()
+
+
+@pytest.fixture
+async def stripe(shop: RunningNode, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[StripeServer]:
+    """Stripe as the shop's only method. Polling is too slow to notice a payment during a test."""
+    monkeypatch.setattr(stripe_reconciler, "MIN_INTERVAL_MS", stripe_reconciler.MAX_INTERVAL_MS)
+    async with running_stripe(monkeypatch, shop.node.context.env.now_ms) as server:
+        await shop.node.execute(AddPaymentMethod(PaymentMethodSettings("stripe"), API_KEY, WEBHOOK_SECRET))
+        yield server
+
+
+async def buy(shop: RunningNode, **form: str) -> tuple[GuestBrowser, str]:
+    """Order flour for 5.00 EUR, and return the browser and the page that checkout leads to."""
+    guest = GuestBrowser(shop)
+    await guest.add_to_cart((shop.node.context.member_id.hex(), "flour", 2))
+    return guest, (await guest.check_out(**form)).headers["Location"].partition("?")[0]
+
+
+async def get_sale(shop: RunningNode) -> OrderView:
+    return await shop.node.execute(GetOrder((await shop.node.execute(ListOrders())).orders[0].id))
+
+
+async def wait_for_stripe(shop: RunningNode) -> None:
+    """Wait until every requested check with Stripe has finished."""
+
+    def is_idle() -> bool:
+        task = shop.node.context.database.read(lambda tx: tx.payment_tasks.get_next())
+        return task is None or task.next_check_ms > 0
+
+    await wait_until(is_idle, 60)
+
+
+async def test_transfer_shows_account_reference_and_epc_code_at_once(shop: RunningNode) -> None:
+    await shop.node.execute(AddPaymentMethod(PaymentMethodSettings("pickup")))
+    await shop.node.execute(AddPaymentMethod(PaymentMethodSettings("transfer", iban=IBAN)))
+    guest, path = await buy(shop, payment_method0="transfer")
+    assert path.endswith("/pay")
+    response, reference = await guest.get(path), (await get_sale(shop)).payment.reference
+    assert PRINTED_IBAN in response.text
+    assert f"{reference[:4]} {reference[4:8]}" in response.text
+    payload = f"BCD\n002\n1\nSCT\n\nThe Mill\n{IBAN}\nEUR5\n\n{reference}"  # EPC069-12, with a structured reference
+    expected = segno.make_qr(payload.encode(), error="m", boost_error=False)
+    assert expected.svg_inline(scale=3, border=4, omitsize=True, light="#fff") in response.text
+    assert (await guest.post(path, {"order": (await get_sale(shop)).id, "action": "report_payment"})).status == 303
+    assert "You reported a payment of €5.00" in (await guest.page(path)).text
+    assert (await guest.get(path.replace("/pay", "x/pay"))).status == 404
+
+
+async def test_checkout_says_when_payment_requires_pickup(shop: RunningNode) -> None:
+    await shop.node.execute(SetShippingMethod("Parcel", 0, "EUR"))
+    await shop.node.execute(AddPaymentMethod(PaymentMethodSettings("pickup")))
+    guest = GuestBrowser(shop)
+    await guest.add_to_cart((shop.node.context.member_id.hex(), "flour", 2))
+    assert "takes payment only at pickup" in (await guest.page("/cart/checkout")).text
+    page = await guest.page((await guest.check_out()).headers["Location"])
+    assert ("action needed" in page.text, "Pay at pickup" in page.text) == (True, True)
+
+
+async def test_api_lists_methods_and_orders_with_one(shop: RunningNode) -> None:
+    await shop.node.execute(AddPaymentMethod(PaymentMethodSettings("invoice", members_only=True)))
+    await shop.node.execute(AddPaymentMethod(PaymentMethodSettings("pickup")))
+    await shop.node.execute(AddPaymentMethod(PaymentMethodSettings("link", "Pay", url="https://pay.example/mill")))
+    member, item = shop.node.context.member_id.hex(), {"sku": "flour", "quantity": 2}
+    estimate = await shop.request("POST", "/api/v1/cart/estimate", json={"items": [{"member": member, **item}]})
+    assert [method["name"] for method in estimate.json()["seller_carts"][0]["payment_methods"]] == ["pickup", "Pay"]
+    order = {"member": member, "items": [item], "max_total": {"minor": 500, "currency": "EUR"}, "payment_method": "Pay"}
+    response = await shop.request("POST", "/api/v1/checkout", json={"orders": [order], "customer": {"name": "Gil"}})
+    payment = response.json()["orders"][0]["payment"]
+    assert (payment["status"], payment["url"]) == ("unpaid", "https://pay.example/mill")
+
+
+async def test_verification_shows_the_signed_account(shop: RunningNode, tmp_path: Path) -> None:
+    """The seller has only entered an IBAN for invoices, and has not issued one yet."""
+    await shop.node.execute(SetInvoiceSettings(iban=IBAN))
+    _, path = await buy(shop)
+    data = await (await shop.client.get(f"{shop.url}{path}/{(await get_sale(shop)).id}/file")).read()
+
+    async def upload(file: bytes, status: int) -> str:
+        form = aiohttp.FormData()
+        form.add_field("file", file, filename="order.coopnode")
+        return parse_page(await shop.request("POST", "/order/verify", data=form), status).text
+
+    assert PRINTED_IBAN in await upload(data, 200)
+    assert "not a valid order record" in await upload(data.replace(IBAN.encode(), b"DE02120300000000202051"), 400)
+    (file := tmp_path / "order.coopnode").write_bytes(data)
+    coop_id = shop.node.context.require_membership().coop_id.hex()
+    assert f"The Mill, IBAN {IBAN}" in CliRunner().invoke(main, ["verify", str(file), "--coop", coop_id]).output
+
+
+async def test_webhook_cannot_be_forged_or_replayed(shop: RunningNode, stripe: StripeServer) -> None:
+    async def post_webhook(options: Any) -> int:
+        response = await shop.request("POST", "/webhooks/stripe", **options)
+        await wait_for_stripe(shop)
+        return response.status
+
+    await buy(shop)
+    await wait_for_stripe(shop)
+    session = stripe.last_session
+    assert await post_webhook(sign_webhook({**session, "payment_status": "paid"})) == 204, "signed, but not true"
+    stripe.pay(session)
+    genuine = sign_webhook(session)
+    for forged in (
+        sign_webhook(session, secret="whsec_guess"),
+        sign_webhook(session, age_s=3_600),
+        genuine | {"data": genuine["data"] + " "},
+        genuine | {"headers": {"Stripe-Signature": "t=1,v1=é"}},
+        {"data": b"\xff"},
+    ):
+        assert await post_webhook(forged) == 401
+    assert await post_webhook(sign_webhook({"metadata": {"coopnode_order": "0" * 32}})) == 204, "another shop's order"
+    assert (await get_sale(shop)).payment.status == "unpaid"
+    for _ in range(2):
+        assert await post_webhook(sign_webhook(session)) == 204
+        payment = (await get_sale(shop)).payment
+        assert (payment.status, len(payment.transactions)) == ("paid", 1)
+
+
+async def test_access_token_is_kept_from_stripe_and_the_seller(shop: RunningNode, stripe: StripeServer) -> None:
+    guest, path = await buy(shop)
+    await wait_for_stripe(shop)
+    assert path.split("/")[2] not in str(stripe.calls)
+    return_path = stripe.last_session["success_url"].removeprefix(shop.url)
+    assert "You can close this page" in (await guest.page(return_path)).text
+    name, _, value = (await guest.get(path)).headers["Set-Cookie"].partition(";")[0].partition("=")
+    guest.cookies[name] = value
+    text = (await guest.page((await guest.get(return_path)).headers["Location"])).text
+    assert ("Do not pay again" in text, "checkout.stripe.com" in text) == (True, False)
+
+
+async def test_seller_refunds_a_card_payment_once(shop: RunningNode, stripe: StripeServer) -> None:
+    await buy(shop)
+    await wait_for_stripe(shop)
+    stripe.pay(stripe.last_session)
+    await shop.request("POST", "/webhooks/stripe", **sign_webhook(stripe.last_session))
+    await wait_for_stripe(shop)
+    admin, order = await log_in_admin(shop), await get_sale(shop)
+    assert "Refund through Stripe" in (await admin.get(f"/admin/orders/{order.id}")).text
+    for status in (303, 400):
+        form = {"amount": "1.50", "currency": "EUR", "version": str(order.version)}
+        assert (await admin.post_form(f"/admin/orders/{order.id}/refund", **form)).status == status
+        await wait_for_stripe(shop)
+    assert [entry.amount.minor for entry in (await get_sale(shop)).payment.transactions] == [500, -150]
+
+
+async def test_seller_manages_methods_without_seeing_secrets_again(shop: RunningNode) -> None:
+    admin, path = await log_in_admin(shop), "/admin/payments"
+    assert "currently pay at pickup or by invoice" in parse_page(await admin.get(path)).text
+    refused = await admin.post_form(path, kind="stripe", api_key=API_KEY, webhook_secret="wrong")
+    assert (refused.status, "starts with whsec_" in refused.text, API_KEY in refused.text) == (400, True, False)
+    assert (await admin.post_form(path, kind="stripe", api_key=API_KEY)).status == 303
+    assert (await admin.post_form(path, kind="transfer", iban=IBAN, due_days="7", members_only="on")).status == 303
+    assert API_KEY not in (await admin.get(f"{path}?name=stripe")).text
+    assert (await admin.post_form(f"{path}/remove", name="stripe")).status == 303
+    page = parse_page(await admin.get(f"{path}?name=transfer"))
+    assert "Bank transfer in advance, due in 7 days" in page.text
+    assert {IBAN, "7"} <= set(page.attribute_values("input", "value"))
