@@ -47,6 +47,7 @@ nav:
       - sellers/products.md
       - sellers/feeds.md
       - sellers/orders.md
+      - sellers/payments.md
       - sellers/invoices.md
       - sellers/storefronts.md
   - Buyers:

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 from playwright.async_api import Page, Route, expect
 
+from coopnode.sales.cart.checkout import is_link_expected
 from coopnode.sales.orders.rpc_schemas import ListOrders, SubmitOrderAction
 from coopnode.sales.payments import stripe_reconciler
 from coopnode.sales.payments.rpc_schemas import AddPaymentMethod
@@ -86,7 +87,9 @@ async def test_guest_pays_three_shops_in_three_ways(page: Page, network: ShopNet
     pay_url = page.url.partition("?")[0]
     await wait_for_guest_orders(mill, ["unpaid"] * 3)
     cash, transfer, card = (page.get_by_role("region", name=name) for name in ("The Mill", "Bolts and", "Corner Shop"))
-    await card.get_by_role("link", name="Pay €5.34 on checkout.stripe.com").wait_for(timeout=60_000)
+    await wait_until(
+        lambda: not mill.node.context.database.read(is_link_expected, mill.node.context, pay_url.split("/")[-2]), 60
+    )
     await page.goto(pay_url)
     await expect(cash.get_by_text("Pay at pickup")).to_be_visible()
     await expect(transfer.get_by_text("DE89 3704 0044 0532 0130 00")).to_be_visible()
@@ -94,7 +97,7 @@ async def test_guest_pays_three_shops_in_three_ways(page: Page, network: ShopNet
     await expect(transfer.locator("figure svg")).to_be_visible()
     await check_page(page, "payment-open")
 
-    await card.get_by_role("link", name="checkout.stripe.com").click()
+    await card.get_by_role("link", name="Pay €5.34 on checkout.stripe.com").click()
     stripe.pay(stripe.last_session)
     await wait_for_guest_orders(mill, ["paid", "unpaid", "unpaid"])  # by polling: the shop has no webhook
     await page.get_by_role("link", name="Pay", exact=True).click()

@@ -36,7 +36,7 @@ from coopnode.sales.orders.rpc_schemas import (
     OrderView,
 )
 from coopnode.sales.payments.methods import list_announced_methods
-from coopnode.sales.payments.status import PREPAID_KINDS, get_payment_kind
+from coopnode.sales.payments.status import PREPAID_KINDS, get_link_request, get_payment_kind
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow
 
@@ -179,6 +179,13 @@ def is_payment_expected(tx: Transaction, context: NodeContext, access_token: str
         if not PREPAID_KINDS.isdisjoint(kinds):
             return True
     return False
+
+
+def is_link_expected(tx: Transaction, context: NodeContext, access_token: str) -> bool:
+    """Return whether any order of a checkout awaits a payment link. Raises NotFoundError."""
+    mailbox = MessageBox(tx, context)
+    rows = list_checkout_orders(tx, access_token)
+    return any(get_link_request(order_operations.load_order(mailbox, row.thread_id)) for row in rows)
 
 
 def submit_buyer_event(

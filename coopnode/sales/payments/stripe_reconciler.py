@@ -52,8 +52,11 @@ _MAX_ERROR_CHARS = 300
 class ReconcilerHost(Protocol):
     """The part of the node runtime that the reconciler uses."""
 
-    context: NodeContext
     url: str
+
+    @property
+    def context(self) -> NodeContext:
+        """The node context."""
 
     async def read(self, function: Callable[[Transaction], T], /) -> T:
         """Run `function` in a read snapshot."""
@@ -92,7 +95,8 @@ class StripeReconciler:
         return _MAX_SLEEP_S
 
     async def _run_task(self, task: PaymentTask) -> None:
-        sessions, is_waiting, error = [], True, ""
+        sessions: list[CheckoutSession] = []
+        is_waiting, error = True, ""
         try:
             sessions, is_waiting = await self._reconcile(task)
         except StorageError:

@@ -25,9 +25,11 @@ def build_payment_view(order: OrderState, now_ms: int) -> OrderPaymentSchema:
     """Return an order's payment status with instructions for paying the rest."""
     amount_minor, due_ms = status.get_amount_due_minor(order), status.get_due_ms(order)
     method, kind = order.payment_method or {}, status.get_payment_kind(order)
-    invoiced = next((invoice.body["account"] for invoice in reversed(order.invoices) if "account" in invoice.body), {})
+    invoiced: EventBody = next(
+        (invoice.body["account"] for invoice in reversed(order.invoices) if "account" in invoice.body), {}
+    )
     account = invoiced or (method.get("account") if kind is PaymentKind.TRANSFER else None)
-    link_status, url = _get_link(order, now_ms) if kind is PaymentKind.STRIPE else ("", method.get("url", ""))
+    link_status, url = _get_link(order, now_ms)
     return OrderPaymentSchema(
         status=status.mark_overdue(status.get_payment_status(order), due_ms, now_ms),
         method=build_payment_option(method) if method else None,
@@ -84,6 +86,8 @@ def _build_account(account: EventBody) -> BankAccountSchema:
 
 
 def _get_link(order: OrderState, now_ms: int) -> tuple[PaymentLinkStatus, str]:
+    if status.get_payment_kind(order) is not PaymentKind.STRIPE:
+        return "", (order.payment_method or {}).get("url", "")
     request = status.get_link_request(order)
     if request is not None:
         return "delayed" if now_ms - request.message.sent_at_ms > LINK_DELAY_MS else "preparing", ""

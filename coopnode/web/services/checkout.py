@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from aiohttp import web
@@ -110,7 +110,7 @@ class CheckoutService:
             return checkout.check_out(tx, node.context, access_token, seller_orders, customer, destination, seat=seat)
 
         if not already_placed and await node.run_action(place):
-            await self._wait_for_sellers(access_token)
+            await _wait_while(node, lambda tx: _is_response_expected(tx, access_token))
 
     async def check_room_limit(self, request: web.Request) -> None:
         """Count a guest's new goal room or invitation against the hourly checkout limits. Raises NodeError."""
@@ -152,14 +152,18 @@ class CheckoutService:
         if not await self._is_within_limits(request):
             raise NodeError(limit_message, status=429, code="too_many_orders")
 
-    async def _wait_for_sellers(self, access_token: str) -> None:
-        """Wait until every seller has responded or is known to be offline, up to `SELLER_WAIT_MS`."""
-        node = self._node
-        deadline_ms = node.context.env.monotonic_ms() + SELLER_WAIT_MS
-        while node.context.env.monotonic_ms() < deadline_ms:
-            if not await node.read(_is_response_expected, access_token):
-                return
-            await asyncio.sleep(POLL_INTERVAL_S)
+
+async def wait_for_payment_links(node: NodeRuntime, access_token: str) -> None:
+    """Wait until the sellers have sent the payment links for a checkout, up to `SELLER_WAIT_MS`."""
+    await _wait_while(node, lambda tx: checkout.is_link_expected(tx, node.context, access_token))
+
+
+async def _wait_while(node: NodeRuntime, is_expected: Callable[[Transaction], bool]) -> None:
+    deadline_ms = node.context.env.monotonic_ms() + SELLER_WAIT_MS
+    while node.context.env.monotonic_ms() < deadline_ms:
+        if not await node.read(is_expected):
+            return
+        await asyncio.sleep(POLL_INTERVAL_S)
 
 
 def _is_response_expected(tx: Transaction, access_token: str) -> bool:

@@ -48,7 +48,7 @@ from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, see_other
 from coopnode.web.middleware import csrf
 from coopnode.web.rendering.templates import CART_PATH, get_cart_cookie_name, render_page
-from coopnode.web.services.checkout import CheckoutService, build_destination, to_seller_order
+from coopnode.web.services.checkout import CheckoutService, build_destination, to_seller_order, wait_for_payment_links
 from coopnode.web.shop.catalog import filter_in_stock, find_alternative_offers, resolve_location
 from coopnode.web.shop.storefronts import get_storefront_path
 
@@ -236,7 +236,9 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
         )
         must_pay = await node.read(cart_checkout.is_payment_expected, node.context, form["access_token"])
         next_path = f"/order/{form['access_token']}{'/pay' if must_pay else ''}"
-        return save_cart(request, remaining, see_other(next_path, remaining=str(len(remaining.items))))
+        response = save_cart(request, remaining, see_other(next_path, remaining=str(len(remaining.items))))
+        await prepare_payment(node, request, response, form["access_token"])
+        return response
 
     # Cart cookie
 
@@ -268,6 +270,25 @@ def mark_no_store(response: web.Response) -> web.Response:
     """Forbid caching, even by the browser, which may be shared."""
     response.headers["Cache-Control"] = "no-store"
     return response
+
+
+async def prepare_payment(node: NodeRuntime, request: web.Request, response: web.Response, access_token: str) -> None:
+    """If a checkout is paid in advance, wait briefly for its payment links and let the browser find its way back."""
+    if await node.read(cart_checkout.is_payment_expected, node.context, access_token):
+        await wait_for_payment_links(node, access_token)
+        response.set_cookie(
+            get_return_cookie_name(node),
+            access_token,
+            path=RETURN_PATH,
+            httponly=True,
+            samesite="Lax",
+            secure=csrf.is_https(request, node.context.config.public_url),
+        )
+
+
+def get_return_cookie_name(node: NodeRuntime) -> str:
+    """Return the name of the session cookie that holds the access token while the buyer is at a payment provider."""
+    return f"pay_{node.context.member_id.hex()[:12]}"
 
 
 def _get_origin(request: web.Request, public_url: str) -> str:

@@ -38,7 +38,7 @@ from coopnode.web.middleware import csrf
 from coopnode.web.rendering.templates import render_page
 from coopnode.web.services.checkout import AWAITING_SELLER
 from coopnode.web.shop import invoices
-from coopnode.web.shop.cart import mark_no_store
+from coopnode.web.shop.cart import get_return_cookie_name, mark_no_store, prepare_payment
 from coopnode.web.shop.catalog import filter_in_stock, find_alternative_offers
 
 MAX_ALTERNATIVE_LOOKUPS = 5
@@ -60,7 +60,6 @@ BUYER_EVENT_KINDS = frozenset(
 def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[web.RouteDef]:
     """Return the order page routes."""
     auth = AdminAuth(node, catalog_cache)
-    return_cookie = f"pay_{node.context.member_id.hex()[:12]}"
 
     @cache
     def get_search_service() -> SearchService:
@@ -100,11 +99,6 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
             await render_page(node, catalog_cache, request, template, build, status=400 if error_message else 200)
         )
         response.headers["X-Robots-Tag"] = "noindex"
-        if await node.read(checkout.is_payment_expected, node.context, access_token):
-            is_secure = csrf.is_https(request, node.context.config.public_url)
-            response.set_cookie(
-                return_cookie, access_token, path=RETURN_PATH, httponly=True, samesite="Lax", secure=is_secure
-            )
         return response
 
     async def return_from_provider(request: web.Request) -> web.Response:
@@ -112,7 +106,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
 
         The provider and the seller know this URL, so the access token comes from a cookie instead.
         """
-        access_token, paid = request.cookies.get(return_cookie, ""), request.query.get("paid", "")
+        access_token, paid = request.cookies.get(get_return_cookie_name(node), ""), request.query.get("paid", "")
         if re.fullmatch("[A-Za-z0-9_-]+", access_token):
             return mark_no_store(see_other(f"/order/{access_token}/pay", **({"paid": paid} if paid else {})))
         return mark_no_store(
@@ -157,7 +151,10 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
                 if is_rejection
                 else translate_message(error),
             )
-        return mark_no_store(see_other(f"{request.path}#{form['order']}"))
+        response = mark_no_store(see_other(f"{request.path}#{form['order']}"))
+        if form["action"] in (OrderEventKind.PLACE_ORDER, OrderEventKind.REQUEST_PAYMENT_LINK):
+            await prepare_payment(node, request, response, access_token)
+        return response
 
     async def erase_customer_data(request: web.Request) -> web.Response:
         """Erase a guest's personal data."""

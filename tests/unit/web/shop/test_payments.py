@@ -49,7 +49,9 @@ async def buy(shop: RunningNode, **form: str) -> tuple[GuestBrowser, str]:
     """Order flour for 5.00 EUR, and return the browser and the page that checkout leads to."""
     guest = GuestBrowser(shop)
     await guest.add_to_cart((shop.node.context.member_id.hex(), "flour", 2))
-    return guest, (await guest.check_out(**form)).headers["Location"].partition("?")[0]
+    response = await guest.check_out(**form)
+    guest.cookies |= dict(cookie.split(";")[0].split("=", 1) for cookie in response.headers.getall("Set-Cookie")[1:])
+    return guest, response.headers["Location"].partition("?")[0]
 
 
 async def get_sale(shop: RunningNode) -> OrderView:
@@ -156,9 +158,7 @@ async def test_access_token_is_kept_from_stripe_and_the_seller(shop: RunningNode
     await wait_for_stripe(shop)
     assert path.split("/")[2] not in str(stripe.calls)
     return_path = stripe.last_session["success_url"].removeprefix(shop.url)
-    assert "You can close this page" in (await guest.page(return_path)).text
-    name, _, value = (await guest.get(path)).headers["Set-Cookie"].partition(";")[0].partition("=")
-    guest.cookies[name] = value
+    assert "You can close this page" in (await GuestBrowser(shop).page(return_path)).text
     text = (await guest.page((await guest.get(return_path)).headers["Location"])).text
     assert ("Do not pay again" in text, "checkout.stripe.com" in text) == (True, False)
 
