@@ -49,7 +49,7 @@ async def test_seller_fulfills_an_order_on_a_phone(browser: Browser, market: Ord
         await page.get_by_role("button", name="Mark as shipped").click()
         await expect(page.get_by_text("Shipment 1 is on its way")).to_be_visible()
         await page.get_by_label("Your message").fill("It comes before noon.")
-        await page.get_by_role("button", name="Send").click()
+        await page.get_by_role("button", name="Send", exact=True).click()
         await expect(page.get_by_text("It comes before noon.")).to_be_visible()
         await page.get_by_role("button", name="Complete order").click()
         await expect(page.get_by_text("completed").first).to_be_visible()
