@@ -16,7 +16,8 @@ from typing import Any, TypeVar
 
 from coopnode.catalog.rpc_schemas import NamedMember
 from coopnode.catalog.search.index import ListingHits
-from coopnode.common.money import format_milli, format_minor
+from coopnode.catalog.unit_prices import format_listing_price
+from coopnode.common.money import format_milli
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.p2p.cut_off import get_cut_off_since_ms
@@ -48,6 +49,11 @@ LISTING_FIELDS = (
     "tags",
     "tax_bp",
     "tax_included",
+    "tax_category",
+    "base_quantity",
+    "quantity_step",
+    "deposit_minor",
+    "weight_tolerance_bp",
     "price_tiers",
     "url",
     "image_urls",
@@ -366,7 +372,7 @@ class CatalogReader:
             "member_name": self.get_member_name(head.stream.member_id),
             "sku": sku,
             **_select_fields(listing, LISTING_FIELDS),
-            "price": _format_price(listing),
+            "price": format_listing_price(listing),
             "stock": [] if stock is None else [_format_stock(stock, head)],
             "as_of_ms": head.signed_at_ms,
             "state_root": head.state_root.hex(),
@@ -427,14 +433,4 @@ def _format_stock(stock: Json, head: SignedHead) -> Json:
         "available": stock["available"] if quantity is None else quantity > 0,
         # Cap at the head's timestamp; a future date would otherwise look fresh indefinitely.
         "updated_at_ms": min(stock["updated_at_ms"], head.signed_at_ms),
-    }
-
-
-def _format_price(listing: Json) -> Json | None:
-    if "price_minor" not in listing:
-        return None
-    return {
-        "minor": listing["price_minor"],
-        "currency": listing["currency"],
-        "text": format_minor(listing["price_minor"], listing["currency"]),
     }

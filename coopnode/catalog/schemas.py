@@ -77,6 +77,12 @@ class PriceSchema(ApiResponse, frozen=True, kw_only=True):
         return cls(minor=minor, currency=currency, text=format_minor(minor, currency))
 
 
+class ListingPriceSchema(PriceSchema, frozen=True, kw_only=True, omit_defaults=True):
+    """A listing's price."""
+
+    base_quantity: Annotated[int, describe_field("The number of units of sale that the price refers to.")] = 1
+
+
 class UnitPriceSchema(ApiResponse, frozen=True, kw_only=True):
     """The price of `base_quantity` units."""
 
@@ -89,7 +95,7 @@ class UnitPriceSchema(ApiResponse, frozen=True, kw_only=True):
     def from_line(cls, line: Mapping[str, Any], currency: str) -> UnitPriceSchema:
         """Return the unit price of a quote line."""
         minor, base_quantity = decode_decimal(line["unit_price_minor"]), line.get("base_quantity", 1)
-        text = format_minor(minor, currency) + (f" per {base_quantity}" if base_quantity > 1 else "")
+        text = format_minor(minor, currency, base_quantity)
         return cls(minor=minor, currency=currency, text=text, base_quantity=base_quantity)
 
 
@@ -128,7 +134,7 @@ class ListingSchema(ApiResponse, frozen=True, kw_only=True):
     member_name: str
     sku: Annotated[str, describe_field("The seller's SKU.")]
     title: str
-    price: Annotated[PriceSchema | None, describe_field("Null if the price is on request.")]
+    price: Annotated[ListingPriceSchema | None, describe_field("Null if the price is on request.")]
     stock: Annotated[tuple[StockSchema, ...], describe_field("Empty if the seller reports no stock.")]
     as_of_ms: Annotated[TimestampMs, describe_field("When the seller signed this catalog version.")]
     age_s: AgeSeconds
@@ -145,7 +151,16 @@ class ListingSchema(ApiResponse, frozen=True, kw_only=True):
     pack_milli: Annotated[int | None, describe_field("Content of one unit of sale, in thousandths of `unit`.")] = None
     min_quantity: Annotated[int | None, describe_field("Minimum order quantity.")] = None
     weight_g: int | None = None
-    tax_bp: Annotated[int | None, describe_field("Tax rate in basis points.")] = None
+    base_quantity: Annotated[int | None, describe_field("The number of units that all prices refer to.")] = None
+    quantity_step: Annotated[int | str | None, describe_field('Sold in multiples of this, such as "0.25".')] = None
+    deposit_minor: Annotated[int | None, describe_field("Refundable deposit for each unit of sale.")] = None
+    weight_tolerance_bp: Annotated[
+        int | None, describe_field("Set for goods billed by final weight: how far it may exceed the ordered quantity.")
+    ] = None
+    tax_bp: Annotated[
+        int | str | None, describe_field('Tax rate in basis points; a fraction is a string: "887.5".')
+    ] = None
+    tax_category: Annotated[str, describe_field("E: tax exempt. O: outside the scope of tax.")] = ""
     tax_included: Annotated[bool | None, describe_field("Whether the price includes tax.")] = None
     price_tiers: Annotated[
         tuple[tuple[int, int], ...],

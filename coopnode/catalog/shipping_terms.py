@@ -34,6 +34,18 @@ class ShippingTerms:
     within_m: int | None = None
     countries: tuple[str, ...] = ()
     days: tuple[int, int] | None = None
+    weight_rates: tuple[tuple[int, int], ...] = ()
+    """(grams, fee for orders heavier than that), in ascending order."""
+    max_weight_g: int | None = None
+    tax_included: bool = True
+
+    def get_fee_minor(self, goods_minor: int, weight_g: int) -> int | None:
+        """Return the fee for goods of this value and weight, or None if they are below the minimum or too heavy."""
+        if goods_minor < self.minimum_minor or weight_g > (self.max_weight_g or weight_g):
+            return None
+        if self.free_from_minor is not None and goods_minor >= self.free_from_minor:
+            return 0
+        return next((fee for over_g, fee in reversed(self.weight_rates) if weight_g > over_g), self.fee_minor)
 
     def can_ship_to(self, distance_m: int | None, country: str, seller_country: str) -> bool:
         """Return whether this shipping method reaches a buyer who is *distance_m* away in *country*.
@@ -66,6 +78,9 @@ def parse_shipping_terms(key: bytes, value: Mapping[str, Any]) -> ShippingTerms 
         value.get("within_m"),
         tuple(value.get("countries", ())),
         None if days is None else (days[0], days[1]),
+        tuple(sorted((over_g, fee_minor) for over_g, fee_minor in value.get("weight_rates", ()))),
+        value.get("max_weight_g"),
+        value.get("tax_included", True),
     )
 
 

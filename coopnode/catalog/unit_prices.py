@@ -8,10 +8,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from decimal import Decimal
 from functools import lru_cache
 from typing import Any
 
+from coopnode.common.money import format_minor
 from coopnode.common.units import UNITS_BY_CODE, BaseAmount, BaseUnit, find_unit
+from coopnode.protocol.decimals import Quantity, decode_decimal
 
 _TITLE_AMOUNT_PATTERN = re.compile(r"(\d+)(?:[.,](\d{1,3}))? ?(kg|gr?|[cm]?l|lit(?:re|er))\b")
 
@@ -34,6 +37,36 @@ def get_measure_unit(listing: Mapping[str, Any]) -> str:
     amount = get_listing_amount(listing)
     is_measured = amount is not None and amount[0] is not BaseUnit.PIECE and listing.get("pack_milli", 1_000) == 1_000
     return unit if is_measured else ""
+
+
+def get_quantity_step(listing: Mapping[str, Any]) -> Quantity:
+    """Return the quantity of which buyers can order multiples.
+
+    Without a `quantity_step`, goods priced per kilogram, liter or meter are divisible, unless a barcode, a deposit or a
+    size in the title shows that they are packaged.
+    """
+    if "quantity_step" in listing:
+        return decode_decimal(listing["quantity_step"])
+    is_loose = (
+        get_measure_unit(listing)
+        and not (listing.get("gtin") or listing.get("deposit_minor"))
+        and parse_title_amount(listing["title"].casefold()) is None
+    )
+    return Decimal("0.001") if is_loose else 1
+
+
+def format_listing_price(listing: Mapping[str, Any]) -> dict[str, Any] | None:
+    """Return the price of a listing record in the form of `ListingPriceSchema`, or None if it has none."""
+    if "price_minor" not in listing:
+        return None
+    minor, currency, base_quantity = listing["price_minor"], listing["currency"], listing.get("base_quantity", 1)
+    price = {"minor": minor, "currency": currency, "text": format_minor(minor, currency, base_quantity)}
+    return price if base_quantity == 1 else price | {"base_quantity": base_quantity}
+
+
+def to_piece_price(price_minor: int, listing: Mapping[str, Any]) -> int:
+    """Convert one of a listing's prices to that of a single unit, rounded up, for uses that know no base quantity."""
+    return -(-price_minor // int(listing.get("base_quantity", 1)))
 
 
 def parse_title_amount(title: str) -> BaseAmount | None:

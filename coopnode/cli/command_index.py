@@ -42,6 +42,7 @@ TOPICS = {
         "order": CommandEntry("order:order", "Manage your sales and purchases."),
         "shipping": CommandEntry("shipping:shipping", "Manage shipping methods and rates."),
         "payment": CommandEntry("payment:payment", "Manage payment methods and refund card payments."),
+        "tax": CommandEntry("tax:tax", "Manage tax rates by destination."),
         "pickup-route": CommandEntry(
             "pickup_route:pickup_route", "Collect a buyer's orders from several sellers and deliver them."
         ),

@@ -14,7 +14,14 @@ from fractions import Fraction
 
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError, ParseError
-from coopnode.protocol.decimals import ExactNumber, Quantity, decode_decimal, encode_decimal, round_to_places
+from coopnode.protocol.decimals import (
+    RATE_PLACES,
+    ExactNumber,
+    Quantity,
+    decode_decimal,
+    encode_decimal,
+    round_to_places,
+)
 from coopnode.protocol.limits import MAX_PRICE_MINOR, MAX_QUANTITY_MILLI
 
 # ISO 4217, list one. All other currencies have two decimals.
@@ -109,9 +116,12 @@ def parse_amount(text: str, currency: str) -> int:
     return parse_price(digits, currency) * (1 if digits == text.strip() else -1)
 
 
-def format_minor(price_minor: ExactNumber, currency: str) -> str:
-    """Format a price so that `parse_price` can read it: "4.20 EUR", "1000 JPY", "1.250 KWD"."""
-    return f"{format_amount(price_minor, currency)} {currency}"
+def format_minor(price_minor: ExactNumber, currency: str, base_quantity: int = 1) -> str:
+    """Format a price so that `parse_price` can read it: "4.20 EUR", "1000 JPY", "1.250 KWD".
+
+    A *base_quantity* above 1 is appended: "3.80 EUR per 100".
+    """
+    return f"{format_amount(price_minor, currency)} {currency}" + (f" per {base_quantity}" if base_quantity > 1 else "")
 
 
 def format_money(amount_minor: int, currency: str) -> str:
@@ -168,6 +178,25 @@ def format_milli(quantity_milli: int) -> str:
     """Format a quantity given in thousandths without trailing zeros: "12", "2.5"."""
     integer, fraction = divmod(quantity_milli, 1000)
     return f"{integer}.{fraction:03d}".rstrip("0").rstrip(".")
+
+
+def parse_weight_rate(text: str, currency: str) -> tuple[int, int]:
+    """Parse "5=8.90", a weight in kilograms and a fee, into (grams, minor units). Raises ParseError."""
+    weight, separator, fee = text.partition("=")
+    if not separator:
+        raise ParseError("'{text}' is not a weight rate: write 5=8.90 for 8.90 above 5 kg", text=_excerpt(text))
+    return parse_quantity(weight, decimal=".,"), parse_price(fee, currency)
+
+
+def parse_tax_rate(text: str) -> ExactNumber:
+    """Parse a percentage ("19", "8.875", "7,7 %") into basis points. Raises ParseError."""
+    rate_bp = parse_number(text.replace("%", ""), decimal=".,").scaleb(2)  # no rate has a thousands separator
+    if rate_bp > 10_000 or _scale_exactly(rate_bp, RATE_PLACES) is None:
+        raise ParseError(
+            "'{text}' is not a valid tax rate: expected 0 to 100 percent with at most four decimals",
+            text=_excerpt(text),
+        )
+    return decode_decimal(rate_bp)
 
 
 def format_tax_rate(rate_bp: ExactNumber | str) -> str:

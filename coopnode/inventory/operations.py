@@ -5,9 +5,10 @@ from __future__ import annotations
 from msgspec.structs import asdict
 
 from coopnode.catalog.publication_status import get_publication_status
-from coopnode.catalog.schemas import PriceSchema
+from coopnode.catalog.schemas import ListingPriceSchema
+from coopnode.catalog.unit_prices import format_listing_price
 from coopnode.common.errors import InvalidInputError, NotFoundError
-from coopnode.common.money import format_milli, format_minor
+from coopnode.common.money import format_milli
 from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
@@ -112,12 +113,10 @@ def list_inventory(tx: Transaction, context: NodeContext, request: ListInventory
     return InventoryPage(get_publication_status(tx, context), len(keys), request.offset, items)
 
 
-def get_listing_price(listing: Json) -> PriceSchema | None:
+def get_listing_price(listing: Json) -> ListingPriceSchema | None:
     """Return the price in a listing record, or None if it has none."""
-    if "price_minor" not in listing:
-        return None
-    minor, currency = listing["price_minor"], listing["currency"]
-    return PriceSchema(minor=minor, currency=currency, text=format_minor(minor, currency))
+    price = format_listing_price(listing)
+    return None if price is None else ListingPriceSchema(**price)
 
 
 def _find_stock_keys(tx: Transaction, context: NodeContext, key: bytes) -> list[bytes]:

@@ -8,7 +8,7 @@ from typing import Literal
 from msgspec import Struct
 
 from coopnode.catalog.rpc_schemas import PublishResult
-from coopnode.catalog.schemas import PriceSchema
+from coopnode.catalog.schemas import ListingPriceSchema
 from coopnode.common.rpc import RpcRequest
 from coopnode.common.schemas import Json
 
@@ -20,7 +20,7 @@ class InventoryItem(Struct):
 
     sku: str
     title: str
-    price: PriceSchema | None
+    price: ListingPriceSchema | None
     quantity: str | None
     """A decimal number, or None if the quantity is not tracked."""
     available: bool | None
@@ -123,8 +123,8 @@ class ListingChange(Struct, omit_defaults=True):
     title: str = ""
     fields: list[str] = []
     """The names of the changed fields."""
-    price: PriceSchema | None = None
-    price_before: PriceSchema | None = None
+    price: ListingPriceSchema | None = None
+    price_before: ListingPriceSchema | None = None
     quantity: str | None = None
     quantity_before: str | None = None
 

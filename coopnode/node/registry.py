@@ -42,6 +42,7 @@ from coopnode.sales.shipping import operations as shipping_operations
 from coopnode.sales.shipping import pickup_route_operations
 from coopnode.sales.storefronts import earnings, licenses, sections
 from coopnode.sales.storefronts import operations as storefront_operations
+from coopnode.sales.taxes import operations as tax_operations
 from coopnode.shopping import operations as shopping_operations
 from coopnode.shopping import rfq_operations
 from coopnode.treasury import operations as treasury_operations
@@ -78,6 +79,7 @@ OPERATIONS: Mapping[str, RpcOperation] = {
         *saved_replies.OPERATIONS,
         *payment_operations.OPERATIONS,
         *shipping_operations.OPERATIONS,
+        *tax_operations.OPERATIONS,
         *pickup_route_operations.OPERATIONS,
         *earnings.OPERATIONS,
         *licenses.OPERATIONS,

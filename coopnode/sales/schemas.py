@@ -23,6 +23,9 @@ OrderQuantity = Annotated[
     describe_field('Units of sale. Goods sold by measure take up to three decimals, as in "0.35" or 0.35.'),
 ]
 CountryCode = Annotated[str, Meta(pattern="^([A-Z]{2})?$", description="ISO 3166-1 alpha-2 country code.")]
+RegionCode = Annotated[
+    str, Meta(max_length=3, description="State or province code, such as NY, where tax depends on it.")
+]
 OrderId = Annotated[str, Meta(pattern="^[0-9a-f]{32}$", description="Order ID.")]
 ShippingMethodName = Annotated[
     str, Meta(max_length=120, description="Shipping method name; empty selects the cheapest.")
@@ -61,6 +64,8 @@ class CartEstimateRequest(ApiRequest, frozen=True, kw_only=True):
     ] = field(default_factory=dict)
     near: LatLonText = ""
     country: CountryCode = ""
+    region: RegionCode = ""
+    postcode: Annotated[str, Meta(max_length=16)] = ""
     consolidate: Annotated[bool, describe_field("Whether to use the consolidated delivery that saves the most.")] = (
         False
     )
@@ -121,6 +126,9 @@ class SellerCartSchema(ApiResponse, frozen=True, kw_only=True):
     collector: Annotated[MemberId | None, describe_field("With `consolidate`: the member that collects the goods.")]
     total: PriceSchema | None
     tax: Annotated[PriceSchema | None, describe_field("Tax included in the total.")]
+    tax_depends_on: Annotated[
+        tuple[str, ...], describe_field("Which of `region` and `postcode` the seller's tax depends on in this country.")
+    ] = ()
 
 
 class PickupStopSchema(ApiResponse, frozen=True, kw_only=True):
@@ -227,6 +235,7 @@ class PostalAddress(ApiRequest, frozen=True, kw_only=True, omit_defaults=True):
     street: Annotated[str, Meta(max_length=500, description="Street and number; may have several lines.")] = ""
     postcode: Annotated[str, Meta(max_length=16)] = ""
     city: Annotated[str, Meta(max_length=100)] = ""
+    region: RegionCode = ""
     country: CountryCode = ""
 
 

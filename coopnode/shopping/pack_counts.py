@@ -14,6 +14,7 @@ from typing import Any
 
 from coopnode.catalog import unit_prices
 from coopnode.catalog.search import tokenizer
+from coopnode.catalog.unit_prices import to_piece_price
 from coopnode.common import units
 from coopnode.common.units import UNITS_BY_CODE, BaseAmount, BaseUnit
 from coopnode.shopping.parser.models import LineQuantity, ShoppingListLine
@@ -162,8 +163,11 @@ def _get_price_tiers(listing: Mapping[str, Any]) -> tuple[PackPriceTier, ...]:
     if listing["price"] is None:
         return ()
     return (
-        PackPriceTier(1, listing["price"]["minor"]),
-        *(PackPriceTier(*tier) for tier in listing.get("price_tiers", ())),
+        PackPriceTier(1, to_piece_price(listing["price"]["minor"], listing)),
+        *(
+            PackPriceTier(quantity, to_piece_price(minor, listing))
+            for quantity, minor in listing.get("price_tiers", ())
+        ),
     )
 
 

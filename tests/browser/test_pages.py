@@ -248,6 +248,7 @@ async def all_page_paths(shop: RunningNode) -> dict[str, str]:
         "own-shop": f"/admin/storefronts/{front['key']}",
         "own-goods": f"/admin/storefronts/items?member={me}&sku=lamp",
         "own-delivery": "/admin/shipping",
+        "own-taxes": "/admin/taxes",
         "own-discounts": "/admin/discounts",
         "own-treasury": "/admin/treasury",
         "own-statement": "/admin/treasury/statement",

@@ -71,6 +71,7 @@ class SearchableListing(msgspec.Struct, gc=False):
 
     title: str
     attributes: dict[str, str] | None = None
+    base_quantity: Annotated[int, Meta(ge=1)] = 1
     brand: str = ""
     category: tuple[str, ...] = ()
     currency: str = ""
@@ -96,6 +97,7 @@ class IndexDocument(msgspec.Struct, omit_defaults=True, gc=False):
     label: str = ""
     text: str = ""
     suffixes: str = ""
+    base_quantity: Annotated[int, Meta(ge=1)] = 1
     brand: str = ""
     category: str = ""
     price: int | None = None
@@ -147,7 +149,10 @@ def build_document(member_id: bytes, seller: str, key: bytes, value: bytes) -> s
     if price is not None:
         terms += _format_currency_term(listing.currency, None if amount is None else amount[0])
         if amount is not None:
-            unit_price = min(unit_prices.compute_unit_price(price, amount), _MAX_FAST_FIELD_VALUE)
+            unit_price = min(
+                unit_prices.compute_unit_price(price, amount) // listing.base_quantity, _MAX_FAST_FIELD_VALUE
+            )
+        price = -(-price // listing.base_quantity)  # filters and sorting compare the prices of single units
     listing_hash = hash_listing(member_id, key)
     terms += _BUCKET_TERMS[get_bucket(listing_hash)]
     product_id = product_identity.compute_product_id(

@@ -50,6 +50,21 @@ def set_stock(state: CliContext, sku: str, quantity: str, *, as_json: bool) -> N
 @click.option("--currency", help="Currency of the price. Default: the configured currency.")
 @click.option("--quantity", help="Stock quantity, such as 12 or 2.5.")
 @click.option("--unit", help="Unit of measure: piece, kg, litre, m, ... or a UN/ECE code.")
+@click.option("--per", "base_quantity", help="Number of units that the price is for, such as 100.")
+@click.option("--step", "quantity_step", help="Sell in multiples of this, such as 0.25, or 1 for whole units only.")
+@click.option(
+    "--final-weight",
+    "weight_tolerance_percent",
+    metavar="PERCENT",
+    help="Bill by final weight, which may be this much more.",
+)
+@click.option("--deposit", help="Refundable deposit for each unit, such as 0.25.")
+@click.option("--weight", "weight_g", metavar="GRAMS", help="Shipping weight of one unit.")
+@click.option("--tax", metavar="PERCENT", help="Tax rate, such as 19 or 8.875.")
+@click.option("--net", "is_net", is_flag=True, help="The price excludes tax.")
+@click.option("--tax-class", help="Selects the rate for other destinations; see `coopnode tax`.")
+@click.option("--tax-category", type=click.Choice(["exempt", "out-of-scope"]), help="Why no tax is charged.")
+@click.option("--exemption-reason", help="The same in words, for invoices.")
 @click.option("--text", help="Description.")
 @click.option("--brand", help="Brand or manufacturer.")
 @click.option("--gtin", help="EAN, UPC or GTIN.")
@@ -60,6 +75,8 @@ def set_stock(state: CliContext, sku: str, quantity: str, *, as_json: bool) -> N
 @with_examples(
     "coopnode stock add RYE-1KG 'Rye bread, 1 kg' --price 4.20 --quantity 12 --category 'Food > Bread'",
     "coopnode stock add MARKER --gtin 4006381333931 --price 1.80",
+    "coopnode stock add SCREW-4 'Screw 4 x 40' --price 3.80 --per 100 --tax 19 --net",
+    "coopnode stock add GOUDA Gouda --price 24.90 --unit kg --tax 7 --final-weight 10",
 )
 @pass_state
 def add_product(
@@ -119,12 +136,21 @@ def show_product(state: CliContext, sku: str, *, as_json: bool) -> None:
     if as_json:
         output.print_json(item)
         return
+    from coopnode.common.money import format_tax_rate
+    from coopnode.inventory.importers.pricing_fields import PRICING_FIELDS
+
     listing = item.listing
+    basis = "included" if listing.get("tax_included", True) else "added"
     output.print_fields(
         {
             "SKU": item.sku,
             "Title": item.title,
             "Price": item.price.text if item.price else "",
+            "Tax": f"{format_tax_rate(listing['tax_bp'])} % {basis}" if "tax_bp" in listing else None,
+            **{
+                name.replace("_", " ").capitalize(): field.format_listing(listing) or None
+                for name, field in PRICING_FIELDS.items()
+            },
             "Stock": output.format_stock(item.quantity, is_available=item.available),
             "Brand": listing.get("brand"),
             "GTIN": listing.get("gtin"),
@@ -156,7 +182,7 @@ def parse_quantity_option(text: str) -> int:
 def _build_listing(state: CliContext, title: str, options: dict[str, Any]) -> dict[str, Any]:
     """Build a listing from the options of `stock add`, using the importers' parsers."""
     from coopnode.common import money
-    from coopnode.inventory.importers import fields
+    from coopnode.inventory.importers import fields, pricing_fields
 
     listing: dict[str, Any] = {} if title else _fetch_product_data(state, options["gtin"])
     title = title or listing.get("title", "")
@@ -166,6 +192,9 @@ def _build_listing(state: CliContext, title: str, options: dict[str, Any]) -> di
         if options["price"] is not None:
             currency = options["currency"] or _get_default_currency(state)
             listing.update(price_minor=money.parse_price(options["price"], currency), currency=currency)
+        listing |= pricing_fields.parse_pricing_fields(options, listing.get("currency", ""))
+        if options["tax"] is not None:
+            listing["tax_bp"] = fields.parse_tax_bp(options["tax"])
         if options["gtin"] is not None:
             listing["gtin"] = fields.parse_gtin(options["gtin"])
         if options["unit"] is not None:
@@ -174,6 +203,8 @@ def _build_listing(state: CliContext, title: str, options: dict[str, Any]) -> di
         raise InvalidInputError("{reason:sentence}", reason=error) from error
     if options["category"] is not None:
         listing["category"] = fields.parse_category_path(options["category"])
+    if options["is_net"]:
+        listing["tax_included"] = False
     if options["tags"]:
         listing["tags"] = list(options["tags"])
     return listing

@@ -32,6 +32,7 @@ _ADDRESS_OPTIONS = {
     "address": "street and number",
     "postcode": "postcode",
     "city": "city",
+    "region": "state or province code, such as NY",
     "country": "two-letter country code (ISO 3166-1)",
 }
 _EVENTS_WITH_AMOUNTS = frozenset(
@@ -82,8 +83,10 @@ def address_options(prefix: str, label: str) -> Callable[[F], F]:
 
 def parse_address_options(options: Mapping[str, str], prefix: str) -> PostalAddress | None:
     """Return the address that was entered with `address_options`, or None if there is none."""
-    name, street, postcode, city, country = values = [options[prefix + name] for name in _ADDRESS_OPTIONS]
-    address = PostalAddress(name=name, street=street, postcode=postcode, city=city, country=country.upper())
+    name, street, postcode, city, region, country = values = [options[prefix + name] for name in _ADDRESS_OPTIONS]
+    address = PostalAddress(
+        name=name, street=street, postcode=postcode, city=city, region=region.upper(), country=country.upper()
+    )
     return address if any(values) else None
 
 

@@ -6,8 +6,8 @@ import click
 
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
-from coopnode.common.errors import InvalidInputError
-from coopnode.common.money import format_minor, parse_price_input
+from coopnode.common.errors import InvalidInputError, ParseError
+from coopnode.common.money import format_milli, format_minor, parse_price_input, parse_weight_rate
 from coopnode.sales.shipping.rpc_schemas import (
     ListShippingMethods,
     RemoveShippingMethod,
@@ -33,10 +33,16 @@ def shipping() -> None:
 @click.option("--within", "within_km", type=click.FloatRange(0.001, 21_000), help="Maximum distance in kilometers.")
 @click.option("--country", "countries", multiple=True, help="Two-letter country code (ISO 3166-1). Repeatable.")
 @click.option("--days", help="Delivery time in days, such as 2 or 1-3.")
+@click.option(
+    "--over", "weight_rates", multiple=True, metavar="KG=FEE", help="Rate for orders heavier than KG. Repeatable."
+)
+@click.option("--max-weight", "max_weight_kg", type=click.FloatRange(0.001, 10**6), help="Maximum weight in kilograms.")
+@click.option("--net", "is_net", is_flag=True, help="The rates exclude tax.")
 @json_option
 @with_examples(
     "coopnode shipping set 'cargo bike' --fee 3 --minimum 15 --within 8 --days 0-1",
     "coopnode shipping set parcel --fee 5.90 --free-from 60 --country DE --country AT",
+    "coopnode shipping set parcel --fee 4.50 --over 2=6.90 --over 10=12 --max-weight 31.5",
 )
 @pass_state
 def set_shipping_method(
@@ -50,9 +56,15 @@ def set_shipping_method(
     within_km: float | None,
     countries: tuple[str, ...],
     days: str | None,
+    weight_rates: tuple[str, ...],
+    max_weight_kg: float | None,
+    is_net: bool,
     as_json: bool,
 ) -> None:
-    """Create or replace the shipping method NAME."""
+    """Create or replace the shipping method NAME.
+
+    Rates by weight use the products' weights. A product without one counts as weightless.
+    """
     from coopnode.common import config
 
     currency = (currency or config.load_config(state.data_dir.config).currency).upper()
@@ -65,6 +77,9 @@ def set_shipping_method(
         within_m=None if within_km is None else round(within_km * METERS_PER_KM),
         countries=tuple(country.upper() for country in countries),
         days=None if days is None else _parse_days(days),
+        weight_rates=_parse_weight_rates(weight_rates, currency),
+        max_weight_g=None if max_weight_kg is None else round(max_weight_kg * 1_000),
+        tax_included=not is_net,
     )
     output.print_published(state.execute(request), f"Saved shipping method '{name}'.", as_json=as_json)
 
@@ -103,14 +118,27 @@ def _format_row(method: ShippingTermsView) -> tuple[str, ...]:
     area = ", ".join(method.countries)
     if method.within_m is not None:
         area = f"within {method.within_m / METERS_PER_KM:g} km {area}".rstrip()
+    fees = [format_minor(method.fee_minor, method.currency)]
+    fees += [
+        f"{format_minor(fee, method.currency)} over {format_milli(grams)} kg" for grams, fee in method.weight_rates
+    ]
+    if method.max_weight_g is not None:
+        area = f"{area} up to {format_milli(method.max_weight_g)} kg".lstrip()
     return (
         method.name,
-        format_minor(method.fee_minor, method.currency),
+        ", ".join(fees) + ("" if method.tax_included else " plus tax"),
         "" if method.free_from_minor is None else format_minor(method.free_from_minor, method.currency),
         format_minor(method.minimum_minor, method.currency) if method.minimum_minor else "",
         area,
         "-".join(map(str, dict.fromkeys(method.days or ()))),
     )
+
+
+def _parse_weight_rates(texts: tuple[str, ...], currency: str) -> tuple[tuple[int, int], ...]:
+    try:
+        return tuple(parse_weight_rate(text, currency) for text in texts)
+    except ParseError as error:
+        raise InvalidInputError("{reason:sentence}", reason=error) from error
 
 
 def _parse_days(text: str) -> tuple[int, int]:

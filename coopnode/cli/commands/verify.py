@@ -146,7 +146,7 @@ def _describe_offer(offer_proof: VerifiedOffer) -> VerifiedClaim:
         return VerifiedClaim(f"{name} does not currently sell '{offer_proof.sku}'.", False, {**fields, "listing": None})
     price = "no price"
     if "price_minor" in listing:
-        price = format_minor(listing["price_minor"], listing["currency"])
+        price = format_minor(listing["price_minor"], listing["currency"], listing.get("base_quantity", 1))
     text = f"{name} offers {listing['title']} for {price}: signed {_format_ago(offer_proof.head.signed_at_ms)}"
     if "quantity_milli" in stock:
         text += f", {format_milli(stock['quantity_milli'])} in stock {_format_ago(stock['updated_at_ms'])}"

@@ -73,7 +73,9 @@ def _build_nodes(product_listing: ImportedListing, listing_url: str, seller: str
         currency = listing["currency"]
         price = {
             "@type": "dfc-b:Price",
-            "dfc-b:value": _normalize_number(to_decimal(listing["price_minor"], currency)),
+            "dfc-b:value": _normalize_number(
+                to_decimal(listing["price_minor"], currency) / listing.get("base_quantity", 1)
+            ),
             "dfc-b:hasUnit": CURRENCIES.get(currency, EU_CURRENCY_IRI + currency),
         }
         if "tax_bp" in listing:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator
 
+from coopnode.catalog.unit_prices import to_piece_price
 from coopnode.common.money import format_milli, format_minor
 from coopnode.common.xml import escape_text
 from coopnode.inventory.exporters.models import ExportSeller
@@ -77,7 +78,7 @@ def _build_item(product: ImportedListing, seller: ExportSeller) -> dict[str, tup
         "image_link": tuple(image_urls[:1]),
         "additional_image_link": tuple(image_urls[1 : 1 + MAX_ADDITIONAL_IMAGES]),
         "availability": ("in_stock" if is_in_stock(product) else "out_of_stock",),
-        "price": (format_minor(listing["price_minor"], listing["currency"]),),
+        "price": (format_minor(to_piece_price(listing["price_minor"], listing), listing["currency"]),),
         "brand": (listing.get("brand", ""),),
         "gtin": (listing.get("gtin", ""),),
         "mpn": (listing.get("mpn", ""),),

@@ -12,13 +12,14 @@ import io
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
-from coopnode.common.money import format_amount, format_milli
+from coopnode.common.money import format_amount, format_milli, format_tax_rate
 from coopnode.common.text import escape_csv_formula
 from coopnode.inventory.exporters.models import ExportSeller
 from coopnode.inventory.importers.cell_escaping import join_list
 from coopnode.inventory.importers.fields import format_unit_code
 from coopnode.inventory.importers.html_to_text import html_to_text, strip_title_markup
 from coopnode.inventory.importers.models import ImportedListing, ImportedStockLevel
+from coopnode.inventory.importers.pricing_fields import PRICING_FIELDS
 
 ROWS_PER_CHUNK = 500
 BOM = "\ufeff"
@@ -107,9 +108,9 @@ _COLUMN_FORMATTERS: dict[str, Callable[[dict[str, Any]], str]] = {
     "attributes": lambda listing: "\n".join(
         f"{join_list([name], '', ':')}: {value}" for name, value in listing.get("attributes", {}).items()
     ),
-    "tax_percent": lambda listing: format_milli(listing["tax_bp"] * 10) if "tax_bp" in listing else "",
+    "tax_percent": lambda listing: format_tax_rate(listing["tax_bp"]) if "tax_bp" in listing else "",
     "tax_included": lambda listing: _format_bool(listing.get("tax_included")),
-    "weight_g": _text_formatter("weight_g"),
+    **{name: field.format_listing for name, field in PRICING_FIELDS.items()},
     "min_quantity": _text_formatter("min_quantity"),
     "language": _text_formatter("language"),
     "url": _text_formatter("url"),

@@ -12,7 +12,7 @@ from itertools import chain
 from typing import Any
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.common.money import format_milli
+from coopnode.common.money import format_milli, format_tax_rate
 from coopnode.common.ubl import aggregate_element, amount_element, basic_element, close_document, open_document
 from coopnode.inventory.exporters.google_merchant import is_in_stock
 from coopnode.inventory.exporters.models import ExportSeller
@@ -78,7 +78,11 @@ def _price_elements(listing: dict[str, Any]) -> str:
         aggregate_element(
             "RequiredItemLocationQuantity",
             basic_element("MinimumQuantity", str(min_quantity or ""), unitCode=PIECE_UNIT)
-            + aggregate_element("Price", amount_element("PriceAmount", minor, currency)),
+            + aggregate_element(
+                "Price",
+                amount_element("PriceAmount", minor, currency)
+                + basic_element("BaseQuantity", str(listing.get("base_quantity", "")), unitCode=PIECE_UNIT),
+            ),
         )
         for min_quantity, minor in tiers
     )
@@ -121,7 +125,7 @@ def _item_elements(product: ImportedListing, listing_url: str) -> str:
 def _tax_elements(listing: dict[str, Any]) -> str:
     if "tax_bp" not in listing:
         return ""
-    percent = format_milli(listing["tax_bp"] * 10)
+    percent = format_tax_rate(listing["tax_bp"])
     return (
         basic_element("ID", "S" if listing["tax_bp"] else "Z")
         + basic_element("Percent", percent)

@@ -13,10 +13,11 @@ from typing import Any
 
 from coopnode.common import units
 from coopnode.common.errors import ParseError
-from coopnode.common.money import parse_number, parse_quantity
+from coopnode.common.money import parse_number, parse_quantity, parse_tax_rate
 from coopnode.inventory.importers.cell_escaping import split_list
 from coopnode.inventory.importers.html_to_text import strip_title_markup, truncate_utf8
 from coopnode.protocol.catalog.records import is_valid_gtin
+from coopnode.protocol.decimals import encode_decimal
 from coopnode.protocol.limits import MAX_TITLE_BYTES
 
 MAX_TAGS = 32
@@ -141,16 +142,11 @@ def parse_integer(text: str, *, decimal: str | None = None) -> int:
     return int(number)
 
 
-def parse_tax_bp(text: str, *, decimal: str | None = None, allow_fraction: bool = False) -> int:
-    """Parse a tax rate ("19", "7,7", "19 %") into basis points. With `allow_fraction`, 0.19 means 19 %."""
-    rate = parse_number(text.replace("%", ""), decimal=decimal).scaleb(2)
-    if allow_fraction and 0 < rate < 100 and "%" not in text:
-        rate = rate.scaleb(2)  # spreadsheets store 19 % as 0.19, and no country has a rate below 1 %
-    if rate != rate.to_integral_value() or rate > 10_000:
-        raise ParseError(
-            "'{text}' is not a valid tax rate: expected 0 to 100 percent with at most two decimals", text=text
-        )
-    return int(rate)
+def parse_tax_bp(text: str, *, allow_fraction: bool = False) -> int | str:
+    """Parse a tax rate ("19", "8,875", "19 %") into a listing's `tax_bp`. With `allow_fraction`, 0.19 means 19 %."""
+    if allow_fraction and "%" not in text and 0 < (fraction := parse_number(text, decimal=".,")) < 1:
+        text = f"{fraction * 100:f}"  # spreadsheets store 19 % as 0.19, and no country has a rate below 1 %
+    return encode_decimal(parse_tax_rate(text))
 
 
 def drop_empty(values: dict[str, Any]) -> dict[str, Any]:

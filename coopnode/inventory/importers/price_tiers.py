@@ -76,13 +76,13 @@ def build_pricing(
     return pricing
 
 
-def recover_gross_price(amount: Decimal, currency: str, tax_bp: int) -> int | None:
+def recover_gross_price(amount: Decimal, currency: str, tax_bp: int | str) -> int | None:
     """Return the tax-inclusive price in minor units from which the net `amount` was calculated, or None.
 
     For example, a net amount of 2.3364 at 7 % tax comes from a price of 2.50.
     """
     minor = Fraction(amount.scaleb(currency_exponent(currency)))
-    gross = minor * (_BP_SCALE + tax_bp) / _BP_SCALE
+    gross = minor * (_BP_SCALE + Fraction(tax_bp)) / _BP_SCALE
     rounded = round(gross)
     return rounded if minor.denominator != 1 and abs(gross - rounded) <= _TOLERANCE_MINOR else None
 

@@ -8,9 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
+from decimal import Decimal
 from typing import Any
 
-from coopnode.protocol.decimals import Quantity
+from coopnode.protocol.decimals import ExactNumber, Quantity, decode_decimal
 
 DISCOUNT = "discount"
 """Collection of discount rules, visible to members only."""
@@ -39,7 +40,8 @@ class DiscountBuyer:
 class DiscountedPrice:
     """Unit price for a specific buyer."""
 
-    unit_price_minor: int
+    unit_price_minor: ExactNumber
+    """The price of the listing's base quantity. It is not rounded, so that a line is rounded only once."""
     rule_name: str = ""
     """Name of the applied rule, or "" if none applies."""
 
@@ -79,15 +81,17 @@ def calculate_price(
     for rule in sorted(rules, key=lambda candidate: str(candidate["name"])):
         if not matches_buyer(rule, buyer) or not matches_listing(rule, sku, listing):
             continue
-        if quantity < rule.get("min_quantity", 1) or is_expired(rule, now_ms):
+        if quantity < rule.get("min_quantity", 0) or is_expired(rule, now_ms):
             continue
         if "unit_price_minor" in rule:
             if rule["currency"] != listing["currency"]:
                 continue
-            unit_price_minor = rule["unit_price_minor"]
+            unit_price_minor = rule["unit_price_minor"] * listing.get("base_quantity", 1)
         else:
             base_minor = tier_price_minor if rule.get("applies_to_tiers") else list_price_minor
-            unit_price_minor = base_minor - base_minor * get_discount_bp(rule, buyer) // BASIS_POINTS
+            unit_price_minor = decode_decimal(
+                Decimal(base_minor) * (BASIS_POINTS - get_discount_bp(rule, buyer)) / BASIS_POINTS
+            )
         if unit_price_minor < best.unit_price_minor:
             best = DiscountedPrice(unit_price_minor, rule["name"])
     return best

@@ -13,6 +13,7 @@ from itertools import pairwise
 from typing import Any
 
 from coopnode.protocol import validation
+from coopnode.protocol.decimals import validate_quantity, validate_tax_rate
 from coopnode.protocol.encoding import check_types, decode, encode, is_shortest_encoding, unpack
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.fields import is_valid_gtin as is_valid_gtin
@@ -241,6 +242,14 @@ _PRICE_TIERS = validation.array(
     1,
     16,
 )
+_WEIGHT_RATES = validation.array(
+    validation.tuple_of(
+        ("weight_g", validation.integer(1, 10**9)), ("fee_minor", validation.integer(0, MAX_PRICE_MINOR))
+    ),
+    1,
+    32,
+)
+_TAX_CLASS = validation.text(1, 40)
 _SHORT = validation.text(1, 500)
 _LABEL = validation.text(1, 100)
 _NAME = validation.text(1, MAX_NAME_BYTES)
@@ -257,9 +266,12 @@ _MAP_CHECKS = (_ATTRIBUTES, validate_coordinates)
 _LISTING_REQUIRED: dict[str, validation.FieldValidator] = {"title": validation.text(1, MAX_TITLE_BYTES)}
 _LISTING_OPTIONAL: dict[str, validation.FieldValidator] = {
     "attributes": _ATTRIBUTES,
+    "base_quantity": _COUNT,
     "brand": _LABEL,
     "category": validation.array(_LABEL, 1, 8),
     "currency": validate_currency,
+    "deposit_minor": validation.integer(0, MAX_PRICE_MINOR),
+    "exemption_reason": _SHORT,
     "gtin": validate_gtin,
     "language": validation.text(2, 35),
     "min_quantity": validation.integer(1, 10**9),
@@ -269,14 +281,18 @@ _LISTING_OPTIONAL: dict[str, validation.FieldValidator] = {
     "images": validation.array(validation.binary(32), 1, 16),
     "price_minor": validation.integer(0, MAX_PRICE_MINOR),
     "price_tiers": _validate_price_tiers,
+    "quantity_step": validate_quantity,
     "tags": validation.array(_LABEL, 1, 32),
-    "tax_bp": validation.integer(0, 10_000),
+    "tax_bp": validate_tax_rate,
+    "tax_category": validation.one_of("E", "O"),
+    "tax_class": _TAX_CLASS,
     "tax_included": validation.boolean,
     "text": _TEXT,
     "unit": validate_unit_code,
     "url": validate_url,
     "variant_of": validation.text(1, MAX_SKU_BYTES),
     "weight_g": validation.integer(0, 10**9),
+    "weight_tolerance_bp": validation.integer(0, 10_000),
 }
 _SCHEMAS: dict[str, tuple[dict[str, validation.FieldValidator], dict[str, validation.FieldValidator]]] = {
     LISTING: (_LISTING_REQUIRED, _LISTING_OPTIONAL),
@@ -345,7 +361,12 @@ _SCHEMAS: dict[str, tuple[dict[str, validation.FieldValidator], dict[str, valida
             "per_stop_minor": validation.integer(0, MAX_PRICE_MINOR),
             "skus": validation.array(_SKU, 1, 128),
             "tag": _LABEL,
-            "tax_bp": validation.integer(0, 10_000),
+            "postcode": validation.text(1, 16),
+            "region": validate_region,
+            "tax_bp": validate_tax_rate,
+            "tax_class": _TAX_CLASS,
+            "tax_included": validation.boolean,
+            "weight_rates": _WEIGHT_RATES,
             "until_ms": _MS,
             "within_m": validation.integer(1, 21_000_000),
         },

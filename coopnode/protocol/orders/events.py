@@ -214,7 +214,7 @@ EVENT_SCHEMAS: dict[
     OrderEventKind.REQUEST_QUOTE: (
         {"items": validation.array(validation.tuple_of(("sku", _SKU), ("quantity", _QUANTITY)), 1, MAX_ORDER_LINES)},
         {
-            "requires_shipping": validation.boolean,  # no pickup, so an export may be tax-free
+            "requires_shipping": validation.boolean,  # shipping or pickup, if the buyer has chosen; tax depends on it
             "country": _COUNTRY,
             "for_group_buy": _SKU,  # the organizer is buying for this group buy
             "guest": validation.boolean,  # requested on behalf of a non-member

@@ -14,10 +14,18 @@ import msgspec
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import UnitPriceSchema
+from coopnode.catalog.unit_prices import get_measure_unit
 from coopnode.core.context import NodeContext
 from coopnode.protocol.catalog.discounts import DiscountBuyer
 from coopnode.protocol.decimals import decode_decimal
-from coopnode.protocol.orders.totals import OrderTotal, compute_line_amount, compute_total
+from coopnode.protocol.orders.events import ShippingKind
+from coopnode.protocol.orders.totals import (
+    OrderTotal,
+    compute_line_amount,
+    compute_total,
+    is_deposit,
+    list_quoted_lines,
+)
 from coopnode.protocol.treasury import statements
 from coopnode.sales.cart.models import CartItem, ShoppingCart
 from coopnode.sales.cart.pricing_inputs import SellerTerms
@@ -42,6 +50,8 @@ class EstimateLine:
     """The expected quote line; None if the item cannot be ordered."""
     unavailable_reason: str = ""
     """Why the line differs from the request; one of the quote's reason codes."""
+    deposit: RecordBody | None = None
+    """The quote line for its deposit."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,6 +70,9 @@ class SellerEstimate:
     collector_id: bytes | None = None
     """The member that collects and delivers the goods on a pickup route."""
     payment_methods: tuple[PaymentOptionSchema, ...] = ()
+    shipped_lines: tuple[RecordBody, ...] = ()
+    """The quote's lines at the destination's tax rates, which apply unless the goods are picked up."""
+    tax_depends_on: tuple[str, ...] = ()
 
     @property
     def can_be_ordered(self) -> bool:
@@ -68,10 +81,10 @@ class SellerEstimate:
 
     def compute_total(self, method_index: int) -> OrderTotal:
         """Return the total with the given shipping method."""
-        lines = [
-            (line.quoted, decode_decimal(line.quoted["quantity"])) for line in self.lines if line.quoted is not None
-        ]
-        return compute_total(lines, self.shipping_methods[method_index] if self.shipping_methods else None)
+        method = self.shipping_methods[method_index] if self.shipping_methods else None
+        lines = [quoted for line in self.lines for quoted in (line.quoted, line.deposit) if quoted is not None]
+        is_shipped = method is not None and method["kind"] == ShippingKind.SHIP
+        return compute_total(list_quoted_lines(self.shipped_lines if is_shipped else lines), method)
 
     @property
     def total(self) -> OrderTotal:
@@ -82,7 +95,7 @@ class SellerEstimate:
 def estimate_cart(
     tx: Transaction, context: NodeContext, cart: ShoppingCart, destination: RecordBody, *, for_member: bool = False
 ) -> tuple[SellerEstimate, ...]:
-    """Return per-seller estimates in cart order. *destination* may hold `country` and `place`.
+    """Return per-seller estimates in cart order. *destination* holds the address fields of a quote request.
 
     With *for_member*, this node's member is the buyer and member discounts apply.
     """
@@ -125,6 +138,7 @@ def build_seller_cart(estimate: SellerEstimate, catalog: CatalogReader) -> Selle
         collector=None if estimate.collector_id is None else estimate.collector_id.hex(),
         total=build_optional_price(total.total_minor, currency) if estimate.can_be_ordered else None,
         tax=build_optional_price(total.tax_minor, currency) if estimate.can_be_ordered else None,
+        tax_depends_on=estimate.tax_depends_on,
     )
 
 
@@ -134,7 +148,7 @@ def _build_line(row: EstimateLine, currency: str) -> CartLineSchema:
     return CartLineSchema(
         sku=item.sku,
         title=listing.get("title", item.sku),
-        unit=listing.get("unit", "") if "pack_milli" not in listing else "",
+        unit=get_measure_unit(listing),
         requested_quantity=item.quantity,
         quantity=quantity,
         unavailable_reason=row.unavailable_reason,
@@ -143,6 +157,8 @@ def _build_line(row: EstimateLine, currency: str) -> CartLineSchema:
         tax_included=line.get("tax_included", True),
         discounts=tuple(line.get("discounts", ())),
         tier_quantity=line.get("tier_quantity"),
+        deposit=build_optional_price(compute_line_amount(row.deposit, quantity), currency) if row.deposit else None,
+        weight_tolerance_bp=line.get("weight_tolerance_bp"),
     )
 
 
@@ -172,10 +188,16 @@ def _estimate_seller(
             lambda sku: reservations.get_available_quantity(tx, context, seller_terms, sku, b""),
             buyer,
         )
-        lines, unavailable = {line["sku"]: line for line in quoted.lines}, dict(quoted.unavailable)
+        lines, unavailable = {(line["sku"], is_deposit(line)): line for line in quoted.lines}, dict(quoted.unavailable)
         unavailable |= {item.sku: quotes.UNKNOWN_SKU for item in currency_items if listings[item.sku] is None}
         rows = [
-            EstimateLine(item, listings[item.sku], lines.get(item.sku), unavailable.get(item.sku, ""))
+            EstimateLine(
+                item,
+                listings[item.sku],
+                lines.get((item.sku, False)),
+                unavailable.get(item.sku, ""),
+                lines.get((item.sku, True)),
+            )
             for item in currency_items
         ]
         number = next(
@@ -190,6 +212,8 @@ def _estimate_seller(
             number,
             offers_shipping,
             payment_methods=_list_payment_options(context, seller_terms, currency, is_guest=buyer is None),
+            shipped_lines=quotes.apply_destination_rates(seller_terms, destination, quoted).lines,
+            tax_depends_on=tuple(seller_terms.tax_table.list_required_fields(destination.get("country", ""))),
         )
 
 

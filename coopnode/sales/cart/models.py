@@ -87,6 +87,9 @@ class ShoppingCart:
     """Whether to use a consolidated delivery if it is cheaper."""
     referrals: Mapping[bytes, StorefrontReferral] = field(default_factory=dict)
     """The most recent referring storefront, by seller."""
+    region: str = ""
+    """The destination's state or province. Like `postcode`, it is asked for only if a seller's tax depends on it."""
+    postcode: str = ""
 
     def add_items(
         self,
@@ -130,7 +133,16 @@ def encode_cart(cart: ShoppingCart) -> str:
         seller.hex(): str(referral) for seller, referral in cart.referrals.items() if seller.hex() in items_by_seller
     }
     payload = json.dumps(
-        [items_by_seller, shipping_methods, cart.country, cart.near, cart.consolidate, referrals],
+        [
+            items_by_seller,
+            shipping_methods,
+            cart.country,
+            cart.near,
+            cart.consolidate,
+            referrals,
+            cart.region,
+            cart.postcode,
+        ],
         ensure_ascii=False,
         separators=(",", ":"),
     )
@@ -144,7 +156,7 @@ def decode_cart(text: str) -> ShoppingCart:
     """Decode a cart from its cookie value. Corrupt or incompatible input gives an empty cart."""
     try:
         data = urlsafe_b64decode(text.encode("ascii") + b"=" * (-len(text) % 4))
-        items_by_seller, shipping_methods, country, near, consolidate, raw_referrals = json.loads(
+        items_by_seller, shipping_methods, country, near, consolidate, raw_referrals, region, postcode = json.loads(
             zlib.decompressobj().decompress(data, _MAX_DECOMPRESSED_BYTES)
         )
         items = [
@@ -159,7 +171,14 @@ def decode_cart(text: str) -> ShoppingCart:
             if (referral := parse_referral(text)) is not None
         }
         return ShoppingCart(
-            (), methods, str(country)[:2], str(near)[:_MAX_LOCATION_CHARS], consolidate is True, referrals
+            (),
+            methods,
+            str(country)[:2],
+            str(near)[:_MAX_LOCATION_CHARS],
+            consolidate is True,
+            referrals,
+            str(region)[:3],
+            str(postcode)[:16],
         ).with_items(items)
     except (ValueError, ArithmeticError, TypeError, AttributeError, zlib.error, RecursionError, InvalidInputError):
         return ShoppingCart()

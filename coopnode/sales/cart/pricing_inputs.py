@@ -21,6 +21,7 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_MEMBERS, STREAM_PUBLIC
 from coopnode.protocol.orders import commissions
 from coopnode.protocol.orders.commissions import LICENSE, StorefrontOperator
+from coopnode.sales.taxes.table import TAX_RATE_KIND, TaxTable
 from coopnode.storage import Transaction
 
 
@@ -95,6 +96,11 @@ class SellerTerms:
             rows = dict(self._tx.catalogs.iter_records(StreamId(self.member_id, STREAM_PUBLIC), POLICY))
         parsed = (_parse_record(POLICY, key, row) for key, row in sorted(rows.items()))
         return [record for record in parsed if record is not None and record["kind"] == kind]
+
+    @cached_property
+    def tax_table(self) -> TaxTable:
+        """The seller's tax rates by destination."""
+        return TaxTable(self.list_policies(TAX_RATE_KIND))
 
     @cached_property
     def _licenses(self) -> list[dict[str, Any]]:

@@ -8,10 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from itertools import pairwise
+from math import ceil
 
-from msgspec.structs import asdict
-
-from coopnode.catalog.schemas import PriceSchema
+from coopnode.catalog.unit_prices import format_listing_price
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.protocol.catalog import discounts
@@ -32,7 +31,8 @@ class MemberPrices:
     def __call__(self, listing: Json) -> Json:
         """Return the listing with the member's price and tiers, or unchanged if no discount applies.
 
-        If the base price is discounted, `list_price` is the public price and `discount_name` names the discount.
+        If the base price is discounted, `list_price` is the public price and `discount_name` names the discount. Prices
+        are rounded up for display; the cart applies the exact discount.
         """
         list_price = listing["price"]
         if list_price is None:
@@ -54,7 +54,7 @@ class MemberPrices:
             return listing
         base_price = prices[0][1]
         discounted = listing | {
-            "price": asdict(PriceSchema.from_minor(base_price.unit_price_minor, list_price["currency"])),
+            "price": format_listing_price(record | {"price_minor": ceil(base_price.unit_price_minor)}),
             "price_tiers": _build_price_tiers(prices),
         }
         return (
@@ -76,5 +76,5 @@ def _build_price_tiers(prices: Sequence[tuple[int, DiscountedPrice]]) -> list[li
     tiers = []
     for (_, previous), (quantity, price) in pairwise(prices):
         if price.unit_price_minor != previous.unit_price_minor:
-            tiers.append([quantity, price.unit_price_minor])
+            tiers.append([quantity, ceil(price.unit_price_minor)])
     return tiers

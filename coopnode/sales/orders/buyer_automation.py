@@ -82,7 +82,10 @@ def request_quote(
         terms = SellerTerms(mailbox.tx, mailbox.context, seller)
         customers.check_destination(terms, address, price_limit.shipping_method)
     if address is not None and address.country:  # shipping rates and tax depend on where the goods really go
-        request_fields = {**request_fields, "country": address.country}
+        vague = {name: value for name, value in request_fields.items() if name not in ("postcode", "region")}
+        is_pickup = price_limit is not None and price_limit.shipping_method == PICKUP_METHOD_NAME
+        terms = SellerTerms(mailbox.tx, mailbox.context, seller)
+        request_fields = vague | customers.build_tax_destination(terms, address, is_pickup=is_pickup)
     body = {
         "event": OrderEventKind.REQUEST_QUOTE.value,
         "items": [[sku, encode_decimal(quantity)] for sku, quantity in items],
@@ -90,12 +93,8 @@ def request_quote(
     }
     if seat == GUEST_SEAT:
         body["guest"] = True
-    if (
-        price_limit is not None
-        and price_limit.collector_id is None
-        and price_limit.shipping_method not in ("", PICKUP_METHOD_NAME)
-    ):
-        body["requires_shipping"] = True
+    if price_limit is not None and (price_limit.shipping_method or price_limit.collector_id):
+        body["requires_shipping"] = not price_limit.collector_id and price_limit.shipping_method != PICKUP_METHOD_NAME
     try:
         events.parse_event_kind(body)
         events.validate_private_fields(private)

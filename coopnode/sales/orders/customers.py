@@ -6,6 +6,7 @@ because it cannot rely on the buyer's node.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from typing import Any
 
@@ -25,6 +26,7 @@ from coopnode.sales.orders import loading
 from coopnode.sales.orders.quotes import PICKUP_METHOD_NAME
 from coopnode.sales.orders.rpc_schemas import CustomerDetails
 from coopnode.sales.schemas import PostalAddress
+from coopnode.sales.taxes.table import normalize_postcode
 
 MIN_PHONE_DIGITS = 5
 
@@ -75,6 +77,18 @@ def check_destination(seller: SellerTerms, address: PostalAddress | None, method
         )
 
 
+def build_tax_destination(seller: SellerTerms, address: PostalAddress, *, is_pickup: bool) -> dict[str, str]:
+    """Return the fields of a quote request that the seller needs to tax goods shipped to *address*.
+
+    They cannot be erased later, so they are no more precise than the seller's tax table requires. Raises
+    InvalidInputError if the address lacks one.
+    """
+    names = [] if is_pickup else seller.tax_table.list_required_fields(address.country)
+    if "region" in names and not re.fullmatch("[A-Za-z0-9]{1,3}", address.region):
+        raise InvalidInputError("Enter the code of your state or province, such as NY. The tax depends on it.")
+    return {name: value.upper() for name in ("country", *names) if (value := getattr(address, name))}
+
+
 def is_deliverable(mailbox: MessageBox, order: OrderState) -> bool:
     """Return whether a placed order is picked up, or has a usable address in the country that it was quoted for."""
     if order.shipping_method is None or order.shipping_method["kind"] == ShippingKind.PICKUP:
@@ -82,6 +96,11 @@ def is_deliverable(mailbox: MessageBox, order: OrderState) -> bool:
     customer = loading.load_customer_details(mailbox, order)
     address = customer.shipping_address
     if address is None or address.country not in ("", (order.request or {}).get("country")):
+        return False
+    taxed_for = {name: value for name, value in (order.request or {}).items() if name in ("postcode", "region")}
+    if any(
+        normalize_postcode(getattr(address, name)) != normalize_postcode(value) for name, value in taxed_for.items()
+    ):
         return False
     if not order.buyer[-1]:  # a member's address may be the free text of their profile
         return bool(address.street)

@@ -22,6 +22,7 @@ from coopnode.sales.orders.quotes import (
     MINIMUM_QUANTITY,
     NO_PRICE,
     OTHER_CURRENCY,
+    QUANTITY_STEP,
     SOLD_OUT,
     UNKNOWN_SKU,
 )
@@ -86,6 +87,7 @@ def get_unavailable_label(reason: str) -> str:
         SOLD_OUT: _("sold out"),
         LIMITED_STOCK: _("limited stock"),
         MINIMUM_QUANTITY: _("minimum quantity applies"),
+        QUANTITY_STEP: _("rounded up to a quantity that is sold"),
         OTHER_CURRENCY: _("sold in another currency"),
     }
     return labels.get(reason, reason)

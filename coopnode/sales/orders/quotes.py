@@ -7,19 +7,23 @@ in `unavailable` with the reason.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from fractions import Fraction
+from math import ceil
 from typing import Any
 
 from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.search.seller_ranking_factors import compute_distance_m
 from coopnode.catalog.shipping_terms import ShippingTerms
+from coopnode.catalog.unit_prices import get_listing_amount, get_quantity_step
+from coopnode.common.units import BaseUnit
 from coopnode.protocol.catalog import discounts
 from coopnode.protocol.catalog.discounts import DiscountBuyer
 from coopnode.protocol.decimals import Quantity, encode_decimal
-from coopnode.protocol.limits import MAX_SHIPPING_METHODS
+from coopnode.protocol.limits import MAX_SHIPPING_METHODS, MAX_TITLE_BYTES
 from coopnode.protocol.orders.events import ShippingKind
 from coopnode.protocol.orders.models import sum_by_sku
-from coopnode.protocol.orders.totals import compute_line_amount, list_quoted_lines
+from coopnode.protocol.orders.totals import compute_line_amount, is_deposit, list_quoted_lines
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.invoices import tax_ids
 
@@ -37,7 +41,10 @@ UNKNOWN_SKU, NO_PRICE, SOLD_OUT, LIMITED_STOCK, MINIMUM_QUANTITY, OTHER_CURRENCY
     "minimum_quantity",
     "other_currency",
 )
+QUANTITY_STEP = "quantity_step"
 """Reasons why a line differs from the request."""
+_COPIED_FIELDS = ("base_quantity", "gtin", "pack_milli", "unit", "weight_g", "weight_tolerance_bp")
+_TAX_FIELDS = ("exemption_reason", "tax_bp", "tax_category", "tax_included")
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,7 +94,7 @@ def compute_quote(
     lines: list[QuoteFields] = []
     unavailable: list[tuple[str, str]] = []
     currency = ""
-    for sku, quantity in sum_by_sku(request["items"]).items():
+    for sku, requested in sum_by_sku(request["items"]).items():
         listing = terms.get_listing(sku)
         if listing is None:
             unavailable.append((sku, UNKNOWN_SKU))
@@ -96,31 +103,61 @@ def compute_quote(
         elif currency and listing["currency"] != currency:
             unavailable.append((sku, OTHER_CURRENCY))
         else:
-            min_quantity, available = listing.get("min_quantity", 1), get_available(sku)
-            if quantity < min_quantity:
-                quantity = min_quantity
-                unavailable.append((sku, MINIMUM_QUANTITY))
-            if available is not None and available < quantity:
-                unavailable.append((sku, LIMITED_STOCK if available >= min_quantity else SOLD_OUT))
-                quantity = int(available)
-            if quantity >= min_quantity:
+            quantity, reasons = _fit_quantity(listing, requested, get_available(sku))
+            unavailable += [(sku, reason) for reason in reasons]
+            if quantity:
                 currency = listing["currency"]
-                line = _build_line(sku, listing, quantity)
+                line, *deposit = build_lines(sku, listing, quantity)
                 if buyer is not None:
                     line = _apply_discount(
                         line, discounts.calculate_price(rules, buyer, sku, listing, quantity, terms.now_ms), listing
                     )
                 if referral is not None and (rate_bp := terms.get_commission_bp(referral["member"], sku, listing)):
                     line["commission_bp"] = rate_bp
-                lines.append(line)
+                lines += [line, *deposit]
     commission = referral if any("commission_bp" in quoted for quoted in lines) else None
     return QuoteDraft(
         currency,
         tuple(lines),
         tuple(unavailable),
-        tuple(_list_shipping_methods(terms, request, lines, currency)),
+        tuple(list_shipping_methods(terms, request, lines, currency)),
         commission,
     )
+
+
+def apply_destination_rates(terms: SellerTerms, request: Mapping[str, Any], quote: QuoteDraft) -> QuoteDraft:
+    """Return the quote with the rates that the seller's tax table sets for the request's destination.
+
+    Gross prices stay as they are. Goods that are picked up are taxed at the seller's place, and a quote has one set of
+    lines, so it offers only shipping if any rate changes, and only pickup if the destination is too vague to tell.
+    """
+    table = terms.tax_table
+    shipped = tuple(method for method in quote.shipping_methods if method["kind"] == ShippingKind.SHIP)
+    if not table.rates or not shipped or request.get("requires_shipping") is False:
+        return quote
+    lines = []
+    for line in quote.lines:
+        listing = terms.get_listing(line["sku"]) or {}
+        tax = None if "tax_category" in line else table.find_tax_fields(listing, request)
+        lines.append(line if tax is None else {name: value for name, value in line.items() if name != "tax_bp"} | tax)
+    if not table.is_complete(request) and not quote.exemption_category:
+        return replace(quote, shipping_methods=quote.shipping_methods[len(shipped) :])
+    return quote if tuple(lines) == quote.lines else replace(quote, lines=tuple(lines), shipping_methods=shipped)
+
+
+def _fit_quantity(
+    listing: Mapping[str, Any], requested: Quantity, available: Quantity | None
+) -> tuple[Quantity, list[str]]:
+    """Return the quantity that can be sold, which may be 0, and the reasons why it is not the requested one."""
+    step, min_quantity = get_quantity_step(listing), listing.get("min_quantity", 0)
+    quantity = ceil(Fraction(max(requested, min_quantity)) / Fraction(step)) * step
+    reasons = [] if quantity == requested else [MINIMUM_QUANTITY if requested < min_quantity else QUANTITY_STEP]
+    if available is None or quantity <= available:
+        return quantity, reasons
+    quantity = available // step * step
+    if not quantity or quantity < min_quantity:
+        return 0, [*reasons, SOLD_OUT]
+    return quantity, [*reasons, LIMITED_STOCK]
 
 
 def _get_referral(request: Mapping[str, Any], buyer: DiscountBuyer | None) -> QuoteFields | None:
@@ -131,7 +168,8 @@ def _get_referral(request: Mapping[str, Any], buyer: DiscountBuyer | None) -> Qu
     return {name: referral[name] for name in ("member", "storefront")}
 
 
-def _build_line(sku: str, listing: Mapping[str, Any], quantity: Quantity) -> QuoteFields:
+def build_lines(sku: str, listing: Mapping[str, Any], quantity: Quantity) -> list[QuoteFields]:
+    """Return the quote line for a quantity of a listing at its tier price, followed by its deposit if it has one."""
     min_quantity, unit_price_minor = 1, listing["price_minor"]
     for tier_quantity, price_minor in listing.get("price_tiers", ()):
         if quantity >= tier_quantity:
@@ -144,8 +182,12 @@ def _build_line(sku: str, listing: Mapping[str, Any], quantity: Quantity) -> Quo
     }
     if unit_price_minor < listing["price_minor"]:
         line |= {"list_price_minor": listing["price_minor"], "tier_quantity": min_quantity}
-    copied_fields = ("gtin", "pack_milli", "tax_bp", "tax_included", "unit", "weight_g")
-    return line | {name: listing[name] for name in copied_fields if name in listing}
+    line |= {name: listing[name] for name in (*_COPIED_FIELDS, *_TAX_FIELDS) if name in listing}
+    if not listing.get("deposit_minor"):
+        return [line]
+    deposit = {name: line[name] for name in ("sku", "quantity", *_TAX_FIELDS) if name in line}
+    title = f"Deposit: {listing['title']}".encode()[:MAX_TITLE_BYTES].decode(errors="ignore")
+    return [line, deposit | {"title": title, "unit_price_minor": listing["deposit_minor"], "deposit": True}]
 
 
 def _apply_discount(line: QuoteFields, price: discounts.DiscountedPrice, listing: Mapping[str, Any]) -> QuoteFields:
@@ -153,7 +195,7 @@ def _apply_discount(line: QuoteFields, price: discounts.DiscountedPrice, listing
     if not price.rule_name:
         return line
     return {name: value for name, value in line.items() if name != "tier_quantity"} | {
-        "unit_price_minor": price.unit_price_minor,
+        "unit_price_minor": encode_decimal(price.unit_price_minor),
         "list_price_minor": listing["price_minor"],
         "discounts": [price.rule_name],
     }
@@ -162,20 +204,22 @@ def _apply_discount(line: QuoteFields, price: discounts.DiscountedPrice, listing
 # Shipping
 
 
-def _list_shipping_methods(
+def list_shipping_methods(
     terms: SellerTerms, request: Mapping[str, Any], lines: list[QuoteFields], currency: str
 ) -> list[QuoteFields]:
     """Return the available shipping methods, cheapest first, with pickup last."""
     if not lines:
         return []
     profile = terms.get_profile()
-    goods_minor = sum(compute_line_amount(*line) for line in list_quoted_lines(lines))
+    goods = [(line, quantity) for line, quantity in list_quoted_lines(lines) if not is_deposit(line)]
+    goods_minor = sum(compute_line_amount(line, quantity) for line, quantity in goods)
+    weight_g = ceil(sum(_get_weight_g(line) * Fraction(quantity) for line, quantity in goods))
     distance = _get_distance_m(request.get("place"), profile.get("place"))
     methods = [
-        _build_shipping_method(shipping_terms, goods_minor)
+        _build_shipping_method(shipping_terms, fee_minor)
         for shipping_terms in terms.list_shipping_methods()
         if shipping_terms.currency == currency
-        and goods_minor >= shipping_terms.minimum_minor
+        and (fee_minor := shipping_terms.get_fee_minor(goods_minor, weight_g)) is not None
         and shipping_terms.can_ship_to(distance, request.get("country", ""), profile.get("country", ""))
     ]
     methods.sort(key=lambda method: (method["fee_minor"], method["name"]))
@@ -184,16 +228,23 @@ def _list_shipping_methods(
     return [*methods[: MAX_SHIPPING_METHODS - 1], pickup | ({"location": location} if location else {})]
 
 
-def _build_shipping_method(shipping_terms: ShippingTerms, goods_minor: int) -> QuoteFields:
-    is_free = shipping_terms.free_from_minor is not None and goods_minor >= shipping_terms.free_from_minor
+def _build_shipping_method(shipping_terms: ShippingTerms, fee_minor: int) -> QuoteFields:
     method: QuoteFields = {
         "name": shipping_terms.name or "delivery",
         "kind": ShippingKind.SHIP.value,
-        "fee_minor": 0 if is_free else shipping_terms.fee_minor,
+        "fee_minor": fee_minor,
     }
     if shipping_terms.days is not None:
         method["days"] = list(shipping_terms.days)
-    return method
+    return method if shipping_terms.tax_included else method | {"tax_included": False}
+
+
+def _get_weight_g(line: Mapping[str, Any]) -> Fraction:
+    """Return the weight of one unit of sale: as stated, or else that of its contents, or else 0."""
+    amount = get_listing_amount(line)
+    if "weight_g" in line or amount is None or amount[0] is not BaseUnit.KILOGRAM:
+        return Fraction(line.get("weight_g", 0))
+    return Fraction(amount[1], 1_000)
 
 
 def _get_distance_m(buyer: Mapping[str, int] | None, seller: Mapping[str, int] | None) -> int | None:

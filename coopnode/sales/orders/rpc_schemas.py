@@ -84,6 +84,7 @@ class OrderLineView(OrderLineSchema, frozen=True, kw_only=True):
     discounts: list[str]
     tier_quantity: int | None
     tax_bp: ExactNumber | None
+    tax_included: bool
     ordered: Quantity
     invoiced: Quantity
     uninvoiced: Quantity

@@ -28,7 +28,13 @@ from coopnode.sales.group_buys import service as group_buy_service
 from coopnode.sales.invoices import service as invoice_service
 from coopnode.sales.orders import commissions, customers, loading, reservations, tax_exemptions
 from coopnode.sales.orders.numbering import ORDER_SERIES, advance_counters, allocate_number
-from coopnode.sales.orders.quotes import SOLD_OUT, AvailabilityLookup, QuoteDraft, compute_quote
+from coopnode.sales.orders.quotes import (
+    SOLD_OUT,
+    AvailabilityLookup,
+    QuoteDraft,
+    apply_destination_rates,
+    compute_quote,
+)
 from coopnode.sales.payments import methods as payment_methods
 from coopnode.sales.payments import stripe_account
 from coopnode.sales.shipping import pickup_routes
@@ -175,9 +181,10 @@ def _price_order(
 ) -> QuoteDraft:
     assert order.request is not None, "an order always starts with a request"
     draft = compute_quote(terms, order.request, get_available, _get_discount_buyer(terms, order))
-    return tax_exemptions.apply_tax_exemption(
+    draft = tax_exemptions.apply_tax_exemption(
         mailbox.tx, terms, order.request, loading.get_buyer_vat_id(mailbox, order), draft
     )
+    return apply_destination_rates(terms, order.request, draft)
 
 
 def _get_discount_buyer(terms: SellerTerms, order: OrderState) -> DiscountBuyer | None:

@@ -26,7 +26,7 @@ from coopnode.protocol.orders.models import (
     OrderState,
     compute_quote_total,
 )
-from coopnode.protocol.orders.totals import OrderTotal, compute_line_amount, is_deposit
+from coopnode.protocol.orders.totals import OrderTotal, compute_line_amount, is_deposit, is_tax_included
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.protocol.treasury import sales
 from coopnode.sales.invoices import builder
@@ -222,6 +222,7 @@ def _build_line(number: int, line: OrderLine, order: OrderState) -> OrderLineVie
         discounts=list(quoted.get("discounts", ())),
         tier_quantity=quoted.get("tier_quantity"),
         tax_bp=decode_decimal(quoted["tax_bp"]) if "tax_bp" in quoted else None,
+        tax_included=is_tax_included(quoted),
         ordered=line.ordered,
         accepted=line.accepted,
         canceled=line.canceled,

@@ -19,6 +19,9 @@ class ShippingTermsView(Struct):
     within_m: int | None
     countries: tuple[str, ...]
     days: tuple[int, int] | None
+    weight_rates: tuple[tuple[int, int], ...]
+    max_weight_g: int | None
+    tax_included: bool
 
 
 class ShippingMethodList(PublishResult):
@@ -47,6 +50,11 @@ class SetShippingMethod(RpcRequest[PublishResult], tag="shipping.set"):
     """ISO 3166-1 codes; empty for the member's own country."""
     days: tuple[int, int] | None = None
     """Minimum and maximum delivery time."""
+    weight_rates: tuple[tuple[int, int], ...] = ()
+    """(grams, fee for orders heavier than that)"""
+    max_weight_g: int | None = None
+    tax_included: bool = True
+    """Whether the fees include tax."""
 
 
 class RemoveShippingMethod(RpcRequest[PublishResult], tag="shipping.remove"):

@@ -20,6 +20,7 @@ from coopnode.common.i18n import Message, translate_message
 from coopnode.common.schemas import Json
 from coopnode.common.text import slugify
 from coopnode.inventory.importers import fields
+from coopnode.inventory.importers.pricing_fields import PRICING_FIELDS, parse_pricing_fields
 from coopnode.inventory.rpc_schemas import (
     AddListing,
     GetInventoryItem,
@@ -148,6 +149,7 @@ FIELDS = (
     *("sku", "title", "price", "currency", "quantity", "text", "category", "brand", "unit", "pack", "gtin", "tax"),
     *("tax_included", "min_quantity", "tags", "url", "attributes"),
     "image",
+    *PRICING_FIELDS,
 )
 """The fields of the listing form."""
 
@@ -173,6 +175,7 @@ def _to_form_values(item: InventoryItemDetails) -> Json:
     listing = item.listing
     price = money.format_amount(item.price.minor, item.price.currency) if item.price else ""
     return {
+        **{name: field.format_listing(listing) for name, field in PRICING_FIELDS.items()},
         "sku": item.sku,
         "title": listing["title"],
         "price": price,
@@ -184,7 +187,7 @@ def _to_form_values(item: InventoryItemDetails) -> Json:
         "unit": listing.get("unit", ""),
         "pack": money.format_milli(listing["pack_milli"]) if "pack_milli" in listing else "",
         "gtin": listing.get("gtin", ""),
-        "tax": money.format_milli(listing["tax_bp"] * 10) if "tax_bp" in listing else "",
+        "tax": money.format_tax_rate(listing["tax_bp"]) if "tax_bp" in listing else "",
         "tax_included": "1" if listing.get("tax_included", True) else "",
         "min_quantity": str(listing.get("min_quantity", "")),
         "tags": ", ".join(listing.get("tags", ())),
@@ -209,12 +212,13 @@ def _prefill_from_product(product_info: BarcodeLookupResult) -> Json:
 def _parse_listing_form(form: Form, before: Json) -> Json:
     """Parse the listing form with the same rules as a file import. Raises ParseError or InvalidInputError."""
     values = {name: form.get(name, "").strip() for name in FIELDS}
-    form_keys = {"price_minor", "pack_milli", "tax_bp", *FIELDS}
+    form_keys = {"price_minor", "pack_milli", "tax_bp", *FIELDS, *(field.key for field in PRICING_FIELDS.values())}
     listing: Json = {name: value for name, value in before.items() if name not in form_keys}
     listing["title"] = fields.parse_title(values["title"])
     if values["price"]:
         currency = values["currency"].upper() or "EUR"
         listing |= {"price_minor": money.parse_price(values["price"], currency), "currency": currency}
+    listing |= parse_pricing_fields(values, listing.get("currency", ""))
     for name in ("brand", "url"):
         if values[name]:
             listing[name] = values[name]
@@ -233,7 +237,7 @@ def _parse_listing_form(form: Form, before: Json) -> Json:
             listing[field] = parse(values[name])
     if values["image"] and (urls := fields.filter_urls([values["image"]])):
         listing["image_urls"] = urls
-    if "tax_bp" in listing:
+    if "tax_bp" in listing or "tax_class" in listing:
         listing["tax_included"] = bool(values["tax_included"])
     elif not (values["tax_included"] or before.get("tax_included", True)):
         listing["tax_included"] = False  # the price excludes tax, but the rate is not specified

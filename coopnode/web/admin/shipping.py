@@ -18,7 +18,10 @@ from coopnode.sales.shipping.rpc_schemas import (
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 
 PATH = "/admin/shipping"
-FIELDS = ("name", "fee", "free_from", "minimum", "currency", "within_km", "countries", "min_days", "max_days")
+FIELDS = (
+    *("name", "fee", "free_from", "minimum", "currency", "within_km", "countries", "min_days", "max_days"),
+    *("weight_rates", "max_weight", "is_net"),
+)
 MAX_DISTANCE_KM = 21_000
 
 
@@ -76,6 +79,12 @@ def _to_form_values(method: ShippingTermsView | None, currency: str) -> Form:
         "countries": ", ".join(method.countries),
         "min_days": min_days,
         "max_days": max_days,
+        "weight_rates": "; ".join(
+            f"{money.format_milli(grams)}={money.format_amount(fee, method.currency)}"
+            for grams, fee in method.weight_rates
+        ),
+        "max_weight": money.format_milli(method.max_weight_g) if method.max_weight_g else "",
+        "is_net": "" if method.tax_included else "1",
     }
 
 
@@ -100,4 +109,9 @@ def _parse_form(form: Form) -> SetShippingMethod:
         within_m=within_m,
         countries=tuple(code.strip().upper() for code in values["countries"].split(",") if code.strip()),
         days=(min(map(int, days)), max(map(int, days))) if days else None,
+        weight_rates=tuple(
+            money.parse_weight_rate(text, currency) for text in values["weight_rates"].split(";") if text.strip()
+        ),
+        max_weight_g=money.parse_quantity(values["max_weight"], decimal=".,") if values["max_weight"] else None,
+        tax_included=not values["is_net"],
     )

@@ -46,7 +46,9 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
             bytes.fromhex(member): shipping_method for member, shipping_method in body.shipping_methods.items()
         }
         cart, location = (
-            ShoppingCart(country=body.country, consolidate=body.consolidate).add_items(items, shipping_methods),
+            ShoppingCart(
+                country=body.country, consolidate=body.consolidate, region=body.region, postcode=body.postcode
+            ).add_items(items, shipping_methods),
             parse_location(body.near),
         )
 

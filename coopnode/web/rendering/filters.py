@@ -17,7 +17,7 @@ from markupsafe import Markup, escape
 
 from coopnode.catalog import unit_prices
 from coopnode.catalog.models import SearchLocation
-from coopnode.catalog.schemas import PriceSchema, UnitPriceSchema
+from coopnode.catalog.schemas import ListingPriceSchema, PriceSchema, UnitPriceSchema
 from coopnode.common import i18n, image_processing, units
 from coopnode.common.money import format_amount, format_base_price, format_money, format_number
 from coopnode.common.schemas import Json
@@ -27,6 +27,7 @@ from coopnode.governance.schemas import PolicyParameterSchema
 from coopnode.protocol.decimals import ExactNumber
 from coopnode.protocol.governance import charter, state
 from coopnode.protocol.governance.parameters import CRITERION_PREFIX, PolicyValue
+from coopnode.protocol.orders.totals import compute_total
 from coopnode.sales.orders import descriptions as order_descriptions
 from coopnode.shopping import labels as shopping_labels
 from coopnode.shopping import opening_hours, trip_export
@@ -109,19 +110,16 @@ def format_optimality_gap(trip: ShoppingTrip) -> str:
 
 def format_price(price: PriceSchema | UnitPriceSchema | Json) -> str:
     """Format an amount of money, or a unit price with its base quantity."""
-    if isinstance(price, UnitPriceSchema):
+    if isinstance(price, UnitPriceSchema | ListingPriceSchema):
         return format_base_price(price.minor, price.currency, price.base_quantity)
     if isinstance(price, PriceSchema):
         return format_money(price.minor, price.currency)
-    return format_money(price["minor"], price["currency"])
+    return format_base_price(price["minor"], price["currency"], price.get("base_quantity", 1))
 
 
-def get_gross_price_minor(listing: Json) -> int:
-    """Return the price per unit of sale, adding tax if the listed price excludes it."""
-    minor = int(listing["price"]["minor"])
-    if listing.get("tax_included", True):
-        return minor
-    return (minor * (10_000 + int(listing.get("tax_bp", 0))) + 5_000) // 10_000
+def get_gross_price_minor(listing: Json, quantity: int = 1) -> int:
+    """Return the price of *quantity* units of sale, adding tax if the listed price excludes it."""
+    return compute_total([(listing | {"unit_price_minor": listing["price"]["minor"]}, quantity)]).total_minor
 
 
 def format_unit_price(listing: Json) -> str:
@@ -129,7 +127,10 @@ def format_unit_price(listing: Json) -> str:
     content = unit_prices.get_listing_amount(listing)
     if content is None or not listing["price"] or content[1] == 1_000_000 or _is_single_pair(listing):
         return ""
-    measure, minor = content[0], unit_prices.compute_unit_price(listing["price"]["minor"], content)
+    measure, minor = (
+        content[0],
+        unit_prices.compute_unit_price(listing["price"]["minor"], content) // listing.get("base_quantity", 1),
+    )
     if measure is BaseUnit.PIECE:
         if minor < 10_000:  # ten cents
             return _("{price} per {number}", price=_format_milli_price(minor * _HUNDRED, listing), number=_HUNDRED)
@@ -403,6 +404,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "next_action": order_descriptions.get_next_action_label,
     "number": format_number,
     "offer_quantity": shopping_labels.format_offer_quantity,
+    "measure_unit": unit_prices.get_measure_unit,
     "message": render_message,
     "opening_hours": opening_hours.format_opening_hours,
     "optimality_gap": format_optimality_gap,
@@ -414,6 +416,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "price": format_price,
     "package_size": format_package_size,
     "quantity": format_quantity,
+    "quantity_step": unit_prices.get_quantity_step,
     "score_component": format_score_component,
     "shipment_status": order_descriptions.get_shipment_status_label,
     "stacked_bar": layout_stacked_bar,

@@ -47,6 +47,7 @@ def format_unavailable_reason(reason: str, available: Quantity) -> str:
         quotes.SOLD_OUT: _("Sold out"),
         quotes.LIMITED_STOCK: _("Only {number} left", number=quantity),
         quotes.MINIMUM_QUANTITY: _("Minimum order: {number}", number=quantity),
+        quotes.QUANTITY_STEP: _("Rounded up to {number}", number=quantity),
         quotes.OTHER_CURRENCY: _("Sold in a different currency: order it separately"),
     }
     return labels.get(reason, reason)

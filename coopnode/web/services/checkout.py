@@ -67,7 +67,10 @@ class CheckoutService:
         self, tx: Transaction, catalog: CatalogReader, cart: ShoppingCart, location: SearchLocation | None
     ) -> CartEstimateResponse:
         """Return a cart's cost per seller and in total, at the prices that `catalog` shows."""
-        destination = build_destination(cart.country, location)
+        destination = build_destination(cart.country, location) | {
+            "region": cart.region.upper(),
+            "postcode": cart.postcode,
+        }
         parts = estimate.estimate_cart(tx, self._node.context, cart, destination, for_member=catalog.is_personalized)
         pickup_route = consolidation.find_best_consolidation(
             tx, self._node.context, parts, destination, dict(self._node.indexer.locations)

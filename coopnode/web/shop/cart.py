@@ -145,9 +145,16 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
                 **before.shipping_methods,
                 **dict(_parse_shipping_method(str(form[name])) for name in form if name.startswith("shipping_method")),
             }
-            fields = {name: str(form.get(name, "")).strip()[:100] for name in ("near", "country")}
+            fields = {name: str(form.get(name, "")).strip()[:100] for name in ("near", "country", "region", "postcode")}
             after = ShoppingCart(
-                (), shipping_methods, fields["country"][:2], fields["near"], "consolidate" in form, before.referrals
+                (),
+                shipping_methods,
+                fields["country"][:2],
+                fields["near"],
+                "consolidate" in form,
+                before.referrals,
+                fields["region"][:3],
+                fields["postcode"][:16],
             ).with_items(items)
             return save_cart(request, after, see_other(CHECKOUT_PATH if form.get("next") == "checkout" else CART_PATH))
         except InvalidInputError as error:
@@ -173,7 +180,12 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
             city = "" if any(map(str.isdigit, cart.near)) else cart.near
             pickup_route = estimate.consolidated_delivery if cart.consolidate else None
             countries = [cart.country] if cart.country else _get_seller_countries(catalog, parts)
-            defaults = {"shipping_city": city, "shipping_country": countries[0] if len(countries) == 1 else ""}
+            defaults = {
+                "shipping_city": city,
+                "shipping_region": cart.region.upper(),
+                "shipping_postcode": cart.postcode,
+                "shipping_country": countries[0] if len(countries) == 1 else "",
+            }
             if is_member:
                 defaults |= _get_member_details(tx, node.context, catalog)
             return {

@@ -12,6 +12,7 @@ from urllib.parse import quote
 import msgspec
 from markupsafe import Markup
 
+from coopnode.catalog.unit_prices import to_piece_price
 from coopnode.common.money import format_amount
 from coopnode.common.schemas import Json
 
@@ -58,7 +59,7 @@ def build_offer(listing: Json, site_url: str) -> Json:
         "@type": "Offer",
         "url": get_listing_url(listing, site_url),
         "sku": listing["sku"],
-        "price": None if price is None else format_amount(price["minor"], price["currency"]),
+        "price": None if price is None else format_amount(to_piece_price(price["minor"], listing), price["currency"]),
         "priceCurrency": None if price is None else price["currency"],
         "availability": availability,
         "inventoryLevel": _quantitative_value(stock[0]["quantity"], "C62")
@@ -128,7 +129,11 @@ def _aggregate_offers(listings: Sequence[Json], site_url: str) -> Json:
     if len(offers) == 1:
         return offers[0]
     data: Json = {"@type": "AggregateOffer", "offerCount": len(offers), "offers": offers}
-    prices = [listing["price"] for listing in listings if listing["price"] is not None]
+    prices = [
+        listing["price"] | {"minor": to_piece_price(listing["price"]["minor"], listing)}
+        for listing in listings
+        if listing["price"] is not None
+    ]
     currencies = {price["currency"] for price in prices}
     if len(currencies) == 1:
         currency, amounts_minor = currencies.pop(), [price["minor"] for price in prices]

@@ -130,7 +130,7 @@ def _get_bundle_totals(section: _Section) -> dict[str, int]:
     totals: Counter[str] = Counter()
     if section.is_bundle and not section.hidden_items and all(_is_available(item.listing) for item in section.items):
         for item in section.items:
-            totals[item.listing["price"]["currency"]] += get_gross_price_minor(item.listing) * item.quantity
+            totals[item.listing["price"]["currency"]] += get_gross_price_minor(item.listing, item.quantity)
     return totals
 
 

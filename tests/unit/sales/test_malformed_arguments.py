@@ -53,6 +53,9 @@ INVOICE_SETTING_NAMES = (
 )
 VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
     "shipping.list": {},
+    "tax.list": {},
+    "tax.set": {"destination": "FR", "percent": "20", "postcode": "75", "tax_class": "7"},
+    "tax.remove": {"destination": "FR", "postcode": "75", "tax_class": "7"},
     "shipping.remove": {"name": "parcel"},
     "shipping.set": {"name": "parcel", "fee_minor": 1, "currency": "EUR", "countries": ["CH"], "days": [1, 2]},
     "discount.list": {},

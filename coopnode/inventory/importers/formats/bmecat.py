@@ -219,7 +219,7 @@ def _parse_pricing(element: Element, tag_prefix: str, currency: str) -> dict[str
         "",
     )
     if rate:
-        pricing["tax_bp"] = fields.parse_tax_bp(f"{parse_number(rate, decimal='.') * 100:f}", decimal=".")
+        pricing["tax_bp"] = fields.parse_tax_bp(f"{parse_number(rate, decimal='.') * 100:f}")
     if price_type in _TAX_INCLUDED:
         pricing["tax_included"] = _TAX_INCLUDED[price_type]
     return pricing

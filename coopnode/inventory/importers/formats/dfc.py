@@ -164,7 +164,7 @@ def _parse_pricing(offer: GraphNode, graph: _Graph, currency: str) -> dict[str, 
     pricing: dict[str, Any] = {"price_minor": parse_price(amount, code, decimal="."), "currency": code}
     rate = _as_text(price.get("VATrate"))
     # Some programs write zero for an unknown rate.
-    return pricing | ({"tax_bp": fields.parse_tax_bp(rate, decimal=".")} if rate.strip("0.") else {})
+    return pricing | ({"tax_bp": fields.parse_tax_bp(rate)} if rate.strip("0.") else {})
 
 
 def _parse_category(product: GraphNode) -> list[str]:

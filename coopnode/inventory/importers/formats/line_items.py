@@ -70,7 +70,7 @@ def parse_unit(code: str) -> dict[str, str]:
 
 def parse_tax(percent: str) -> dict[str, Any]:
     """Return a listing's tax fields for a price that excludes `percent` tax, or {} if `percent` is empty."""
-    return {"tax_bp": fields.parse_tax_bp(percent, decimal="."), "tax_included": False} if percent else {}
+    return {"tax_bp": fields.parse_tax_bp(percent), "tax_included": False} if percent else {}
 
 
 def parse_factor(element: Element | None, path: str) -> Decimal:

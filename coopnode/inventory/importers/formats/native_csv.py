@@ -28,6 +28,7 @@ from coopnode.inventory.importers.models import (
     RowResult,
     SkippedRow,
 )
+from coopnode.inventory.importers.pricing_fields import PRICING_FIELDS
 from coopnode.inventory.importers.tables import TableRow, TableSource, UnreadableFileError
 
 REQUIRED_FIELDS = ("sku", "title")
@@ -103,6 +104,13 @@ ALIASES: dict[str, tuple[str, ...]] = {
         "tva %",
     ),
     "tax_included": ("price includes tax", "inkl. mwst", "inkl. mwst."),
+    "base_quantity": ("price per", "preiseinheit"),
+    "quantity_step": ("bestellschritt",),
+    "weight_tolerance_percent": (),
+    "deposit": ("pfand", "consigne"),
+    "tax_class": (),
+    "tax_category": (),
+    "exemption_reason": (),
     "weight_g": ("weight (g)", "gewicht_g", "gewicht (g)", "poids (g)"),
     "min_quantity": (
         "minimum",
@@ -234,6 +242,7 @@ class _RowParser:
         self._decimal = decimal
         # Run only the parsers for columns that the file has.
         self._parsers = {name: parser for name, parser in self._build_parsers().items() if name in columns}
+        self._pricing_fields = {name: field for name, field in PRICING_FIELDS.items() if name in columns}
         self._cache: dict[tuple[str, str, str], Any] = {}
 
     def parse_listing(self, row: TableRow) -> ImportedListing | BadRow | SkippedRow:
@@ -289,19 +298,25 @@ class _RowParser:
                 listing["price_tiers"] = self._parse_cell(
                     "price_tiers", tiers, lambda cell: self._parse_price_tiers(cell, currency)
                 )
+        for name, field in self._pricing_fields.items():
+            if cell := self._get_cell(row, name):
+                listing[field.key] = self._parse_pricing_cell(name, cell, listing.get("currency", self._currency))
         attributes = self._parse_cell("attributes", self._get_cell(row, "attributes"), _parse_attributes)
         attributes |= {name: row.get(column) for name, column in self._attributes if row.get(column)}
         if attributes:
             listing["attributes"] = attributes
         return listing
 
+    def _parse_pricing_cell(self, name: str, cell: str, currency: str) -> Any:
+        parse = PRICING_FIELDS[name].parse
+        return self._parse_cell_cached(name, cell, lambda text: parse(text, currency, self._decimal), currency)
+
     def _build_parsers(self) -> dict[str, Callable[[str], Any]]:
         decimal, is_percent = self._decimal, self._columns.get("tax_percent") == "tax_percent"
         return {
             **_SIMPLE_PARSERS,
             "pack": lambda cell: parse_quantity(cell, decimal=decimal),
-            "tax_percent": lambda cell: fields.parse_tax_bp(cell, decimal=decimal, allow_fraction=not is_percent),
-            "weight_g": lambda cell: fields.parse_integer(cell, decimal=decimal),
+            "tax_percent": lambda cell: fields.parse_tax_bp(cell, allow_fraction=not is_percent),
             "min_quantity": lambda cell: fields.parse_integer(cell, decimal=decimal),
         }
 

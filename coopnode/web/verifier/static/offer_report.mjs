@@ -48,11 +48,15 @@ export function describeFailure(check, reason) {
   return { status: "no", text: FAILURE_MESSAGES[check][reason] ?? fallback, reason };
 }
 
+function formatListingPrice({ price_minor: minor, currency, base_quantity: baseQuantity = 1 }) {
+  return formatPrice(minor, currency) + (baseQuantity > 1 ? ` per ${baseQuantity}` : "");
+}
+
 function describePrice({ listing }, seller) {
   if (!listing) return { status: "no", text: `${seller} does not currently sell this product.` };
-  const { price_minor: minor, currency } = listing;
+  const minor = listing.price_minor;
   const subject =
-    minor === undefined ? "this listing, which has no price" : `this price: ${formatPrice(minor, currency)}`;
+    minor === undefined ? "this listing, which has no price" : `this price: ${formatListingPrice(listing)}`;
   return { status: "yes", text: `${seller} signed ${subject}.` };
 }
 
@@ -136,7 +140,7 @@ function summarizeOffer({ results, details }, nowMs) {
   const { listing, profile, stock, head } = details;
   return {
     title: isolateText(listing.title),
-    price: listing.price_minor === undefined ? "price on request" : formatPrice(listing.price_minor, listing.currency),
+    price: listing.price_minor === undefined ? "price on request" : formatListingPrice(listing),
     seller: profile ? isolateText(profile.name) : `member ${toHex(head.memberId).slice(0, 12)}`,
     stock: stock ? `${describeStock(stock)}, updated ${formatAge(nowMs - stock.updated_at_ms)}` : "stock unknown",
   };

@@ -17,6 +17,14 @@ const matching = (pattern) => (value) => {
 };
 const validateUrl = (value) => matching(/^https?:\/\//)(text(1, 500)(value));
 
+/** Validate an exact number: an integer if it is whole, otherwise text such as "0.35". */
+const decimal = (min, max, places) => (value) => {
+  if (typeof value !== "string") return integer(min, max)(value);
+  matching(new RegExp(`^(0|[1-9][0-9]{0,15})\\.[0-9]{0,${places - 1}}[1-9]$`))(value);
+  ensure(Number(value) <= max, "record_value");
+  return value;
+};
+
 function validateGtin(value) {
   matching(/^([0-9]{8}|[0-9]{12,14})$/)(value);
   const digits = Array.from(value, Number).reverse();
@@ -74,7 +82,14 @@ const RECORD_SCHEMAS = {
       price_minor: integer(0, MAX_AMOUNT),
       price_tiers: validatePriceTiers,
       tags: array(1, 32, text(1, 100)),
-      tax_bp: integer(0, 10000),
+      base_quantity: integer(1, 10 ** 9),
+      deposit_minor: integer(0, MAX_AMOUNT),
+      exemption_reason: text(1, 500),
+      quantity_step: decimal(1, 10 ** 9, 3),
+      tax_bp: decimal(0, 10000, 2),
+      tax_category: matching(/^[EO]$/),
+      tax_class: text(1, 40),
+      weight_tolerance_bp: integer(0, 10000),
       tax_included: boolean,
       text: multilineText(0, 8000),
       unit: matching(/^[A-Z0-9]{2,3}$/),
@@ -141,7 +156,12 @@ const RECORD_SCHEMAS = {
       per_stop_minor: integer(0, MAX_AMOUNT),
       skus: array(1, 128, validateSku),
       tag: text(1, 100),
-      tax_bp: integer(0, 10000),
+      postcode: text(1, 16),
+      region: matching(/^[A-Z0-9]{1,3}$/),
+      tax_bp: decimal(0, 10000, 2),
+      tax_class: text(1, 40),
+      tax_included: boolean,
+      weight_rates: array(1, 32, pairOf(integer(1, 10 ** 9), integer(0, MAX_AMOUNT))),
       until_ms: integer(0, MAX_MS),
       within_m: integer(1, 21000000),
     },

@@ -1,0 +1,71 @@
+"""The `coopnode tax` commands: tax rates by destination."""
+
+from __future__ import annotations
+
+import click
+
+from coopnode.cli import output
+from coopnode.cli.context import CliContext, F, json_option, pass_state, with_examples
+from coopnode.sales.taxes.rpc_schemas import ListTaxRates, RemoveTaxRate, SetTaxRate
+
+
+@click.group("tax")
+@with_examples("coopnode tax set FR 20", "coopnode tax list")
+def tax() -> None:
+    """Manage tax rates by destination.
+
+    A product's own rate applies to pickups and to destinations that are not in this table.
+    """
+
+
+def _row_options(function: F) -> F:
+    text = "Only products of this tax class, or those without one whose own rate is this, such as 7."
+    function = click.option("--class", "tax_class", default="", help=text)(function)
+    return click.option("--postcode", default="", help="Only postal codes that start with this.")(function)
+
+
+@tax.command("set")
+@click.argument("destination")
+@click.argument("percent")
+@_row_options
+@json_option
+@with_examples(
+    "coopnode tax set FR 20", "coopnode tax set FR 5.5 --class 7", "coopnode tax set US-NY 8.875 --postcode 100"
+)
+@pass_state
+def set_tax_rate(
+    state: CliContext, destination: str, percent: str, *, postcode: str, tax_class: str, as_json: bool
+) -> None:
+    """Set the tax rate for goods shipped to DESTINATION, a country (FR) or a state (US-NY)."""
+    result = state.execute(SetTaxRate(destination, percent, postcode, tax_class))
+    output.print_published(result, f"Saved the tax rate for {destination.upper()}.", as_json=as_json)
+
+
+@tax.command("list")
+@json_option
+@with_examples("coopnode tax list")
+@pass_state
+def list_tax_rates(state: CliContext, *, as_json: bool) -> None:
+    """List your tax rates by destination."""
+    result = state.execute(ListTaxRates())
+    if as_json:
+        output.print_json(result)
+        return
+    if result.rates:
+        rows = [(rate.destination, rate.postcode, rate.tax_class, f"{rate.percent} %") for rate in result.rates]
+        output.print_table(("destination", "postcode", "class", ">rate"), rows)
+    else:
+        output.print_line("Your products' own tax rates apply everywhere. Add others with `coopnode tax set`.")
+    output.print_publication_status(result.publication)
+
+
+@tax.command("remove")
+@click.argument("destination")
+@_row_options
+@json_option
+@with_examples("coopnode tax remove FR --class 7")
+@pass_state
+def remove_tax_rate(state: CliContext, destination: str, *, postcode: str, tax_class: str, as_json: bool) -> None:
+    """Remove a tax rate."""
+    result = state.execute(RemoveTaxRate(destination, postcode, tax_class))
+    output.print_published(result, f"Removed the tax rate for {destination.upper()}.", as_json=as_json)

@@ -1,0 +1,93 @@
+"""The text form of a listing's pricing details, shared by the product form, `stock add` and the native CSV format."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from decimal import Decimal
+from typing import Any
+
+from coopnode.common import money
+from coopnode.common.errors import ParseError
+from coopnode.inventory.importers.fields import parse_integer
+from coopnode.protocol.decimals import encode_decimal
+
+_TAX_CATEGORIES = {"exempt": "E", "out-of-scope": "O"}
+
+
+@dataclass(frozen=True, slots=True)
+class PricingField:
+    """How one field of the listing record is read from text and written back."""
+
+    key: str
+    """The field of the listing record."""
+    parse: Callable[[str, str, str | None], Any]
+    """Takes the text, the currency and the decimal separator if known. Raises ParseError."""
+    format: Callable[[Any, str], str] = lambda value, _currency: str(value)
+
+    def format_listing(self, listing: Mapping[str, Any]) -> str:
+        """Return the listing's value as text, or "" if it has none."""
+        return self.format(listing[self.key], listing.get("currency", "")) if self.key in listing else ""
+
+
+def _parse_label(text: str, _currency: str, _decimal: str | None) -> str:
+    return " ".join(text.split())
+
+
+def _parse_count(text: str, _currency: str, decimal: str | None) -> int:
+    return parse_integer(text, decimal=decimal)
+
+
+def _parse_step(text: str, _currency: str, decimal: str | None) -> int | str:
+    return encode_decimal(Decimal(money.parse_quantity(text, decimal=decimal)) / 1_000)
+
+
+def _format_step(step: int | str, _currency: str) -> str:
+    text = str(step)
+    return f"{text}0" if len(text.partition(".")[2]) == 3 else text  # "1.234" could be read as 1234
+
+
+def _parse_tolerance(text: str, _currency: str, decimal: str | None) -> int:
+    share_bp = money.parse_number(text.replace("%", ""), decimal=decimal).scaleb(2)
+    if share_bp != int(share_bp) or share_bp > 10_000:
+        raise ParseError("'{text}' is not a valid tolerance: expected 0 to 100 percent", text=text[:40])
+    return int(share_bp)
+
+
+def _parse_tax_category(text: str, _currency: str, _decimal: str | None) -> str:
+    code = _TAX_CATEGORIES.get(text.casefold(), text.upper())
+    if code not in _TAX_CATEGORIES.values():
+        raise ParseError("'{text}' is not a tax category: use exempt or out-of-scope", text=text[:40])
+    return code
+
+
+def _format_tax_category(code: str, _currency: str) -> str:
+    return next(name for name, candidate in _TAX_CATEGORIES.items() if candidate == code)
+
+
+PRICING_FIELDS = {
+    "base_quantity": PricingField("base_quantity", _parse_count),
+    "quantity_step": PricingField("quantity_step", _parse_step, _format_step),
+    "weight_tolerance_percent": PricingField(
+        "weight_tolerance_bp", _parse_tolerance, lambda share_bp, _currency: money.format_tax_rate(share_bp)
+    ),
+    "deposit": PricingField(
+        "deposit_minor",
+        lambda text, currency, decimal: money.parse_price(text, currency, decimal=decimal),
+        money.format_amount,
+    ),
+    "weight_g": PricingField("weight_g", _parse_count),
+    "tax_class": PricingField("tax_class", _parse_label),
+    "tax_category": PricingField("tax_category", _parse_tax_category, _format_tax_category),
+    "exemption_reason": PricingField("exemption_reason", _parse_label),
+}
+"""By the name of the CSV column and of the form field."""
+
+
+def parse_pricing_fields(values: Mapping[str, Any], currency: str) -> dict[str, Any]:
+    """Return the listing fields for those of *values* that are pricing details and not empty. Raises ParseError."""
+    return {
+        field.key: field.parse(values[name], currency, None)
+        for name, field in PRICING_FIELDS.items()
+        if values.get(name)
+    }

@@ -1,0 +1,1 @@
+"""Tax rates by destination, from a table that the seller maintains."""

@@ -1,0 +1,77 @@
+"""Operations on the member's tax table."""
+
+from __future__ import annotations
+
+import re
+from contextlib import suppress
+
+from coopnode.catalog.publication_status import get_publication_status
+from coopnode.catalog.rpc_schemas import PublishResult
+from coopnode.common.errors import InvalidInputError, NotFoundError, ParseError, truncate_input
+from coopnode.common.money import format_tax_rate, parse_tax_rate
+from coopnode.core import own_records
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import mutation, query
+from coopnode.protocol.catalog.records import POLICY
+from coopnode.protocol.decimals import ExactNumber
+from coopnode.sales import addresses
+from coopnode.sales.cart.pricing_inputs import SellerTerms
+from coopnode.sales.taxes.rpc_schemas import ListTaxRates, RemoveTaxRate, SetTaxRate, TaxRateList, TaxRateRow
+from coopnode.sales.taxes.table import DestinationRate, normalize_postcode
+from coopnode.storage import Transaction
+
+_DESTINATION = re.compile(r"([A-Z]{2})(?:-([A-Z0-9]{1,3}))?")
+
+
+def set_tax_rate(tx: Transaction, context: NodeContext, request: SetTaxRate) -> tuple[PublishResult, PostCommit]:
+    """Add or replace a row of the tax table."""
+    try:
+        rate = _parse_row(request, parse_tax_rate(request.percent))
+    except ParseError as error:
+        raise InvalidInputError("{reason:sentence}", reason=error) from error
+    post_commit = own_records.publish_records(tx, context, [(POLICY, rate.key, rate.to_record())])
+    return PublishResult(get_publication_status(tx, context)), post_commit
+
+
+def remove_tax_rate(tx: Transaction, context: NodeContext, request: RemoveTaxRate) -> tuple[PublishResult, PostCommit]:
+    """Remove a row of the tax table."""
+    key = _parse_row(request, 0).key
+    if key not in own_records.get_own_records(tx, context, POLICY):
+        raise NotFoundError(
+            "You have no such tax rate for {destination}. Check the postal code and the tax class.",
+            destination=request.destination,
+        )
+    post_commit = own_records.publish_records(tx, context, [(POLICY, key, None)])
+    return PublishResult(get_publication_status(tx, context)), post_commit
+
+
+def list_tax_rates(tx: Transaction, context: NodeContext, _: ListTaxRates) -> TaxRateList:
+    """Return this member's tax table, including unpublished rows."""
+    rows = [
+        TaxRateRow(
+            f"{rate.country}-{rate.region}".rstrip("-"), format_tax_rate(rate.rate_bp), rate.postcode, rate.tax_class
+        )
+        for rate in SellerTerms(tx, context, context.member_id).tax_table.rates
+    ]
+    return TaxRateList(get_publication_status(tx, context), rows)
+
+
+def _parse_row(request: SetTaxRate | RemoveTaxRate, rate_bp: ExactNumber) -> DestinationRate:
+    match = _DESTINATION.fullmatch(request.destination.strip().upper())
+    if match is None or match[1] not in addresses.list_country_codes():
+        raise InvalidInputError(
+            "'{text}' is not a destination. Enter a country such as FR, or a state such as US-NY.",
+            text=truncate_input(request.destination),
+        )
+    tax_class = " ".join(request.tax_class.casefold().split())
+    with suppress(ParseError):  # "7,0 %" names the same products as "7"
+        tax_class = format_tax_rate(parse_tax_rate(tax_class))
+    return DestinationRate(match[1], match[2] or "", normalize_postcode(request.postcode), tax_class, rate_bp)
+
+
+OPERATIONS = (
+    mutation(SetTaxRate, set_tax_rate),
+    mutation(RemoveTaxRate, remove_tax_rate),
+    query(ListTaxRates, list_tax_rates),
+)

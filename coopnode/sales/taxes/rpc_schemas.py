@@ -1,0 +1,47 @@
+"""Requests and results of the RPC operations on the seller's tax table."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from coopnode.catalog.rpc_schemas import PublishResult
+from coopnode.common.rpc import RpcRequest
+
+
+class TaxRateRow(Struct):
+    """One row of the tax table. The fields are those of `SetTaxRate`."""
+
+    destination: str
+    percent: str
+    postcode: str
+    tax_class: str
+
+
+class TaxRateList(PublishResult):
+    """The member's tax table, sorted by destination."""
+
+    rates: list[TaxRateRow]
+
+
+class ListTaxRates(RpcRequest[TaxRateList], tag="tax.list"):
+    """List this member's tax rates by destination."""
+
+
+class SetTaxRate(RpcRequest[PublishResult], tag="tax.set"):
+    """Add or replace the tax rate for goods that are shipped to a destination."""
+
+    destination: str
+    """A country (ISO 3166-1) such as FR, or a state (ISO 3166-2) such as US-NY."""
+    percent: str
+    postcode: str = ""
+    """Limits the rate to postal codes that start with this."""
+    tax_class: str = ""
+    """Limits the rate to products of this tax class, or to those without one whose own rate is this, such as 7."""
+
+
+class RemoveTaxRate(RpcRequest[PublishResult], tag="tax.remove"):
+    """Remove a row from the tax table."""
+
+    destination: str
+    postcode: str = ""
+    tax_class: str = ""
