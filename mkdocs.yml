@@ -45,6 +45,7 @@ nav:
   - tutorial.md
   - Sellers:
       - sellers/products.md
+      - sellers/pricing.md
       - sellers/feeds.md
       - sellers/orders.md
       - sellers/payments.md

@@ -97,7 +97,6 @@ class IndexDocument(msgspec.Struct, omit_defaults=True, gc=False):
     label: str = ""
     text: str = ""
     suffixes: str = ""
-    base_quantity: Annotated[int, Meta(ge=1)] = 1
     brand: str = ""
     category: str = ""
     price: int | None = None

@@ -330,6 +330,7 @@ _POSTAL_ADDRESS = _map_schema(
         "country": _COUNTRY,
         "name": validation.text(1, MAX_NAME_BYTES),
         "postcode": validation.text(1, 16),
+        "region": validation.text(1, 3),
         "street": validation.text(1, 500, multiline=True),
     },
 )

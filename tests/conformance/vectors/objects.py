@@ -753,7 +753,14 @@ def build_record_vectors() -> list[Vector]:
         "price_minor": 450,
         "price_tiers": [[2, 430], [10, 400]],
         "tags": ["vegan"],
-        "tax_bp": 700,
+        "base_quantity": 100,
+        "deposit_minor": 25,
+        "exemption_reason": "Medical care",
+        "quantity_step": "0.25",
+        "tax_category": "E",
+        "tax_class": "food",
+        "weight_tolerance_bp": 1000,
+        "tax_bp": "887.5",
         "tax_included": True,
         "text": "Rye bread.\nKeeps a week.",
         "title": "Rye bread, 1.5 kg",
@@ -787,7 +794,10 @@ def build_record_vectors() -> list[Vector]:
         "price_minor": [-1, 10**15 + 1, None],
         "price_tiers": [[], [[1, 5]], [[3, 5], [3, 4]], [[3, 5], [2, 4]], [[2]], [2, 5], [[2, -1]]],
         "tags": [["a"] * 33, [""], []],
-        "tax_bp": [10001, -1],
+        "base_quantity": [0],
+        "quantity_step": [0, "0.0001", "0.50", "1"],
+        "tax_category": ["K"],
+        "tax_bp": [10001, -1, "10000.5", "887.125"],
         "tax_included": [1],
         "text": ["a" * 8001, "a\x00"],
         "title": ["", "a" * 501, "a\nb", b"a"],
@@ -916,6 +926,11 @@ def build_record_vectors() -> list[Vector]:
         "max_weight_g": 400_000,
         "tax_bp": 1_900,
     }
+    tax_rate = {"kind": "tax_rate", "countries": ["US"], "region": "NY", "postcode": "100", "tax_bp": "887.5"}
+    add_case("tax rate", "for part of a state", "policy", b"tax/US/NY/100/", tax_rate)
+    add_case("tax rate, region", "in lower case", "policy", b"c", {**tax_rate, "region": "ny"}, "record_value")
+    by_weight = {"kind": "shipping", "currency": "EUR", "fee_minor": 450, "weight_rates": [[2_000, 690]]}
+    add_case("weight rates", "a higher fee above 2 kg", "policy", b"shipping/parcel", by_weight)
     add_case("pickup route", "every field of its own", "policy", b"pickup-route/van", pickup_route)
     for field, value in {"per_stop_minor": -1, "per_km_minor": "far", "max_weight_g": 0, "tax_bp": 10_001}.items():
         add_case(

@@ -15,7 +15,7 @@ from tests.conformance.vectors.messaging import ANNA, BERT, CLEO, make_message
 
 FLOUR = {"sku": "FLOUR", "title": "Flour 1 kg", "quantity": 6, "unit_price_minor": 250, "tax_bp": 700}
 SOAP = {"sku": "SOAP", "title": "Soap", "quantity": 2, "unit_price_minor": 399, "tax_bp": 1900, "tax_included": False}
-SHIPPING = {"name": "parcel", "kind": "ship", "fee_minor": 590, "tax_bp": 1900}
+SHIPPING = {"name": "parcel", "kind": "ship", "fee_minor": 590}
 PICKUP = {"name": "pick-up", "kind": "pickup", "fee_minor": 0, "location": "Quay 1"}
 QUOTE: dict[str, Any] = {
     "currency": "EUR",
@@ -94,6 +94,20 @@ def build_order_vectors() -> list[Vector]:
     add_case("requested", "the buyer requests a quote", make_requested())
     add_case("quoted", "with two shipping methods", make_quoted())
     add_case("quoted again", "the line quantities are reset", make_ordered().from_seller("quote", **QUOTE))
+    deposit = FLOUR | {"title": "Deposit", "unit_price_minor": 25, "deposit": True}
+    add_case("deposit first", "it follows no goods", make_quoted(lines=[deposit, FLOUR]), "out_of_range")
+    untaxed = {"sku": "NUTS", "title": "Nuts", "quantity": "0.35", "unit_price_minor": 2_490}
+    mixed = make_quoted(lines=[FLOUR, deposit, untaxed])
+    mixed = mixed.from_buyer("place_order", quote=mixed.last_id, shipping_method=0, total_minor=1_500 + 150 + 872 + 590)
+    mixed = mixed.from_seller("accept", number="2027-00001")
+    add_case("deposit follows", "its goods are canceled", mixed.from_buyer("cancel", lines=[[0, 2], [2, "0.1"]]))
+    add_case("deposit canceled", "without its goods", mixed.from_buyer("cancel", lines=[[1, 2]]), "out_of_range")
+    delivered = mixed.from_seller("shipment", shipment=1, status="shipped")
+    add_case("deposit returned", "empty containers", delivered.from_seller("receive_return", lines=[[1, 4]]))
+    stated = [{"line": 2, "tax_bp": 1_900}]
+    add_case("tax stated", "on the invoice", mixed.from_seller("invoice", **invoice, taxes=stated))
+    restated = mixed.from_seller("invoice", **invoice, taxes=[{"line": 0, "tax_bp": 0}])
+    add_case("tax restated", "the line already has one", restated, "out_of_range")
     add_case("ordered", "on the quote", make_ordered())
     add_case("accepted", "all", make_accepted())
     add_case("partly accepted", "one line, in part", make_accepted(lines=partial))
@@ -284,6 +298,21 @@ def build_order_vectors() -> list[Vector]:
     add_total("half a cent", "rounds up", [{"quantity": 1, "unit_price_minor": 1, "tax_bp": 10_000}])
     tenths = {"quantity": 1, "unit_price_minor": 10, "tax_bp": 500, "tax_included": False}
     add_total("one rate, three lines", "rounded once", [tenths] * 3)
+
+    add_total(
+        "base quantity", "250 at 3.80 per 100", [{"quantity": 250, "unit_price_minor": 380, "base_quantity": 100}]
+    )
+    add_total("loose goods", "0.35 kg at 24.90", [{"quantity": "0.35", "unit_price_minor": 2_490, "tax_bp": 700}])
+    add_total(
+        "rounding amount", "no net amount gives it", [{"quantity": 1, "unit_price_minor": 11_903, "tax_bp": 1_900}]
+    )
+    exempt = {"quantity": 10_000, "unit_price_minor": "2.5210084", "tax_category": "AE", "tax_included": False}
+    add_total(
+        "net fee",
+        "split over 8.875 % and reverse charge",
+        [SOAP | {"tax_bp": "887.5"}, exempt],
+        SHIPPING | {"tax_included": False},
+    )
 
     def add_split(name: str, description: str, **inputs: Any) -> None:
         vectors.append(make_vector(name, description, "order_split", **inputs))

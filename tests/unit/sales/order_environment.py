@@ -31,7 +31,7 @@ class OrderEnvironment:
     net: InMemoryCoop
     post: FakeTransport
 
-    def buy(self, *items: tuple[str, int], **options: Any) -> str:
+    def buy(self, *items: tuple[str, int | str], **options: Any) -> str:
         """Place an order from bert to anna and return its thread ID."""
         arguments = {"customer": CUSTOMER, "price_limit": {"max_total_minor": 100_000, "currency": "EUR"}} | options
         anna = self.net["anna"].member_id.hex()

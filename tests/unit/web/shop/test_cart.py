@@ -71,7 +71,7 @@ async def test_cart_can_be_updated(shop: RunningNode) -> None:
     assert [(item.sku, item.quantity) for item in guest.cart.items] == [("w1", 3), ("tin", 5)]
     assert guest.cart.near == "47.0, 8.3"
     invalid = await guest.post("/cart/update", [("item", rows[0]), ("quantity", "some")])
-    assert "whole number" in parse_page(invalid, 400).text
+    assert "as a number" in parse_page(invalid, 400).text
     assert len(guest.cart.items) == 2, "the cart is unchanged"
 
 
