@@ -30,6 +30,7 @@ PROTOCOL_IMPORTS = {
     "binascii",
     "bisect",
     "collections",
+    "decimal",
     "dataclasses",
     "enum",
     "fractions",

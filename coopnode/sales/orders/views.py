@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema, UnitPriceSchema
 from coopnode.catalog.unit_prices import get_measure_unit
+from coopnode.common import i18n
 from coopnode.common.money import format_minor
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import decode_decimal
@@ -212,7 +213,9 @@ def _build_line(number: int, line: OrderLine, order: OrderState) -> OrderLineVie
     return OrderLineView(
         line=number,
         sku=quoted["sku"],
-        title=quoted["title"],
+        title=i18n._("Deposit: {title}", title=order.lines[number - 1].quoted["title"])
+        if is_deposit(quoted)
+        else quoted["title"],
         quantity=quantity,
         unit_price=UnitPriceSchema.from_line(quoted, order.currency),
         amount=PriceSchema.from_minor(compute_line_amount(quoted, quantity), order.currency),

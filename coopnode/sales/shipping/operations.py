@@ -35,9 +35,10 @@ def set_shipping_method(
     if not name:
         raise InvalidInputError("Enter a name for the shipping method, such as parcel or cargo bike.")
     record = omit_empty({**asdict(request), "kind": SHIPPING_KIND, "name": name})
-    record.pop("tax_included", None)
-    if not request.tax_included:
-        record["tax_included"] = False
+    if request.weight_rates:
+        record["weight_rates"] = sorted(map(list, request.weight_rates))
+    if request.tax_included:  # the default
+        del record["tax_included"]
     post_commit = own_records.publish_records(tx, context, [(POLICY, shipping_terms.derive_shipping_key(name), record)])
     return PublishResult(get_publication_status(tx, context)), post_commit
 

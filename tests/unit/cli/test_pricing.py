@@ -27,7 +27,7 @@ def test_tax_rates_are_added_replaced_and_removed(member: NodeCli) -> None:
 
 @pytest.mark.parametrize("name", ["products.csv", "products.ndjson"])
 def test_pricing_details_survive_export_and_import(member: NodeCli, tmp_path: Path, name: str) -> None:
-    options = "--price 3.80 --per 100 --step 1.125 --final-weight 7.5 --deposit 0.15 --weight 12 --tax 8.875 --net"
+    options = "--price 3.80 --per 100 --step 1.1250 --final-weight 7.5 --deposit 0.15 --weight 12 --tax 8.875 --net"
     exemption = "--tax-class food --tax-category exempt --exemption-reason Care"
     member.invoke("stock", "add", "a", "A", "--currency", "EUR", *options.split(), *exemption.split())
     assert "3.80 EUR per 100" in member.invoke("stock", "show", "a").stdout
