@@ -37,8 +37,9 @@ def set_shipping_method(
     record = omit_empty({**asdict(request), "kind": SHIPPING_KIND, "name": name})
     if request.weight_rates:
         record["weight_rates"] = sorted(map(list, request.weight_rates))
-    if request.tax_included:  # the default
-        del record["tax_included"]
+    record.pop("tax_included", None)  # a record states it only if it is false
+    if not request.tax_included:
+        record["tax_included"] = False
     post_commit = own_records.publish_records(tx, context, [(POLICY, shipping_terms.derive_shipping_key(name), record)])
     return PublishResult(get_publication_status(tx, context)), post_commit
 

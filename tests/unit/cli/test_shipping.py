@@ -42,6 +42,9 @@ def test_shipping_methods_are_added_updated_and_removed(member: NodeCli) -> None
         "within_m": 8_500,
         "countries": ["DE"],
         "days": [1, 3],
+        "weight_rates": [],
+        "max_weight_g": None,
+        "tax_included": True,
     }
     assert (parcel["fee_minor"], parcel["currency"], parcel["days"]) == (0, "CHF", [2, 2])
     table = member.invoke("shipping", "list").stdout

@@ -98,9 +98,10 @@ def test_tax_rates_integers_and_booleans_are_parsed() -> None:
         50,
         0,
     ]
+    assert fields.parse_tax_bp("8.875") == fields.parse_tax_bp("0.08875", allow_fraction=True) == "887.5"
     assert fields.parse_integer("12,0") == 12
     assert [fields.parse_bool(text) for text in ("Ja", "yes", "0", "Nein")] == [True, True, False, False]
-    for parse, text in ((fields.parse_tax_bp, "101"), (fields.parse_tax_bp, "7.125"), (fields.parse_bool, "perhaps")):
+    for parse, text in ((fields.parse_tax_bp, "101"), (fields.parse_tax_bp, "7.12345"), (fields.parse_bool, "perhaps")):
         with pytest.raises(ParseError):
             parse(text)
     with pytest.raises(ParseError, match="not a whole number"):

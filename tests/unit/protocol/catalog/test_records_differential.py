@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any
 
 import msgpack
@@ -70,6 +71,12 @@ def has_control_char(text: str, allowed: str) -> bool:
     return any((ord(char) < 32 or 127 <= ord(char) <= 159) and char not in allowed for char in text)
 
 
+def is_decimal(value: Any, low: int, high: int, places: int) -> bool:
+    if type(value) is not str:
+        return is_integer(value, low, high)
+    return bool(re.fullmatch(rf"(0|[1-9][0-9]*)[.][0-9]{{0,{places - 1}}}[1-9]", value)) and float(value) <= high
+
+
 def is_text(value: Any, low: int, high: int, allowed: str = "") -> bool:
     return type(value) is str and low <= len(value.encode()) <= high and not has_control_char(value, allowed)
 
@@ -129,7 +136,14 @@ RULES: dict[str, Any] = {
     "price_minor": lambda value: is_integer(value, 0, 10**15),
     "price_tiers": is_price_tiers,
     "tags": lambda value: is_list_of(value, 32, is_short_text),
-    "tax_bp": lambda value: is_integer(value, 0, 10_000),
+    "base_quantity": lambda value: is_integer(value, 1, 10**9),
+    "deposit_minor": lambda value: is_integer(value, 0, 10**15),
+    "exemption_reason": lambda value: is_text(value, 1, 500),
+    "quantity_step": lambda value: is_decimal(value, 1, 10**9, 3),
+    "tax_bp": lambda value: is_decimal(value, 0, 10_000, 2),
+    "tax_category": lambda value: value in ("E", "O"),
+    "tax_class": lambda value: is_text(value, 1, 40),
+    "weight_tolerance_bp": lambda value: is_integer(value, 0, 10_000),
     "tax_included": lambda value: value is True or value is False,
     "text": lambda value: is_text(value, 0, 8_000, "\n\t"),
     "title": lambda value: is_text(value, 1, 500),
@@ -187,6 +201,13 @@ VALID_LISTING: dict[str, Any] = {
     "url": "http://example.org",
     "variant_of": "S-1",
     "weight_g": 0,
+    "base_quantity": 100,
+    "deposit_minor": 25,
+    "exemption_reason": "Care",
+    "quantity_step": "0.25",
+    "tax_category": "E",
+    "tax_class": "food",
+    "weight_tolerance_bp": 1_000,
     "zz": [{"unknown": [None]}],
 }
 

@@ -97,4 +97,4 @@ def test_included_tax_is_removed_from_prices_and_fees(tx: Transaction) -> None:
     )
     assert [item["unit_price_minor"] for item in quote.lines] == [100, 100, 100]
     assert quote.lines[0]["list_price_minor"] == 200
-    assert [item["fee_minor"] for item in quote.shipping_methods] == [110, 0], "1.19 x 300 / 326"
+    assert [item["fee_minor"] for item in quote.shipping_methods] == [36 + 36 + 37, 0], "the net of 43, 39 and 37"
