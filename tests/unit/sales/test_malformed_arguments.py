@@ -16,6 +16,7 @@ from coopnode.sales.discounts import operations as discount_operations
 from coopnode.sales.group_buys import operations as group_buy_operations
 from coopnode.sales.invoices import operations as invoice_operations
 from coopnode.sales.orders import pick_list
+from coopnode.sales.payments import operations as payment_operations
 from coopnode.sales.shipping import pickup_route_operations
 from tests.support.rpc import rpc
 from tests.unit.sales import order_environment
@@ -28,7 +29,14 @@ MALFORMED_VALUES: tuple[Any, ...] = (
 )
 PACKAGES = tuple(
     module.__name__.rpartition(".")[0]
-    for module in (pick_list, discount_operations, invoice_operations, group_buy_operations, pickup_route_operations)
+    for module in (
+        pick_list,
+        discount_operations,
+        invoice_operations,
+        group_buy_operations,
+        pickup_route_operations,
+        payment_operations,
+    )
 )
 LOCATION_FIELDS = {
     "place": {"lat_e7": 1, "lon_e7": 1},
