@@ -14,6 +14,7 @@ from benchmarks.csv_import import benchmark_csv_import
 from benchmarks.databases import benchmark_databases
 from benchmarks.governance import benchmark_governance
 from benchmarks.http_search import benchmark_change_propagation, benchmark_http_search, benchmark_in_process_search
+from benchmarks.invoices import benchmark_invoices
 from benchmarks.large_hub import benchmark_large_hub
 from benchmarks.matching import benchmark_matching
 from benchmarks.orders import benchmark_orders
@@ -117,6 +118,7 @@ def build_suites(
         "reconnect": lambda: benchmark_reconnect(heads),
         "propagation": benchmark_propagation,
         "orders": benchmark_orders,
+        "invoices": benchmark_invoices,
         "treasury": lambda: benchmark_treasury(large_count),
         "governance": lambda: benchmark_governance(years),
         "quota-flood": benchmark_quota_flood,

@@ -32,6 +32,7 @@ MIN_TMPFS_BYTES = 10 * 2**30
 """Free space for the temporary files of a full run."""
 
 SLOW_PATHS = (
+    "conformance/einvoices",
     "browser",
     "conformance/test_model_check.py",
     "conformance/verifier",
@@ -82,6 +83,7 @@ FAST_PATHS = (
 )
 """Exceptions to `SLOW_PATHS`."""
 BATCH_PATHS = (
+    "conformance/einvoices",
     "faults/consensus",
     "unit/core",
     "unit/goal_rooms",

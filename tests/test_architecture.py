@@ -56,7 +56,12 @@ OPTIONAL_OR_INDIRECT_LIBRARIES = {
     "stripe",
     "yarl",
 }
-IMPORT_NAMES = {"pillow": "PIL", "opening-hours-py": "opening_hours", "markdown-it-py": "markdown_it"}
+IMPORT_NAMES = {
+    "python-stdnum": "stdnum",
+    "pillow": "PIL",
+    "opening-hours-py": "opening_hours",
+    "markdown-it-py": "markdown_it",
+}
 SQL = re.compile(
     r"\b(SELECT\s.+\sFROM|INSERT\s+(OR\s+\w+\s+)?INTO|UPDATE\s+\w+\s+SET|DELETE\s+FROM|CREATE\s+(TABLE|INDEX))\b", re.S
 )

@@ -200,6 +200,15 @@ def to_datetime(time_ms: int) -> datetime | None:
         return None
 
 
+@lru_cache(maxsize=256)
+def is_current_currency(code: str) -> bool:
+    """Return whether *code* is the ISO 4217 code of a currency that some country still uses, according to CLDR."""
+    from babel.core import get_global
+
+    periods = (period for territory in get_global("territory_currencies").values() for period in territory)
+    return any(currency == code and end is None for currency, _start, end, _is_tender in periods)
+
+
 def get_country_name(code: str) -> str:
     """Return the name of a country in the current locale, or its ISO 3166-1 code if it is unknown."""
     return str(_get_cldr_locale(get_locale()).territories.get(code, code))

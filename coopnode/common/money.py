@@ -199,6 +199,14 @@ def parse_tax_rate(text: str) -> ExactNumber:
     return decode_decimal(rate_bp)
 
 
+def parse_tax_rate_input(text: str) -> int | str:
+    """Parse a percentage that a user typed, such as "8.875", into encoded basis points. Raises InvalidInputError."""
+    try:
+        return encode_decimal(parse_tax_rate(text))
+    except ParseError:
+        raise InvalidInputError("Enter the tax rate as a percentage, such as 19 or 8.875.") from None
+
+
 def format_tax_rate(rate_bp: ExactNumber | str) -> str:
     """Format a rate as a percentage without the sign, for form fields and files: "7", "8.875"."""
     return str(encode_decimal(Decimal(rate_bp) / 100))

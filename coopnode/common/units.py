@@ -122,6 +122,8 @@ _UNIT_TABLE: tuple[tuple[str, BaseUnit | None, int, str], ...] = (
     ("XBR", None, 0, "bar bars tafel tafeln riegel tablette tablettes"),
     ("XPX", None, 0, "pallet pallets palette paletten palettes"),
 )  # fmt: skip
+UNIT_CODES = frozenset(row[0] for row in _UNIT_TABLE)
+"""The known codes of UN/ECE Recommendation 20 and 21."""
 _SYMBOLS = {
     code: names.split()[0].replace("_", " ") for code, base, _, names in _UNIT_TABLE if base not in (None, _PIECE)
 }

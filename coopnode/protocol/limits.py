@@ -139,7 +139,7 @@ MAX_BALLOT_LIST_PARTS = 128  # Limits a ballot list to 2 MB.
 
 # Direct messages
 MAX_DIRECT_MESSAGE_BYTES = 1 * MIB  # Including the private part, before encryption.
-MAX_PRIVATE_BYTES = 16 * KIB
+MAX_PRIVATE_BYTES = 768 * KIB  # An invoice carries its files here.
 MAX_ENVELOPE_BYTES = MAX_DIRECT_MESSAGE_BYTES + 1 * KIB
 MAX_PARTIES = 64  # Recipients per message.
 MAX_MESSAGES_PER_THREAD = 10_000  # Per author.

@@ -271,8 +271,10 @@ CREATE TABLE messages (
     message_id BLOB NOT NULL,
     data BLOB NOT NULL,
     private BLOB,
-    at_ms INTEGER NOT NULL
+    at_ms INTEGER NOT NULL,
+    erase_at_ms INTEGER
 ) STRICT;
+CREATE INDEX messages_to_erase ON messages (erase_at_ms) WHERE erase_at_ms IS NOT NULL;
 CREATE UNIQUE INDEX messages_by_position ON messages (thread, author, number);
 CREATE UNIQUE INDEX messages_by_message_id ON messages (message_id);
 CREATE INDEX messages_by_author ON messages (author, thread);

@@ -21,6 +21,7 @@ from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.cart.pricing_inputs import SellerTerms as PriceList
 from coopnode.sales.discounts.rpc_schemas import SetDiscount
 from coopnode.sales.invoices.rpc_schemas import (
+    IssueInvoice,
     SetInvoiceSettings,
 )
 from coopnode.sales.orders import operations as order_operations
@@ -33,6 +34,7 @@ from coopnode.storage import Transaction
 from coopnode.web.middleware import admin_sessions
 from tests.browser.test_pages import SCREENSHOT_DIR, VIEWPORTS, accessibility_violations
 from tests.support.rpc import rpc
+from tests.unit.sales.order_environment import INVOICE_SETTINGS
 from tests.unit.shopping.builders import create_default_coop
 from tests.unit.web.harness import LocalCoop, MemberNode, RunningNode, running_node, wait_until
 
@@ -147,9 +149,14 @@ async def test_guest_orders_from_three_shops_at_once(browser: Browser, shops: li
     await expect(page.get_by_text("accepted", exact=True)).to_have_count(3)
     (order_row,) = (await corner.perform(rpc(ListOrders)))["orders"]
     assert (order_row["total"]["minor"], order_row["customer_name"], order_row["for_guest"]) == (534, "Gil Guest", True)
-    await corner.perform(rpc(SetInvoiceSettings), automatic=True, iban="DE89 3704 0044 0532 0130 00")
+    await corner.perform(rpc(SetInvoiceSettings), **INVOICE_SETTINGS, exemption_reason="Small business")
     fields = {"status": "ready", "location": "At the till"}
     await corner.perform(rpc(SubmitOrderAction), order=order_row["id"], action="shipment", data=fields)
+    await corner.perform(
+        rpc(IssueInvoice),
+        order=order_row["id"],
+        billing={"address": {"street": "Elm 3", "postcode": "1010", "city": "Wien", "country": "AT"}},
+    )
     await wait_until(lambda: _has_invoice(mill, bytes.fromhex(order_row["id"])))
     await page.get_by_role("link", name="Refresh").click()
     tomatoes = page.get_by_role("region", name="Corner Shop")

@@ -215,7 +215,7 @@ async def all_page_paths(shop: RunningNode) -> dict[str, str]:
     product = re.search("/product/[0-9]+", response.text)
     assert product is not None
     order = await test_invoices.create_order(shop)
-    await test_invoices.apply_order_action(shop, order, "invoice")
+    await test_invoices.apply_order_action(shop, order, "invoice", lines=[[0, 6]])
     invoice = await test_invoices.latest_document_number(shop, order, "invoice")
     return {
         "front": "/",
@@ -258,6 +258,7 @@ async def all_page_paths(shop: RunningNode) -> dict[str, str]:
         "own-pick": "/admin/orders/pick-list",
         "own-replies": "/admin/orders/replies",
         "admin-invoice-settings": "/admin/invoice-settings",
+        "invoice-form": f"/admin/orders/{order}/new-invoice",
         "invoice": f"/admin/orders/{order}/invoice/{invoice}",
         "own-lists": "/admin/shopping-lists",
         "own-health": "/admin/health",

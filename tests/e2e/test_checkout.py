@@ -13,6 +13,7 @@ from playwright.async_api import Browser, expect
 from tests.browser.conftest import browser as browser  # Shared with the browser tests.
 from tests.e2e.shop_process import ShopProcess, create_coop, wait_for_sync, wait_until
 from tests.e2e.test_order_messaging import wait_for_relays
+from tests.unit.sales.order_environment import INVOICE_SETTINGS
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 
@@ -97,7 +98,12 @@ async def test_multi_seller_checkout_with_consolidated_delivery(
     order_id = list_sales(corner)[0]["id"]
     corner.rpc("order.submit_action", order=order_id, action="shipment", data={"status": "ready", "lines": [[0, 4]]})
     corner.rpc("order.submit_action", order=order_id, action="shipment", data={"status": "ready"})
-    corner.rpc("order.submit_action", order=order_id, action="invoice")
+    corner.rpc("invoice.settings.set", **INVOICE_SETTINGS, exemption_reason="Small business")
+    corner.rpc(
+        "invoice.issue",
+        order=order_id,
+        billing={"address": {"street": "Elm 3", "postcode": "1010", "city": "Wien", "country": "AT"}},
+    )
     tomatoes = page.get_by_role("region", name="corner")
     async with asyncio.timeout(60):
         while not await tomatoes.get_by_role(

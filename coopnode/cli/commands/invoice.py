@@ -43,7 +43,7 @@ def invoice_settings() -> None:
 
 
 @invoice_settings.command("set")
-@click.option("--name", help="Legal business name. Default: the name in your profile.")
+@click.option("--name", help="Legal business name.")
 @click.option("--address", help="Street and number.")
 @click.option("--postcode", help="Postcode.")
 @click.option("--city", help="City.")
@@ -76,6 +76,7 @@ def invoice_settings() -> None:
 @click.option("--note", help="Note printed on every invoice.")
 @click.option("--prefix", help="Invoice number prefix, such as C-.")
 @click.option("--automatic/--manual", default=None, help="Issue invoices automatically on shipment.")
+@click.option("--retention-years", type=int, help="Years for which invoices survive `order erase`. Default: 10.")
 @json_option
 @with_examples("coopnode invoice settings set --payment-days 30 --automatic", "coopnode invoice settings set --bic ''")
 @pass_state
@@ -112,10 +113,11 @@ def _print_settings(settings: InvoiceSettingsView, as_json: bool) -> None:
         "payment terms": f"within {output.pluralize(settings.payment_days, 'day')}"
         if settings.payment_days
         else "due immediately",
+        "kept for": output.pluralize(settings.retention_years, "year"),
         "issued": "automatically on shipment" if settings.automatic else "manually",
     }
     rows = [(_FIELD_LABELS.get(name, name), ", ".join(value.splitlines())) for name, value in fields.items() if value]
     output.print_table(("invoice settings", ""), rows)
     if settings.missing_fields:
         missing = ", ".join(_FIELD_LABELS.get(name, name) for name in settings.missing_fields)
-        output.print_note(f"Most countries also require the following on invoices: {missing}.")
+        output.print_note(f"Before you can issue invoices, also set: {missing}.")

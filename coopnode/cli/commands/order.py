@@ -130,16 +130,19 @@ def show_pick_list(state: CliContext, *, as_json: bool) -> None:
     "--status", type=click.Choice(ORDER_FILTERS), default="placed", show_default=True, help="Filter by status."
 )
 @click.option("--search", "query", default="", help="Search by order number, name or product.")
+@click.option("--accounting", is_flag=True, help="Export invoices and credit notes by tax rate, and payments.")
 @json_option
-@with_examples("coopnode order export orders.csv --status closed")
+@with_examples("coopnode order export orders.csv --status closed", "coopnode order export books.csv --accounting")
 @pass_state
-def export_orders(state: CliContext, file: Path, *, purchases: bool, status: str, query: str, as_json: bool) -> None:
-    """Export orders to FILE as CSV, one row per order line."""
+def export_orders(
+    state: CliContext, file: Path, *, purchases: bool, status: str, query: str, accounting: bool, as_json: bool
+) -> None:
+    """Export orders to FILE as CSV, one row per order line, or for accounting."""
     side = "buyer" if purchases else "seller"
     written = 0
     with state.open_client() as client, file.open("w", encoding="utf-8", newline="") as stream:
         while True:
-            batch = client.execute(ExportOrders(side, status, query, offset=written))
+            batch = client.execute(ExportOrders(side, status, query, offset=written, accounting=accounting))
             stream.write(batch.csv)
             written += batch.order_count
             if not batch.order_count:
@@ -155,16 +158,31 @@ def export_orders(state: CliContext, file: Path, *, purchases: bool, status: str
 @click.argument("kind", type=click.Choice(["order", "confirmation", "packing-slip", "invoice", "credit-note"]))
 @click.option("--number", default="", help="Number of the shipment, invoice or credit note. Default: the latest.")
 @click.option("--file", type=click.Path(path_type=Path, dir_okay=False, writable=True), help="Output file.")
+@click.option(
+    "--format", "file_format", type=click.Choice(["pdf", "ubl", "cii"]), help="Default: pdf for a .pdf file, else ubl."
+)
 @json_option
 @with_examples(
-    "coopnode order document 2027-00012 invoice", "coopnode order document 2027-00012 packing-slip --number 2"
+    "coopnode order document 2027-00012 invoice --file invoice.pdf",
+    "coopnode order document 2027-00012 packing-slip --number 2",
 )
 @pass_state
-def save_document(state: CliContext, name: str, kind: str, *, number: str, file: Path | None, as_json: bool) -> None:
-    """Save an order document as UBL 2.1 for accounting."""
-    response = state.execute(ExportOrderDocument(name, kind, number))
+def save_document(
+    state: CliContext, name: str, kind: str, *, number: str, file: Path | None, file_format: str | None, as_json: bool
+) -> None:
+    """Save an order document as PDF or XML.
+
+    The PDF of an invoice or credit note is a Factur-X (ZUGFeRD) e-invoice.
+    """
+    suffix = "" if file is None else file.suffix.lower()
+    file_format = file_format or ("pdf" if suffix == ".pdf" else "ubl")
+    if suffix == (".xml" if file_format == "pdf" else ".pdf"):
+        raise InvalidInputError(
+            "A {suffix} file cannot hold {name}. Change --file or --format.", suffix=suffix, name=file_format.upper()
+        )
+    response = state.execute(ExportOrderDocument(name, kind, number, format=file_format))
     path = file or Path(response.filename)
-    path.write_text(response.ubl, "utf-8")
+    path.write_bytes(response.content)
     if as_json:
         output.print_json({"file": str(path), "number": response.number})
     else:

@@ -10,9 +10,17 @@ import click
 
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, F, json_option, pass_state, with_examples
-from coopnode.common.errors import InvalidInputError
+from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.protocol.decimals import Quantity, decode_decimal, encode_decimal
-from coopnode.sales.invoices.rpc_schemas import VoidInvoice
+from coopnode.sales.invoices.rpc_schemas import (
+    INCOMPLETE_INVOICE,
+    BillingDetails,
+    CheckInvoice,
+    InvoiceGaps,
+    IssueInvoice,
+    StatedTax,
+    VoidInvoice,
+)
 from coopnode.sales.orders.rpc_schemas import (
     EraseCustomerData,
     GetOrder,
@@ -286,20 +294,63 @@ def complete_order(state: CliContext, name: str, *, as_json: bool) -> None:
 @_order_argument
 @_lines_option
 @_text_option
+@address_options("billing-", "Billing address, if the order's is missing or wrong")
+@click.option("--vat-id", default="", help="The customer's VAT ID, if the order's is missing or wrong.")
+@click.option("--tax", "rates", multiple=True, metavar="SKU=PERCENT", help="Tax rate of an item sold without one.")
+@click.option("--exempt", "reasons", multiple=True, metavar="SKU=REASON", help="Why such an item is tax-exempt.")
 @json_option
-@with_examples("coopnode order invoice 2027-00012", "coopnode order invoice 2027-00012 --line flour-1kg=4")
+@with_examples(
+    "coopnode order invoice 2027-00012",
+    "coopnode order invoice 2027-00012 --line flour-1kg=4",
+    "coopnode order invoice 2027-00012 --billing-postcode 10115 --billing-city Berlin --tax salt=7",
+)
 @pass_state
-def issue_invoice(state: CliContext, name: str, *, lines: tuple[str, ...], text: str | None, as_json: bool) -> None:
-    """Issue an invoice for all or some uninvoiced items."""
-    _submit_action(
-        state,
-        name,
-        "invoice",
-        SELLER,
-        {"text": text},
-        lines=_LineSelection(lines, lambda line: line.uninvoiced),
-        as_json=as_json,
-    )
+def issue_invoice(
+    state: CliContext,
+    /,
+    name: str,
+    *,
+    lines: tuple[str, ...],
+    text: str | None,
+    rates: tuple[str, ...],
+    reasons: tuple[str, ...],
+    as_json: bool,
+    **details: str,
+) -> None:
+    """Issue an invoice for all or some uninvoiced items.
+
+    If anything that an invoice needs is missing, nothing is issued and you are told how to add it.
+    """
+    from coopnode.common.money import parse_tax_rate_input
+
+    data: dict[str, object] = {"text": text} if text else {}
+    if lines:
+        selection = _LineSelection(lines, lambda line: line.uninvoiced)
+        data["lines"] = list(selection.resolve(state.execute(GetOrder(name, SELLER)).lines))
+    taxes = [StatedTax(sku, parse_tax_rate_input(rate)) for sku, _, rate in (item.rpartition("=") for item in rates)]
+    taxes += [StatedTax(sku, None, reason) for sku, _, reason in (item.partition("=") for item in reasons)]
+    billing = BillingDetails(parse_address_options(details, "billing_") or PostalAddress(), details["vat_id"])
+    try:
+        view = state.execute_and_broadcast(IssueInvoice(name, data, billing, taxes))
+    except NodeError as error:
+        if error.code != INCOMPLETE_INVOICE:
+            raise
+        commands = "".join(
+            f"\n  {command}" for command in _suggest_commands(name, state.execute(CheckInvoice(name)).gaps)
+        )
+        raise InvalidInputError("{first} {second}", first=error, second=commands, code=error.code) from error
+    print_action_result(view, "invoice", as_json=as_json)
+
+
+def _suggest_commands(order_name: str, gaps: InvoiceGaps) -> Iterable[str]:
+    """Yield the commands that supply what an invoice lacks."""
+    if gaps.settings:
+        yield "coopnode invoice settings set " + " ".join(f"--{name.replace('_', '-')} ..." for name in gaps.settings)
+    names = {"street": "billing-address", "vat_id": "vat-id"}
+    options = [f"--{names.get(name, f'billing-{name}')} ..." for name in gaps.buyer]
+    options += [f"--tax {sku}=PERCENT" for sku in gaps.untaxed_skus]
+    if options:
+        yield f"coopnode order invoice {order_name} {' '.join(options)}"
 
 
 @order.command("credit")
@@ -449,12 +500,15 @@ def add_comment(state: CliContext, name: str, text: str, *, as_json: bool) -> No
 @with_examples("coopnode order erase 2027-00012")
 @pass_state
 def erase_customer(state: CliContext, name: str, *, as_json: bool) -> None:
-    """Erase an order's customer details, keeping its items."""
+    """Erase an order's customer details, keeping its items and invoices."""
     response = state.execute(EraseCustomerData(name))
     if as_json:
         output.print_json(response)
     else:
         output.print_line(f"Erased the name and address of order {response.order} from this node.")
+        if response.invoices_kept_until_ms:
+            day = output.format_time(response.invoices_kept_until_ms)[:10]
+            output.print_line(f"Its invoices are kept for their retention period, and will be erased on {day}.")
 
 
 # Helpers

@@ -57,9 +57,12 @@ def apply_message(order: OrderState, message: DirectMessage) -> OrderState:
     return replace(updated, history=(*order.history, OrderEvent(message, side, kind)))
 
 
-def validate_event(order: OrderState, side: OrderSide, body: EventBody) -> None:
-    """Raise ProtocolError if the order would reject this event from the buyer or seller (*side*)."""
-    _apply_event(order, side, events.parse_event_kind(body), body, bytes(32))
+def validate_event(order: OrderState, side: OrderSide, body: EventBody) -> OrderState:
+    """Return the order as it would be after an event from the buyer or seller (*side*), without its history entry.
+
+    Raises ProtocolError if the order would reject the event.
+    """
+    return _apply_event(order, side, events.parse_event_kind(body), body, bytes(32))
 
 
 def _apply_event(

@@ -203,8 +203,8 @@ def get_own_delivery_details(mailbox: MessageBox) -> tuple[dict[str, Any], dict[
     """Return this member's location and contact details for an order, taken from their profile."""
     value = own_records.get_own_record(mailbox.tx, mailbox.context, PROFILE, PROFILE_KEY)
     profile = {} if value is None else records.decode_record(PROFILE, PROFILE_KEY, value)
-    contact = {name: profile[name] for name in ("name", "phone") if name in profile}
-    destination = {name: profile[name] for name in ("country", "place") if name in profile}
+    contact: dict[str, Any] = {name: profile[name] for name in ("name", "phone") if name in profile}
+    destination: dict[str, Any] = {name: profile[name] for name in ("country", "place") if name in profile}
     return destination, contact
 
 

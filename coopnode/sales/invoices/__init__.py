@@ -1,5 +1,6 @@
 """Order documents: orders, confirmations, packing slips, invoices and credit notes.
 
-Documents are rebuilt on demand from the order's signed messages, so both parties always get the same result. Building
-one does no I/O.
+`builder` turns an order into one of the typed `models`, from which UBL, CII, PDF and HTML are written. Invoices and
+credit notes are checked (`requirements`), written once (`issuing`) and from then on only read back (`archive`). The
+other documents are built on demand.
 """

@@ -1,29 +1,69 @@
-"""Build an order's documents from its state. Pure functions; the caller supplies the buyer and seller details.
+"""Build the model of a document from an order's state. Pure functions; the caller supplies the parties.
 
-A document reflects the order at the time of its event, so later shipments and payments appear only on later documents.
+All amounts come from the pricing module. A document reflects the order at the time of its event, so later shipments and
+payments appear only on later documents.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import replace
-from typing import Any
+from decimal import Decimal
+from fractions import Fraction
+from typing import NamedTuple
 
-from coopnode.common.errors import NotFoundError, truncate_input
-from coopnode.protocol.decimals import Quantity
-from coopnode.protocol.orders.events import OrderEventKind
-from coopnode.protocol.orders.models import EventBody, OrderEvent, OrderInvoice, OrderLine, OrderShipment, OrderState
-from coopnode.protocol.orders.totals import OrderTotal, compute_total
+from msgspec.structs import asdict, replace
+
+from coopnode.common import units
+from coopnode.common.i18n import _
+from coopnode.common.money import currency_exponent, format_tax_rate
+from coopnode.protocol.decimals import Quantity, decode_decimal, round_to_places
+from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
+from coopnode.protocol.orders.models import OrderEvent, OrderInvoice, OrderShipment, OrderState
+from coopnode.protocol.orders.totals import (
+    OrderTotal,
+    PricedLine,
+    TaxCategory,
+    TaxedShare,
+    TaxRate,
+    compute_total,
+    is_deposit,
+)
 from coopnode.protocol.orders.transitions import OrderStatus
-from coopnode.sales.invoices import tax_ids
-from coopnode.sales.invoices.models import BankAccount, DocumentKind, DocumentLine, DocumentParty, OrderDocument
+from coopnode.sales.invoices import bank_details, tax_ids
+from coopnode.sales.invoices.models import (
+    BankAccount,
+    DocumentAdjustment,
+    DocumentKind,
+    DocumentLine,
+    DocumentParty,
+    DocumentTax,
+    DocumentTotals,
+    Invoice,
+    LineAmounts,
+    OrderDocument,
+    PaymentMeans,
+    TaxBreakdown,
+)
 
 PIECE_UNIT_CODE = "C62"
 _ONE_MILLI = 1_000
+_MEANS_WITHOUT_ACCOUNT: dict[str, PaymentMeans] = {
+    PaymentKind.PICKUP: PaymentMeans.CASH,
+    PaymentKind.LINK: PaymentMeans.ONLINE,
+    PaymentKind.STRIPE: PaymentMeans.ONLINE,
+}
+
+
+class DocumentParties(NamedTuple):
+    """Who sells, who is billed, and who receives the goods unless they are picked up."""
+
+    seller: DocumentParty
+    buyer: DocumentParty
+    deliver_to: DocumentParty | None = None
 
 
 def list_documents(order: OrderState) -> list[tuple[DocumentKind, str]]:
-    """Return the (kind, number) of each of an order's documents."""
+    """Return the (kind, number) of each of an order's documents. The order and its confirmation have no number."""
     documents: list[tuple[DocumentKind, str]] = []
     if order.shipping_method is not None:  # ordered on the current quote
         documents.append((DocumentKind.ORDER, ""))
@@ -35,48 +75,55 @@ def list_documents(order: OrderState) -> list[tuple[DocumentKind, str]]:
 
 
 def build_document(
-    order: OrderState, thread_id: bytes, kind: DocumentKind, number: str, seller: DocumentParty, buyer: DocumentParty
+    order: OrderState, thread_id: bytes, kind: DocumentKind, number: str, parties: DocumentParties
 ) -> OrderDocument:
-    """Build one of an order's documents, such as an invoice. Raises NotFoundError.
-
-    *number* is "" for the two unnumbered kinds: the order itself and the order confirmation.
-    """
-    if (kind, number) not in list_documents(order):
-        label = f"{kind} {truncate_input(number)}".rstrip()
-        raise NotFoundError("This order has no document '{name}'.", name=label)
-    base = OrderDocument(
-        kind,
-        number or order.number or thread_id.hex(),
-        0,
-        thread_id.hex(),
-        order.number,
-        order.reference,
-        seller,
-        buyer,
-        order.currency,
-        (),
-        shipping_method="" if order.shipping_method is None else order.shipping_method["name"],
-        is_centrally_billed=order.is_centrally_billed,
-        exemption_category=order.exemption_category,
-    )
+    """Build an order, confirmation or packing slip that `list_documents` has listed."""
+    base = _start_document(order, thread_id, kind, number, parties)
     if kind is DocumentKind.PACKING_SLIP:
         return _build_packing_slip(order, order.shipments[int(number) - 1], base)
-    if kind in (DocumentKind.INVOICE, DocumentKind.CREDIT_NOTE):
-        invoices = order.invoices if kind is DocumentKind.INVOICE else order.credit_notes
-        return _build_invoice(order, next(invoice for invoice in invoices if invoice.number == number), base)
     return _build_order_document(order, base)
 
 
-def parse_party(details: Mapping[str, Any], *, member: str = "") -> DocumentParty:
-    """Build a document's buyer or seller details from a profile, an order's customer data or an invoice."""
-    field_names = ("postcode", "city", "country", "email", "phone", "vat_id", "tax_number", "registration", "peppol")
-    address = tuple(line.strip() for line in details.get("address", "").splitlines() if line.strip())
-    return DocumentParty(
-        details.get("name", ""), address, member=member, **{name: details.get(name, "") for name in field_names}
+def build_invoice(order: OrderState, thread_id: bytes, issued: OrderInvoice, parties: DocumentParties) -> Invoice:
+    """Build the invoice or credit note that was last added to *order*, with texts in the current locale."""
+    body, kind = issued.body, DocumentKind.CREDIT_NOTE if issued.credited_invoice else DocumentKind.INVOICE
+    base = _start_document(order, thread_id, kind, issued.number, parties)
+    base = _add_amounts(order, base, dict(issued.lines), issued.total, issued.prepaid_minor)
+    account = body.get("account")
+    original = next((candidate for candidate in order.invoices if candidate.number == issued.credited_invoice), None)
+    shipments = [_find_shipment_event(order, shipment) for shipment in order.shipments]
+    invoice = replace(
+        Invoice(**asdict(base)),
+        issued_ms=issued.issued_ms,
+        text=body.get("text", ""),
+        due_ms=body.get("due_ms", 0),
+        shipped_ms=shipments[-1].message.sent_at_ms if shipments else 0,
+        taxes=tuple(_add_exemption(breakdown, order, issued) for breakdown in base.taxes),
+        account=account
+        and BankAccount(
+            account["name"], account["iban"], account.get("bic", ""), account.get("reference", base.number)
+        ),
+        credited_invoice=issued.credited_invoice,
+        credited_invoice_ms=0 if original is None else original.issued_ms,
     )
+    return _apply_category_rules(_add_payment_terms(order, _ensure_line(invoice, len(order.lines))))
 
 
-# Builders by document kind
+def _start_document(
+    order: OrderState, thread_id: bytes, kind: DocumentKind, number: str, parties: DocumentParties
+) -> OrderDocument:
+    return OrderDocument(
+        kind=kind,
+        number=number or order.number or thread_id.hex(),
+        order_id=thread_id.hex(),
+        order_number=order.number,
+        reference=order.reference,
+        seller=parties.seller,
+        buyer=parties.buyer,
+        deliver_to=parties.deliver_to,
+        currency=order.currency,
+        shipping_method="" if order.shipping_method is None else order.shipping_method["name"],
+    )
 
 
 def _build_order_document(order: OrderState, base: OrderDocument) -> OrderDocument:
@@ -86,14 +133,12 @@ def _build_order_document(order: OrderState, base: OrderDocument) -> OrderDocume
         if is_confirmation
         else OrderEventKind.PLACE_ORDER
     )
-    entry = _find_last_event(order, event_kind)
-    assert entry is not None, "every listed document has an event"
+    *_earlier, entry = _iter_events(order, event_kind)
     quantities = {index: line.accepted if is_confirmation else line.ordered for index, line in enumerate(order.lines)}
     shipping = order.shipping_method if any(quantities.values()) else None
     total = compute_total(((order.lines[index].quoted, quantity) for index, quantity in quantities.items()), shipping)
-    document = _add_priced_lines(order, base, quantities, total)
     return replace(
-        document,
+        _add_amounts(order, base, quantities, total),
         issued_ms=entry.message.sent_at_ms,
         text=entry.message.body.get("text", entry.message.body.get("reason", "")),
         is_rejected=event_kind is OrderEventKind.REJECT,
@@ -101,22 +146,17 @@ def _build_order_document(order: OrderState, base: OrderDocument) -> OrderDocume
 
 
 def _build_packing_slip(order: OrderState, shipment: OrderShipment, base: OrderDocument) -> OrderDocument:
-    entry = next(event for event in order.history if _is_shipment_event(event, shipment.number))
-    shipments = [earlier for earlier in order.shipments if earlier.number <= shipment.number]
-    lines = []
+    sent_ms, lines = _find_shipment_event(order, shipment).message.sent_at_ms, []
     for index, quantity in shipment.lines:
         line = order.lines[index]
-        shipped = sum(
-            shipped_quantity
-            for earlier in shipments
-            for line_index, shipped_quantity in earlier.lines
-            if line_index == index
-        )
-        lines.append(_build_line(index, line, quantity, max(0, line.accepted - line.canceled - shipped)))
+        shipped = sum(dict(earlier.lines).get(index, 0) for earlier in order.shipments[: shipment.number])
+        outstanding = decode_decimal(max(0, line.accepted - line.canceled - shipped))
+        if not is_deposit(line.quoted):
+            lines.append(replace(_build_line(order, index, quantity), outstanding=Decimal(outstanding)))
     return replace(
         base,
-        issued_ms=entry.message.sent_at_ms,
-        shipped_ms=entry.message.sent_at_ms,
+        issued_ms=sent_ms,
+        shipped_ms=sent_ms,
         lines=tuple(lines),
         text=shipment.details.get("text", ""),
         carrier=shipment.details.get("carrier", ""),
@@ -124,108 +164,188 @@ def _build_packing_slip(order: OrderState, shipment: OrderShipment, base: OrderD
     )
 
 
-def _build_invoice(order: OrderState, invoice: OrderInvoice, base: OrderDocument) -> OrderDocument:
-    body, account = invoice.body, invoice.body.get("account")
-    seller = parse_party(body["seller"], member=base.seller.member) if "seller" in body else base.seller
-    issuer = body.get("seller", {})
-    base = replace(
-        base,
-        seller=seller,
-        exemption_reason=issuer.get("exemption_reason", ""),
-        exemption_code=issuer.get("exemption_code", ""),
-    )
-    base = replace(base, exemption_category=base.exemption_category or _infer_exemption_category(order, base))
-    document = _add_priced_lines(order, base, dict(invoice.lines), invoice.total)
-    original = next((candidate for candidate in order.invoices if candidate.number == invoice.credited_invoice), None)
+# Invoices
+
+
+def _add_exemption(breakdown: TaxBreakdown, order: OrderState, issued: OrderInvoice) -> TaxBreakdown:
+    """Add why no tax is charged: as the lines state it, or else as the seller's settings do."""
+    category, issuer = breakdown.tax.category, issued.body.get("seller", {})
+    if category in tax_ids.EXEMPTION_REASONS:
+        breakdown = replace(breakdown, exemption_code=tax_ids.EXEMPTION_REASONS[category].code)
+    if category not in (TaxCategory.EXEMPT, TaxCategory.OUT_OF_SCOPE):
+        return breakdown
+    quoted_lines = [line.quoted for line in order.lines]
+    reasons = [
+        quoted.get("exemption_reason", issuer.get("exemption_reason", ""))
+        for quoted in quoted_lines
+        if quoted.get("tax_category") == category
+    ]
     return replace(
-        document,
-        issued_ms=invoice.issued_ms,
-        text=body.get("text", ""),
-        due_ms=body.get("due_ms", 0),
-        shipped_ms=_get_last_shipped_ms(order, invoice),
-        prepaid_minor=invoice.prepaid_minor,
-        account=None
-        if account is None
-        else BankAccount(
-            account["name"], account["iban"], account.get("bic", ""), account.get("reference", invoice.number)
-        ),
-        credited_invoice=invoice.credited_invoice,
-        credited_invoice_ms=0 if original is None else original.issued_ms,
+        breakdown,
+        exemption_reason="; ".join(dict.fromkeys(filter(None, reasons))),
+        exemption_code=breakdown.exemption_code or issuer.get("exemption_code", ""),
     )
 
 
-def _infer_exemption_category(order: OrderState, base: OrderDocument) -> str:
-    """Return the tax category code for an order's untaxed goods.
+def _ensure_line(invoice: Invoice, last_number: int) -> Invoice:
+    """Turn the shipping charges into lines if there are no others, because an invoice needs a line (BR-16)."""
+    if invoice.lines:
+        return invoice
+    lines = tuple(
+        DocumentLine(
+            number=number,
+            sku="",
+            title=_("Shipping: {name}", name=charge.reason),
+            quantity=Decimal(1),
+            ordered=Decimal(1),
+            amounts=LineAmounts(
+                tax=charge.tax,
+                net_minor=charge.net_minor,
+                net_price_minor=Decimal(charge.net_minor),
+                tax_included=False,
+                quoted_minor=charge.net_minor,
+                quoted_price_minor=Decimal(charge.net_minor),
+            ),
+        )
+        for number, charge in enumerate(invoice.charges, last_number + 1)
+    )
+    totals = replace(invoice.totals, lines_minor=invoice.totals.charges_minor, charges_minor=0)
+    return replace(invoice, lines=lines, charges=(), totals=totals)
 
-    It is "out of scope" if the seller has no tax ID and charges no tax, "exempt" if a reason is given, and otherwise
-    "".
-    """
-    rates = {line.quoted.get("tax_bp") for line in order.lines}
-    is_registered = bool(base.seller.vat_id or base.seller.tax_number)
-    if not is_registered and (rates == {None} or (base.exemption_reason and rates <= {None, 0})):
-        return tax_ids.OUT_OF_SCOPE
-    return tax_ids.EXEMPT if base.exemption_reason else ""
+
+def _add_payment_terms(order: OrderState, invoice: Invoice) -> Invoice:
+    method = order.payment_method or {}
+    if invoice.kind is DocumentKind.CREDIT_NOTE:
+        return replace(
+            invoice, payment_terms=_("This amount will be refunded or deducted from your outstanding balance.")
+        )
+    if order.is_centrally_billed:
+        terms = _("No separate payment is needed. This order goes on the co-op statement for the month of delivery.")
+        return replace(invoice, payment_means=PaymentMeans.CLEARING, payment_terms=terms)
+    means = _MEANS_WITHOUT_ACCOUNT.get(method.get("kind", ""), PaymentMeans.UNDEFINED)
+    if invoice.account is not None:
+        is_sepa = bank_details.is_sepa(invoice.account.iban, invoice.currency)
+        means = PaymentMeans.SEPA_TRANSFER if is_sepa else PaymentMeans.TRANSFER
+    if invoice.totals.payable_minor <= 0:
+        return replace(invoice, payment_means=means, payment_terms=_("Paid in full."), due_ms=0)
+    notes = ["" if invoice.due_ms else _("Payment due on receipt"), method.get("text", ""), method.get("url", "")]
+    # DE-R-018 reserves lines that start with "#" for cash discounts.
+    return replace(invoice, payment_means=means, payment_terms=" – ".join(filter(None, notes)).lstrip("# "))
+
+
+def _apply_category_rules(invoice: Invoice) -> Invoice:
+    """Add or leave out what EN 16931 demands for the invoice's tax categories."""
+    categories = {breakdown.tax.category for breakdown in invoice.taxes}
+    if TaxCategory.INTRA_COMMUNITY in categories:
+        # BR-IC-11, BR-IC-12: goods count as delivered on the invoice date at the latest, and collected ones go to the
+        # buyer's address.
+        buyer = invoice.buyer
+        destination = DocumentParty(buyer.name, buyer.address, buyer.postcode, buyer.city, buyer.country, region=buyer.region)
+        invoice = replace(
+            invoice, shipped_ms=invoice.shipped_ms or invoice.issued_ms, deliver_to=invoice.deliver_to or destination
+        )
+    if categories == {TaxCategory.OUT_OF_SCOPE}:  # BR-O-02
+        invoice = replace(invoice, seller=replace(invoice.seller, vat_id=""), buyer=replace(invoice.buyer, vat_id=""))
+    return invoice
 
 
 # Lines and totals
 
 
-def _add_priced_lines(
-    order: OrderState, base: OrderDocument, quantities: Mapping[int, Quantity], total: OrderTotal
+def _add_amounts(
+    order: OrderState,
+    base: OrderDocument,
+    quantities: Mapping[int, Quantity],
+    total: OrderTotal,
+    prepaid_minor: int = 0,
 ) -> OrderDocument:
     """Add lines and totals to a document. A line with quantity 0 was not accepted and has no amounts."""
     lines = (
         replace(
-            _build_line(index, order.lines[index], quantity),
-            amounts=priced if quantity else None,
-            discount_reasons=tuple(_list_discount_reasons(priced.quoted)),
+            _build_line(order, index, quantity), amounts=_build_amounts(priced, base.currency) if quantity else None
         )
         for (index, quantity), priced in zip(quantities.items(), total.lines, strict=True)
     )
-    return replace(base, lines=tuple(lines), totals=total)
-
-
-def _list_discount_reasons(quoted: EventBody) -> list[str]:
-    tier = [f"{quoted['tier_quantity']} or more"] if "tier_quantity" in quoted else []
-    return [*tier, *quoted.get("discounts", ())]
-
-
-def _build_line(index: int, line: OrderLine, quantity: Quantity, outstanding: Quantity = 0) -> DocumentLine:
-    quoted = line.quoted
-    # Use the unit of measure only if one unit of sale is exactly one of it; otherwise count pieces.
-    unit = (
-        quoted.get("unit", PIECE_UNIT_CODE) if quoted.get("pack_milli", _ONE_MILLI) == _ONE_MILLI else PIECE_UNIT_CODE
+    return replace(
+        base,
+        lines=tuple(lines),
+        allowances=tuple(map(_build_adjustment, total.allowances)),
+        charges=tuple(map(_build_adjustment, total.shipping)),
+        taxes=tuple(TaxBreakdown(_build_tax(part.tax), part.net_minor, part.tax_minor) for part in total.subtotals),
+        totals=DocumentTotals(
+            lines_minor=total.lines_net_minor,
+            allowances_minor=total.allowances_net_minor,
+            charges_minor=total.shipping_net_minor,
+            net_minor=total.net_minor,
+            tax_minor=total.tax_minor,
+            gross_minor=total.gross_minor,
+            prepaid_minor=prepaid_minor,
+            rounding_minor=total.rounding_minor,
+            payable_minor=total.total_minor - prepaid_minor,
+        ),
     )
+
+
+def _build_line(order: OrderState, index: int, quantity: Quantity) -> DocumentLine:
+    quoted = order.lines[index].quoted
+    # Use the unit of measure only if it is in the code list and one unit of sale is exactly one of it.
+    is_measured = quoted.get("unit") in units.UNIT_CODES and quoted.get("pack_milli", _ONE_MILLI) == _ONE_MILLI
     return DocumentLine(
-        index + 1, quoted["sku"], quoted["title"], quantity, line.ordered, outstanding, quoted.get("gtin", ""), unit
+        number=index + 1,
+        sku=quoted["sku"],
+        title=quoted["title"],
+        quantity=Decimal(quantity),
+        ordered=Decimal(order.lines[index].ordered),
+        gtin=quoted.get("gtin", ""),
+        unit=quoted["unit"] if is_measured else PIECE_UNIT_CODE,
     )
+
+
+def _build_amounts(line: PricedLine, currency: str) -> LineAmounts:
+    quoted = line.quoted
+    tier = [_("{number} or more", number=quoted["tier_quantity"])] if "tier_quantity" in quoted else []
+    return LineAmounts(
+        tax=_build_tax(line.tax),
+        net_minor=line.net_minor,
+        net_price_minor=Decimal(_get_net_price(line, currency)),
+        base_quantity=line.base_quantity,
+        discount_minor=line.discount_minor,
+        discount_reason=", ".join([*tier, *quoted.get("discounts", ())]),
+        tax_included=line.tax_included,
+        quoted_minor=line.amount_minor,
+        quoted_price_minor=Decimal(line.unit_price_minor),
+        quoted_list_price_minor=Decimal(quoted.get("list_price_minor", 0)),
+    )
+
+
+def _get_net_price(line: PricedLine, currency: str) -> int | Decimal:
+    """Return the net price, with more decimals if the currency has none.
+
+    Price x quantity may differ from the line's amount by at most 0.02 (PEPPOL-EN16931-R120), even in yen.
+    """
+    if currency_exponent(currency):
+        return line.net_price_minor
+    count = Fraction(line.quantity) / line.base_quantity
+    return round_to_places((line.net_minor + line.discount_minor) / count, 2 + len(str(int(count))))
+
+
+def _build_adjustment(share: TaxedShare) -> DocumentAdjustment:
+    return DocumentAdjustment(share.reason, _build_tax(share.tax), share.net_minor, share.amount_minor)
+
+
+def _build_tax(tax: TaxRate) -> DocumentTax:
+    return DocumentTax(tax.category, Decimal(format_tax_rate(tax.rate_bp)))
 
 
 # Order history
 
 
-def _iter_applied_events(order: OrderState) -> Iterable[OrderEvent]:
-    """Yield the order's events chronologically, skipping rejected ones."""
-    return (event for event in order.history if event.reason is None)
+def _iter_events(order: OrderState, kind: OrderEventKind) -> Iterable[OrderEvent]:
+    """Yield the order's events of one kind chronologically, skipping rejected ones."""
+    return (event for event in order.history if event.reason is None and event.kind is kind)
 
 
-def _find_last_event(order: OrderState, event_kind: OrderEventKind) -> OrderEvent | None:
-    """Return the order's last event of the given kind that was not rejected, or None."""
-    events = [event for event in _iter_applied_events(order) if event.kind is event_kind]
-    return events[-1] if events else None
-
-
-def _is_shipment_event(event: OrderEvent, number: int) -> bool:
-    return event.reason is None and event.kind is OrderEventKind.SHIPMENT and event.message.body["shipment"] == number
-
-
-def _get_last_shipped_ms(order: OrderState, invoice: OrderInvoice) -> int:
-    """Return the time of the last shipment before an invoice, or 0 if there was none."""
-    sent_ms, seen = 0, set()
-    for event in _iter_applied_events(order):
-        if event.message.message_id == invoice.message_id:
-            break
-        if event.kind is OrderEventKind.SHIPMENT and event.message.body["shipment"] not in seen:
-            seen.add(event.message.body["shipment"])
-            sent_ms = event.message.sent_at_ms
-    return sent_ms
+def _find_shipment_event(order: OrderState, shipment: OrderShipment) -> OrderEvent:
+    """Return the event that created a shipment."""
+    events = _iter_events(order, OrderEventKind.SHIPMENT)
+    return next(event for event in events if event.message.body["shipment"] == shipment.number)

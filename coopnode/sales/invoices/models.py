@@ -1,12 +1,20 @@
-"""Format-independent models of order documents."""
+"""Format-independent models of order documents. `Invoice` is the semantic model of EN 16931.
+
+BT and BG are that standard's business terms and groups. The models are plain data with every amount stated, so that a
+stored invoice does not depend on the code that calculated it. Amounts are in minor currency units.
+"""
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from decimal import Decimal
 from enum import StrEnum
 
-from coopnode.protocol.decimals import Quantity
-from coopnode.protocol.orders.totals import OrderTotal, PricedLine
+from msgspec import Struct
+from msgspec.structs import astuple
+
+from coopnode.protocol.orders.totals import TaxCategory
+
+_MAX_EXPONENT = 30
 
 
 class DocumentKind(StrEnum):
@@ -20,9 +28,30 @@ class DocumentKind(StrEnum):
     CREDIT_NOTE = "credit-note"
 
 
-@dataclass(frozen=True, slots=True)
-class DocumentParty:
-    """A buyer or seller. Missing fields are empty."""
+class DocumentFormat(StrEnum):
+    """The file formats of order documents."""
+
+    UBL = "ubl"
+    PDF = "pdf"
+    """PDF/A-3. That of an invoice or credit note is a Factur-X file: it contains the CII."""
+    CII = "cii"
+    """UN/CEFACT Cross Industry Invoice. Invoices and credit notes only."""
+
+
+class PaymentMeans(StrEnum):
+    """Payment means codes (UNCL 4461)."""
+
+    UNDEFINED = "1"
+    CASH = "10"
+    TRANSFER = "30"
+    SEPA_TRANSFER = "58"
+    ONLINE = "68"
+    CLEARING = "97"
+    """Through the co-op's monthly statement."""
+
+
+class DocumentParty(Struct, frozen=True):
+    """A seller (BG-4), buyer (BG-7) or recipient of goods (BG-13). Missing fields are empty."""
 
     name: str
     address: tuple[str, ...] = ()
@@ -40,92 +69,179 @@ class DocumentParty:
     """Peppol participant ID, such as 0088:7300010000001."""
     member: str = ""
     """The member ID in hex; "" for a guest."""
+    region: str = ""
+    """State or province code."""
+
+    @property
+    def electronic_address(self) -> tuple[str, str]:
+        """The scheme (EAS) and value of BT-34 or BT-49: the Peppol ID, or else the email address, which may be ""."""
+        scheme, _, identifier = self.peppol.partition(":")
+        return (scheme, identifier) if identifier else ("EM", self.email)
+
+    @property
+    def address_lines(self) -> tuple[str, str, str]:
+        """The address in the three lines that EN 16931 has."""
+        first, second, *others = (*self.address, "", "")
+        return first, second, ", ".join(filter(None, others))
 
 
-@dataclass(frozen=True, slots=True)
-class BankAccount:
-    """The account to pay into."""
+class BankAccount(Struct, frozen=True):
+    """The account to pay into (BG-17)."""
 
     name: str
     iban: str
     bic: str
     reference: str
-    """Payment reference for the transfer."""
+    """Payment reference for the transfer (BT-83)."""
 
 
-@dataclass(frozen=True, slots=True)
-class DocumentLine:
-    """One line item."""
+class _BoundedNumbers(Struct, frozen=True):
+    """Rejects decimals such as 1e999999999, which another node could send to make formatting hang."""
+
+    def __post_init__(self) -> None:
+        for value in astuple(self):
+            if isinstance(value, Decimal) and not (value.is_finite() and abs(value.adjusted()) <= _MAX_EXPONENT):
+                raise ValueError("a number is out of range")
+
+
+class DocumentTax(_BoundedNumbers, frozen=True):
+    """A tax category and its rate."""
+
+    category: TaxCategory
+    percent: Decimal
+
+
+class LineAmounts(_BoundedNumbers, frozen=True, kw_only=True):
+    """The amounts of a line: quantity x net price / base quantity - discount = net amount."""
+
+    tax: DocumentTax
+    net_minor: int
+    """BT-131."""
+    net_price_minor: Decimal
+    """BT-146."""
+    base_quantity: int = 1
+    """BT-149."""
+    discount_minor: int = 0
+    """BT-136."""
+    discount_reason: str = ""
+    tax_included: bool
+    """Whether the quoted amounts, which are the ones that the buyer was shown, include tax."""
+    quoted_minor: int
+    quoted_price_minor: Decimal
+    quoted_list_price_minor: Decimal = Decimal(0)
+
+
+class DocumentLine(_BoundedNumbers, frozen=True, kw_only=True):
+    """One line item (BG-25)."""
 
     number: int
     """1-based line number in the quote, shared by all of the order's documents."""
     sku: str
     title: str
-    quantity: Quantity
+    quantity: Decimal
     """The accepted quantity on a confirmation; the shipped quantity on a packing slip."""
-    ordered: Quantity
+    ordered: Decimal
     """The quantity in the whole order."""
-    outstanding: Quantity = 0
+    outstanding: Decimal = Decimal(0)
     """The quantity still to be shipped. Packing slips only."""
     gtin: str = ""
     unit: str = "C62"
     """Unit of measure (UN/ECE Recommendation 20)."""
-    amounts: PricedLine | None = None
-    """None on a packing slip, which may accompany a gift."""
-    discount_reasons: tuple[str, ...] = ()
+    amounts: LineAmounts | None = None
+    """None on a packing slip, which may accompany a gift, and for a line that was not accepted."""
 
 
-@dataclass(frozen=True, slots=True)
-class OrderDocument:
-    """A document generated from an order, such as a confirmation, packing slip or invoice."""
+class DocumentAdjustment(Struct, frozen=True):
+    """The part of an allowance (BG-20) or shipping charge (BG-21) that falls under one tax rate."""
+
+    reason: str
+    tax: DocumentTax
+    net_minor: int
+    quoted_minor: int
+
+
+class TaxBreakdown(Struct, frozen=True):
+    """The taxable amount and the tax for one category and rate (BG-23)."""
+
+    tax: DocumentTax
+    net_minor: int
+    tax_minor: int
+    exemption_reason: str = ""
+    """The seller's own wording. Categories other than EXEMPT have a standard one."""
+    exemption_code: str = ""
+    """VATEX code."""
+
+
+class DocumentTotals(Struct, frozen=True, kw_only=True):
+    """The totals (BG-22): BT-106 to BT-110 and BT-112 to BT-115, in this order."""
+
+    lines_minor: int = 0
+    allowances_minor: int = 0
+    charges_minor: int = 0
+    net_minor: int = 0
+    tax_minor: int = 0
+    gross_minor: int = 0
+    prepaid_minor: int = 0
+    rounding_minor: int = 0
+    payable_minor: int = 0
+
+    @property
+    def total_minor(self) -> int:
+        """The agreed total."""
+        return self.gross_minor + self.rounding_minor
+
+
+class OrderDocument(Struct, frozen=True, kw_only=True):
+    """An order, order confirmation or packing slip, and what they have in common with an invoice."""
 
     kind: DocumentKind
     number: str
     """The shipment, invoice or credit note number; otherwise the order number."""
-    issued_ms: int
+    issued_ms: int = 0
     order_id: str
     """The order's ID in hex, which is the ID of its message thread."""
     order_number: str
-    """The seller's order number."""
+    """The seller's order number (BT-14)."""
     reference: str
     """The buyer's reference."""
     seller: DocumentParty
     buyer: DocumentParty
+    deliver_to: DocumentParty | None = None
     currency: str
-    lines: tuple[DocumentLine, ...]
-    totals: OrderTotal = field(default_factory=OrderTotal)
-    prepaid_minor: int = 0
-    """Paid before the document was issued."""
+    lines: tuple[DocumentLine, ...] = ()
+    allowances: tuple[DocumentAdjustment, ...] = ()
+    charges: tuple[DocumentAdjustment, ...] = ()
+    taxes: tuple[TaxBreakdown, ...] = ()
+    totals: DocumentTotals = DocumentTotals()
     shipping_method: str = ""
     """Name of the shipping method."""
     text: str = ""
-    exemption_reason: str = ""
-    """The seller's stated reason for charging no tax."""
-    exemption_code: str = ""
-    """The VATEX code for that reason, if the seller gave one."""
-    exemption_category: str = ""
-    """UNCL 5305 category for untaxed amounts; "" for the default."""
     shipped_ms: int = 0
-    """When the goods were shipped; 0 if not yet."""
-    due_ms: int = 0
-    account: BankAccount | None = None
-    is_centrally_billed: bool = False
-    """Whether it is settled through the co-op's monthly statement."""
-    credited_invoice: str = ""
-    """Number of the invoice that a credit note corrects."""
-    credited_invoice_ms: int = 0
-    """Issue time of that invoice."""
+    """When the goods were shipped (BT-72); 0 if not yet."""
     carrier: str = ""
     tracking_number: str = ""
     is_rejected: bool = False
     """Whether a confirmation rejects the order."""
 
     @property
-    def payable_minor(self) -> int:
-        """The amount due."""
-        return self.totals.total_minor - self.prepaid_minor
+    def buyer_reference(self) -> str:
+        """BT-10: the buyer's reference, or the order ID if there is none."""
+        return self.reference or self.order_id
+
+
+class Invoice(OrderDocument, frozen=True, kw_only=True):
+    """An invoice or a credit note."""
+
+    payment_means: PaymentMeans = PaymentMeans.UNDEFINED
+    payment_terms: str = ""
+    """BT-20, in the language in which the invoice was issued."""
+    due_ms: int = 0
+    account: BankAccount | None = None
+    credited_invoice: str = ""
+    """Number of the invoice that a credit note corrects (BT-25)."""
+    credited_invoice_ms: int = 0
 
     @property
-    def buyer_reference(self) -> str:
-        """The buyer's reference, or the order ID if there is none."""
-        return self.reference or self.order_id
+    def type_code(self) -> str:
+        """BT-3 (UNCL 1001)."""
+        return "381" if self.kind is DocumentKind.CREDIT_NOTE else "380"

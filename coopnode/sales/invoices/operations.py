@@ -1,55 +1,48 @@
-"""RPC operations for invoice settings and order documents.
+"""RPC operations for invoice settings, invoices and the other order documents.
 
-Documents are visible only to an order's two parties, who each build them from their own copy of the messages. Member
-profiles fill in missing party details.
+Documents are visible only to an order's two parties.
 """
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 from msgspec.structs import asdict
 
-from coopnode.catalog.queries import CatalogReader
-from coopnode.common.errors import InvalidInputError
+from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
+from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.protocol.messaging.messages import PARTY_ID_BYTES, get_party_member_id
+from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.orders.events import OrderEventKind
-from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.models import OrderInvoice, OrderState
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.sales.cart.pricing_inputs import SellerTerms
-from coopnode.sales.invoices import builder, service, xml_export
-from coopnode.sales.invoices.models import DocumentKind, DocumentParty, OrderDocument
+from coopnode.sales.invoices import archive, builder, files, issuing, parties, requirements
+from coopnode.sales.invoices.models import DocumentFormat, DocumentKind, OrderDocument
 from coopnode.sales.invoices.rpc_schemas import (
+    BillingDetails,
+    CheckInvoice,
     ExportOrderDocument,
     GetInvoiceSettings,
-    InvoiceIssuer,
+    InvoiceCheck,
     InvoiceSettingsView,
+    IssueInvoice,
     OrderDocumentFile,
     SetInvoiceSettings,
     VoidInvoice,
 )
-from coopnode.sales.invoices.settings import load_invoice_settings, save_invoice_settings
-from coopnode.sales.orders import handlers as order_handlers
+from coopnode.sales.invoices.settings import get_issuer, load_invoice_settings, save_invoice_settings
 from coopnode.sales.orders import operations as order_operations
-from coopnode.sales.orders.rpc_schemas import (
-    OrderView,
-)
+from coopnode.sales.orders.rpc_schemas import OrderView
 from coopnode.storage import Transaction
-
-GUEST_NAME = "Guest"
-"""Shown if the buyer's name is missing or was erased."""
 
 
 def get_invoice_settings(tx: Transaction, context: NodeContext, _: GetInvoiceSettings) -> InvoiceSettingsView:
     """Return the invoice settings and the required fields that are missing."""
     settings = load_invoice_settings(tx)
-    issuer = service.get_issuer_details(tx, context, settings)
+    issuer = get_issuer(tx, context, settings)
     return InvoiceSettingsView(
-        **asdict(settings), issuer=InvoiceIssuer(**issuer), missing_fields=service.list_missing_fields(issuer)
+        **asdict(settings), issuer=issuer, missing_fields=requirements.list_missing_settings(issuer)
     )
 
 
@@ -61,26 +54,117 @@ def set_invoice_settings(
     return get_invoice_settings(tx, context, GetInvoiceSettings()), PostCommit()
 
 
-def export_document(tx: Transaction, context: NodeContext, request: ExportOrderDocument) -> OrderDocumentFile:
-    """Return an invoice or other order document as UBL XML."""
-    row = order_operations.find_order(tx, request.order, request.side)
-    document = load_document(MessageBox(tx, context), row.thread_id, request.kind, request.number)
-    return OrderDocumentFile(xml_export.get_ubl_filename(document), document.number, xml_export.render_ubl(document))
+def check_invoice(tx: Transaction, context: NodeContext, request: CheckInvoice) -> InvoiceCheck:
+    """Return what an order's next invoice still needs. Raises InvalidInputError if there is nothing to invoice."""
+    thread_id, mailbox = (
+        order_operations.find_order(tx, request.order, OrderSide.SELLER).thread_id,
+        MessageBox(tx, context),
+    )
+    order = order_operations.load_order(mailbox, thread_id)
+    try:
+        draft = issuing.draft_invoice(mailbox, thread_id, order, OrderEventKind.INVOICE, {})
+    except ProtocolError as error:
+        raise InvalidInputError(
+            "This action is not possible now: {detail}.", detail=error.detail, code=error.reason.value
+        ) from error
+    buyer = draft.invoice.buyer
+    billing = BillingDetails(parties.to_postal_address(buyer), buyer.vat_id)
+    return InvoiceCheck(draft.gaps, requirements.describe_gaps(draft.gaps), billing)
+
+
+def issue_invoice(tx: Transaction, context: NodeContext, request: IssueInvoice) -> tuple[OrderView, PostCommit]:
+    """Issue an invoice with details that the order lacks."""
+    thread_id, mailbox = (
+        order_operations.find_order(tx, request.order, OrderSide.SELLER).thread_id,
+        MessageBox(tx, context),
+    )
+    fields = dict(request.data)
+    if request.taxes:
+        fields["taxes"] = _resolve_taxes(order_operations.load_order(mailbox, thread_id), request)
+    order_operations.send_order_event(
+        mailbox, thread_id, OrderSide.SELLER, OrderEventKind.INVOICE, fields, billing=request.billing
+    )
+    return order_operations.load_order_view(mailbox, thread_id, OrderSide.SELLER), mailbox.post_commit
+
+
+def _resolve_taxes(order: OrderState, request: IssueInvoice) -> list[Json]:
+    """Return the `taxes` field of an invoice event. A product's deposit gets the product's tax."""
+    untaxed, taxes = issuing.list_untaxed_lines(order), []
+    for stated in request.taxes:
+        numbers = [number for number in untaxed if order.lines[number].quoted["sku"] == stated.sku]
+        if not numbers:
+            raise InvalidInputError(
+                "'{sku}' is not in this order, or already has a tax rate.", sku=truncate_input(stated.sku)
+            )
+        if (stated.tax_bp is None) == (not stated.exemption_reason):
+            raise InvalidInputError(
+                "Enter either a tax rate or an exemption reason for '{sku}'.", sku=truncate_input(stated.sku)
+            )
+        tax: Json = (
+            {"tax_category": "E", "exemption_reason": stated.exemption_reason}
+            if stated.tax_bp is None
+            else {"tax_bp": stated.tax_bp}
+        )
+        taxes += [{"line": number, **tax} for number in numbers]
+    return taxes
 
 
 def void_invoice(tx: Transaction, context: NodeContext, request: VoidInvoice) -> tuple[OrderView, PostCommit]:
     """Issue a credit note for everything that remains on an invoice."""
     thread_id = order_operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
     mailbox = MessageBox(tx, context)
-    fields = service.build_full_credit_note(order_operations.load_order(mailbox, thread_id), request.invoice)
+    fields = issuing.build_full_credit_note(order_operations.load_order(mailbox, thread_id), request.invoice)
     if request.text:
         fields["text"] = request.text
     order_operations.send_order_event(mailbox, thread_id, OrderSide.SELLER, OrderEventKind.CREDIT_NOTE, fields)
     return order_operations.load_order_view(mailbox, thread_id, OrderSide.SELLER), mailbox.post_commit
 
 
+def export_document(tx: Transaction, context: NodeContext, request: ExportOrderDocument) -> OrderDocumentFile:
+    """Return an invoice or other order document as a file."""
+    row = order_operations.find_order(tx, request.order, request.side)
+    return load_document_file(MessageBox(tx, context), row.thread_id, request.kind, request.number, request.format)
+
+
 def load_document(mailbox: MessageBox, thread_id: bytes, kind_name: str, number: str = "") -> OrderDocument:
-    """Build an order's document. Raises NotFoundError, or InvalidInputError for an unknown kind."""
+    """Return an order's document; without *number*, the latest of its kind.
+
+    Raises NotFoundError, or InvalidInputError for an unknown kind.
+    """
+    order, kind, number, issued = _find_document(mailbox, thread_id, kind_name, number)
+    if issued is not None:
+        return archive.load_invoice(mailbox, issued)
+    document_parties = parties.name_anonymous_buyer(parties.load_parties(mailbox, order))
+    return builder.build_document(order, thread_id, kind, number, document_parties)
+
+
+def load_document_file(
+    mailbox: MessageBox, thread_id: bytes, kind_name: str, number: str, format_name: str
+) -> OrderDocumentFile:
+    """Like `load_document`, but return a file. That of an invoice or credit note has the bytes that were issued."""
+    if format_name not in set(DocumentFormat):
+        raise InvalidInputError(
+            "Unknown file format '{name}'. Choose one of: {choices}.",
+            name=truncate_input(format_name),
+            choices=", ".join(DocumentFormat),
+        )
+    file_format = DocumentFormat(format_name)
+    order, kind, number, issued = _find_document(mailbox, thread_id, kind_name, number)
+    if issued is None:
+        content = files.render_file(load_document(mailbox, thread_id, kind, number), file_format)
+    else:
+        content = archive.load_file(mailbox, issued, file_format)
+    order_number = order.number or thread_id.hex()[:8]
+    media_type = "application/pdf" if file_format is DocumentFormat.PDF else "application/xml"
+    return OrderDocumentFile(
+        files.get_filename(kind, order_number, number, file_format), number or order_number, media_type, content
+    )
+
+
+def _find_document(
+    mailbox: MessageBox, thread_id: bytes, kind_name: str, number: str
+) -> tuple[OrderState, DocumentKind, str, OrderInvoice | None]:
+    """Return the order, the document's kind and number, and the issued invoice or credit note if it is one."""
     if kind_name not in set(DocumentKind):
         raise InvalidInputError(
             "Unknown document type '{kind}'. Choose one of: {choices}.",
@@ -88,56 +172,23 @@ def load_document(mailbox: MessageBox, thread_id: bytes, kind_name: str, number:
             choices=", ".join(DocumentKind),
         )
     order, kind = order_operations.load_order(mailbox, thread_id), DocumentKind(kind_name)
-    if not number:
-        number = next(
-            (
-                document_number
-                for document_kind, document_number in reversed(builder.list_documents(order))
-                if document_kind is kind
-            ),
-            "",
-        )
-    return builder.build_document(
-        order, thread_id, kind, number, _get_seller_party(mailbox, order), _get_buyer_party(mailbox, order)
-    )
-
-
-def _get_seller_party(mailbox: MessageBox, order: OrderState) -> DocumentParty:
-    member_id = get_party_member_id(order.seller)
-    return _with_default_name(
-        builder.parse_party(SellerTerms(mailbox.tx, mailbox.context, member_id).get_profile(), member=member_id.hex()),
-        mailbox,
-        member_id,
-    )
-
-
-def _get_buyer_party(mailbox: MessageBox, order: OrderState) -> DocumentParty:
-    """Return the customer named in the order, or else the buying member."""
-    member_id, is_guest = get_party_member_id(order.buyer), order.buyer[PARTY_ID_BYTES - 1] != 0
-    destination = {name: value for name in ("country", "postcode") if (value := (order.request or {}).get(name))}
-    customer = order_handlers.load_customer(mailbox, order)
-    address = customer.get("billing_address") or customer.get("shipping_address") or {}
-    customer |= address | ({"address": address["street"]} if "street" in address else {})
-    if is_guest:
-        party = builder.parse_party(destination | customer)
-        return party if party.name else replace(party, name=GUEST_NAME)
-    profile = {} if customer.get("name") else SellerTerms(mailbox.tx, mailbox.context, member_id).get_profile()
-    return _with_default_name(
-        builder.parse_party(destination | profile | customer, member=member_id.hex()), mailbox, member_id
-    )
-
-
-def _with_default_name(party: DocumentParty, mailbox: MessageBox, member_id: bytes) -> DocumentParty:
-    return (
-        party
-        if party.name
-        else replace(party, name=CatalogReader(mailbox.tx, mailbox.context).get_member_name(member_id))
-    )
+    numbers = [
+        listed
+        for listed_kind, listed in builder.list_documents(order)
+        if listed_kind is kind and number in ("", listed)
+    ]
+    if not numbers:
+        label = f"{kind} {truncate_input(number)}".rstrip()
+        raise NotFoundError("This order has no document '{name}'.", name=label)
+    invoices = {DocumentKind.INVOICE: order.invoices, DocumentKind.CREDIT_NOTE: order.credit_notes}.get(kind, ())
+    return order, kind, numbers[-1], next((issued for issued in invoices if issued.number == numbers[-1]), None)
 
 
 OPERATIONS = (
     query(GetInvoiceSettings, get_invoice_settings),
     mutation(SetInvoiceSettings, set_invoice_settings),
-    query(ExportOrderDocument, export_document),
+    query(CheckInvoice, check_invoice),
+    mutation(IssueInvoice, issue_invoice),
     mutation(VoidInvoice, void_invoice),
+    query(ExportOrderDocument, export_document),
 )

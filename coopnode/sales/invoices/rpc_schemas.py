@@ -2,10 +2,17 @@
 
 from __future__ import annotations
 
-from msgspec import Struct
+from typing import Any
 
+from msgspec import Struct, field
+
+from coopnode.common.i18n import Message
 from coopnode.common.rpc import RpcRequest
 from coopnode.sales.orders.rpc_schemas import OrderView
+from coopnode.sales.schemas import PostalAddress
+
+INCOMPLETE_INVOICE = "incomplete_invoice"
+"""The code of the error that names what an invoice lacks."""
 
 
 class InvoiceIssuer(Struct, frozen=True):
@@ -32,7 +39,7 @@ class InvoiceIssuer(Struct, frozen=True):
 
 
 class InvoiceSettings(InvoiceIssuer, frozen=True):
-    """A seller's invoice settings. The name, address, country, email and phone default to the profile's."""
+    """A seller's invoice settings. The address, country, email and phone default to the profile's."""
 
     tax_free_eu_sales: str = ""
     """What is sold tax-free to businesses in other EU countries: "goods", "services" or ""."""
@@ -52,6 +59,8 @@ class InvoiceSettings(InvoiceIssuer, frozen=True):
     """Invoice number prefix, to avoid clashes with other software."""
     automatic: bool = False
     """Issue an invoice on shipment and a credit note on return."""
+    retention_years: int = 10
+    """Full calendar years for which issued and received invoices survive the erasure of customer data."""
 
 
 class InvoiceSettingsView(InvoiceSettings, frozen=True, kw_only=True):
@@ -60,7 +69,7 @@ class InvoiceSettingsView(InvoiceSettings, frozen=True, kw_only=True):
     issuer: InvoiceIssuer
     """The settings, completed from the profile."""
     missing_fields: list[str]
-    """Fields of `issuer` that are empty but that most countries require."""
+    """Fields of `issuer` that are empty but that every invoice needs."""
 
 
 class GetInvoiceSettings(RpcRequest[InvoiceSettingsView], tag="invoice.settings.show"):
@@ -93,14 +102,69 @@ class SetInvoiceSettings(RpcRequest[InvoiceSettingsView], tag="invoice.settings.
     note: str | None = None
     prefix: str | None = None
     automatic: bool | None = None
+    retention_years: int | None = None
+
+
+class InvoiceGaps(Struct):
+    """What keeps an invoice or credit note from being issued."""
+
+    settings: list[str]
+    """Names of missing invoice settings."""
+    buyer: list[str]
+    """Names of missing fields of the billing address, and `vat_id`."""
+    untaxed_skus: list[str]
+    """Items with neither a tax rate nor a reason for having none."""
+    errors: list[Message]
+
+
+class BillingDetails(Struct):
+    """Who an invoice is made out to. Empty fields keep the value from the order."""
+
+    address: PostalAddress = PostalAddress()
+    vat_id: str = ""
+
+
+class StatedTax(Struct):
+    """The tax of an item that was sold without any: a rate, which its price is taken to include, or a reason."""
+
+    sku: str
+    tax_bp: int | str | None = None
+    """In basis points; a fraction as text, such as "887.5"."""
+    exemption_reason: str = ""
+
+
+class InvoiceCheck(Struct):
+    """What an order's next invoice still needs, and who it would be made out to."""
+
+    gaps: InvoiceGaps
+    messages: list[Message]
+    """The gaps in words; empty if the invoice can be issued."""
+    billing: BillingDetails
+
+
+class CheckInvoice(RpcRequest[InvoiceCheck], tag="invoice.check"):
+    """Check whether an order can be invoiced, without drawing a number."""
+
+    order: str
+
+
+class IssueInvoice(RpcRequest[OrderView], tag="invoice.issue"):
+    """Issue an invoice, supplying details that the order lacks. Later invoices and credit notes reuse them."""
+
+    order: str
+    data: dict[str, Any] = field(default_factory=dict)
+    """Fields of the `invoice` event, such as `lines`; see protocol/spec/orders.md."""
+    billing: BillingDetails | None = None
+    taxes: list[StatedTax] = field(default_factory=list)
 
 
 class OrderDocumentFile(Struct):
-    """An order document as UBL 2.1 XML."""
+    """An order document as a file."""
 
     filename: str
     number: str
-    ubl: str
+    media_type: str
+    content: bytes
 
 
 class ExportOrderDocument(RpcRequest[OrderDocumentFile], tag="order.document"):
@@ -110,6 +174,8 @@ class ExportOrderDocument(RpcRequest[OrderDocumentFile], tag="order.document"):
     kind: str
     number: str = ""
     side: str = ""
+    format: str = "ubl"
+    """One of ubl, pdf and cii."""
 
 
 class VoidInvoice(RpcRequest[OrderView], tag="invoice.void"):

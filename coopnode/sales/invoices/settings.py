@@ -20,6 +20,7 @@ from coopnode.sales.invoices.rpc_schemas import InvoiceIssuer, InvoiceSettings, 
 from coopnode.storage import Transaction
 
 MAX_PAYMENT_DAYS = 365
+MAX_RETENTION_YEARS = 30
 _SETTINGS_KEY = "invoice_settings"
 _ISSUER_FIELDS = InvoiceIssuer.__struct_fields__
 _PREFIX_PATTERN = re.compile(r"[A-Za-z0-9-]{0,12}")
@@ -67,6 +68,9 @@ def _validate_settings(settings: InvoiceSettings) -> InvoiceSettings:
         bic=bank_details.parse_bic(settings.bic) if settings.bic else "",
     )
     addresses.check_country_and_postcode(settings.country, settings.postcode)
+    tax_ids.check_tax_number(settings.tax_number, settings.country)
+    if not 1 <= settings.retention_years <= MAX_RETENTION_YEARS:
+        raise InvalidInputError("The retention period must be between 1 and {limit} years.", limit=MAX_RETENTION_YEARS)
     if settings.tax_free_eu_sales not in ("", "goods", "services"):
         raise InvalidInputError("Tax-free sales to EU businesses must be 'goods', 'services' or empty.")
     if (settings.tax_free_eu_sales or settings.reverse_charge_tag or settings.tax_free_exports) and (

@@ -1,6 +1,6 @@
-"""VAT IDs, Peppol IDs and the tax categories of EN 16931 (UNCL 5305, VATEX).
+"""VAT IDs, tax numbers, Peppol IDs and the exemption codes of EN 16931 (VATEX).
 
-IDs are checked for format only, not against a registry.
+IDs are checked for format and check digits by python-stdnum, not against a registry.
 """
 
 from __future__ import annotations
@@ -8,9 +8,14 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
+from stdnum import ean, vatin
+from stdnum.eu import vat as eu_vat
+from stdnum.exceptions import InvalidChecksum, ValidationError
+from stdnum.util import get_cc_module
+
 from coopnode.common.errors import InvalidInputError, truncate_input
-from coopnode.protocol.fields import is_valid_gtin
-from coopnode.protocol.orders.models import EXPORT as EXPORT
+from coopnode.protocol.orders.totals import TaxCategory
+from coopnode.sales import addresses
 
 
 @dataclass(frozen=True, slots=True)
@@ -21,50 +26,19 @@ class ExemptionReason:
     text: str
 
 
-STANDARD, EXEMPT, ZERO_RATED, OUT_OF_SCOPE, REVERSE_CHARGE, INTRA_COMMUNITY = "S", "E", "Z", "O", "AE", "K"
-"""UNCL 5305 tax categories. `EXPORT` covers goods that leave the EU."""
 EXEMPTION_REASONS = {
-    OUT_OF_SCOPE: ExemptionReason("VATEX-EU-O", "Not subject to VAT"),
-    REVERSE_CHARGE: ExemptionReason("VATEX-EU-AE", "Reverse charge"),
-    INTRA_COMMUNITY: ExemptionReason("VATEX-EU-IC", "Intra-Community supply"),
-    EXPORT: ExemptionReason("VATEX-EU-G", "Export outside the EU"),
+    TaxCategory.OUT_OF_SCOPE: ExemptionReason("VATEX-EU-O", "Not subject to VAT"),
+    TaxCategory.REVERSE_CHARGE: ExemptionReason("VATEX-EU-AE", "Reverse charge"),
+    TaxCategory.INTRA_COMMUNITY: ExemptionReason("VATEX-EU-IC", "Intra-Community supply"),
+    TaxCategory.EXPORT: ExemptionReason("VATEX-EU-G", "Export outside the EU"),
 }
-
-# Format after the two-letter prefix, by EU country (from VIES).
-_VAT_ID_FORMATS = {
-    "AT": r"U\d{8}",
-    "BE": r"[01]\d{9}",
-    "BG": r"\d{9,10}",
-    "CY": r"\d{8}[A-Z]",
-    "CZ": r"\d{8,10}",
-    "DE": r"\d{9}",
-    "DK": r"\d{8}",
-    "EE": r"\d{9}",
-    "EL": r"\d{9}",
-    "ES": r"[A-Z0-9]\d{7}[A-Z0-9]",
-    "FI": r"\d{8}",
-    "FR": r"[A-Z0-9]{2}\d{9}",
-    "HR": r"\d{11}",
-    "HU": r"\d{8}",
-    "IE": r"\d[A-Z0-9+*]\d{5}[A-Z]{1,2}",
-    "IT": r"\d{11}",
-    "LT": r"\d{9}|\d{12}",
-    "LU": r"\d{8}",
-    "LV": r"\d{11}",
-    "MT": r"\d{8}",
-    "NL": r"[A-Z0-9+*]{12}",
-    "PL": r"\d{10}",
-    "PT": r"\d{9}",
-    "RO": r"\d{2,10}",
-    "SE": r"\d{12}",
-    "SI": r"\d{8}",
-    "SK": r"\d{10}",
-}
-_VAT_PREFIX_COUNTRIES = {"EL": "GR"}
-"""Greek VAT IDs do not start with the ISO country code."""
-EU_COUNTRIES = frozenset(_VAT_PREFIX_COUNTRIES.get(prefix, prefix) for prefix in _VAT_ID_FORMATS)
+EU_COUNTRIES = frozenset(code.upper() for code in eu_vat.MEMBER_STATES) - {"XI"}
 """ISO codes of the EU member states."""
-_ANY_VAT_ID = re.compile(r"[A-Z]{2}[A-Z0-9+*]{2,18}")
+_PREFIX_COUNTRIES = {"EL": "GR", "XI": "GB"}
+"""VAT IDs of Greece and Northern Ireland do not start with the ISO country code."""
+_ANY_VAT_ID = re.compile(r"[A-Z]{2}[A-Z0-9+*&]{2,18}")
+_TAX_NUMBER_FORMATS = {"AT": "tin", "AU": "abn", "DE": "stnr", "IT": "codicefiscale", "US": "tin"}
+"""The python-stdnum module for countries where "tax number" has only one meaning."""
 # Electronic address schemes (EAS) that identify a business. The alphabetic ones, for email and the like, are omitted.
 _EAS_CODES = (
     "0002 0007 0009 0037 0060 0088 0096 0097 0106 0130 0135 0142 0147 0151 0154 0158 0170 0177 0183 0184 0188 0190"
@@ -74,33 +48,73 @@ _EAS_CODES = (
     " 9945 9946 9947 9948 9949 9950 9951 9952 9953 9957 9959"
 )
 _PEPPOL_SCHEMES = frozenset(_EAS_CODES.split())
+_VAT_SCHEME_LIST = (
+    "AT9914 BE9925 BG9926 CH9927 CY9928 CZ9929 DE9930 EE9931 ES9920 FR9957 GB9932 EL9933 HR9934 HU9910 IE9935 IT0211"
+    " LT9937 LU9938 LV9939 MT9943 NL9944 PL9945 PT9946 RO9947 SI9949 SK9950"
+)
+_VAT_SCHEMES = {entry[:2]: entry[2:] for entry in _VAT_SCHEME_LIST.split()}
+"""The electronic address scheme for each country's VAT IDs."""
+_REGISTER_SCHEMES = {
+    "0007": ("se", "orgnr"),
+    "0151": ("au", "abn"),
+    "0184": ("dk", "cvr"),
+    "0192": ("no", "orgnr"),
+    "0208": ("be", "vat"),
+}
 _GLN, _GLN_DIGITS = "0088", 13
 _PEPPOL = re.compile(r"(?:iso6523-actorid-upis::)?([0-9]{4}):([A-Za-z0-9][A-Za-z0-9.:_~-]{0,49})")
-# Exemptions that can cover all of a seller's sales, as opposed to single transactions.
-_EXEMPTION_CODE = re.compile(r"VATEX-(?:EU-(?:132|135|143|148|151|309)(?:-[0-9A-Z]+)?|(?!EU)[A-Z]{2}-[0-9A-Z/-]{2,20})")
+# The VATEX codes that can cover all of a seller's sales, as opposed to single transactions.
+_EXEMPTION_CODE = re.compile(
+    r"VATEX-(?:EU-(?:132(?:-1[A-Q])?|143(?:-1(?:[A-L]|FA))?|148(?:-[A-G])?|151(?:-1(?:[A-E]|AA))?|309)|FR-FRANCHISE)"
+)
 
 
 def parse_vat_id(text: str) -> str:
-    """Normalize and validate a VAT ID. Raises InvalidInputError."""
-    vat_id = re.sub(r"[\s.-]", "", text).upper()
-    if not _ANY_VAT_ID.fullmatch(vat_id):
+    """Normalize and validate a VAT ID, including its check digits. Raises InvalidInputError."""
+    vat_id, text = re.sub(r"^GR", "EL", re.sub(r"[\s.-]", "", text).upper()), truncate_input(text)
+    country = _PREFIX_COUNTRIES.get(vat_id[:2], vat_id[:2])
+    if not _ANY_VAT_ID.fullmatch(vat_id) or country not in addresses.list_country_codes():
         raise InvalidInputError(
-            "'{text}' is not a valid VAT ID: it must start with a two-letter country code.", text=truncate_input(text)
+            "'{text}' is not a valid VAT ID: it must start with a two-letter country code.", text=text
         )
-    pattern = _VAT_ID_FORMATS.get(vat_id[:2])
-    if pattern is not None and not re.fullmatch(pattern, vat_id[2:], re.ASCII):
+    if get_cc_module(country, "vat") is None:
+        return vat_id
+    try:
+        # The Swiss number is often written without its suffix.
+        vatin.validate(vat_id + ("MWST" if country == "CH" and vat_id[-1].isdigit() else ""))
+    except InvalidChecksum:
+        raise InvalidInputError(
+            "'{text}' is not a valid VAT ID: wrong check digit. Check for typos.", text=text
+        ) from None
+    except ValidationError:
         raise InvalidInputError(
             "'{text}' is not a valid VAT ID for {vat_id}: check for missing or extra characters.",
-            text=truncate_input(text),
+            text=text,
             vat_id=vat_id[:2],
-        )
+        ) from None
     return vat_id
+
+
+def check_tax_number(text: str, country: str) -> None:
+    """Raise InvalidInputError if *text* cannot be a tax number of *country*. Only some countries are checked."""
+    if text and country in _TAX_NUMBER_FORMATS and not _is_valid(country, _TAX_NUMBER_FORMATS[country], text):
+        raise InvalidInputError(
+            "'{text}' is not a valid tax number for {country}. Check for typos.",
+            text=truncate_input(text),
+            country=country,
+        )
 
 
 def get_vat_country(vat_id: str) -> str:
     """Return the EU country of a VAT ID, or ""."""
-    prefix = vat_id[:2]
-    return _VAT_PREFIX_COUNTRIES.get(prefix, prefix) if prefix in _VAT_ID_FORMATS else ""
+    country = _PREFIX_COUNTRIES.get(vat_id[:2], vat_id[:2])
+    return country if country in EU_COUNTRIES else ""
+
+
+def derive_peppol_id(vat_id: str) -> str:
+    """Return a VAT ID as an electronic address, or "" if its country has no scheme for that."""
+    peppol_id = f"{_VAT_SCHEMES.get(vat_id[:2])}:{vat_id}"
+    return peppol_id if _PEPPOL.fullmatch(peppol_id) else ""
 
 
 def parse_peppol_id(text: str) -> str:
@@ -111,11 +125,21 @@ def parse_peppol_id(text: str) -> str:
             "'{text}' is not a valid Peppol ID: expected a four-digit scheme, a colon and an ID, such as 9930:DE1….",
             text=text,
         )
-    if match[1] == _GLN and not (len(match[2]) == _GLN_DIGITS and is_valid_gtin(match[2])):
+    scheme, identifier = match.groups()
+    if scheme == _GLN and not (len(identifier) == _GLN_DIGITS and ean.is_valid(identifier)):
         raise InvalidInputError(
             "'{text}' is not a valid Peppol ID: scheme {gln} requires a valid 13-digit GLN.", text=text, gln=_GLN
         )
-    return f"{match[1]}:{match[2]}"
+    if scheme in _REGISTER_SCHEMES and not _is_valid(*_REGISTER_SCHEMES[scheme], identifier):
+        raise InvalidInputError("'{text}' is not a valid Peppol ID: wrong check digit. Check for typos.", text=text)
+    if _VAT_SCHEMES.get(identifier[:2].upper()) == scheme:
+        parse_vat_id(identifier)
+    return f"{scheme}:{identifier}"
+
+
+def get_exemption_text(category: TaxCategory, own_wording: str) -> str:
+    """Return why no tax is charged (BT-120): the seller's wording, or the category's standard one, or ""."""
+    return own_wording or (EXEMPTION_REASONS[category].text if category in EXEMPTION_REASONS else "")
 
 
 def parse_exemption_code(text: str) -> str:
@@ -127,3 +151,8 @@ def parse_exemption_code(text: str) -> str:
             text=truncate_input(text),
         )
     return code
+
+
+def _is_valid(country: str, module_name: str, number: str) -> bool:
+    module = get_cc_module(country, module_name)
+    return module is not None and bool(module.is_valid(number))

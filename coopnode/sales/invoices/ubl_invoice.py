@@ -1,155 +1,133 @@
-"""Render invoices and credit notes as UBL 2.1 (Peppol BIS Billing 3, EN 16931).
+"""Render invoices and credit notes as UBL 2.1 (EN 16931, Peppol BIS Billing 3).
 
-The two formats differ only in the names and positions of a few elements.
+The two document types differ only in the names and positions of a few elements.
 """
 
 from __future__ import annotations
 
 from coopnode.common.ubl import aggregate_element, amount_element, basic_element, close_document, open_document
-from coopnode.sales.invoices import bank_details, tax_ids, ubl_parts
-from coopnode.sales.invoices.models import DocumentKind, DocumentLine, OrderDocument
+from coopnode.sales.invoices import tax_ids, ubl_parts
+from coopnode.sales.invoices.models import DocumentKind, DocumentLine, Invoice, PaymentMeans, TaxBreakdown
 
-CUSTOMIZATION = "urn:cen.eu:en16931:2017#compliant#urn:fdc:peppol.eu:2017:poacc:billing:3.0"
-PROFILE = "urn:fdc:peppol.eu:2017:poacc:billing:01:1.0"
-INVOICE_CODE, CREDIT_NOTE_CODE = "380", "381"
-"""UNCL 1001 document type codes."""
-SEPA_TRANSFER, TRANSFER = "58", "30"
-"""UNCL 4461 payment means codes."""
-DUE_ON_RECEIPT_NOTE = "Payable on receipt."
-CENTRAL_BILLING_NOTE = "Settled through the co-op's monthly statement. Do not pay separately."
-CREDIT_TERMS_NOTE = "Refunded to the buyer or offset against the balance due."
+EN16931 = "urn:cen.eu:en16931:2017"
+PEPPOL = f"{EN16931}#compliant#urn:fdc:peppol.eu:2017:poacc:billing:3.0"
+PEPPOL_PROCESS = "urn:fdc:peppol.eu:2017:poacc:billing:01:1.0"
+_UNSUPPORTED_PEPPOL_COUNTRIES = ("DK", "GR", "IS")
+"""Peppol's national rules for sellers in these countries need data that the settings do not have."""
+_TRANSFERS = (PaymentMeans.TRANSFER, PaymentMeans.SEPA_TRANSFER)
 
 
-def render_invoice(document: OrderDocument) -> str:
+def render_invoice(invoice: Invoice) -> str:
     """Render an invoice or credit note as XML."""
-    is_credit = document.kind is DocumentKind.CREDIT_NOTE
+    is_credit = invoice.kind is DocumentKind.CREDIT_NOTE
     name = "CreditNote" if is_credit else "Invoice"
-    vat = () if document.exemption_category == tax_ids.OUT_OF_SCOPE else ("vat",)  # BR-O-02
     return (
         open_document(name)
-        + _render_header(document, is_credit)
+        + _render_header(invoice, name)
         + aggregate_element(
             "AccountingSupplierParty",
-            ubl_parts.render_party(document.seller, "name", "address", "vat", "fiscal", "contact"),
+            ubl_parts.render_party(invoice.seller, "name", "address", "vat", "fiscal", "contact"),
         )
         + aggregate_element(
-            "AccountingCustomerParty", ubl_parts.render_party(document.buyer, "name", "address", *vat, "contact")
+            "AccountingCustomerParty", ubl_parts.render_party(invoice.buyer, "name", "address", "vat", "contact")
         )
-        + aggregate_element("Delivery", _render_delivery(document))
-        + _render_payment(document, is_credit)
-        + ubl_parts.render_shipping_charges(document)
-        + _render_tax_total(document)
-        + ubl_parts.render_totals("LegalMonetaryTotal", document)
-        + "".join("\n" + _render_line(line, document, is_credit) for line in document.lines)
+        + ubl_parts.render_delivery(invoice.deliver_to, invoice.shipped_ms)
+        + _render_payment_means(invoice)
+        + aggregate_element("PaymentTerms", basic_element("Note", invoice.payment_terms))
+        + ubl_parts.render_adjustments(invoice)
+        + aggregate_element(
+            "TaxTotal",
+            amount_element("TaxAmount", invoice.totals.tax_minor, invoice.currency)
+            + "".join(_render_tax_breakdown(breakdown, invoice.currency) for breakdown in invoice.taxes),
+        )
+        + ubl_parts.render_totals("LegalMonetaryTotal", invoice)
+        + "".join("\n" + _render_line(line, invoice.currency, is_credit) for line in invoice.lines)
         + "\n"
         + close_document(name)
     )
 
 
-def _render_header(document: OrderDocument, is_credit: bool) -> str:
-    if is_credit:
-        kind = basic_element("CreditNoteTypeCode", CREDIT_NOTE_CODE)
-    else:
-        kind = ubl_parts.render_date("DueDate", document.due_ms) + basic_element("InvoiceTypeCode", INVOICE_CODE)
+def is_peppol_invoice(invoice: Invoice) -> bool:
+    """Return whether an invoice meets Peppol BIS Billing 3. If not, it claims only EN 16931.
+
+    Peppol needs a participant ID of both parties, which consumers do not have, and adds rules for some countries.
+    """
+    seller, buyer = invoice.seller, invoice.buyer
+    if not (seller.peppol and buyer.peppol) or seller.country in _UNSUPPORTED_PEPPOL_COUNTRIES:
+        return False
+    if seller.country == buyer.country == "DE":  # DE-R-002, DE-R-006, DE-R-007, DE-R-011
+        return bool(seller.email and seller.phone) and (invoice.deliver_to is None or bool(invoice.deliver_to.postcode))
+    if seller.country == "NL" and invoice.kind is DocumentKind.INVOICE:  # NL-R-007, NL-R-008
+        return invoice.payment_means in _TRANSFERS or invoice.totals.payable_minor <= 0
+    return seller.country != "SE" or not seller.tax_number  # SE-R-005
+
+
+def _render_header(invoice: Invoice, name: str) -> str:
+    is_peppol = is_peppol_invoice(invoice)
     return (
-        basic_element("CustomizationID", CUSTOMIZATION)
-        + basic_element("ProfileID", PROFILE)
-        + basic_element("ID", document.number)
-        + ubl_parts.render_date("IssueDate", document.issued_ms)
-        + kind
-        + basic_element("Note", document.text)
-        + basic_element("DocumentCurrencyCode", document.currency)
-        + basic_element("BuyerReference", document.buyer_reference)
+        basic_element("CustomizationID", PEPPOL if is_peppol else EN16931)
+        + basic_element("ProfileID", PEPPOL_PROCESS)
+        + basic_element("ID", invoice.number)
+        + ubl_parts.render_date("IssueDate", invoice.issued_ms)
+        + ubl_parts.render_date("DueDate", invoice.due_ms)
+        + basic_element(f"{name}TypeCode", invoice.type_code)
+        + basic_element("Note", invoice.text.strip())
+        + basic_element("DocumentCurrencyCode", invoice.currency)
+        + basic_element("BuyerReference", invoice.buyer_reference)
         + aggregate_element(
             "OrderReference",
-            basic_element("ID", document.buyer_reference) + basic_element("SalesOrderID", document.order_number),
+            basic_element("ID", invoice.buyer_reference) + basic_element("SalesOrderID", invoice.order_number),
         )
         + aggregate_element(
             "BillingReference",
             aggregate_element(
                 "InvoiceDocumentReference",
-                basic_element("ID", document.credited_invoice)
-                + ubl_parts.render_date("IssueDate", document.credited_invoice_ms),
+                basic_element("ID", invoice.credited_invoice)
+                + ubl_parts.render_date("IssueDate", invoice.credited_invoice_ms),
             ),
         )
     )
 
 
-def _render_delivery(document: OrderDocument) -> str:
-    """Render the delivery date, plus the destination if the tax exemption depends on it (BR-IC-11, BR-IC-12).
-
-    For such exemptions, goods not yet shipped count as delivered on the invoice date.
-    """
-    if document.exemption_category not in (tax_ids.INTRA_COMMUNITY, tax_ids.EXPORT):
-        return ubl_parts.render_date("ActualDeliveryDate", document.shipped_ms)
-    country = document.buyer.country or tax_ids.get_vat_country(document.buyer.vat_id)
-    address = aggregate_element("Address", aggregate_element("Country", basic_element("IdentificationCode", country)))
-    return ubl_parts.render_date("ActualDeliveryDate", document.shipped_ms or document.issued_ms) + aggregate_element(
-        "DeliveryLocation", address
-    )
-
-
-def _render_payment(document: OrderDocument, is_credit: bool) -> str:
-    if is_credit:
-        return aggregate_element("PaymentTerms", basic_element("Note", CREDIT_TERMS_NOTE))
-    means, account = "", document.account
-    if account is not None:
-        code = SEPA_TRANSFER if bank_details.is_sepa(account.iban, document.currency) else TRANSFER
-        means = aggregate_element(
-            "PaymentMeans",
-            basic_element("PaymentMeansCode", code)
-            + basic_element("PaymentID", account.reference)
-            + aggregate_element(
-                "PayeeFinancialAccount",
-                basic_element("ID", account.iban)
-                + basic_element("Name", account.name)
-                + aggregate_element("FinancialInstitutionBranch", basic_element("ID", account.bic)),
-            ),
-        )
-    return means + (
-        ""
-        if document.due_ms
-        else aggregate_element(
-            "PaymentTerms",
-            basic_element("Note", CENTRAL_BILLING_NOTE if document.is_centrally_billed else DUE_ON_RECEIPT_NOTE),
-        )
-    )
-
-
-def _render_tax_total(document: OrderDocument) -> str:
-    """Render the tax breakdown (BR-CO-14, BR-CO-17)."""
-    currency = document.currency
+def _render_payment_means(invoice: Invoice) -> str:
+    code, account = basic_element("PaymentMeansCode", invoice.payment_means), invoice.account
+    if account is None:
+        return "" if invoice.seller.country == "NL" else aggregate_element("PaymentMeans", code)  # NL-R-008
     return aggregate_element(
-        "TaxTotal",
-        amount_element("TaxAmount", document.totals.tax_minor, currency)
-        + "".join(
-            aggregate_element(
-                "TaxSubtotal",
-                amount_element("TaxableAmount", subtotal.net_minor, currency)
-                + amount_element("TaxAmount", subtotal.tax_minor, currency)
-                + aggregate_element(
-                    "TaxCategory",
-                    ubl_parts.render_tax_category(
-                        subtotal.tax, document, ubl_parts.render_exemption_reason(subtotal.tax, document)
-                    ),
-                ),
-            )
-            for subtotal in document.totals.subtotals
+        "PaymentMeans",
+        code
+        + basic_element("PaymentID", account.reference)
+        + aggregate_element(
+            "PayeeFinancialAccount",
+            basic_element("ID", account.iban)
+            + basic_element("Name", account.name)
+            + aggregate_element("FinancialInstitutionBranch", basic_element("ID", account.bic)),
         ),
     )
 
 
-def _render_line(line: DocumentLine, document: OrderDocument, is_credit: bool) -> str:
-    currency = document.currency
+def _render_tax_breakdown(breakdown: TaxBreakdown, currency: str) -> str:
+    exemption = basic_element("TaxExemptionReasonCode", breakdown.exemption_code) + basic_element(
+        "TaxExemptionReason", tax_ids.get_exemption_text(breakdown.tax.category, breakdown.exemption_reason)
+    )
+    return aggregate_element(
+        "TaxSubtotal",
+        amount_element("TaxableAmount", breakdown.net_minor, currency)
+        + amount_element("TaxAmount", breakdown.tax_minor, currency)
+        + aggregate_element("TaxCategory", ubl_parts.render_tax_category(breakdown.tax, exemption)),
+    )
+
+
+def _render_line(line: DocumentLine, currency: str, is_credit: bool) -> str:
     assert line.amounts is not None, "invoice lines always have amounts"
     name, quantity = ("CreditNoteLine", "CreditedQuantity") if is_credit else ("InvoiceLine", "InvoicedQuantity")
     return aggregate_element(
         name,
         basic_element("ID", str(line.number))
-        + basic_element(quantity, str(line.quantity), unitCode=line.unit)
+        + ubl_parts.render_quantity(quantity, line.quantity, line.unit)
         + amount_element("LineExtensionAmount", line.amounts.net_minor, currency)
-        + aggregate_element("OrderLineReference", basic_element("LineID", str(line.number)))
-        + ubl_parts.render_allowance(line, currency)
-        + ubl_parts.render_item(line, document)
-        + ubl_parts.render_price(line.amounts, currency),
+        + aggregate_element("OrderLineReference", basic_element("LineID", str(line.number) if line.sku else ""))
+        + ubl_parts.render_discount(line.amounts, currency)
+        + ubl_parts.render_item(line, line.amounts.tax)
+        + ubl_parts.render_price(line.amounts, line.unit, currency),
     )

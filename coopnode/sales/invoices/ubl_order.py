@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from coopnode.common.ubl import aggregate_element, amount_element, basic_element, close_document, open_document
 from coopnode.sales.invoices import ubl_parts
 from coopnode.sales.invoices.models import DocumentLine, OrderDocument
@@ -34,10 +36,11 @@ def render_order(document: OrderDocument) -> str:
         + aggregate_element(
             "SellerSupplierParty", ubl_parts.render_party(document.seller, "name", "address", "contact")
         )
-        + ubl_parts.render_shipping_charges(document)
+        + ubl_parts.render_delivery(document.deliver_to)
+        + ubl_parts.render_adjustments(document)
         + aggregate_element("TaxTotal", amount_element("TaxAmount", document.totals.tax_minor, currency))
         + ubl_parts.render_totals("AnticipatedMonetaryTotal", document)
-        + "".join("\n" + aggregate_element("OrderLine", _render_order_line(line, document)) for line in document.lines)
+        + "".join("\n" + aggregate_element("OrderLine", _render_order_line(line, currency)) for line in document.lines)
         + "\n"
         + close_document("Order")
     )
@@ -68,13 +71,14 @@ def render_order_response(document: OrderDocument) -> str:
 
 def render_despatch_advice(document: OrderDocument) -> str:
     """Render a shipment's contents as XML."""
+    recipient = replace(document.deliver_to or document.buyer, peppol=document.buyer.peppol, email=document.buyer.email)
     return (
         open_document("DespatchAdvice")
         + _render_header(document, "despatch_advice:3", DESPATCH_PROFILE, f"{document.order_number}-{document.number}")
         + basic_element("Note", document.text)
         + aggregate_element("OrderReference", basic_element("ID", document.buyer_reference))
         + aggregate_element("DespatchSupplierParty", ubl_parts.render_party(document.seller, "address", "contact"))
-        + aggregate_element("DeliveryCustomerParty", ubl_parts.render_party(document.buyer, "address"))
+        + aggregate_element("DeliveryCustomerParty", ubl_parts.render_party(recipient, "address"))
         + aggregate_element("Shipment", _render_shipment(document))
         + "".join(
             "\n" + aggregate_element("DespatchLine", _render_despatch_line(line, document)) for line in document.lines
@@ -96,17 +100,16 @@ def _render_header(document: OrderDocument, transaction: str, profile: str, numb
     )
 
 
-def _render_order_line(line: DocumentLine, document: OrderDocument) -> str:
-    currency = document.currency
+def _render_order_line(line: DocumentLine, currency: str) -> str:
     assert line.amounts is not None, "order lines always have amounts"
     return aggregate_element(
         "LineItem",
         basic_element("ID", str(line.number))
-        + basic_element("Quantity", str(line.quantity), unitCode=line.unit)
+        + ubl_parts.render_quantity("Quantity", line.quantity, line.unit)
         + amount_element("LineExtensionAmount", line.amounts.net_minor, currency)
-        + ubl_parts.render_allowance(line, currency)
-        + ubl_parts.render_price(line.amounts, currency)
-        + ubl_parts.render_item(line, document),
+        + ubl_parts.render_discount(line.amounts, currency)
+        + ubl_parts.render_price(line.amounts, line.unit, currency)
+        + ubl_parts.render_item(line, line.amounts.tax),
     )
 
 
@@ -116,8 +119,8 @@ def _render_response_line(line: DocumentLine, currency: str) -> str:
         "LineItem",
         basic_element("ID", str(line.number))
         + basic_element("LineStatusCode", status)
-        + basic_element("Quantity", str(line.quantity), unitCode=line.unit)
-        + ("" if line.amounts is None else ubl_parts.render_price(line.amounts, currency))
+        + ubl_parts.render_quantity("Quantity", line.quantity, line.unit)
+        + ("" if line.amounts is None else ubl_parts.render_price(line.amounts, line.unit, currency))
         + ubl_parts.render_item(line),
     ) + aggregate_element("OrderLineReference", basic_element("LineID", str(line.number)))
 
@@ -133,7 +136,7 @@ def _render_shipment(document: OrderDocument) -> str:
 
 
 def _render_despatch_line(line: DocumentLine, document: OrderDocument) -> str:
-    outstanding = basic_element("OutstandingQuantity", str(line.outstanding), unitCode=line.unit) + basic_element(
+    outstanding = ubl_parts.render_quantity("OutstandingQuantity", line.outstanding, line.unit) + basic_element(
         "OutstandingReason", OUTSTANDING_REASON
     )
     reference = basic_element("LineID", str(line.number)) + aggregate_element(
@@ -141,7 +144,7 @@ def _render_despatch_line(line: DocumentLine, document: OrderDocument) -> str:
     )
     return (
         basic_element("ID", str(line.number))
-        + basic_element("DeliveredQuantity", str(line.quantity), unitCode=line.unit)
+        + ubl_parts.render_quantity("DeliveredQuantity", line.quantity, line.unit)
         + (outstanding if line.outstanding else "")
         + aggregate_element("OrderLineReference", reference)
         + ubl_parts.render_item(line)

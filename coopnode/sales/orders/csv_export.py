@@ -1,4 +1,4 @@
-"""Export orders as CSV, with one row for each order line and one for shipping at each tax rate."""
+"""Export orders as CSV, with one row for each order line and one for shipping at each tax rate, or for accounting."""
 
 from __future__ import annotations
 
@@ -17,7 +17,8 @@ from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import PRICE_PLACES, round_to_places
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import TaxCategory, TaxRate, is_tax_included
-from coopnode.protocol.orders.transitions import OrderStatus
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.sales.invoices import accounting_export
 from coopnode.sales.orders.operations import MAX_ORDER_ROWS, build_order_filter, load_order
 from coopnode.sales.orders.rpc_schemas import (
     ExportOrders,
@@ -31,7 +32,7 @@ UTF8_BOM = "\ufeff"
 """Without it, Excel decodes the file with the legacy system encoding."""
 EXPORT_COLUMNS = (
     *("order", "ordered", "status", "buyer", "member", "sku", "title", "quantity", "unit_price", "amount", "currency"),
-    *("tax_percent", "tax_included", "shipped", "received", "returned"),
+    *("tax_percent", "tax_included", "shipped", "received", "returned", "invoices"),
 )
 _UNSOLD_STATUSES = (OrderStatus.REJECTED, OrderStatus.CANCELED)
 """Orders in these statuses are exported with quantity 0."""
@@ -51,9 +52,17 @@ def export_orders(tx: Transaction, context: NodeContext, request: ExportOrders) 
     writer = csv.writer(output, lineterminator="\r\n")
     if not request.offset:
         output.write(UTF8_BOM)
-        writer.writerow(EXPORT_COLUMNS)
+        writer.writerow(accounting_export.COLUMNS if request.accounting else EXPORT_COLUMNS)
     for order_row in order_rows:
-        writer.writerows(_iter_csv_rows(order_row, load_order(mailbox, order_row.thread_id), catalog))
+        order = load_order(mailbox, order_row.thread_id)
+        if request.accounting:
+            party = order_row.customer or catalog.get_member_name(order_row.member_id)
+            writer.writerows(
+                accounting_export.iter_rows(mailbox, order, party, is_seller=request.side == OrderSide.SELLER)
+            )
+        else:
+            numbers = escape_csv_formula(" ".join(issued.number for issued in (*order.invoices, *order.credit_notes)))
+            writer.writerows((*cells, numbers) for cells in _iter_csv_rows(order_row, order, catalog))
     return OrderCsvBatch(len(order_rows), output.getvalue())
 
 

@@ -191,6 +191,7 @@ def _index_order(
 def run_order_tasks(mailbox: MessageBox) -> None:
     """Run periodic order tasks: purge expired data, publish monthly sales totals and retry deferred orders."""
     guest_retention.purge_expired_guests(mailbox)
+    mailbox.tx.messages.erase_expired_private_parts(mailbox.context.env.now_ms())
     reservations.purge_cooldowns(mailbox)
     notifications.purge_notifications(mailbox)
     if not mailbox.can_auto_reply:

@@ -18,17 +18,25 @@ ORDER_SERIES, INVOICE_SERIES = "order", "invoice"
 _NUMBER_PATTERN = re.compile(r"([0-9]{4})-([0-9]{5,12})$")
 
 
+def get_next_number(tx: Transaction, series: str, now_ms: int) -> str:
+    """Return the number that `allocate_number` would return, without using it up."""
+    key, prefix = _find_counter(tx, series, now_ms)
+    return f"{prefix}-{tx.meta.get_int(key) + 1:05}"
+
+
 def allocate_number(tx: Transaction, series: str, now_ms: int) -> str:
     """Allocate the next order or invoice number, such as "2027-00001"."""
+    number, (key, _) = get_next_number(tx, series, now_ms), _find_counter(tx, series, now_ms)
+    tx.meta.set_int(key, tx.meta.get_int(key) + 1)
+    return number
+
+
+def _find_counter(tx: Transaction, series: str, now_ms: int) -> tuple[str, str]:
+    """Return the key of a series' current counter, and the prefix of its numbers."""
     year, generation = datetime.fromtimestamp(now_ms / 1_000, UTC).year, tx.meta.get_int(RESTORE_EPOCH_KEY)
-    key, prefix = (
-        (f"{_counter_key(series, year)} {generation}", f"{year}-{generation}")
-        if generation
-        else (_counter_key(series, year), f"{year}")
-    )
-    number = tx.meta.get_int(key) + 1
-    tx.meta.set_int(key, number)
-    return f"{prefix}-{number:05}"
+    if generation:
+        return f"{_counter_key(series, year)} {generation}", f"{year}-{generation}"
+    return _counter_key(series, year), f"{year}"
 
 
 def advance_counters(tx: Transaction, order: OrderState) -> None:

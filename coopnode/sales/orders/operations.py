@@ -23,7 +23,8 @@ from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.group_buys import participation
-from coopnode.sales.invoices import service as invoice_service
+from coopnode.sales.invoices import archive, issuing
+from coopnode.sales.invoices.rpc_schemas import BillingDetails
 from coopnode.sales.orders import buyer_automation, handlers, seller_automation, views
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.notifications import get_order_side
@@ -186,13 +187,16 @@ def submit_order_action(
 
 
 def erase_customer_data(
-    tx: Transaction, _: NodeContext, request: EraseCustomerData
+    tx: Transaction, context: NodeContext, request: EraseCustomerData
 ) -> tuple[CustomerErasure, PostCommit]:
-    """Erase an order's customer name and address from this node."""
-    row = find_order(tx, request.order, "")
+    """Erase an order's customer data from this node. Invoices and credit notes follow when their retention ends."""
+    row, mailbox = find_order(tx, request.order, ""), MessageBox(tx, context)
+    order = handlers.reduce_thread(mailbox.load_thread(row.thread_id))
+    retained = {} if order is None else archive.list_retained(mailbox, order)
     tx.orders.erase_customer(row.thread_id)
-    erased = tx.messages.erase_private_parts(row.thread_id)
-    return CustomerErasure(row.number or row.thread_id.hex(), erased), PostCommit()
+    erased = tx.messages.erase_private_parts(row.thread_id, retained)
+    until_ms = max(retained.values(), default=None)
+    return CustomerErasure(row.number or row.thread_id.hex(), erased, until_ms), PostCommit()
 
 
 def mark_order_read(tx: Transaction, _: NodeContext, request: MarkOrderRead) -> tuple[MarkedRead, PostCommit]:
@@ -241,9 +245,18 @@ def load_order_view(mailbox: MessageBox, thread_id: bytes, side: OrderSide) -> O
 
 
 def send_order_event(
-    mailbox: MessageBox, thread_id: bytes, side: OrderSide, kind: OrderEventKind, fields: Mapping[str, Any]
+    mailbox: MessageBox,
+    thread_id: bytes,
+    side: OrderSide,
+    kind: OrderEventKind,
+    fields: Mapping[str, Any],
+    *,
+    billing: BillingDetails | None = None,
 ) -> None:
-    """Send an order event as the buyer or seller on this node. Raises InvalidInputError if it would be rejected."""
+    """Send an order event as the buyer or seller on this node. Raises InvalidInputError if it would be rejected.
+
+    *billing* corrects the buyer's details on an invoice.
+    """
     thread = mailbox.load_thread(thread_id)
     order = load_order(mailbox, thread_id)
     if thread.has_gaps:
@@ -270,6 +283,8 @@ def send_order_event(
     try:
         if kind is OrderEventKind.PLACE_ORDER:
             message = buyer_automation.place_order(mailbox, thread_id, order, fields.get("shipping_method", 0), fields)
+        elif kind in (OrderEventKind.INVOICE, OrderEventKind.CREDIT_NOTE):
+            message = issuing.issue_invoice(mailbox, thread_id, order, kind, fields, billing)
         else:
             body = {**_get_default_fields(mailbox, order, kind, fields), **fields, "event": kind.value}
             sender, recipient = (order.buyer, order.seller) if side is OrderSide.BUYER else (order.seller, order.buyer)
@@ -341,8 +356,6 @@ def _get_default_fields(
         case OrderEventKind.RECEIVE_RETURN:
             rows = [[number, line.returning] for number, line in enumerate(order.lines) if line.returning]
             return {"lines": rows} if rows else {}
-        case OrderEventKind.INVOICE | OrderEventKind.CREDIT_NOTE:
-            return invoice_service.build_invoice_fields(mailbox, order, kind, fields)
         case _:
             return {}
 

@@ -23,9 +23,8 @@ from coopnode.protocol.decimals import Quantity, encode_decimal
 from coopnode.protocol.limits import MAX_SHIPPING_METHODS, MAX_TITLE_BYTES
 from coopnode.protocol.orders.events import ShippingKind
 from coopnode.protocol.orders.models import sum_by_sku
-from coopnode.protocol.orders.totals import compute_line_amount, is_deposit, list_quoted_lines
+from coopnode.protocol.orders.totals import TaxCategory, compute_line_amount, is_deposit, list_quoted_lines
 from coopnode.sales.cart.pricing_inputs import SellerTerms
-from coopnode.sales.invoices import tax_ids
 
 QuoteFields = dict[str, Any]
 PICKUP_METHOD_NAME = "pick-up"
@@ -73,7 +72,7 @@ class QuoteDraft:
             body["reserved_until_ms"] = reserved_until_ms
         if self.commission is not None:
             body["commission"] = self.commission
-        if self.exemption_category == tax_ids.EXPORT:
+        if self.exemption_category == TaxCategory.EXPORT:
             body["export"] = True
         elif self.exemption_category:
             body["tax_exemption"] = self.exemption_category

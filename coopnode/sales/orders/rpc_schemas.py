@@ -301,10 +301,12 @@ class CustomerErasure(Struct):
     order: str
     erased: int
     """The number of messages that held customer data."""
+    invoices_kept_until_ms: int | None = None
+    """When the order's invoices and credit notes will be erased too; None if none is kept."""
 
 
 class EraseCustomerData(RpcRequest[CustomerErasure], tag="order.erase"):
-    """Erase an order's customer name and address. Its items and signatures are kept."""
+    """Erase an order's customer name and address. Its items, signatures and invoices are kept."""
 
     order: str
 
@@ -366,6 +368,8 @@ class ExportOrders(RpcRequest[OrderCsvBatch], tag="order.export"):
     query: str = ""
     limit: int = 200
     offset: int = 0
+    accounting: bool = False
+    """Export invoices and credit notes by tax rate, payments and refunds, instead of order lines."""
 
 
 class SavedReply(Struct):

@@ -25,7 +25,7 @@ from coopnode.protocol.treasury import statements
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.group_buys import queries as group_buy_queries
 from coopnode.sales.group_buys import service as group_buy_service
-from coopnode.sales.invoices import service as invoice_service
+from coopnode.sales.invoices import issuing
 from coopnode.sales.orders import commissions, customers, loading, reservations, tax_exemptions
 from coopnode.sales.orders.numbering import ORDER_SERIES, advance_counters, allocate_number
 from coopnode.sales.orders.quotes import (
@@ -79,7 +79,7 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
             _send_event(mailbox, thread_id, order, {"event": events.OrderEventKind.ACCEPT.value, "number": number})
             return
     reservations.sync_order_stock(mailbox, thread_id, order)
-    invoice_service.issue_automatic_invoice(mailbox, thread_id, order)
+    issuing.issue_automatic_invoice(mailbox, thread_id, order)
     commissions.report_commission(mailbox, thread_id, order)
 
 

@@ -14,14 +14,14 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.protocol.decimals import PRICE_PLACES, decode_decimal, encode_decimal, round_to_places
 from coopnode.protocol.orders.events import ShippingKind
 from coopnode.protocol.orders.group_buys import FOR_GROUP_BUY, GROUP_BUY
-from coopnode.protocol.orders.totals import compute_total, get_tax_rate, is_tax_included, list_quoted_lines
+from coopnode.protocol.orders.totals import TaxCategory, compute_total, get_tax_rate, is_tax_included, list_quoted_lines
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.invoices import settings as invoice_settings
 from coopnode.sales.invoices import tax_ids
 from coopnode.sales.orders.quotes import QuoteDraft, QuoteFields
 from coopnode.storage import Transaction
 
-CROSS_BORDER_CATEGORIES = {"goods": tax_ids.INTRA_COMMUNITY, "services": tax_ids.REVERSE_CHARGE}
+CROSS_BORDER_CATEGORIES = {"goods": TaxCategory.INTRA_COMMUNITY.value, "services": TaxCategory.REVERSE_CHARGE.value}
 """Tax category by the seller's cross-border setting."""
 _SHARED_ORDER_FIELDS = frozenset({GROUP_BUY, FOR_GROUP_BUY, "stops"})
 """Request fields that mark an order shared by several buyers."""
@@ -47,7 +47,7 @@ def apply_tax_exemption(
         and request.get("requires_shipping")
         and shipped_methods
     ):
-        return _remove_tax(replace(quote, shipping_methods=shipped_methods), tax_ids.EXPORT)
+        return _remove_tax(replace(quote, shipping_methods=shipped_methods), TaxCategory.EXPORT.value)
     if buyer_country == seller_country and settings.reverse_charge_tag:
         return _apply_domestic_reverse_charge(terms, quote, settings.reverse_charge_tag)
     # Goods that stay in the seller's country are taxed there.
@@ -66,7 +66,7 @@ def apply_tax_exemption(
 def _apply_domestic_reverse_charge(terms: SellerTerms, quote: QuoteDraft, tag: str) -> QuoteDraft:
     """Remove the tax from quote lines whose listing has *tag*, because a domestic business buyer owes that tax."""
     skus = {line["sku"] for line in quote.lines if tag in (terms.get_listing(line["sku"]) or {}).get("tags", ())}
-    return _remove_tax(quote, tax_ids.REVERSE_CHARGE, skus) if skus else quote
+    return _remove_tax(quote, TaxCategory.REVERSE_CHARGE.value, skus) if skus else quote
 
 
 def _remove_tax(quote: QuoteDraft, category: str, skus: Collection[str] | None = None) -> QuoteDraft:

@@ -8,7 +8,8 @@ from __future__ import annotations
 import hashlib
 import re
 
-from coopnode.sales.invoices.bank_details import compute_mod97, is_creditor_reference
+from stdnum import iso11649
+from stdnum.iso7064 import mod_97_10
 
 _ALPHABET = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
 """Crockford's Base32, which omits the letters that are misread when typed from paper."""
@@ -23,7 +24,7 @@ def derive_payment_reference(thread_id: bytes) -> str:
     """
     digest = hashlib.sha256(b"coopnode/payment-reference/v1\0" + thread_id).digest()
     body = "".join(_ALPHABET[byte % len(_ALPHABET)] for byte in digest[:_BODY_CHARS])
-    return f"RF{98 - compute_mod97(f'RF00{body}'):02}{body}"
+    return f"RF{mod_97_10.calc_check_digits(f'{body}RF')}{body}"
 
 
 def find_payment_references(text: str) -> list[str]:
@@ -32,4 +33,4 @@ def find_payment_references(text: str) -> list[str]:
     Case, spaces and punctuation are ignored, since banks wrap lines anywhere.
     """
     candidates = _REFERENCE.findall(re.sub("[^0-9A-Z]", "", text.upper()))
-    return [reference for reference in dict.fromkeys(candidates) if is_creditor_reference(reference)]
+    return [reference for reference in dict.fromkeys(candidates) if iso11649.is_valid(reference)]

@@ -6,7 +6,6 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Literal, TypeVar
 
-from coopnode.common.schemas import Json
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
 from coopnode.protocol.orders.models import OrderEvent, OrderState
 from coopnode.sales.payments.schemas import PaymentStatusName
@@ -81,17 +80,6 @@ def get_amount_due_minor(order: OrderState) -> int:
     if get_payment_kind(order) not in PREPAID_KINDS and open_minor > 0:
         return min(open_minor, order.balance_due_minor)
     return order.balance_due_minor
-
-
-def apply_agreed_terms(order: OrderState, invoice: Json, now_ms: int) -> Json:
-    """Return the fields of a new invoice with the agreed account and due date, and the order's payment reference."""
-    method, invoice = order.payment_method or {}, dict(invoice)
-    if get_payment_kind(order) is PaymentKind.INVOICE and "due_days" in method:
-        invoice["due_ms"] = now_ms + method["due_days"] * DAY_MS
-    if account := method.get("account") or invoice.get("account"):
-        reference = (order.quote or {}).get("payment_reference")
-        invoice["account"] = {**account, "reference": reference} if reference else account
-    return invoice
 
 
 def list_payment_links(order: OrderState) -> list[PaymentLink]:

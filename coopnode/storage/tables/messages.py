@@ -8,7 +8,7 @@ receipt arrives or the member removes it.
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from enum import StrEnum
 from typing import NamedTuple
@@ -144,11 +144,22 @@ class MessageTable:
         for table in ("messages", "outbox"):
             self._db.execute(f"DELETE FROM {table} WHERE message_id = ?", (message_id,))
 
-    def erase_private_parts(self, thread_id: bytes) -> int:
-        """Erase the personal data attached to a thread's messages, and return how many messages had any."""
+    def erase_private_parts(self, thread_id: bytes, postponed: Mapping[bytes, int] | None = None) -> int:
+        """Erase the personal data attached to a thread's messages, and return how many messages had any.
+
+        *postponed* maps the IDs of messages whose data must be kept for now to the time at which it is to be erased.
+        """
+        self._db.execute("UPDATE messages SET erase_at_ms = NULL WHERE thread = ?", (thread_id,))
+        for message_id, at_ms in (postponed or {}).items():
+            self._db.execute("UPDATE messages SET erase_at_ms = ? WHERE message_id = ?", (at_ms, message_id))
         return self._db.execute(
-            "UPDATE messages SET private = NULL WHERE thread = ? AND private IS NOT NULL", (thread_id,)
+            "UPDATE messages SET private = NULL WHERE thread = ? AND private IS NOT NULL AND erase_at_ms IS NULL",
+            (thread_id,),
         ).rowcount
+
+    def erase_expired_private_parts(self, now_ms: int) -> None:
+        """Carry out the erasures that were postponed until now."""
+        self._db.execute("UPDATE messages SET private = NULL, erase_at_ms = NULL WHERE erase_at_ms <= ?", (now_ms,))
 
     def delete_thread(self, thread_id: bytes) -> None:
         """Delete all direct messages of a conversation (thread), with their outbox entries and receipts.

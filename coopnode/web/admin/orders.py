@@ -12,8 +12,9 @@ from msgspec.structs import replace
 
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import translate_message
-from coopnode.protocol.orders.events import ShippingKind
+from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
 from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.sales.invoices.rpc_schemas import INCOMPLETE_INVOICE
 from coopnode.sales.orders import descriptions as order_descriptions
 from coopnode.sales.orders import saved_replies
 from coopnode.sales.orders.rpc_schemas import (
@@ -90,6 +91,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 SubmitOrderAction(order, form.get("action", ""), data, form.get("side", ""), version)
             )
         except NodeError as error:
+            if error.code == INCOMPLETE_INVOICE and form.get("action") == OrderEventKind.INVOICE:
+                return see_other(f"{PATH}/{order}/new-invoice")
             return await render_order(
                 request, form, order_descriptions.describe_action_error(error.code) or translate_message(error), 400
             )
@@ -118,14 +121,16 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await admin.render_page(request, "admin/pick_list.html", lambda *_: {"pick_list": pick_list})
 
     async def export_orders(request: web.Request) -> web.StreamResponse:
-        """Download orders as CSV, one row per line item. Query parameters: `side`, `status`, `q`."""
+        """Download orders as CSV, one row per line item. Query parameters: `side`, `status`, `q`, `accounting`."""
         filters, offset = _parse_filters(request), 0
         headers = {
             "Content-Type": "text/csv; charset=utf-8",
             "Content-Disposition": 'attachment; filename="orders.csv"',
             "Cache-Control": "no-store",
         }
-        export = ExportOrders(filters.side, filters.status, filters.query, EXPORT_BATCH_SIZE)
+        export = ExportOrders(
+            filters.side, filters.status, filters.query, EXPORT_BATCH_SIZE, accounting="accounting" in request.query
+        )
         batch = await admin.node.execute(export)  # invalid filters must fail before streaming starts
         response = web.StreamResponse(headers=headers)
         await response.prepare(request)

@@ -65,14 +65,14 @@ def parse_private_part(message: dict[str, Any], part: bytes | None) -> dict[str,
     if part is None:
         return None
     require(message["private"] == sha256(part), "proof_mismatch")
-    value: dict[str, Any] = decode_canonical(part[16:], 16384)
+    value: dict[str, Any] = decode_canonical(part[16:], 786432)
     check_map(value)
     return value
 
 
 def parse_content(data: bytes) -> tuple[dict[str, Any], dict[str, Any] | None]:
     value = decode_canonical(data, MAX_MESSAGE_BYTES)
-    tuple_of(binary(65, MAX_MESSAGE_BYTES), nil_or(binary(17, 16384)))(value)
+    tuple_of(binary(65, MAX_MESSAGE_BYTES), nil_or(binary(17, 786432)))(value)
     message = parse_message(value[0])
     return message, parse_private_part(message, value[1])
 

@@ -16,7 +16,8 @@ def member(tmp_path: Path) -> NodeCli:
 
 def test_invoice_settings_are_updated_incrementally(member: NodeCli) -> None:
     first = member.invoke("invoice", "settings", "set", "--address", "Mill 1", "--city", "Berlin", "--country", "de")
-    assert "Most countries also require the following on invoices: tax number." in first.stderr
+    assert "also set: name, postcode, tax number." in first.stderr
+    member.invoke("invoice", "settings", "set", "--name", "Mill GmbH", "--postcode", "10115")
     second = member.invoke(
         "invoice", "settings", "set", "--vat-id", "DE136695976", "--payment-days", "0", "--automatic", "--prefix", "C-"
     )

@@ -84,7 +84,7 @@ def test_cut_off_node_says_that_an_order_is_queued(market: OrderEnvironment) -> 
 
 def test_buyer_requests_places_and_disputes_an_order(market: OrderEnvironment) -> None:
     bert = open_offline_cli(market, "bert")
-    output = bert.invoke("order", "buy", "anna", "flour=2", "salt", "--name", "Clara").stdout
+    output = bert.invoke("order", "buy", "anna", "flour=2", "salt", "--name", "Clara").output
     assert output.startswith("Request sent to anna.")
     (order,) = bert.run_json("order", "list", "--purchases", "--status", "quotes")["orders"]
     assert "Clara" not in str(order)
@@ -127,11 +127,28 @@ def test_invoice_is_issued_and_saved(market: OrderEnvironment) -> None:
     file = market.net.path / "invoice.xml"
     assert anna.invoke("order", "document", "2027-00001", "invoice", "--file", str(file)).exit_code == 0
     assert "<cbc:PayableAmount" in file.read_text("utf-8")
+    pdf = file.with_suffix(".pdf")
+    assert anna.invoke("order", "document", "2027-00001", "invoice", "--file", str(pdf)).exit_code == 0
+    assert pdf.read_bytes().startswith(b"%PDF-")
     assert anna.invoke("order", "receive-return", "2027-00001").exit_code == 1
     assert anna.invoke("order", "cancel", "2027-00001", "--line", "flour=1").exit_code == 0
     assert anna.invoke("order", "credit", "2027-00001").exit_code == 0
     (invoice,) = anna.run_json("order", "show", "2027-00001")["invoices"]
     assert invoice["total"]["minor"] == 750
+
+
+@pytest.mark.usefixtures("assume_synced")
+def test_incomplete_invoice_suggests_the_missing_options(market: OrderEnvironment) -> None:
+    market.send_event("anna", market.buy(customer={}), "accept")
+    anna = open_offline_cli(market, "anna")
+    anna.invoke("invoice", "settings", "set", "--tax-number", "")
+    message = anna.run_failing("order", "invoice", "2027-00001")
+    assert "coopnode invoice settings set --tax-number ..." in message
+    assert "coopnode order invoice 2027-00001 --billing-address ... --billing-postcode ..." in message
+    anna.invoke("invoice", "settings", "set", "--vat-id", "DE136695976")
+    address = ("--billing-address", "Elm 3", "--billing-postcode", "1010", "--billing-city", "Wien")
+    view = anna.run_json("order", "invoice", "2027-00001", *address, "--billing-country", "at")
+    assert view["invoices"][0]["number"] == "2027-00001"
 
 
 def test_orders_are_exported_as_csv(market: OrderEnvironment) -> None:

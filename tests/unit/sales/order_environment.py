@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from coopnode.inventory.rpc_schemas import AddListing
+from coopnode.sales.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.sales.orders.rpc_schemas import (
     BuyItems,
     GetOrder,
@@ -20,6 +21,16 @@ from tests.unit.p2p.messaging.fake_transport import FakeTransport
 
 ADDRESS = {"street": "Mill Lane 3", "postcode": "6000", "city": "Lucerne", "country": "CH"}
 CUSTOMER: dict[str, Any] = {"name": "Clara Muster", "shipping_address": {"name": "Clara Muster"} | ADDRESS}
+INVOICE_SETTINGS: dict[str, Any] = {
+    "name": "Anna's Mill",
+    "address": "Mill Street 1",
+    "postcode": "10115",
+    "city": "Berlin",
+    "country": "DE",
+    "tax_number": "181/815/08155",
+    "iban": "DE89370400440532013000",
+}
+"""The least that a seller must enter to issue invoices."""
 FLOUR = {"title": "Flour 1 kg", "price_minor": 250, "currency": "EUR", "tax_bp": 700}
 SALT = {"title": "Salt", "price_minor": 100, "currency": "EUR", "tax_bp": 1_900}
 
@@ -63,4 +74,5 @@ def create_environment(directory: Path, *, auto_accept: bool = True) -> OrderEnv
     for sku, listing in (("flour", FLOUR), ("salt", SALT)):
         net.run_operation("anna", rpc(AddListing), sku=sku, listing=listing, quantity_milli=50_000)
     net.run_operation("anna", rpc(SetShippingMethod), name="parcel", fee_minor=0, currency="EUR")
+    net.run_operation("anna", rpc(SetInvoiceSettings), **INVOICE_SETTINGS)
     return OrderEnvironment(net, post)

@@ -20,7 +20,7 @@ from coopnode.sales.payments import operations as payment_operations
 from coopnode.sales.shipping import pickup_route_operations
 from tests.support.rpc import rpc
 from tests.unit.sales import order_environment
-from tests.unit.sales.order_environment import OrderEnvironment
+from tests.unit.sales.order_environment import ADDRESS, CUSTOMER, OrderEnvironment
 
 MALFORMED_VALUES: tuple[Any, ...] = (
     *(None, True, -1, 0, 1.5, float("nan"), 2**53 + 1, 2**300, b"\xff"),
@@ -88,6 +88,8 @@ VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
     "order.list": {"side": "seller", "needs_action": False, "status": "all", "query": "a", "limit": 5, "offset": 0},
     "order.document": {"order": "", "kind": "invoice", "number": "", "side": ""},
     "order.pick_list": {},
+    "invoice.check": {"order": ""},
+    "invoice.issue": {"order": "", "data": {}, "billing": {"address": {"city": "x"}, "vat_id": ""}, "taxes": []},
     "invoice.void": {"order": "", "invoice": "", "text": ""},
     "order.mark_read": {"order": "", "side": ""},
     "order.show": {"order": "", "side": ""},
@@ -143,10 +145,10 @@ def order_env(tmp_path_factory: pytest.TempPathFactory) -> Iterator[OrderEnviron
 @pytest.fixture(scope="module")
 def orders(order_env: OrderEnvironment) -> tuple[str, str]:
     """Return one order awaiting acceptance and one that is partly shipped and invoiced."""
-    pending, in_progress = order_env.buy(), order_env.buy()
+    pending, in_progress = order_env.buy(), order_env.buy(customer=CUSTOMER | {"billing_address": ADDRESS})
     order_env.send_event("anna", in_progress, "accept")
     order_env.send_event("anna", in_progress, "shipment", lines=[[0, 2]])
-    order_env.send_event("anna", in_progress, "invoice")
+    order_env.send_event("anna", in_progress, "invoice", lines=[[0, 2]])
     return pending, in_progress
 
 

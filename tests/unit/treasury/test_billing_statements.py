@@ -35,6 +35,7 @@ from coopnode.treasury.rpc_schemas import (
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
+from tests.unit.sales.order_environment import INVOICE_SETTINGS
 from tests.unit.treasury.test_reports import (
     FLOUR,
     PRICE_LIMIT,
@@ -105,7 +106,8 @@ def test_all_nodes_compute_the_same_balanced_statements(transport: FakeTransport
 
 def test_centrally_billed_order_cannot_be_paid_separately(transport: FakeTransport) -> None:
     net = transport.net
-    net.run_operation("anna", rpc(SetInvoiceSettings), iban="DE89370400440532013000")
+    for name in ("anna", "bert"):
+        net.run_operation(name, rpc(SetInvoiceSettings), **INVOICE_SETTINGS)
     order = complete_order(transport, "anna", "bert", 2)
     details = net.run_operation("bert", rpc(GetOrder), order=order)
     assert (details["on_statement"], details["statement_month"]) == (True, 202701)
@@ -115,10 +117,8 @@ def test_centrally_billed_order_cannot_be_paid_separately(transport: FakeTranspo
         "invoices"
     ]
     assert (invoice["account"], invoice["due_ms"]) == (None, None)
-    assert (
-        "Settled through the co-op"
-        in net.run_operation("bert", rpc(ExportOrderDocument), order=order, kind="invoice")["ubl"]
-    )
+    file = net.run_operation("bert", rpc(ExportOrderDocument), order=order, kind="invoice")
+    assert b"No separate payment is needed" in bytes(file["content"])
     transport.execute(
         "anna",
         rpc(SubmitOrderAction),

@@ -2,22 +2,26 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 import pytest
 import segno
+from msgspec.structs import replace
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.protocol.orders.totals import compute_total
 from coopnode.sales.invoices import bank_details
-from coopnode.sales.invoices.models import BankAccount, DocumentKind, DocumentParty, OrderDocument
+from coopnode.sales.invoices.models import BankAccount, DocumentKind, DocumentParty, DocumentTotals, Invoice
 
 IBAN = "DE89370400440532013000"
 ACCOUNT = BankAccount("Mill & Söhne", IBAN, "COBADEFFXXX", "2027-00001")
-INVOICE = OrderDocument(
-    *(DocumentKind.INVOICE, "2027-00001", 0, "ab", "", "", DocumentParty("Mill"), DocumentParty("Ada"), "EUR", ()),
-    totals=compute_total([({"unit_price_minor": 12_300}, 1)]),
-    prepaid_minor=300,
+INVOICE = Invoice(
+    kind=DocumentKind.INVOICE,
+    number="2027-00001",
+    order_id="ab",
+    order_number="",
+    reference="",
+    seller=DocumentParty("Mill"),
+    buyer=DocumentParty("Ada"),
+    currency="EUR",
+    totals=DocumentTotals(payable_minor=12_000),
     account=ACCOUNT,
 )
 
@@ -34,7 +38,8 @@ def test_iban_is_normalized(text: str) -> None:
     [
         ("DE89370400440532013001", "the check digits do not match"),
         ("DE89370400440532010300", "the check digits do not match"),
-        ("DE8937040044053201300", "expected 22 characters for DE, got 21"),
+        ("DE8937040044053201300", "missing characters"),
+        ("DE5137040044053201300", "accounts in DE have another length"),
         ("3704 0044", "must start with two letters"),
         ("", "must start with two letters"),
     ],
@@ -54,7 +59,7 @@ def test_qr_code_encodes_payee_amount_and_reference() -> None:
     # Payload as specified in EPC069-12.
     payload = f"BCD\n002\n1\nSCT\nCOBADEFFXXX\nMill & Söhne\n{IBAN}\nEUR120\n\n\n2027-00001".encode()
     expected = segno.make_qr(payload, error="m", boost_error=False)
-    assert bank_details.render_payment_qr(INVOICE) == expected.svg_inline(
+    assert bank_details.render_svg(bank_details.make_payment_qr(INVOICE)) == expected.svg_inline(
         scale=3, border=4, omitsize=True, light="#fff"
     )
 
@@ -69,7 +74,7 @@ def test_qr_code_encodes_payee_amount_and_reference() -> None:
         replace(INVOICE, account=replace(ACCOUNT, bic="COBADEFFX")),
         replace(INVOICE, account=replace(ACCOUNT, name=" ")),
         replace(INVOICE, account=replace(ACCOUNT, iban="TR330006100519786457841326")),
-        replace(INVOICE, prepaid_minor=12_300),
+        replace(INVOICE, totals=DocumentTotals()),
     ],
     ids=[
         "non-euro currency",
@@ -82,5 +87,5 @@ def test_qr_code_encodes_payee_amount_and_reference() -> None:
         "confirm_payment",
     ],
 )
-def test_no_qr_code_without_a_sepa_transfer(document: OrderDocument) -> None:
-    assert bank_details.render_payment_qr(document) == ""
+def test_no_qr_code_without_a_sepa_transfer(document: Invoice) -> None:
+    assert bank_details.make_payment_qr(document) is None

@@ -12,9 +12,9 @@ from coopnode.sales.invoices import tax_ids
     ("text", "expected", "country"),
     [
         ("de 136 695 976", "DE136695976", "DE"),
-        ("ATU12345678", "ATU12345678", "AT"),
-        ("EL123456789", "EL123456789", "GR"),
-        ("CHE-123.456.789", "CHE123456789", ""),
+        ("ATU13585627", "ATU13585627", "AT"),
+        ("EL094259216", "EL094259216", "GR"),
+        ("CHE-107.787.577", "CHE107787577", ""),
     ],
 )
 def test_vat_id_separators_are_removed(text: str, expected: str, country: str) -> None:
@@ -22,7 +22,9 @@ def test_vat_id_separators_are_removed(text: str, expected: str, country: str) -
     assert tax_ids.get_vat_country(expected) == country
 
 
-@pytest.mark.parametrize("text", ["", "136695976", "DE13669597", "DE1366959760", "AT12345678"])
+@pytest.mark.parametrize(
+    "text", ["", "136695976", "DE13669597", "DE1366959760", "AT12345678", "DE123456789", "ATU12345678", "EU372000041"]
+)
 def test_invalid_vat_id_is_rejected(text: str) -> None:
     with pytest.raises(InvalidInputError, match="is not a valid VAT ID"):
         tax_ids.parse_vat_id(text)

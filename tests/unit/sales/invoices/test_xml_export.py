@@ -10,11 +10,10 @@ from xml.etree.ElementTree import Element
 import pytest
 from lxml import etree
 
-from coopnode.common.errors import NotFoundError
 from coopnode.inventory.importers.reader import ImportedListing, read_listings
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.sales.invoices import builder, xml_export
-from coopnode.sales.invoices.models import DocumentKind
+from coopnode.sales.invoices import builder, files, parties
+from coopnode.sales.invoices.models import DocumentFormat, OrderDocument
 from tests.unit.protocol.order_harness import START_MS, OrderHarness
 from tests.unit.sales.invoices import en16931_rules
 
@@ -48,7 +47,14 @@ LINES = [
     },
     {"sku": "soap", "title": "Soap", "quantity": 2, "unit_price_minor": 11_903, "tax_bp": 1_900},
     {"sku": "book", "title": "Book", "quantity": 1, "unit_price_minor": 1_000, "tax_bp": 0, "tax_included": False},
-    {"sku": "gift", "title": "Something", "quantity": 1, "unit_price_minor": 100},
+    {
+        "sku": "gift",
+        "title": "Something",
+        "quantity": 1,
+        "unit_price_minor": 100,
+        "tax_category": "E",
+        "exemption_reason": "Gift",
+    },
 ]
 SHIPPING_METHOD = {"name": "parcel", "kind": "ship", "fee_minor": 590, "tax_bp": 700}
 
@@ -76,15 +82,20 @@ def invoiced_order() -> OrderHarness:
 
 def export_documents(scenario: OrderHarness) -> dict[str, str]:
     """Return the XML of every order document, keyed by file name."""
-    order, seller, buyer = (
-        scenario.order,
-        builder.parse_party(COMPANY, member="ab" * 20),
-        builder.parse_party(CUSTOMER, member="cd" * 20),
+    order, seller = scenario.order, parties.parse_party(COMPANY, member="ab" * 20)
+    both = builder.DocumentParties(
+        seller, parties.parse_party(CUSTOMER, member="cd" * 20), parties.parse_party(CUSTOMER)
     )
-    documents = [
-        builder.build_document(order, bytes(16), *name, seller, buyer) for name in builder.list_documents(order)
-    ]
-    return {xml_export.get_ubl_filename(document): xml_export.render_ubl(document) for document in documents}
+    invoices = {issued.number: issued for issued in (*order.invoices, *order.credit_notes)}
+    exported = {}
+    for kind, number in builder.list_documents(order):
+        if kind in ("invoice", "credit-note"):
+            document: OrderDocument = builder.build_invoice(order, bytes(16), invoices[number], both)
+        else:
+            document = builder.build_document(order, bytes(16), kind, number, both)
+        name = files.get_filename(kind, order.number or "00000000", number, DocumentFormat.UBL)
+        exported[name] = files.render_file(document, DocumentFormat.UBL).decode()
+    return exported
 
 
 def test_order_has_expected_documents(invoiced_order: OrderHarness) -> None:
@@ -96,15 +107,6 @@ def test_order_has_expected_documents(invoiced_order: OrderHarness) -> None:
         "invoice-2027-00001.xml",
         "credit-note-2027-00002.xml",
     ]
-    with pytest.raises(NotFoundError, match="no document 'invoice 7'"):
-        builder.build_document(
-            invoiced_order.order,
-            bytes(16),
-            DocumentKind.INVOICE,
-            "7",
-            builder.parse_party(COMPANY),
-            builder.parse_party(CUSTOMER),
-        )
 
 
 def test_documents_match_ubl_schemas(

@@ -49,19 +49,19 @@ def make_quote(tx: Transaction, request: dict[str, Any], vat_id: str = "", *line
 @pytest.mark.parametrize(
     ("request_fields", "vat_id", "code"),
     [
-        ({}, "ATU12345678", "K"),
-        ({"country": "AT"}, "ATU12345678", "K"),
-        ({"country": "GR"}, "EL123456789", "K"),
-        ({"country": "DE"}, "ATU12345678", ""),  # The goods stay in the country.
-        ({"country": "CH"}, "ATU12345678", ""),  # The buyer might pick the goods up.
-        ({"country": "CH", "requires_shipping": True}, "ATU12345678", "G"),
+        ({}, "ATU13585627", "K"),
+        ({"country": "AT"}, "ATU13585627", "K"),
+        ({"country": "GR"}, "EL094259216", "K"),
+        ({"country": "DE"}, "ATU13585627", ""),  # The goods stay in the country.
+        ({"country": "CH"}, "ATU13585627", ""),  # The buyer might pick the goods up.
+        ({"country": "CH", "requires_shipping": True}, "ATU13585627", "G"),
         ({"country": "CH", "requires_shipping": True}, "", "G"),
         ({"country": "AT", "requires_shipping": True}, "", ""),
         ({"requires_shipping": True}, "", ""),
-        ({}, "DE123456789", ""),
-        ({}, "CHE123456789", ""),
+        ({}, "DE123456788", ""),
+        ({}, "CHE107787577", ""),
         ({}, "ATU1", ""),  # Invalid ID from a node that does not validate it.
-        ({"for_group_buy": "p"}, "ATU12345678", ""),
+        ({"for_group_buy": "p"}, "ATU13585627", ""),
         ({}, "", ""),
     ],
 )
@@ -77,7 +77,7 @@ def test_exemption_depends_on_destination_and_vat_id(
 
 def test_domestic_reverse_charge_applies_to_tagged_products(tx: Transaction) -> None:
     tea, scrap = ({"sku": sku, "unit_price_minor": 119, "tax_bp": 1_900} for sku in ("tea", "scrap"))
-    quote = make_quote(tx, {}, "DE123456789", tea, scrap)
+    quote = make_quote(tx, {}, "DE123456788", tea, scrap)
     total = compute_total(list_quoted_lines(quote.lines), quote.shipping_methods[0])
     assert [(row.tax.category, row.net_minor, row.tax_minor) for row in total.subtotals] == [
         ("AE", 150, 0),
@@ -90,7 +90,7 @@ def test_included_tax_is_removed_from_prices_and_fees(tx: Transaction) -> None:
     quote = make_quote(
         tx,
         {},
-        "ATU12345678",
+        "ATU13585627",
         {"sku": "a", "unit_price_minor": 119, "list_price_minor": 238, "tax_bp": 1_900},
         {"sku": "b", "unit_price_minor": 100, "tax_bp": 700, "tax_included": False},
         {"sku": "c", "unit_price_minor": 100},

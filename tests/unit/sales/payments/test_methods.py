@@ -96,6 +96,7 @@ def test_members_only_method_is_hidden_from_guests() -> None:
 
 
 def test_invalid_methods_are_refused_with_a_reason(shop: OrderEnvironment) -> None:
+    shop.net.run_operation("anna", rpc(SetInvoiceSettings), iban="")
     cases: list[tuple[str, dict[str, Any], str]] = [
         ("cheque", {}, "Unknown payment method 'cheque'"),
         ("transfer", {}, "Enter the IBAN"),

@@ -14,6 +14,7 @@ from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.protocol.orders.models import OrderState
 from coopnode.sales.cart import checkout
 from coopnode.sales.cart.checkout import SellerOrderDraft
+from coopnode.sales.invoices.rpc_schemas import GetInvoiceSettings, SetInvoiceSettings
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.rpc_schemas import (
     GetOrder,
@@ -22,6 +23,7 @@ from coopnode.sales.orders.rpc_schemas import (
 from coopnode.storage import Transaction
 from tests.support.rpc import rpc
 from tests.unit.sales.invoices import en16931_rules
+from tests.unit.sales.order_environment import INVOICE_SETTINGS
 from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node
 from tests.unit.web.shop.test_catalog import parse_page
@@ -61,6 +63,8 @@ async def create_order(node: RunningNode) -> str:
     tin = {"title": "Tin", "price_minor": 11_903, "currency": "EUR", "tax_bp": 1_900}
     for sku, listing in (("flour", flour), ("tin", tin)):
         await node.perform(rpc(AddListing), sku=sku, listing=listing, quantity_milli=50_000)
+    if not (await node.perform(rpc(GetInvoiceSettings)))["name"]:
+        await node.perform(rpc(SetInvoiceSettings), **INVOICE_SETTINGS)
     return str(await node.perform(place_guest_order))
 
 
@@ -76,7 +80,8 @@ async def latest_document_number(node: RunningNode, order: str, kind: str) -> st
 
 async def save_invoice_settings(member: AdminSession, **fields: str) -> Any:
     return await member.post_form(
-        "/admin/invoice-settings", **({"name": "Mill GmbH", "payment_days": "14", "iban": IBAN} | fields)
+        "/admin/invoice-settings",
+        **(INVOICE_SETTINGS | {"name": "Mill GmbH", "payment_days": "14", "iban": IBAN} | fields),
     )
 
 
@@ -98,14 +103,14 @@ async def test_reverse_charge_invoice_states_the_exemption(
     member: AdminSession, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     await save_invoice_settings(member, country="de", vat_id="DE136695976", tax_free_eu_sales="goods")
-    monkeypatch.setitem(CUSTOMER, "vat_id", "ATU 12345678")
+    monkeypatch.setitem(CUSTOMER, "vat_id", "ATU 13585627")
     order = await create_order(member.node)
-    assert "check that VAT ID ATU12345678 belongs to it" in parse_page(await member.get(f"/admin/orders/{order}")).text
+    assert "check that VAT ID ATU13585627 belongs to it" in parse_page(await member.get(f"/admin/orders/{order}")).text
     await apply_order_action(member.node, order, "accept")
     await apply_order_action(member.node, order, "invoice")
     document_path = f"/admin/orders/{order}/invoice/{await latest_document_number(member.node, order, 'invoice')}"
     text = parse_page(await member.get(document_path)).text
-    for expected in ("VAT-exempt intra-Community supply", "Your VAT ID: ATU12345678", "€112.93"):
+    for expected in ("VAT-exempt intra-Community supply", "Your VAT ID", "ATU13585627", "€112.93"):
         assert expected in text
     assert en16931_rules.find_violations((await member.get(f"{document_path}?format=ubl")).text) == []
 
@@ -206,8 +211,36 @@ async def test_invalid_invoice_settings_show_errors(member: AdminSession) -> Non
 
 async def test_settings_page_lists_missing_fields(member: AdminSession) -> None:
     assert (
-        "Most countries also require: Address, City, Country, Tax number"
+        "also enter: Legal business name, Address, Postal code, City, Country, Tax number"
         in parse_page(await member.get("/admin/invoice-settings")).text
     )
-    await save_invoice_settings(member, address="Mill 1", city="Berlin", country="DE", tax_number="12/34")
-    assert "Most countries" not in parse_page(await member.get("/admin/invoice-settings")).text
+    await save_invoice_settings(member)
+    assert "also enter" not in parse_page(await member.get("/admin/invoice-settings")).text
+
+
+async def test_missing_details_are_asked_for(member: AdminSession, monkeypatch: pytest.MonkeyPatch) -> None:
+    await create_order(member.node)
+    await member.node.perform(
+        rpc(AddListing), sku="tin", listing={"title": "Tin", "price_minor": 1_190, "currency": "EUR"}
+    )
+    monkeypatch.delitem(CUSTOMER, "billing_address")
+    monkeypatch.setitem(globals(), "ORDER_TOKEN", "another-link")
+    order = await member.node.perform(place_guest_order)
+    path = f"/admin/orders/{order}/new-invoice"
+    response = await member.post_form(f"/admin/orders/{order}", action="invoice", side="seller")
+    assert response.headers["Location"] == path
+    text = parse_page(await member.get(path)).text
+    assert ("billing details: street address, postal code, city, country" in text, "Tax on tin" in text) == (True, True)
+    form = {
+        "billing_street": "Elm 3",
+        "billing_postcode": "1010",
+        "billing_city": "Wien",
+        "billing_country": "AT",
+        "sku1": "tin",
+    }
+    assert "either a tax rate or" in parse_page(await member.post_form(path, **form), 400).text
+    assert (await member.post_form(path, **form, rate1="19")).status == 303
+    number = await latest_document_number(member.node, order, "invoice")
+    text = parse_page(await member.get(f"/admin/orders/{order}/invoice/{number}")).text
+    assert (number[-5:], "1010 Wien" in text, "€1.90 tax (19 % on €10.00)" in text) == ("00001", True, True)
+    assert number in (await member.get("/admin/orders/export?accounting=1")).text

@@ -16,6 +16,7 @@ from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.models import OrderState
 from coopnode.sales.cart import checkout as cart_checkout
 from coopnode.sales.cart import guest_retention
+from coopnode.sales.invoices.rpc_schemas import IssueInvoice, SetInvoiceSettings
 from coopnode.sales.orders.rpc_schemas import (
     GetOrder,
     ListOrders,
@@ -24,6 +25,7 @@ from coopnode.sales.orders.rpc_schemas import (
 from coopnode.storage import Transaction
 from coopnode.web.services import checkout
 from tests.support.rpc import rpc
+from tests.unit.sales.order_environment import INVOICE_SETTINGS
 from tests.unit.shopping.builders import create_default_coop
 from tests.unit.web.guest_browser import GuestBrowser, hidden_fields, input_elements, member_ids
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node, wait_until
@@ -105,7 +107,13 @@ async def test_page_shows_shipments_messages_and_payments(shop: RunningNode) -> 
     await seller_action(shop, "comment", text="Ground today.")
     await seller_action(shop, "shipment", status="ready", location="At the back door")
     account = {"name": "The Mill", "iban": "DE02120300000000202051", "reference": "R1"}
-    await seller_action(shop, "invoice", account=account)
+    await shop.perform(rpc(SetInvoiceSettings), **INVOICE_SETTINGS, exemption_reason="Small business")
+    await shop.perform(
+        rpc(IssueInvoice),
+        order=thread_id,
+        data={"account": account},
+        billing={"address": {"street": "Elm 3", "postcode": "1010", "city": "Wien", "country": "AT"}},
+    )
     text = (await guest.page(order_path)).text
     for expected in (
         "Is it fresh?",

@@ -14,7 +14,6 @@ from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.node.rpc_schemas import SetProfile
 from coopnode.sales.invoices.rpc_schemas import (
     ExportOrderDocument,
-    GetInvoiceSettings,
     SetInvoiceSettings,
     VoidInvoice,
 )
@@ -51,7 +50,14 @@ def update_settings(market: OrderEnvironment, **fields: Any) -> Any:
 
 
 def export_document(market: OrderEnvironment, name: str, order: str, kind: str, number: str = "") -> str:
-    return str(market.net.run_operation(name, rpc(ExportOrderDocument), order=order, kind=kind, number=number)["ubl"])
+    return export_file(market, name, order, kind, number).decode()
+
+
+def export_file(
+    market: OrderEnvironment, name: str, order: str, kind: str, number: str = "", file_format: str = "ubl"
+) -> bytes:
+    request = {"order": order, "kind": kind, "number": number, "format": file_format}
+    return bytes(market.net.run_operation(name, rpc(ExportOrderDocument), **request)["content"])
 
 
 def list_documents(market: OrderEnvironment, order: str) -> list[tuple[str, str]]:
@@ -90,24 +96,6 @@ def test_both_sides_generate_identical_documents(order_env: OrderEnvironment) ->
         )
 
 
-def test_issued_invoice_is_unaffected_by_later_settings(order_env: OrderEnvironment) -> None:
-    update_settings(order_env, **INVOICE_SETTINGS)
-    order = order_env.buy()
-    order_env.send_event("anna", order, "invoice")
-    before = export_document(order_env, "anna", order, "invoice")
-    update_settings(order_env, city="Hamburg", iban="", note="")
-    assert export_document(order_env, "anna", order, "invoice") == before
-
-
-def test_seller_details_default_to_the_profile(order_env: OrderEnvironment) -> None:
-    settings = order_env.net.run_operation("anna", rpc(GetInvoiceSettings))
-    assert {name: value for name, value in settings["issuer"].items() if value} == {"name": "anna"}
-    assert settings["missing_fields"] == ["address", "city", "country", "tax_number"]
-    order = order_env.buy()
-    order_env.send_event("anna", order, "invoice")
-    assert ">anna<" in export_document(order_env, "bert", order, "invoice")
-
-
 @pytest.mark.parametrize(
     ("fields", "message"),
     [
@@ -120,7 +108,11 @@ def test_seller_details_default_to_the_profile(order_env: OrderEnvironment) -> N
         ({"tax_free_eu_sales": "goods"}, "require an EU VAT ID"),
         ({"payment_days": 400}, "between 0 and 365 days"),
         ({"prefix": "a b"}, "letters, digits"),
-        ({"country": "Germany"}, "Invalid invoice settings"),
+        ({"country": "Germany"}, "not a country code"),
+        ({"vat_id": "DE123456789"}, "wrong check digit"),
+        ({"peppol": "9930:DE123456789"}, "wrong check digit"),
+        ({"tax_number": "12/34"}, "not a valid tax number for DE"),
+        ({"retention_years": 0}, "between 1 and 30 years"),
         ({"color": "red"}, "unknown field 'color'"),
         ({"payment_days": "soon"}, "Expected 'int .* at '..payment_days'"),
     ],
@@ -237,16 +229,16 @@ def test_eu_business_order_is_tax_exempt_and_needs_manual_acceptance(
     order_env: OrderEnvironment, tax_free_eu_sales: str, code: str, reason: str
 ) -> None:
     update_settings(order_env, **INVOICE_SETTINGS, tax_free_eu_sales=tax_free_eu_sales, peppol="9930:DE136695976")
-    order_env.net.run_operation("bert", rpc(SetInvoiceSettings), vat_id="ATU12345678", peppol="9914:ATU12345678")
-    order = order_env.buy()
+    order_env.net.run_operation("bert", rpc(SetInvoiceSettings), vat_id="ATU13585627", peppol="9914:ATU13585627")
+    order = order_env.buy(customer={"shipping_address": order_environment.ADDRESS | {"country": "AT"}})
     details = order_env.view_order("anna", order)
-    assert (details["status"], details["tax_exemption"], details["vat_id"]) == ("ordered", code, "ATU12345678")
+    assert (details["status"], details["tax_exemption"], details["vat_id"]) == ("ordered", code, "ATU13585627")
     assert details["total"]["minor"] == 701 + 168, "7.50 and 2.00 without 7 and 19 %"
     order_env.send_event("anna", order, "accept")
     order_env.send_event("anna", order, "invoice")
     xml = export_document(order_env, "anna", order, "invoice")
     assert en16931_rules.find_violations(xml) == []
-    for expected in (f">{reason}<", f"<cbc:ID>{code}<", 'schemeID="9930">DE136695976<', 'schemeID="9914">ATU12345678<'):
+    for expected in (f">{reason}<", f"<cbc:ID>{code}<", 'schemeID="9930">DE136695976<', 'schemeID="9914">ATU13585627<'):
         assert expected in xml
     assert xml == export_document(order_env, "bert", order, "invoice")
 
@@ -270,7 +262,7 @@ def test_export_outside_the_eu_is_tax_exempt(order_env: OrderEnvironment) -> Non
 def test_invoice_mixes_reverse_charge_and_taxed_lines(order_env: OrderEnvironment) -> None:
     update_settings(order_env, **INVOICE_SETTINGS, reverse_charge_tag="scrap")
     order_env.net.run_operation("anna", rpc(AddListing), sku="salt", listing=SALT | {"tags": ["scrap"]})
-    order_env.net.run_operation("bert", rpc(SetInvoiceSettings), vat_id="DE123456789")
+    order_env.net.run_operation("bert", rpc(SetInvoiceSettings), vat_id="DE123456788")
     order = order_env.buy()
     order_env.send_event("anna", order, "accept")
     order_env.send_event("anna", order, "invoice")
@@ -280,20 +272,20 @@ def test_invoice_mixes_reverse_charge_and_taxed_lines(order_env: OrderEnvironmen
     assert order_env.view_order("anna", order)["total"]["minor"] == 3 * 250 + 2 * 84
 
 
-@pytest.mark.parametrize("fields", [{}, {"data": {"vat_id": "ATU12345678"}}])
+@pytest.mark.parametrize("fields", [{}, {"data": {"vat_id": "ATU13585627"}}])
 def test_erasing_customer_data_removes_the_vat_id(order_env: OrderEnvironment, fields: dict[str, Any]) -> None:
     if not fields:
-        order_env.net.run_operation("bert", rpc(SetInvoiceSettings), vat_id="ATU12345678")
+        order_env.net.run_operation("bert", rpc(SetInvoiceSettings), vat_id="ATU13585627")
     order = order_env.buy(**fields)
     order_env.send_event("anna", order, "invoice")
-    assert "ATU12345678" in export_document(order_env, "anna", order, "invoice")
+    assert "ATU13585627" in export_document(order_env, "anna", order, "invoice")
     order_env.net.run_operation("anna", rpc(EraseCustomerData), order=order)
     messages = order_env.net["anna"].context.database.read(lambda tx: tx.messages.list_thread(bytes.fromhex(order)))
-    assert not any(b"ATU12345678" in item for item in messages)
+    assert not any(b"ATU13585627" in item for item in messages)
     assert order_env.view_order("anna", order)["vat_id"] == ""
 
 
-@pytest.mark.parametrize("vat_id", ["DE123456789", ""])
+@pytest.mark.parametrize("vat_id", ["DE123456788", ""])
 def test_domestic_and_private_buyers_pay_tax(order_env: OrderEnvironment, vat_id: str) -> None:
     update_settings(order_env, **INVOICE_SETTINGS, tax_free_eu_sales="goods")
     order_env.net.run_operation("bert", rpc(SetInvoiceSettings), vat_id=vat_id)
@@ -302,6 +294,7 @@ def test_domestic_and_private_buyers_pay_tax(order_env: OrderEnvironment, vat_id
 
 
 def test_unregistered_seller_invoices_outside_the_scope_of_vat(order_env: OrderEnvironment) -> None:
+    update_settings(order_env, tax_number="", exemption_reason="Not registered for VAT.")
     for sku in ("flour", "salt"):
         order_env.net.run_operation(
             "anna",
@@ -309,7 +302,7 @@ def test_unregistered_seller_invoices_outside_the_scope_of_vat(order_env: OrderE
             sku=sku,
             listing={"title": sku, "price_minor": 100, "currency": "EUR"},
         )
-    order_env.net.run_operation("bert", rpc(SetInvoiceSettings), vat_id="ATU12345678")
+    order_env.net.run_operation("bert", rpc(SetInvoiceSettings), vat_id="ATU13585627")
     order = order_env.buy()
     order_env.send_event("anna", order, "invoice")
     xml = export_document(order_env, "anna", order, "invoice")

@@ -1,0 +1,279 @@
+"""Issue invoices and credit notes: draft, check, render, and only then draw the number and send."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import Any
+
+import msgspec
+from msgspec.structs import asdict, replace
+
+from coopnode.common import i18n
+from coopnode.common.errors import InvalidInputError
+from coopnode.common.schemas import Json
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.decimals import Quantity, encode_decimal
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.limits import MAX_PRIVATE_BYTES
+from coopnode.protocol.messaging.messages import DirectMessage
+from coopnode.protocol.orders import events
+from coopnode.protocol.orders import reducer as order_reducer
+from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
+from coopnode.protocol.orders.models import OrderInvoice, OrderState
+from coopnode.protocol.orders.totals import TaxCategory, get_tax_rate
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.sales import addresses
+from coopnode.sales.invoices import archive, builder, parties, requirements, tax_ids
+from coopnode.sales.invoices.builder import DocumentParties
+from coopnode.sales.invoices.models import DocumentParty, Invoice
+from coopnode.sales.invoices.rpc_schemas import BillingDetails, InvoiceGaps, InvoiceIssuer, InvoiceSettings
+from coopnode.sales.invoices.settings import get_issuer, load_invoice_settings
+from coopnode.sales.orders.numbering import INVOICE_SERIES, allocate_number, get_next_number
+from coopnode.storage import Transaction
+
+DAY_MS = 24 * 3_600 * 1_000
+_MAX_HOLDER_BYTES = 70
+"""The limit for an account holder's name in a bank transfer."""
+_PRIVATE_OVERHEAD_BYTES = 100
+
+
+@dataclass(frozen=True, slots=True)
+class InvoiceDraft:
+    """An invoice or credit note as it would be issued now, with the next free number."""
+
+    body: Json
+    """The order event."""
+    invoice: Invoice
+    gaps: InvoiceGaps
+    drafted_ms: int
+    """The time for which the number was chosen."""
+
+
+def draft_invoice(
+    mailbox: MessageBox,
+    thread_id: bytes,
+    order: OrderState,
+    kind: OrderEventKind,
+    fields: Mapping[str, Any],
+    billing: BillingDetails | None = None,
+) -> InvoiceDraft:
+    """Draft and check an invoice or credit note without changing anything.
+
+    *fields* override the event's defaults, and *billing* the buyer's details. Raises InvalidInputError, or
+    ProtocolError if the order would reject the event.
+    """
+    settings, now_ms = load_invoice_settings(mailbox.tx), mailbox.context.env.now_ms()
+    issuer = get_issuer(mailbox.tx, mailbox.context, settings)
+    body = {**_get_default_fields(mailbox.tx, order, kind, settings, issuer, now_ms), **fields, "event": kind.value}
+    updated = order_reducer.validate_event(order, OrderSide.SELLER, body)
+    issued = (updated.invoices if kind is OrderEventKind.INVOICE else updated.credit_notes)[-1]
+    if settings.exemption_reason and kind is OrderEventKind.INVOICE:
+        _check_no_tax(updated)
+    seller = parties.parse_party(asdict(issuer), member=mailbox.context.member_id.hex())
+    document_parties = _get_parties(mailbox, order, seller, issued.credited_invoice, billing)
+    with i18n.use_locale(_get_language(mailbox, order)):
+        invoice = builder.build_invoice(updated, thread_id, issued, document_parties)
+    has_instructions = "text" in (order.payment_method or {})
+    return InvoiceDraft(body, invoice, requirements.find_gaps(invoice, has_instructions=has_instructions), now_ms)
+
+
+def issue_invoice(
+    mailbox: MessageBox,
+    thread_id: bytes,
+    order: OrderState,
+    kind: OrderEventKind,
+    fields: Mapping[str, Any],
+    billing: BillingDetails | None = None,
+) -> DirectMessage:
+    """Issue an invoice or credit note, and send it to the buyer with its files.
+
+    Takes the arguments and raises the errors of `draft_invoice`; an InvalidInputError with the code INCOMPLETE_INVOICE
+    names what is missing. After an error, no number has been drawn.
+    """
+    draft = draft_invoice(mailbox, thread_id, order, kind, fields, billing)
+    requirements.require_complete(draft.gaps)
+    with i18n.use_locale(_get_language(mailbox, order)):
+        private = archive.render_private_part(draft.invoice)
+    if sum(map(len, private.values())) + _PRIVATE_OVERHEAD_BYTES > MAX_PRIVATE_BYTES:
+        raise InvalidInputError("This document is too large to send. Issue several, with fewer lines each.")
+    if "number" not in fields:
+        allocate_number(mailbox.tx, INVOICE_SERIES, draft.drafted_ms)
+    return mailbox.send(
+        events.ORDER_MESSAGE_KIND,
+        draft.body,
+        thread_id=thread_id,
+        to=[order.buyer],
+        seat=order.seller[-1],
+        private=private,
+    )
+
+
+def issue_automatic_invoice(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
+    """Issue the invoice or credit note that is due, if automatic invoicing is enabled and nothing is missing."""
+    pending = get_due_invoice(mailbox.tx, order)
+    if pending is not None:
+        with suppress(InvalidInputError, ProtocolError):  # the seller is asked when they issue it by hand
+            issue_invoice(mailbox, thread_id, order, *pending)
+
+
+def build_full_credit_note(order: OrderState, number: str) -> Json:
+    """Return the fields of a credit note that voids an invoice ("" for the latest).
+
+    Raises InvalidInputError if there is no such invoice or it is fully credited.
+    """
+    invoice = next((issued for issued in reversed(order.invoices) if number in ("", issued.number)), None)
+    if invoice is None:
+        raise InvalidInputError("This order has no such invoice.")
+    earlier_notes = [note for note in order.credit_notes if note.credited_invoice == invoice.number]
+    issued, credited = _sum_quantities([invoice]), _sum_quantities(earlier_notes)
+    can_credit_shipping = invoice.includes_shipping and not any(note.includes_shipping for note in earlier_notes)
+    rows = [[line, encode_decimal(issued[line] - credited[line])] for line in issued if issued[line] > credited[line]]
+    if not rows and not can_credit_shipping:
+        raise InvalidInputError("This invoice has already been fully credited.")
+    return {"invoice": invoice.number, "includes_shipping": can_credit_shipping} | ({"lines": rows} if rows else {})
+
+
+def get_due_invoice(tx: Transaction, order: OrderState) -> tuple[OrderEventKind, Json] | None:
+    """Return the kind and fields of the invoice or credit note to issue automatically for an order, if any."""
+    if not order.number or not load_invoice_settings(tx).automatic:
+        return None
+    # Never re-invoice automatically: the seller may have credited those items on purpose.
+    invoiced = _sum_quantities(order.invoices)
+    remaining = [
+        min(order_line.fulfilled - invoiced[line], order_line.uninvoiced) for line, order_line in enumerate(order.lines)
+    ]
+    rows = [[line, encode_decimal(quantity)] for line, quantity in enumerate(remaining) if quantity > 0]
+    if rows:
+        return OrderEventKind.INVOICE, {
+            "lines": rows,
+            "includes_shipping": order.has_shipping_fee
+            and not any(invoice.includes_shipping for invoice in order.invoices),
+        }
+    needs_credit = any(order_line.uninvoiced < 0 for order_line in order.lines) and _find_invoice_to_credit(order)
+    return (OrderEventKind.CREDIT_NOTE, {}) if needs_credit else None
+
+
+def _sum_quantities(documents: Iterable[OrderInvoice]) -> defaultdict[int, Quantity]:
+    """Return the total quantity on some invoices or credit notes, by line number."""
+    quantities: defaultdict[int, Quantity] = defaultdict(int)
+    for document in documents:
+        for line, quantity in document.lines:
+            quantities[line] += quantity
+    return quantities
+
+
+def _find_invoice_to_credit(order: OrderState) -> str:
+    """Return the number of the latest invoice with canceled or returned items.
+
+    Falls back to the latest invoice, or to "-" if there is none.
+    """
+    for invoice in reversed(order.invoices):
+        probe = {"event": OrderEventKind.CREDIT_NOTE.value, "invoice": invoice.number, "number": "-", "issued_ms": 0}
+        try:
+            order_reducer.validate_event(order, OrderSide.SELLER, probe)
+        except ProtocolError:
+            continue
+        return invoice.number
+    return order.invoices[-1].number if order.invoices else "-"
+
+
+def _get_default_fields(
+    tx: Transaction,
+    order: OrderState,
+    kind: OrderEventKind,
+    settings: InvoiceSettings,
+    issuer: InvoiceIssuer,
+    now_ms: int,
+) -> Json:
+    fields: Json = {"number": settings.prefix + get_next_number(tx, INVOICE_SERIES, now_ms), "issued_ms": now_ms}
+    if issuer.name:
+        fields["seller"] = {name: value for name, value in asdict(issuer).items() if value}
+    if kind is OrderEventKind.CREDIT_NOTE:
+        return fields | {"invoice": _find_invoice_to_credit(order)}
+    if settings.note:
+        fields["text"] = settings.note
+    untaxed = list_untaxed_lines(order)
+    if settings.exemption_reason and untaxed:
+        category = TaxCategory.EXEMPT if issuer.vat_id or issuer.tax_number else TaxCategory.OUT_OF_SCOPE
+        fields["taxes"] = [
+            {"line": number, "tax_category": category.value, "exemption_reason": settings.exemption_reason}
+            for number in untaxed
+        ]
+    if order.is_centrally_billed:  # the buyer pays the co-op and must not pay twice
+        return fields
+    return fields | _get_payment_fields(order, settings, issuer, now_ms)
+
+
+def list_untaxed_lines(order: OrderState) -> list[int]:
+    """Return the numbers of the lines that have neither a tax rate nor a reason for having none."""
+    categories = (get_tax_rate(line.quoted).category for line in order.lines)
+    return [number for number, category in enumerate(categories) if category is TaxCategory.UNKNOWN]
+
+
+def _get_payment_fields(order: OrderState, settings: InvoiceSettings, issuer: InvoiceIssuer, now_ms: int) -> Json:
+    """Return the due date and account: those of the payment method that the buyer chose, or else of the settings."""
+    method = order.payment_method or {"kind": PaymentKind.INVOICE}
+    # A buyer who was to pay at pickup and gets an unpaid invoice pays it like any other.
+    is_on_terms = method["kind"] in (PaymentKind.INVOICE, PaymentKind.PICKUP)
+    days = method.get("due_days", settings.payment_days or None) if is_on_terms else None
+    fields: Json = {} if days is None else {"due_ms": now_ms + days * DAY_MS}
+    account = method.get("account")
+    holder = (settings.account_holder or issuer.name).encode()[:_MAX_HOLDER_BYTES].decode(errors="ignore")
+    if account is None and settings.iban and (is_on_terms or method["kind"] == PaymentKind.TRANSFER):
+        account = {"name": holder or "-", "iban": settings.iban} | ({"bic": settings.bic} if settings.bic else {})
+    if account is not None:
+        reference = (order.quote or {}).get("payment_reference")
+        fields["account"] = {**account, "reference": reference} if reference else account
+    return fields
+
+
+def _check_no_tax(order: OrderState) -> None:
+    """Raise InvalidInputError if an order contradicts the seller's statement that they never charge tax."""
+    if order.exemption_category:
+        raise InvalidInputError(
+            "This order was sold with tax removed, but your invoice settings say that you never charge tax."
+        )
+    if any(get_tax_rate(line.quoted).rate_bp for line in order.lines):
+        raise InvalidInputError(
+            "Your invoice settings say that you charge no tax, but this order includes tax. Clear the "
+            "exemption reason, or issue this invoice elsewhere."
+        )
+
+
+def _get_parties(
+    mailbox: MessageBox, order: OrderState, seller: DocumentParty, credited: str, billing: BillingDetails | None
+) -> DocumentParties:
+    """Return the parties of a new document.
+
+    The buyer is the one on the credited or else the latest invoice, so that a correction carries over and a credit note
+    is possible after the customer data was erased.
+    """
+    previous = next((issued for issued in reversed(order.invoices) if credited in ("", issued.number)), None)
+    source = (previous and archive.find_invoice(mailbox, previous)) or parties.load_parties(mailbox, order)
+    buyer, deliver_to = source.buyer, source.deliver_to
+    if billing is not None:
+        events.validate_private_fields({"billing_address": msgspec.to_builtins(billing.address)})
+        entered = parties.parse_party(asdict(billing.address))
+        buyer = replace(buyer, **{name: value for name, value in asdict(entered).items() if value})
+        if billing.vat_id:
+            vat_id = tax_ids.parse_vat_id(billing.vat_id)
+            is_derived = buyer.peppol == tax_ids.derive_peppol_id(buyer.vat_id)
+            buyer = replace(buyer, vat_id=vat_id, peppol="" if is_derived else buyer.peppol)
+    if deliver_to is not None and addresses.list_missing_fields(
+        parties.to_postal_address(replace(deliver_to, name="-"))
+    ):
+        deliver_to = None  # the free text of a member's profile, which is also their billing address
+    return DocumentParties(_add_peppol_id(seller), _add_peppol_id(buyer), deliver_to)
+
+
+def _add_peppol_id(party: DocumentParty) -> DocumentParty:
+    return replace(party, peppol=party.peppol or tax_ids.derive_peppol_id(party.vat_id))
+
+
+def _get_language(mailbox: MessageBox, order: OrderState) -> str:
+    """Return the language in which the buyer ordered, or else this node's."""
+    tag = str((order.request or {}).get("language", ""))
+    return i18n.find_supported_locale([tag.partition("-")[0].lower()]) or mailbox.context.config.language

@@ -1,0 +1,47 @@
+"""Generated orders give documents that pass the official EN 16931 rules, or are refused beforehand with a reason."""
+
+from __future__ import annotations
+
+import io
+import re
+from decimal import Decimal
+from pathlib import Path
+
+import pypdf
+
+from tests.conformance.einvoices import generator, schematron
+
+ORDER_COUNT = 300
+FEATURES = (
+    *(f"<cbc:ID>{category}</cbc:ID>" for category in ("S", "Z", "E", "O", "AE", "K", "G")),
+    *(f"<cbc:PaymentMeansCode>{code}<" for code in (1, 30, 58, 68)),
+    *("<CreditNote ", 'currencyID="JPY"', "PayableRoundingAmount", "PrepaidAmount", "ReasonCode>95<", "ReasonCode>DL<"),
+    *("<cac:DeliveryParty>", "poacc:billing:3.0", "<cbc:Percent>8.875<", "<cbc:BaseQuantity ", ">Deposit: ", '"KGM">0.35<'),
+)
+
+
+def test_generated_documents_pass_en16931(tmp_path: Path) -> None:
+    generated = generator.generate_documents(tmp_path, ORDER_COUNT)
+    assert generated.invoiced_orders >= 0.85 * ORDER_COUNT, generated.refusals
+    assert all(re.search("Enter |cannot state", reason) for reason in generated.refusals), generated.refusals
+    everything = b"".join(document.ubl for document in generated.documents).decode()
+    assert [feature for feature in FEATURES if feature not in everything] == []
+    numbers = sorted(int(document.name[-5:]) for document in generated.documents)
+    assert numbers == list(range(1, len(numbers) + 1)), "a refusal draws no number"
+
+    findings = {
+        document.name: failures
+        for document in generated.documents
+        if (failures := schematron.check_ubl(document.ubl) + schematron.check_cii(document.cii))
+    }
+    assert findings == {}
+    for document in generated.documents:
+        amounts = re.findall(rb"<cbc:(?:Payable|Prepaid)Amount [^>]*>([0-9.]+)<", document.ubl)
+        assert sum(Decimal(amount.decode().replace(".", "")) for amount in amounts) == document.total_minor
+        assert pypdf.PdfReader(io.BytesIO(document.pdf)).attachments["factur-x.xml"] == [document.cii]
+
+    sample = next(document for document in generated.documents if b"<cbc:ID>S<" in document.ubl)
+    broken_ubl = re.sub(rb"(<cbc:PayableAmount [^>]*>)", rb"\g<1>9", sample.ubl)
+    broken_cii = sample.cii.replace(b"<ram:DuePayableAmount>", b"<ram:DuePayableAmount>9")
+    for failures in (schematron.check_ubl(broken_ubl), schematron.check_cii(broken_cii)):
+        assert "BR-CO-16" in str(failures), "the validators do find faults"
