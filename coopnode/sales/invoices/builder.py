@@ -240,7 +240,9 @@ def _apply_category_rules(invoice: Invoice) -> Invoice:
         # BR-IC-11, BR-IC-12: goods count as delivered on the invoice date at the latest, and collected ones go to the
         # buyer's address.
         buyer = invoice.buyer
-        destination = DocumentParty(buyer.name, buyer.address, buyer.postcode, buyer.city, buyer.country, region=buyer.region)
+        destination = DocumentParty(
+            buyer.name, buyer.address, buyer.postcode, buyer.city, buyer.country, region=buyer.region
+        )
         invoice = replace(
             invoice, shipped_ms=invoice.shipped_ms or invoice.issued_ms, deliver_to=invoice.deliver_to or destination
         )

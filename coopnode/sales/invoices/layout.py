@@ -117,7 +117,11 @@ def build_layout(document: OrderDocument) -> DocumentLayout:
 
 def _format_party(party: DocumentParty, other: DocumentParty) -> list[str]:
     country = i18n.get_country_name(party.country) if party.country != other.country else ""
-    return list(filter(None, (party.name, *party.address_lines, f"{party.postcode} {party.city} {party.region}".strip(), country)))
+    return list(
+        filter(
+            None, (party.name, *party.address_lines, f"{party.postcode} {party.city} {party.region}".strip(), country)
+        )
+    )
 
 
 def _iter_facts(document: OrderDocument) -> Iterator[LabeledText]:

@@ -35,7 +35,8 @@ def to_postal_address(party: DocumentParty) -> PostalAddress:
         street="\n".join(party.address),
         postcode=party.postcode,
         city=party.city,
-        country=party.country, region=party.region,
+        country=party.country,
+        region=party.region,
     )
 
 

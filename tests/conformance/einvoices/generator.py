@@ -144,7 +144,9 @@ class _Scenario:
         customer, limit = self._make_customer(method), PriceLimit(10**14, currency, method)
         if rng.random() < 0.2:
             price_limit = {"max_total_minor": limit.max_total_minor, "currency": currency, "shipping_method": method}
-            order = self.env.buy(*((sku, encode_decimal(count)) for sku, count in items), customer=customer, price_limit=price_limit)
+            order = self.env.buy(
+                *((sku, encode_decimal(count)) for sku, count in items), customer=customer, price_limit=price_limit
+            )
         else:
             token, draft = f"{self.number:028}", SellerOrderDraft(self.env.net["anna"].member_id, tuple(items), limit)
             language = {"language": rng.choice(("en", "de", "fr"))}
@@ -169,7 +171,10 @@ class _Scenario:
         }
         quantity: Any = rng.choice((1, 1, 2, 3, 7, 12, 10_000))
         if not is_untaxed and rng.random() < 0.96:
-            listing |= {"tax_bp": rng.choice((0, 550, 700, 700, "887.5", 1_900, 1_900)), "tax_included": rng.random() < 0.75}
+            listing |= {
+                "tax_bp": rng.choice((0, 550, 700, 700, "887.5", 1_900, 1_900)),
+                "tax_included": rng.random() < 0.75,
+            }
         options: tuple[dict[str, Any], ...] = (
             {"price_tiers": [[2, price_minor * 9 // 10]]},
             {"tags": ["scrap"]},
@@ -219,7 +224,12 @@ class _Scenario:
         outcome = rng.random()
         if outcome < 0.25 and is_shipped:
             line = rng.choice(view["lines"])
-            self.env.send_event("anna", order, "receive_return", lines=[[line["line"], encode_decimal(min(1, Decimal(line["quantity"])))]])
+            self.env.send_event(
+                "anna",
+                order,
+                "receive_return",
+                lines=[[line["line"], encode_decimal(min(1, Decimal(line["quantity"])))]],
+            )
             self.env.send_event("anna", order, "credit_note")
         elif outcome > 0.9:
             self._call(VoidInvoice, order=order)

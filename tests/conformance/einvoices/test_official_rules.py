@@ -16,7 +16,14 @@ FEATURES = (
     *(f"<cbc:ID>{category}</cbc:ID>" for category in ("S", "Z", "E", "O", "AE", "K", "G")),
     *(f"<cbc:PaymentMeansCode>{code}<" for code in (1, 30, 58, 68)),
     *("<CreditNote ", 'currencyID="JPY"', "PayableRoundingAmount", "PrepaidAmount", "ReasonCode>95<", "ReasonCode>DL<"),
-    *("<cac:DeliveryParty>", "poacc:billing:3.0", "<cbc:Percent>8.875<", "<cbc:BaseQuantity ", ">Deposit: ", '"KGM">0.35<'),
+    *(
+        "<cac:DeliveryParty>",
+        "poacc:billing:3.0",
+        "<cbc:Percent>8.875<",
+        "<cbc:BaseQuantity ",
+        ">Deposit: ",
+        '"KGM">0.35<',
+    ),
 )
 
 
