@@ -84,7 +84,7 @@ def test_cut_off_node_says_that_an_order_is_queued(market: OrderEnvironment) -> 
 
 def test_buyer_requests_places_and_disputes_an_order(market: OrderEnvironment) -> None:
     bert = open_offline_cli(market, "bert")
-    output = bert.invoke("order", "buy", "anna", "flour=2", "salt", "--name", "Clara").output
+    output = bert.invoke("order", "buy", "anna", "flour=2", "salt", "--name", "Clara").stdout
     assert output.startswith("Request sent to anna.")
     (order,) = bert.run_json("order", "list", "--purchases", "--status", "quotes")["orders"]
     assert "Clara" not in str(order)
