@@ -147,7 +147,7 @@ class TaxSubtotal:
 
 @dataclass(frozen=True, slots=True)
 class OrderTotal:
-    """A priced basket: total = lines - allowances + shipping + tax + rounding."""
+    """The amounts of a cart, order or document: total = lines - allowances + shipping + tax + rounding."""
 
     lines: tuple[PricedLine, ...] = ()
     """One for each line that was passed in, in the same order, even if its quantity is 0."""
@@ -242,7 +242,7 @@ def compute_total(
     allowances: Sequence[OrderAllowance] = (),
     basis: Sequence[BasketLine] | None = None,
 ) -> OrderTotal:
-    """Price a basket of quote lines, with an optional shipping method of the quote.
+    """Price quantities of quote lines, with an optional shipping method of the quote.
 
     The shipping fee and each allowance are split over the tax rates of the goods in proportion to their value. Those
     goods are *basis*, or else *lines*. A document that covers only part of an order passes the order's goods there.

@@ -126,8 +126,8 @@ def test_deposit_follows_its_goods_and_is_refunded_for_empties(shop: OrderEnviro
 
 def test_shipping_rate_depends_on_weight(shop: OrderEnvironment) -> None:
     set_shipping(shop, 450, weight_rates=[[10_000, 1_200], [2_000, 690]], max_weight_g=20_000)
-    baskets: list[tuple[str, int | str]] = [("cheese", 2), ("cheese", "2.001"), ("pan", 3), ("meal", 8), ("meal", 9)]
-    fees = [[method["fee"]["minor"] for method in buy(shop, item)["quote"]["shipping_methods"]] for item in baskets]
+    carts: list[tuple[str, int | str]] = [("cheese", 2), ("cheese", "2.001"), ("pan", 3), ("meal", 8), ("meal", 9)]
+    fees = [[method["fee"]["minor"] for method in buy(shop, item)["quote"]["shipping_methods"]] for item in carts]
     assert fees == [[450, 0], [690, 0], [690, 0], [1_200, 0], [0]]
 
 

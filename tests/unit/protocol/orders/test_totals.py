@@ -143,9 +143,9 @@ def test_total_matches_the_reference(lines: list[dict[str, Any]], method: dict[s
 def test_gross_allowance_lowers_the_total_by_its_amount(
     lines: list[dict[str, Any]], method: dict[str, Any], percent: int
 ) -> None:
-    basket = list_quoted_lines(lines)
-    full = compute_total(basket, method)
+    items = list_quoted_lines(lines)
+    full = compute_total(items, method)
     amount_minor = full.goods_net_minor * percent // 100
-    total = compute_total(basket, method, allowances=[OrderAllowance(amount_minor)])
+    total = compute_total(items, method, allowances=[OrderAllowance(amount_minor)])
     assert total.total_minor == full.total_minor - amount_minor
     assert_follows_en_16931(total)
