@@ -56,9 +56,9 @@ def compute_goods_net(order: OrderState) -> int:
     sums: dict[tuple[reference.Tax, bool], int] = {}
     for line in order.lines:
         if not line.quoted.get("deposit"):
-            key = reference.tax_of(line.quoted), line.quoted["tax_included"]
+            key = reference.tax_of(dict(line.quoted)), line.quoted["tax_included"]
             kept = line.accepted - line.canceled - line.returned
-            sums[key] = sums.get(key, 0) + reference.line_amount(line.quoted, kept)
+            sums[key] = sums.get(key, 0) + reference.line_amount(dict(line.quoted), kept)
     return sum(
         reference.round_half_up(amount / (1 + rate)) if is_gross else amount
         for ((_, rate), is_gross), amount in sums.items()
