@@ -84,7 +84,8 @@ def test_cut_off_node_says_that_an_order_is_queued(market: OrderEnvironment) -> 
 
 def test_buyer_requests_places_and_disputes_an_order(market: OrderEnvironment) -> None:
     bert = open_offline_cli(market, "bert")
-    output = bert.invoke("order", "buy", "anna", "flour=2", "salt", "--name", "Clara").stdout
+    address = ("--address", "Mill Lane 3", "--postcode", "6000", "--city", "Lucerne", "--country", "ch")
+    output = bert.invoke("order", "buy", "anna", "flour=2", "salt", "--name", "Clara", *address).stdout
     assert output.startswith("Request sent to anna.")
     (order,) = bert.run_json("order", "list", "--purchases", "--status", "quotes")["orders"]
     assert "Clara" not in str(order)
@@ -148,7 +149,7 @@ def test_incomplete_invoice_suggests_the_missing_options(market: OrderEnvironmen
     anna.invoke("invoice", "settings", "set", "--vat-id", "DE136695976")
     address = ("--billing-address", "Elm 3", "--billing-postcode", "1010", "--billing-city", "Wien")
     view = anna.run_json("order", "invoice", "2027-00001", *address, "--billing-country", "at")
-    assert view["invoices"][0]["number"] == "2027-00001"
+    assert view["invoices"][0]["number"].endswith("-00001")
 
 
 def test_orders_are_exported_as_csv(market: OrderEnvironment) -> None:

@@ -18,6 +18,7 @@ from coopnode.sales.invoices import operations as invoice_operations
 from coopnode.sales.orders import pick_list
 from coopnode.sales.payments import operations as payment_operations
 from coopnode.sales.shipping import pickup_route_operations
+from coopnode.sales.taxes import operations as tax_operations
 from tests.support.rpc import rpc
 from tests.unit.sales import order_environment
 from tests.unit.sales.order_environment import ADDRESS, CUSTOMER, OrderEnvironment
@@ -36,6 +37,7 @@ PACKAGES = tuple(
         group_buy_operations,
         pickup_route_operations,
         payment_operations,
+        tax_operations,
     )
 )
 LOCATION_FIELDS = {
