@@ -45,6 +45,7 @@ from coopnode.sales.storefronts import operations as storefront_operations
 from coopnode.sales.taxes import operations as tax_operations
 from coopnode.shopping import operations as shopping_operations
 from coopnode.shopping import rfq_operations
+from coopnode.treasury import audits
 from coopnode.treasury import operations as treasury_operations
 
 OPERATIONS: Mapping[str, RpcOperation] = {
@@ -103,7 +104,7 @@ def get_operation(name: str) -> RpcOperation:
 
 def register_message_handlers() -> None:
     """Register the features' handlers for direct messages. Call it before a message is sent or received."""
-    for feature in (order_handlers, commissions, licenses, room_handlers, rfq_responses):
+    for feature in (order_handlers, commissions, licenses, room_handlers, rfq_responses, audits):
         for kind, handler in feature.HANDLERS.items():
             MESSAGE_HANDLERS.setdefault(kind, handler)
     NEW_ENTRIES_HOOKS[:] = room_handlers.handle_new_entries, rfq_responses.repost_response

@@ -279,6 +279,15 @@ CREATE UNIQUE INDEX messages_by_position ON messages (thread, author, number);
 CREATE UNIQUE INDEX messages_by_message_id ON messages (message_id);
 CREATE INDEX messages_by_author ON messages (author, thread);
 
+-- When a thread's handler must run again even if no message arrives.
+CREATE TABLE thread_timers (
+    thread BLOB NOT NULL,
+    kind TEXT NOT NULL,
+    at_ms INTEGER NOT NULL,
+    PRIMARY KEY (thread, kind)
+) STRICT, WITHOUT ROWID;
+CREATE INDEX thread_timers_by_time ON thread_timers (at_ms);
+
 -- Messages that await delivery, per recipient.
 CREATE TABLE outbox (
     message_id BLOB NOT NULL,
@@ -596,6 +605,7 @@ CREATE TABLE treasury_totals (
     bought_minor INTEGER NOT NULL,
     fee_minor INTEGER NOT NULL,
     guest_sales_minor INTEGER NOT NULL,
+    guest_fee_minor INTEGER NOT NULL,
     patronage_sales_minor INTEGER NOT NULL,
     patronage_purchases_minor INTEGER NOT NULL,
     shares_fee_minor INTEGER NOT NULL DEFAULT 0,
@@ -610,6 +620,18 @@ CREATE TABLE treasury_discrepancies (
     currency TEXT NOT NULL,
     seller BLOB NOT NULL,
     buyer BLOB NOT NULL,
+    PRIMARY KEY (month, currency, seller, buyer)
+) STRICT, WITHOUT ROWID;
+
+-- Disputed trades for which this member, as treasurer, has requested proof.
+CREATE TABLE treasury_audits (
+    month INTEGER NOT NULL,
+    currency TEXT NOT NULL,
+    seller BLOB NOT NULL,
+    buyer BLOB NOT NULL,
+    audit_id BLOB NOT NULL,
+    deadline_ms INTEGER NOT NULL,
+    proven BLOB,
     PRIMARY KEY (month, currency, seller, buyer)
 ) STRICT, WITHOUT ROWID;
 

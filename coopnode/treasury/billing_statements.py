@@ -39,11 +39,11 @@ STATEMENT_AMOUNTS = ("sold", "sales_credits", "bought", "purchase_credits", "fee
 def load_statements(tx: Transaction, context: NodeContext, period: AccountingPeriod) -> StatementRun:
     """Build all members' billing statements for a period."""
     membership = context.require_membership()
-    ledger = LedgerSnapshot(tx, membership)
+    ledger = LedgerSnapshot(tx, membership).apply_audits()
+    disputed_months = [trade[0] for trade in ledger.list_disputed_trades(AccountingPeriod(0, period.first))]
+    accounts = ledger.get_accounts(AccountingPeriod(min([period.first, *disputed_months]), period.last))
     journal = [posted.entry for posted in reports.list_journal_entries(tx, context)]
-    return statements.build_statements(
-        ledger.get_accounts(period), ledger.reconcile(period), journal, period.first, period.last
-    )
+    return statements.build_statements(accounts, ledger.reconcile(period), journal, period.first, period.last)
 
 
 def build_statement_report(

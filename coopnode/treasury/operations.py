@@ -17,6 +17,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, parse_date_ms, parse_member_id, query
 from coopnode.governance.operations import find_proposal
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.treasury import journal
 from coopnode.protocol.treasury.journal import (
@@ -29,7 +30,7 @@ from coopnode.protocol.treasury.journal import (
 from coopnode.protocol.treasury.sales import DAY_MS, to_month
 from coopnode.protocol.treasury.statements import MemberStatement
 from coopnode.storage import Transaction
-from coopnode.treasury import billing_statements, journal_export, reports, spending_cover, views
+from coopnode.treasury import audits, billing_statements, journal_export, reports, spending_cover, views
 from coopnode.treasury.journal_export import JournalFormat
 from coopnode.treasury.rpc_schemas import (
     ExportJournal,
@@ -38,8 +39,10 @@ from coopnode.treasury.rpc_schemas import (
     GetStatement,
     GetTreasuryReport,
     MarkStatementPaid,
+    ProofRequestResult,
     RecordedJournalEntry,
     RecordJournalEntry,
+    RequestProof,
     SetNodeCost,
     SpendingCover,
     StatementReportView,
@@ -114,6 +117,22 @@ def mark_statement_paid(
     post_commit = own_records.publish_records(tx, context, rows)
     amount = PriceSchema.from_minor(statement.outstanding_minor, currency)
     return StatementSettlement(get_publication_status(tx, context), amount), post_commit
+
+
+def request_proof(
+    tx: Transaction, context: NodeContext, request: RequestProof
+) -> tuple[ProofRequestResult, PostCommit]:
+    """Ask two members for the signed orders behind their differing reports. Treasurer only."""
+    if not reports.is_treasurer(tx, context):
+        raise NodeError("Only the treasurer can request proof of a disputed claim.")
+    period = _parse_statement_period(request.period, context.env.now_ms())
+    if period.first != period.last:
+        raise InvalidInputError("A dispute concerns one month. Specify it like 2026-12.")
+    mailbox, currency = MessageBox(tx, context), _resolve_currency(context, request.currency)
+    deadline_ms = audits.request_proof(
+        mailbox, (period.last, currency, parse_member_id(request.seller), parse_member_id(request.buyer))
+    )
+    return ProofRequestResult(deadline_ms), mailbox.post_commit
 
 
 def set_node_cost(tx: Transaction, context: NodeContext, request: SetNodeCost) -> tuple[PublishResult, PostCommit]:
@@ -241,6 +260,7 @@ OPERATIONS = (
     query(GetStatement, get_statement),
     query(ExportStatements, export_statements),
     mutation(MarkStatementPaid, mark_statement_paid),
+    mutation(RequestProof, request_proof),
     mutation(SetNodeCost, set_node_cost),
     query(ExportJournal, export_journal),
 )

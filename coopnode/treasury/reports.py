@@ -11,11 +11,12 @@ from dataclasses import dataclass
 
 from coopnode.core.context import NodeContext
 from coopnode.core.local_coop_state import CoopMembership
-from coopnode.governance import countersignatures, offices
+from coopnode.governance import countersignatures, offices, parameter_history
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.office_records import OfficeTerm
 from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.governance import parameters
 from coopnode.protocol.limits import STREAM_MEMBERS
 from coopnode.protocol.treasury import journal as treasury_journal
 from coopnode.protocol.treasury import refunds
@@ -29,7 +30,8 @@ from coopnode.protocol.treasury.journal import (
 )
 from coopnode.protocol.treasury.refunds import PatronageRefund
 from coopnode.protocol.treasury.sales import to_month
-from coopnode.protocol.treasury.sales_reports import AccountReconciliation, MemberTotals
+from coopnode.protocol.treasury.sales_reports import AccountReconciliation, MemberTotals, limit_guest_patronage
+from coopnode.sales.orders.treasury_reporting import FEE_PARAMETER
 from coopnode.storage import Transaction
 from coopnode.treasury.totals import AccountingPeriod, LedgerSnapshot
 
@@ -80,7 +82,7 @@ class TreasuryReport:
 def build_treasury_report(tx: Transaction, context: NodeContext, period: AccountingPeriod) -> TreasuryReport:
     """Build the treasury report for a period from all members' records."""
     membership = context.require_membership()
-    reconciliation = LedgerSnapshot(tx, membership).reconcile(period)
+    reconciliation = LedgerSnapshot(tx, membership).apply_audits().reconcile(period)
     posted_entries, approvals = list_journal_entries(tx, context), list_approved_spending(tx, membership)
     approved = {approval.poll_id: (approval.amount_minor, approval.currency) for approval in approvals}
     entries = [posted.entry for posted in posted_entries]
@@ -89,10 +91,11 @@ def build_treasury_report(tx: Transaction, context: NodeContext, period: Account
         code: treasury_journal.summarize_journal(entries, code, approved, period.first, period.last)
         for code in currencies
     }
+    lowest_fee_bp = _get_lowest_positive_fee_bp(tx, membership)
     projected_refunds = {
         currency: refunds.allocate_surplus(
             summary.surplus_minor,
-            _filter_totals(reconciliation, currency),
+            _get_patronage_totals(reconciliation, currency, lowest_fee_bp),
             membership.roster.current,
             membership.roster.policy,
         )
@@ -151,12 +154,21 @@ def is_treasurer(tx: Transaction, context: NodeContext, at_ms: int | None = None
     return any(first_ms <= at_ms <= last_ms for first_ms, last_ms in terms)
 
 
-def _filter_totals(reconciliation: AccountReconciliation, currency: str) -> dict[bytes, MemberTotals]:
+def _get_patronage_totals(
+    reconciliation: AccountReconciliation, currency: str, lowest_fee_bp: int
+) -> dict[bytes, MemberTotals]:
     return {
-        member_id: totals
+        member_id: limit_guest_patronage(totals, lowest_fee_bp)
         for (member_id, row_currency), totals in reconciliation.totals.items()
         if row_currency == currency
     }
+
+
+def _get_lowest_positive_fee_bp(tx: Transaction, membership: CoopMembership) -> int:
+    """Return the lowest fee rate above 0 that the co-op has ever had, or 0."""
+    history = parameter_history.get_parameter_history(tx, membership, FEE_PARAMETER)
+    policies = [membership.roster.policy, *({FEE_PARAMETER: entry.value} for entry in history)]
+    return min(filter(None, (parameters.get_int_parameter(policy, FEE_PARAMETER) for policy in policies)), default=0)
 
 
 def _iter_node_costs(tx: Transaction, membership: CoopMembership) -> Iterator[tuple[bytes, tuple[int, str]]]:

@@ -103,6 +103,19 @@ class TradeDiscrepancyView(Struct):
     """The total according to the buyer, or None if they reported none."""
 
 
+class DisputedTradeView(TradeDiscrepancyView):
+    """Differing reports of a trade, with the fees that they claim and the state of this node's audit."""
+
+    currency: str
+    sold_fee: PriceSchema | None
+    bought_fee: PriceSchema | None
+    proof_deadline_ms: int | None = None
+    """Set while this node awaits the members' signed orders."""
+    proven: PriceSchema | None = None
+    """The sales for which this node has verified both members' signatures; None without a completed audit."""
+    proven_fee: PriceSchema | None = None
+
+
 class TreasuryReportView(Struct):
     """The co-op's finances for a period, prepared for display."""
 
@@ -115,7 +128,7 @@ class TreasuryReportView(Struct):
     """False if this node does not store other members' records (a light replica)."""
     is_treasurer: bool
     currencies: list[CurrencyReportView]
-    discrepancies: list[TradeDiscrepancyView]
+    discrepancies: list[DisputedTradeView]
 
 
 class CounterpartyTotalsView(Struct):
@@ -191,6 +204,12 @@ class StatementSettlement(PublishResult):
     amount: PriceSchema
 
 
+class ProofRequestResult(Struct):
+    """When the evidence will count even if one member has not responded."""
+
+    deadline_ms: int
+
+
 class GetTreasuryReport(RpcRequest[TreasuryReportView], tag="treasury.show"):
     """Return the treasury report. The period defaults to the current year."""
 
@@ -253,6 +272,15 @@ class MarkStatementPaid(RpcRequest[StatementSettlement], tag="treasury.mark_paid
     currency: str = ""
     expected_minor: int | None = None
     """The outstanding amount shown to the user. If it has changed since, nothing is recorded."""
+
+
+class RequestProof(RpcRequest[ProofRequestResult], tag="treasury.request_proof"):
+    """Ask a seller and a buyer for the signed orders behind their differing reports for a month. Treasurer only."""
+
+    seller: str
+    buyer: str
+    period: str = ""
+    currency: str = ""
 
 
 class SetNodeCost(RpcRequest[PublishResult], tag="treasury.set_cost"):

@@ -17,9 +17,10 @@ from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_MEMBERS
-from coopnode.protocol.treasury import sales_reports
+from coopnode.protocol.treasury import audits, sales_reports
 from coopnode.protocol.treasury.sales_reports import (
     ACCOUNT_COLLECTION,
+    NO_ENTRY,
     AccountDiscrepancy,
     AccountEntry,
     AccountKey,
@@ -51,7 +52,8 @@ class LedgerSnapshot:
 
     def __init__(self, tx: Transaction, membership: CoopMembership, max_members: int | None = None) -> None:
         """Load the stored totals and apply newer sales reports from up to *max_members* members (None: all)."""
-        self._tx = tx
+        self._tx, self._roster = tx, membership.roster
+        self._audited: dict[TradeKey, AccountDiscrepancy] = {}
         self._current: dict[bytes, MemberAccount] = {}
         self._deltas: defaultdict[int, defaultdict[tuple[bytes, str], MemberTotals]] = defaultdict(
             lambda: defaultdict(MemberTotals)
@@ -84,22 +86,53 @@ class LedgerSnapshot:
         for month, member_id, currency, member_totals in self._iter_totals(period):
             totals[member_id, currency].add(member_totals)
             fees[month, currency] += member_totals.fee_minor
-        discrepancies = {*self._tx.treasury_totals.list_discrepancies(period.first, period.last)}
-        for trade, is_mismatch in self._discrepancies.items():
-            if period.contains(trade[0]):
-                (discrepancies.add if is_mismatch else discrepancies.discard)(trade)
         reconciliation = AccountReconciliation(
             {key: member_totals for key, member_totals in totals.items() if member_totals != MemberTotals()},
             tuple(
-                discrepancy
-                for trade in sorted(discrepancies)
-                if (discrepancy := self._get_discrepancy(*trade)) is not None
+                self._audited.get(trade) or sales_reports.build_discrepancy(trade, *self._get_reports(trade))
+                for trade in self.list_disputed_trades(period)
             ),
             dict(fees),
         )
-        return sales_reports.charge_uncovered_shares(
-            reconciliation, self._iter_group_buy_totals(period.last), period.first, period.last
+        return sales_reports.add_carried_fees(
+            reconciliation, self._iter_carried_totals(period.last), period.first, period.last
         )
+
+    def list_disputed_trades(self, period: AccountingPeriod) -> list[TradeKey]:
+        """Return the trades in a period whose two reports differ, sorted.
+
+        A former member's reports are always absent. That matters only to an organizer who bought from them.
+        """
+        trades = {*self._tx.treasury_totals.list_discrepancies(period.first, period.last)}
+        for trade, is_mismatch in self._discrepancies.items():
+            if period.contains(trade[0]):
+                (trades.add if is_mismatch or trade in self._audited else trades.discard)(trade)
+        return sorted(
+            trade
+            for trade in trades
+            if all(map(self._roster.is_member, trade[2:])) or self._get_reports(trade)[1].group_buy_fees.goods_minor
+        )
+
+    def is_disputed(self, trade: TradeKey) -> bool:
+        """Return whether the seller's and the buyer's report of a trade differ."""
+        return trade[2] != trade[3] and sales_reports.is_disputed(*self._get_reports(trade))
+
+    def apply_audits(self) -> LedgerSnapshot:
+        """Count what this node's own audits have proven for trades that are still disputed. Do not `save` afterward."""
+        for trade, audit in self._tx.treasury_totals.get_audits().items():
+            if audit.proven is None or not self.is_disputed(trade):
+                continue
+            reported = self._get_reports(trade)
+            self._audited[trade] = sales_reports.build_discrepancy(trade, *reported)
+            month, currency, seller, buyer = trade
+            for member_id, counterparty, entry in zip(
+                (seller, buyer), (buyer, seller), audits.apply_proof(reported, audit.proven), strict=True
+            ):
+                if member_id not in self._current:
+                    self._current[member_id] = self._tx.treasury_totals.get_member_entries(member_id)
+                previous = self._previous[member_id] = self._current[member_id]
+                self._replace_account(member_id, previous | {AccountKey(month, currency, counterparty): entry})
+        return self
 
     def get_accounts(self, period: AccountingPeriod) -> dict[bytes, MemberAccount]:
         """Return every member's reported sales and purchases in a period, by month, currency and trading partner."""
@@ -154,7 +187,8 @@ class LedgerSnapshot:
                     self._deltas[month][key].add(totals, sign)
             for own_key, counterparty_entry in counterparty_entries.items():
                 if own_key.counterparty != member_id:
-                    sold, bought = sales_reports.detect_mismatches(current.get(own_key), counterparty_entry)
+                    own, other = current.get(own_key, NO_ENTRY), counterparty_entry or NO_ENTRY
+                    sold, bought = sales_reports.is_disputed(own, other), sales_reports.is_disputed(other, own)
                     self._discrepancies[month, own_key.currency, member_id, own_key.counterparty] = sold
                     self._discrepancies[month, own_key.currency, own_key.counterparty, member_id] = bought
         self._current[member_id] = current
@@ -171,43 +205,26 @@ class LedgerSnapshot:
                 for (member_id, currency), totals in deltas.items():
                     yield month, member_id, currency, totals
 
-    def _iter_group_buy_totals(self, last: int) -> Iterator[MonthlyTotalsRow]:
-        """Yield the monthly totals of members who take part in group buys, for all months up to and including *last*.
-
-        Earlier months matter because an organizer may buy the goods in one month and resell them in another.
-        """
+    def _iter_carried_totals(self, last: int) -> Iterator[MonthlyTotalsRow]:
+        """Yield the monthly totals that `add_carried_fees` needs, for all months up to and including *last*."""
         merged: defaultdict[tuple[int, bytes, str], MemberTotals] = defaultdict(MemberTotals)
         delta_rows = [(month, *key, totals) for month, deltas in self._deltas.items() for key, totals in deltas.items()]
-        participants = {
-            member_id for _, member_id, _, totals in delta_rows if totals.shares_fee_minor or totals.group_buy_fee_minor
-        }
+        participants = {member_id for _, member_id, _, totals in delta_rows if sales_reports.has_carried_fees(totals)}
         for month, member_id, currency, totals in (
-            *self._tx.treasury_totals.list_group_buy_totals(last, sorted(participants)),
+            *self._tx.treasury_totals.list_carried_totals(last, sorted(participants)),
             *delta_rows,
         ):
             if month <= last:
                 merged[month, member_id, currency].add(totals)
         yield from ((*key, totals) for key, totals in merged.items())
 
-    def _get_discrepancy(self, month: int, currency: str, seller: bytes, buyer: bytes) -> AccountDiscrepancy | None:
-        """Return what a seller and a buyer each reported for their trade in a month, for comparison.
-
-        Returns None if either has reported nothing for that month.
-        """
-        if not all(self._has_records(member_id, month) for member_id in (seller, buyer)):
-            return None
-        seller_entry, buyer_entry = (
-            self._get_entry(seller, AccountKey(month, currency, buyer)),
-            self._get_entry(buyer, AccountKey(month, currency, seller)),
+    def _get_reports(self, trade: TradeKey) -> tuple[AccountEntry, AccountEntry]:
+        """Return the seller's and the buyer's entry for a trade."""
+        month, currency, seller, buyer = trade
+        return (
+            self._get_entry(seller, AccountKey(month, currency, buyer)) or NO_ENTRY,
+            self._get_entry(buyer, AccountKey(month, currency, seller)) or NO_ENTRY,
         )
-        sold = seller_entry.sold if seller_entry is not None and seller_entry.sold.count else None
-        bought = buyer_entry.bought if buyer_entry is not None and buyer_entry.bought.count else None
-        return AccountDiscrepancy(month, currency, seller, buyer, sold, bought)
-
-    def _has_records(self, member_id: bytes, month: int) -> bool:
-        if member_id in self._current:
-            return any(account_key.month == month for account_key in self._current[member_id])
-        return self._tx.treasury_totals.has_entries(member_id, month)
 
 
 def update_stored_totals(tx: Transaction, context: NodeContext, max_members: int) -> int:

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from functools import partial
+
+from msgspec.structs import asdict
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema
@@ -19,14 +21,16 @@ from coopnode.protocol.treasury.journal import (
 )
 from coopnode.protocol.treasury.refunds import REFUND_BASIS_PARAMETER
 from coopnode.protocol.treasury.sales import to_month
-from coopnode.protocol.treasury.sales_reports import AccountDiscrepancy, MemberTotals, SalesTotal
+from coopnode.protocol.treasury.sales_reports import AccountDiscrepancy, MemberTotals, SalesTotal, TradeKey
 from coopnode.protocol.treasury.statements import StatementDiscrepancy
 from coopnode.storage import Transaction
+from coopnode.storage.tables.treasury_totals import AuditRow
 from coopnode.treasury import reports
 from coopnode.treasury.reports import PostedEntry, TreasuryReport
 from coopnode.treasury.rpc_schemas import (
     ApprovedSpendingView,
     CurrencyReportView,
+    DisputedTradeView,
     JournalEntryView,
     MemberTotalsView,
     NodeCostsView,
@@ -42,22 +46,21 @@ _EMPTY_SUMMARY = JournalSummary(0, {}, {}, {}, (), {})
 def build_report_view(tx: Transaction, context: NodeContext, period: AccountingPeriod) -> TreasuryReportView:
     """Return the co-op's finances for a period, prepared for display."""
     report, catalog = reports.build_treasury_report(tx, context, period), CatalogReader(tx, context)
-    roster = context.require_membership().roster
+    roster, audits = context.require_membership().roster, tx.treasury_totals.get_audits()
+    is_complete = context.scope.replica is not ReplicaMode.LIGHT
+    discrepancies = report.reconciliation.discrepancies if is_complete else ()  # otherwise every trade looks one-sided
     return TreasuryReportView(
         first_month=period.first,
         last_month=period.last,
         fee_bp=parameters.get_int_parameter(roster.policy, "fee_bp"),
         refund_basis=parameters.get_choice_parameter(roster.policy, REFUND_BASIS_PARAMETER),
         member_count=len(roster.current),
-        is_complete=context.scope.replica is not ReplicaMode.LIGHT,
+        is_complete=is_complete,
         is_treasurer=reports.is_treasurer(tx, context),
         currencies=[
             _build_currency_view(report, currency, catalog, context.member_id) for currency in report.currencies
         ],
-        discrepancies=[
-            build_discrepancy_view(trade, _get_reported_minor(trade.sold), _get_reported_minor(trade.bought), catalog)
-            for trade in report.reconciliation.discrepancies
-        ],
+        discrepancies=[_build_dispute_view(trade, audits, catalog) for trade in discrepancies],
     )
 
 
@@ -86,6 +89,25 @@ def build_discrepancy_view(
         sold=None if sold_minor is None else PriceSchema.from_minor(sold_minor, trade.currency),
         bought=None if bought_minor is None else PriceSchema.from_minor(bought_minor, trade.currency),
     )
+
+
+def _build_dispute_view(
+    trade: AccountDiscrepancy, audits: Mapping[TradeKey, AuditRow], catalog: CatalogReader
+) -> DisputedTradeView:
+    price = partial(PriceSchema.from_minor, currency=trade.currency)
+    amounts = _get_reported_minor(trade.sold), _get_reported_minor(trade.bought)
+    view = DisputedTradeView(
+        **asdict(build_discrepancy_view(trade, *amounts, catalog)),
+        currency=trade.currency,
+        sold_fee=None if trade.sold is None else price(trade.sold.fee_minor),
+        bought_fee=None if trade.bought is None else price(trade.bought.fee_minor),
+    )
+    audit = audits.get((trade.month, trade.currency, trade.seller, trade.buyer))
+    if audit is not None and audit.proven is None:
+        view.proof_deadline_ms = audit.deadline_ms
+    elif audit is not None and audit.proven is not None:
+        view.proven, view.proven_fee = price(audit.proven[0].sold.net_minor), price(audit.proven[0].sold.fee_minor)
+    return view
 
 
 def _build_currency_view(

@@ -11,12 +11,14 @@ from coopnode.common.money import format_minor
 from coopnode.treasury.rpc_schemas import (
     CurrencyReportView,
     DetailedStatementView,
+    DisputedTradeView,
     ExportJournal,
     ExportStatements,
     GetStatement,
     GetTreasuryReport,
     MarkStatementPaid,
     RecordJournalEntry,
+    RequestProof,
     SetNodeCost,
 )
 
@@ -50,10 +52,28 @@ def show_treasury(state: CliContext, period: str, *, as_json: bool) -> None:
         output.print_line()
         _print_currency(totals, response.member_count)
     for trade in response.discrepancies:
-        seller_amount, buyer_amount = _format_report(trade.sold), _format_report(trade.bought)
+        output.print_line()
+        _print_dispute(trade)
+
+
+def _print_dispute(trade: DisputedTradeView) -> None:
+    month = f"{trade.month // 100}-{trade.month % 100:02}"
+    output.print_line(f"Disputed: sales by {trade.seller_name} to {trade.buyer_name} in {month}")
+    for name, amount, fee in (
+        (trade.seller_name, trade.sold, trade.sold_fee),
+        (trade.buyer_name, trade.bought, trade.bought_fee),
+    ):
+        output.print_line(f"  {name} reports {_format_report(amount)}{f' (fee {fee.text})' if fee else ''}.")
+    if trade.proven is not None and trade.proven_fee is not None:
         output.print_line(
-            f"Discrepancy: {trade.seller_name} reports sales of {seller_amount} to {trade.buyer_name}, "
-            f"who reports {buyer_amount}."
+            f"  Signed orders prove {trade.proven.text} (fee {trade.proven_fee.text}), which counts here."
+        )
+    elif trade.proof_deadline_ms is not None:
+        output.print_line("  Unproven. Proof has been requested; both members have a week to respond.")
+    else:
+        output.print_line("  Unproven: each report binds only its author. The treasurer can ask for the signed orders:")
+        output.print_line(
+            f"  coopnode treasury request-proof {trade.seller} {trade.buyer} {month} --currency {trade.currency}"
         )
 
 
@@ -215,6 +235,25 @@ def mark_statement_paid(state: CliContext, member: str, period: str, *, currency
     output.print_published(
         response, f"Recorded: {response.amount.text}. The entry is visible to all members.", as_json=as_json
     )
+
+
+@treasury.command("request-proof")
+@click.argument("seller")
+@click.argument("buyer")
+@click.argument("period", required=False, default="")
+@click.option("--currency", default="", help="Currency. Default: the configured currency.")
+@with_examples(
+    "coopnode treasury request-proof 4d6afcfd19b20bc182f89c996e5831fe7844954b "
+    "9c0e51b7a2d84f36e1b05c7d8a94f2036be1d7c5 2026-12"
+)
+@pass_state
+def request_proof(state: CliContext, seller: str, buyer: str, period: str, *, currency: str) -> None:
+    """Ask for the signed orders behind a dispute (treasurer only).
+
+    SELLER and BUYER are member IDs. PERIOD defaults to the last completed month.
+    """
+    state.execute(RequestProof(seller=seller, buyer=buyer, period=period, currency=currency))
+    output.print_line("Proof requested. Both nodes respond automatically; `coopnode treasury show` has the result.")
 
 
 @treasury.command("set-cost")

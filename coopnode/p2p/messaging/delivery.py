@@ -321,6 +321,7 @@ def run_message_maintenance(
         mailbox.post_commit.merge(recovery.serve_recovery_requests(tx, context, recovery.load_recovery_requests(tx)))
     for handler in MESSAGE_HANDLERS.values():
         handler.process_pending(mailbox)
+    mailbox.run_timers()
     return mailbox.post_commit
 
 

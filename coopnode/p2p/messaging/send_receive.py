@@ -36,6 +36,8 @@ DeliveryResult = tuple[str, bytes]
 RECOVERY_GRACE_MS = 30 * 1000
 """After a restore, automatic replies pause for this long so that lost messages can be recovered first."""
 MAX_CACHED_MESSAGE_BYTES = 4_096
+MAX_TIMERS_PER_RUN = 200
+"""Keeps the write transaction short. The rest waits for the next run."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -154,6 +156,15 @@ class MessageBox:
             self._pending_threads.remove((kind, thread_id))
         self._pending_threads.insert(0 if urgent else len(self._pending_threads), (kind, thread_id))
         self._run_handlers()
+
+    def run_timers(self) -> None:
+        """Run the handlers of threads whose timer (`MessageTable.set_timer`) has run out."""
+        if not self.can_auto_reply:
+            return
+        for thread_id, kind in self.tx.messages.list_due_timers(self.context.env.now_ms(), MAX_TIMERS_PER_RUN):
+            self.tx.messages.set_timer(thread_id, kind, None)
+            if not self.tx.messages.is_thread_deleted(thread_id):
+                self.dispatch(kind, thread_id)
 
     def _run_handlers(self) -> None:
         if self._is_processing:

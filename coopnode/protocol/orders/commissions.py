@@ -109,7 +109,7 @@ def check_commission(body: LicenseRule, thread_id: bytes) -> None:
 _COMMISSION_FIELDS: dict[str, validation.FieldValidator] = {
     "amount_minor": validation.integer(0, MAX_PRICE_MINOR),
     "currency": records.validate_currency,
-    # Whether the goods were delivered. The amount can change before that, and afterwards on a return.
+    # Whether the order has become a sale. The amount can change before that, and afterwards on a return.
     "due": validation.boolean,
     "number": validation.text(1, 100),
     "order": validation.binary(THREAD_ID_BYTES),

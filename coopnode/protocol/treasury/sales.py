@@ -7,21 +7,36 @@ is a negative sale. See protocol/spec/treasury.md.
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from itertools import accumulate
 from typing import Any
 
 from coopnode.protocol.catalog import trie
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
-from coopnode.protocol.orders import group_buys
+from coopnode.protocol.orders import commissions, group_buys
 from coopnode.protocol.orders import reducer as order_reducer
+from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderStatus
 
 BP_SCALE = 10_000
 DAY_MS = 24 * 3600 * 1000
 FULFILLED_STATUSES = frozenset({OrderStatus.RECEIVED, OrderStatus.COMPLETED})
+DELIVERY_PERIOD_MS = 14 * DAY_MS
+"""Goods count as delivered this long after the first shipment, since few buyers confirm receipt."""
+ACCRUAL_DELAYS_MS: dict[OrderEventKind | None, int] = {
+    OrderEventKind.CONFIRM_PAYMENT: 0,
+    OrderEventKind.RECEIVE: 0,
+    OrderEventKind.COMPLETE: 0,
+    OrderEventKind.SHIPMENT: DELIVERY_PERIOD_MS,
+    OrderEventKind.REPORT_PAYMENT: 14 * DAY_MS,
+    OrderEventKind.ACCEPT: 60 * DAY_MS,
+}
+"""How long after an event the fee accrues at the latest. A seller who records nothing only postpones it."""
+MAX_CLOCK_LEAD_MS = DAY_MS
+"""How far ahead of the recipient's clock a message that can produce a sale may be dated."""
 GROUP_BUY_LOOKBACK_DAYS = 8
 """A group buy share uses the lowest fee rate of this period, since the bulk order's quote may be that much older."""
 ROUNDING_ALLOWANCE_MINOR = 2
@@ -38,7 +53,7 @@ class RecognizedSale:
     buyer: bytes
     for_guest: bool
     at_ms: int
-    """When the triggering message was sent."""
+    """When the triggering message was sent, or the triggering period ended."""
     currency: str
     net_minor: int
     """Excludes tax and shipping; negative for returns."""
@@ -51,107 +66,164 @@ class RecognizedSale:
     """For the bulk order of a group buy: its fee, which also covers reselling the goods to the participants."""
 
 
+@dataclass(frozen=True, slots=True)
+class _Checkpoint:
+    """An order's state at a moment at which a sale can arise."""
+
+    order: OrderState
+    at_ms: int
+    quoted_ms: int
+    is_delivered: bool
+
+
+_Moment = tuple[int, int]
+"""(time, position in the order's history). The end of a period has the position -1: before messages of that time."""
+
+
+def get_accrual_ms(order: OrderState) -> int | None:
+    """Return when the order's fee accrued, or will accrue without further events. None until it is accepted."""
+    accrual = _get_accrual(order)
+    return None if accrual is None else accrual[0]
+
+
+def list_deadlines_ms(order: OrderState) -> list[int]:
+    """Return the times, in ascending order, at which the order can produce a sale without a new message."""
+    return sorted({at_ms for at_ms in (get_accrual_ms(order), _get_delivery_ms(order)) if at_ms is not None})
+
+
 def derive_order_sales(
-    thread_id: bytes, messages: Sequence[DirectMessage], fee_at: Callable[[int], int]
+    thread_id: bytes, order: OrderState, fee_at: Callable[[int], int], now_ms: int
 ) -> list[RecognizedSale]:
-    """Return the sales and returns that result from an order's messages, given in the sequence both sides agree on.
+    """Return the sales and returns that result from an order up to *now_ms* or its last message, whichever is later.
 
     *fee_at* returns the minimum co-op fee rate for a quote made at a given time. The time passed is the latest
     timestamp of any message up to the quote, so a seller gains nothing by backdating the quote.
     """
     sales: list[RecognizedSale] = []
-    order: OrderState | None = None
-    recognized_minor = fee = share_fee = group_buy_fee = billed_minor = latest_ms = quoted_ms = 0
-    quote_id: bytes | None = None
-    for message in messages:
-        order = order_reducer.apply_message(order or OrderState(message.author, message.recipients[0]), message)
-        latest_ms = max(latest_ms, message.sent_at_ms)
-        if order.quote_id != quote_id:
-            quote_id, quoted_ms = order.quote_id, latest_ms
-        if order.status not in FULFILLED_STATUSES and not sales:
-            continue
-        net = order.total.goods_net_minor
-        owed_minor = order.balance_due_minor if order.is_centrally_billed else 0
-        if (net, owed_minor) == (recognized_minor, billed_minor):
-            continue
-        quoted_bp, share_due = (order.quote or {}).get("fee_bp", 0), 0
-        if group_buys.is_group_buy_share(order) and not order.buyer[-1]:  # the supplier owes the fee on the bulk order
-            lowest_bp = min(fee_at(quoted_ms - day * DAY_MS) for day in range(GROUP_BUY_LOOKBACK_DAYS))
-            due, share_due = 0, max(0, net - ROUNDING_ALLOWANCE_MINOR) * max(quoted_bp, lowest_bp) // BP_SCALE
-        else:
-            due = compute_fee(net, max(quoted_bp, fee_at(quoted_ms)))
-        group_buy_due = due if group_buys.is_group_buy_purchase(order) else 0
-        seller, buyer = get_party_member_id(order.seller), get_party_member_id(order.buyer)
-        id_fields = [
-            thread_id,
-            len(sales),
-            seller,
-            buyer,
-            message.sent_at_ms,
-            order.currency,
-            net - recognized_minor,
-            due - fee,
-        ]
-        if order.is_centrally_billed:
-            id_fields.append(owed_minor - billed_minor)
-        sales.append(
-            RecognizedSale(
-                _compute_sale_id(id_fields),
-                seller,
-                buyer,
-                order.buyer[-1] != 0,
-                message.sent_at_ms,
-                order.currency,
-                net - recognized_minor,
-                due - fee,
-                owed_minor - billed_minor,
-                share_due - share_fee,
-                group_buy_due - group_buy_fee,
-            )
-        )
-        recognized_minor, fee, billed_minor, share_fee, group_buy_fee = net, due, owed_minor, share_due, group_buy_due
+    seller, buyer = get_party_member_id(order.seller), get_party_member_id(order.buyer)
+    previous: tuple[int, ...] = (0, 0, 0, 0, 0)
+    for checkpoint in _iter_checkpoints(order, now_ms):
+        amounts = _compute_amounts(checkpoint, fee_at)
+        changes = [amount - before for amount, before in zip(amounts, previous, strict=True)]
+        if any(changes):
+            id_fields = [thread_id, len(sales), seller, buyer, checkpoint.at_ms, order.currency, *changes[:2]]
+            sale_id = _compute_sale_id([*id_fields, changes[2]] if order.is_centrally_billed else id_fields)
+            for_guest = order.buyer[-1] != 0
+            sales.append(RecognizedSale(sale_id, seller, buyer, for_guest, checkpoint.at_ms, order.currency, *changes))
+        previous = amounts
     return sales
 
 
-def derive_commission_sales(thread_id: bytes, messages: Iterable[DirectMessage]) -> list[RecognizedSale]:
-    """Return what a seller owes a storefront for one order, as sales by the storefront to the seller.
+def derive_referral_sales(thread_id: bytes, order: OrderState, now_ms: int) -> list[RecognizedSale]:
+    """Return the billed commission of a storefront whose own node placed the order, and so needs no report of it."""
+    referrer = (order.quote or {}).get("commission", {})
+    curator, seller = get_party_member_id(order.buyer), get_party_member_id(order.seller)
+    if not referrer.get("on_statement") or referrer["member"] != curator or curator == seller:
+        return []
+    amounts = (
+        (checkpoint.at_ms, order.currency, commissions.calculate_commission_minor(checkpoint.order))
+        for checkpoint in _iter_checkpoints(order, now_ms)
+    )
+    return _list_commission_sales(commissions.derive_commission_thread_id(thread_id), curator, seller, amounts)
+
+
+def derive_commission_sales(thread_id: bytes, messages: Sequence[DirectMessage]) -> list[RecognizedSale]:
+    """Return the billed commission that results from a seller's reports to a storefront about one order."""
+    if not messages:
+        return []
+    bodies = (message.body for message in messages)
+    amounts = (
+        (at_ms, body["currency"], body["amount_minor"] if body["due"] and body.get("on_statement") else 0)
+        for at_ms, body in zip(_list_times_ms(messages), bodies, strict=True)
+    )
+    curator, seller = get_party_member_id(messages[0].recipients[0]), messages[0].member_id
+    return _list_commission_sales(thread_id, curator, seller, amounts)
+
+
+def _list_commission_sales(
+    thread_id: bytes, curator: bytes, seller: bytes, amounts: Iterable[tuple[int, str, int]]
+) -> list[RecognizedSale]:
+    """Turn a history of (time, currency, commission owed) into sales by the storefront to the seller.
 
     These sales only add an amount to the monthly billing statement. They have no goods and incur no co-op fee.
     """
     sales: list[RecognizedSale] = []
     billed_minor = 0
-    for message in messages:
-        body = message.body
-        owed_minor = body["amount_minor"] if body["due"] and body.get("on_statement") else 0
-        if owed_minor == billed_minor or (sales and body["currency"] != sales[0].currency):
+    for at_ms, currency, owed_minor in amounts:
+        if owed_minor == billed_minor or (sales and currency != sales[0].currency):
             continue
-        curator, seller = get_party_member_id(message.recipients[0]), message.member_id
-        id_fields = [
-            thread_id,
-            len(sales),
-            curator,
-            seller,
-            message.sent_at_ms,
-            body["currency"],
-            0,
-            0,
-            owed_minor - billed_minor,
-        ]
-        sales.append(
-            RecognizedSale(
-                _compute_sale_id(id_fields),
-                curator,
-                seller,
-                False,
-                message.sent_at_ms,
-                body["currency"],
-                0,
-                0,
-                owed_minor - billed_minor,
-            )
-        )
-        billed_minor = owed_minor
+        change_minor, billed_minor = owed_minor - billed_minor, owed_minor
+        sale_id = _compute_sale_id([thread_id, len(sales), curator, seller, at_ms, currency, 0, 0, change_minor])
+        sales.append(RecognizedSale(sale_id, curator, seller, False, at_ms, currency, 0, 0, change_minor))
     return sales
+
+
+def _list_times_ms(messages: Iterable[DirectMessage]) -> list[int]:
+    """Return each message's time: the latest timestamp so far, so that neither side can backdate past the other."""
+    return list(accumulate((message.sent_at_ms for message in messages), max))
+
+
+def _list_first_events(order: OrderState) -> dict[OrderEventKind | None, _Moment]:
+    """Return when each kind of event was first applied."""
+    times_ms = _list_times_ms(event.message for event in order.history)
+    return {
+        event.kind: (times_ms[position], position)
+        for position, event in reversed(list(enumerate(order.history)))
+        if event.reason is None
+    }
+
+
+def _get_accrual(order: OrderState) -> _Moment | None:
+    first_events = _list_first_events(order)
+    if OrderEventKind.ACCEPT not in first_events:
+        return None
+    triggers = (
+        (at_ms + ACCRUAL_DELAYS_MS[kind], -1) if ACCRUAL_DELAYS_MS[kind] else (at_ms, position)
+        for kind, (at_ms, position) in first_events.items()
+        if kind in ACCRUAL_DELAYS_MS
+    )
+    return max(first_events[OrderEventKind.ACCEPT], min(triggers))
+
+
+def _get_delivery_ms(order: OrderState) -> int | None:
+    shipment = _list_first_events(order).get(OrderEventKind.SHIPMENT)
+    return None if shipment is None else shipment[0] + DELIVERY_PERIOD_MS
+
+
+def _iter_checkpoints(order: OrderState, now_ms: int) -> Iterator[_Checkpoint]:
+    """Replay an order, and yield its state after each message and at each deadline from the accrual of its fee on."""
+    accrual, delivery_ms = _get_accrual(order), _get_delivery_ms(order)
+    messages = [event.message for event in order.history]
+    times_ms = _list_times_ms(messages)
+    until_ms = max([now_ms, *times_ms])
+    if accrual is None or accrual[0] > until_ms:
+        return
+    moments = [(at_ms, position) for position, at_ms in enumerate(times_ms)]
+    moments += [(at_ms, -1) for at_ms in list_deadlines_ms(order) if at_ms <= until_ms]
+    state, quoted_ms, is_delivered = OrderState(order.buyer, order.seller), 0, False
+    for at_ms, position in sorted(moments):
+        if position >= 0:
+            quote_id, state = state.quote_id, order_reducer.apply_message(state, messages[position])
+            quoted_ms = quoted_ms if state.quote_id == quote_id else at_ms
+        has_period_ended = delivery_ms is not None and delivery_ms <= at_ms
+        is_delivered |= state.status in FULFILLED_STATUSES or (state.status is OrderStatus.SHIPPED and has_period_ended)
+        if (at_ms, position) >= accrual:
+            yield _Checkpoint(state, at_ms, quoted_ms, is_delivered)
+
+
+def _compute_amounts(checkpoint: _Checkpoint, fee_at: Callable[[int], int]) -> tuple[int, int, int, int, int]:
+    """Return an order's running totals of the five amounts of a `RecognizedSale`, in the order of its fields."""
+    order, quoted_ms = checkpoint.order, checkpoint.quoted_ms
+    net_minor, quoted_bp = order.total.goods_net_minor, (order.quote or {}).get("fee_bp", 0)
+    # Shipping is the seller's claim, so the co-op does not collect while the buyer contests the order.
+    is_billed = order.is_centrally_billed and checkpoint.is_delivered and not order.dispute
+    billed_minor = order.balance_due_minor if is_billed else 0
+    if group_buys.is_group_buy_share(order) and not order.buyer[-1]:  # the supplier owes the fee on the bulk order
+        lowest_bp = min(fee_at(quoted_ms - day * DAY_MS) for day in range(GROUP_BUY_LOOKBACK_DAYS))
+        share_minor = max(0, net_minor - ROUNDING_ALLOWANCE_MINOR) * max(quoted_bp, lowest_bp) // BP_SCALE
+        return net_minor, 0, billed_minor, share_minor, 0
+    fee_minor = compute_fee(net_minor, max(quoted_bp, fee_at(quoted_ms)))
+    return net_minor, fee_minor, billed_minor, 0, fee_minor if group_buys.is_group_buy_purchase(order) else 0
 
 
 def _compute_sale_id(id_fields: list[Any]) -> bytes:

@@ -1,14 +1,15 @@
 """Members' monthly sales reports, and cross-checking them against each other.
 
 Each member publishes their totals per month, currency and counterparty, visible to members only. Seller and buyer both
-report every sale, so each exposes the other's omissions. Here, a *trade* is everything that one member sold to another
-in one month and currency. A *share* is a participant's order in a group buy. See protocol/spec/treasury.md.
+report every sale, so each exposes the other's omissions, but a report binds only the member who signed it. Here, a
+*trade* is everything that one member sold to another in one month and currency. A *share* is a participant's order in a
+group buy. See protocol/spec/treasury.md.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import astuple, dataclass, field, replace
 from typing import Any, Protocol
 
@@ -27,9 +28,10 @@ _TOTAL = validation.tuple_of(
 )
 TradeKey = tuple[int, str, bytes, bytes]
 """(month, currency, seller, buyer)"""
-ReportedMonths = set[tuple[bytes, int]]
+MAX_BILLED_MINOR = 2**53
 _BILLED = validation.tuple_of(
-    ("charged_minor", validation.integer(0, 2**53)), ("credited_minor", validation.integer(0, 2**53))
+    ("charged_minor", validation.integer(0, MAX_BILLED_MINOR)),
+    ("credited_minor", validation.integer(0, MAX_BILLED_MINOR)),
 )
 _GROUP_BUY_FEES = validation.tuple_of(("sold_minor", _AMOUNT), ("bought_minor", _AMOUNT), ("goods_minor", _AMOUNT))
 FIELDS: dict[str, validation.FieldValidator] = {"sold": _TOTAL, "bought": _TOTAL}
@@ -100,9 +102,6 @@ class GroupBuyFees:
     """The fee on goods bought for the member's own group buys."""
 
 
-NO_GROUP_BUY_FEES = GroupBuyFees()
-
-
 class SaleAmounts(Protocol):
     """The fields of a sale that are needed to compute a member's monthly totals."""
 
@@ -136,6 +135,9 @@ class AccountEntry:
         return {"sold": self.sold.to_row(), "bought": self.bought.to_row()} | {
             name: row for name, row in optional.items() if any(row)
         }
+
+
+NO_ENTRY = AccountEntry()
 
 
 def parse_account_key(key: bytes) -> AccountKey:
@@ -190,7 +192,8 @@ def sum_billed_amounts(amounts_minor: Iterable[int]) -> BilledAmounts:
     for amount_minor in amounts_minor:
         charged_minor += max(0, amount_minor)
         credited_minor += max(0, -amount_minor)
-    return BilledAmounts(charged_minor, credited_minor)
+    # Anyone can report any commission to a member. That must not make the member's record invalid.
+    return BilledAmounts(min(charged_minor, MAX_BILLED_MINOR), min(credited_minor, MAX_BILLED_MINOR))
 
 
 def build_account_entry(sold: Sequence[SaleAmounts], bought: Sequence[SaleAmounts]) -> AccountEntry:
@@ -219,10 +222,6 @@ def _sum_sales(items: Sequence[SaleAmounts]) -> SalesTotal:
 
 # Reconciliation
 
-_TradeReport = tuple[SalesTotal, GroupBuyFees]
-"""The seller's or the buyer's report of one month's sales between them."""
-_EMPTY_REPORT: _TradeReport = (NO_SALES, NO_GROUP_BUY_FEES)
-
 
 @dataclass(frozen=True, slots=True)
 class AccountDiscrepancy:
@@ -247,8 +246,10 @@ class MemberTotals:
     fee_minor: int = 0
     guest_sales_minor: int = 0
     """Sales to guests on the member's own node, which no counterparty has signed."""
+    guest_fee_minor: int = 0
+    """The part of `fee_minor` that is owed on those sales."""
     patronage_sales_minor: int = 0
-    """Sales that count toward the member's share of the surplus: reported by both sides, or subject to a fee."""
+    """Sales that count toward the member's share of the surplus. `limit_guest_patronage` adds guest sales."""
     patronage_purchases_minor: int = 0
     shares_fee_minor: int = 0
     """The fee that the group buy shares sold by this member would incur as ordinary sales."""
@@ -263,6 +264,7 @@ class MemberTotals:
         self.bought_minor += sign * other.bought_minor
         self.fee_minor += sign * other.fee_minor
         self.guest_sales_minor += sign * other.guest_sales_minor
+        self.guest_fee_minor += sign * other.guest_fee_minor
         self.patronage_sales_minor += sign * other.patronage_sales_minor
         self.patronage_purchases_minor += sign * other.patronage_purchases_minor
         self.shares_fee_minor += sign * other.shares_fee_minor
@@ -288,39 +290,35 @@ class AccountReconciliation:
 def reconcile_accounts(accounts: Mapping[bytes, Mapping[AccountKey, AccountEntry]]) -> AccountReconciliation:
     """Cross-check all members' sales reports and compute the fees due. Pass every month since trading began."""
     months = {account_key.month for entries in accounts.values() for account_key in entries}
-    group_buy_rows = []
+    monthly_rows = []
     for month in months:
         monthly_accounts = {
             member_id: {key: entry for key, entry in member_entries.items() if key.month == month}
             for member_id, member_entries in accounts.items()
         }
-        group_buy_rows += [
+        monthly_rows += [
             (month, *key, member_totals) for key, member_totals in compare_accounts(monthly_accounts).totals.items()
         ]
-    return charge_uncovered_shares(compare_accounts(accounts), group_buy_rows)
+    return add_carried_fees(compare_accounts(accounts), monthly_rows)
 
 
-def charge_uncovered_shares(
+def add_carried_fees(
     reconciliation: AccountReconciliation,
-    group_buy_rows: Iterable[MonthlyTotalsRow],
+    monthly_rows: Iterable[MonthlyTotalsRow],
     first: int = 0,
     last: int = MAX_MONTH,
 ) -> AccountReconciliation:
-    """Charge group buy organizers the part of the co-op's sales fee that their suppliers have not covered.
+    """Add the fees that depend on a member's whole history: on uncovered group buy shares, and for excess returns.
 
-    An organizer normally resells to participants free of fees, because the supplier owes the fee on the bulk order. If
-    resales exceed bulk purchases, the organizer pays the difference, so ordinary sales cannot be disguised as group
-    buys. A later bulk purchase reverses the charge.
-
-    *group_buy_rows* must hold the totals of everyone involved in group buys, for every month up to *last*.
+    *monthly_rows* must hold, for every month up to *last*, the totals of all members for whom `has_carried_fees`.
     """
     totals, fees = dict(reconciliation.totals), dict(reconciliation.fees)
     cumulative: defaultdict[tuple[bytes, str], MemberTotals] = defaultdict(MemberTotals)
-    for month, member_id, currency, month_totals in sorted(group_buy_rows, key=lambda row: row[:3]):
+    for month, member_id, currency, month_totals in sorted(monthly_rows, key=lambda row: row[:3]):
         key = member_id, currency
-        before_minor = _compute_uncovered_fee(cumulative[key])
+        before_minor = _compute_carried_fee(cumulative[key])
         cumulative[key].add(month_totals)
-        due_minor = _compute_uncovered_fee(cumulative[key]) - before_minor
+        due_minor = _compute_carried_fee(cumulative[key]) - before_minor
         if due_minor and first <= month <= last:
             before = totals.get(key, MemberTotals())
             totals[key] = replace(before, fee_minor=before.fee_minor + due_minor)
@@ -328,110 +326,104 @@ def charge_uncovered_shares(
     return AccountReconciliation(dict(sorted(totals.items())), reconciliation.discrepancies, fees)
 
 
-def _compute_uncovered_fee(totals: MemberTotals) -> int:
-    """Return the co-op's fee on a group buy organizer's resales, less the fee that their suppliers already owe."""
-    return max(0, totals.shares_fee_minor - min(totals.group_buy_fee_minor, max(0, totals.supplier_fee_minor)))
+def has_carried_fees(totals: MemberTotals) -> bool:
+    """Return whether these totals, or this change to them, can make `add_carried_fees` charge the member."""
+    return bool(totals.shares_fee_minor) or totals.guest_fee_minor < 0 or totals.fee_minor < totals.guest_fee_minor
+
+
+def _compute_carried_fee(totals: MemberTotals) -> int:
+    """Return what a member owes beyond the fees in its reports, given its totals since trading began.
+
+    An organizer resells shares free of fees only as far as suppliers owe the fee on the goods, so ordinary sales cannot
+    be disguised as group buys. Returns reverse only fees that were charged before, so invented ones earn nothing.
+    Self-reported guest sales are kept apart, so that their returns cannot cancel fees that others can prove.
+    """
+    uncovered_minor = max(
+        0, totals.shares_fee_minor - max(0, min(totals.group_buy_fee_minor, totals.supplier_fee_minor))
+    )
+    excess_minor = max(0, -totals.guest_fee_minor) + max(0, totals.guest_fee_minor - totals.fee_minor)
+    return uncovered_minor + excess_minor
+
+
+def limit_guest_patronage(totals: MemberTotals, lowest_fee_bp: int) -> MemberTotals:
+    """Count guest sales toward the patronage refund only up to the amount that their fee pays for.
+
+    Nobody can confirm these sales, so the fee is what makes them costly to invent. *lowest_fee_bp* is the lowest rate
+    above 0 that the co-op has ever had, or 0 if there is none.
+    """
+    covered_minor = totals.guest_fee_minor * sales.BP_SCALE // lowest_fee_bp if lowest_fee_bp else 0
+    guest_minor = min(totals.guest_sales_minor, covered_minor)
+    return replace(totals, patronage_sales_minor=totals.patronage_sales_minor + guest_minor)
 
 
 def compare_accounts(accounts: Mapping[bytes, Mapping[AccountKey, AccountEntry]]) -> AccountReconciliation:
     """Compare sellers' and buyers' reports of their monthly sales, and return totals, fees and discrepancies.
 
-    If the two reports differ, the higher co-op fee is due, and the lower amount counts toward the members' share of the
-    surplus. Hiding or inventing a sale thus gains nothing. A discrepancy is reported only once both members have
-    reported that month. Disjoint sets of reports can be compared separately and the results added.
+    A member is charged only by their own report. What benefits them, such as a return or a share of the surplus, also
+    needs the other side's. Disjoint sets of reports can be compared separately and the results added.
     """
     totals: defaultdict[tuple[bytes, str], MemberTotals] = defaultdict(MemberTotals)
     fees: defaultdict[tuple[int, str], int] = defaultdict(int)
     discrepancies = []
-    seller_reports, buyer_reports, reported_months = _index_by_trade(accounts)
-    for trade in sorted(seller_reports.keys() | buyer_reports.keys()):
+    for trade, seller_entry, buyer_entry in iter_trades(accounts):
         month, currency, seller, buyer = trade
-        (sold, seller_fees), (bought, buyer_fees) = (
-            seller_reports.get(trade, _EMPTY_REPORT),
-            buyer_reports.get(trade, _EMPTY_REPORT),
-        )
-        # Returns are negative, so they count only once both sides report them.
-        effective = sold if seller == buyer else max(sold, bought, key=lambda total: (total.fee_minor, total.net_minor))
-        fees[month, currency] += effective.fee_minor
-        seller_totals = totals[seller, currency]
-        seller_totals.sold_minor += effective.net_minor
-        seller_totals.fee_minor += effective.fee_minor
-        if seller == buyer:
-            seller_totals.guest_sales_minor += effective.net_minor
-            # Guest sales have no counterparty; the fee is what makes them costly to invent.
-            seller_totals.patronage_sales_minor += effective.net_minor if effective.fee_minor else 0
+        (sold, shares_minor), (bought, goods_minor) = _get_sales(seller_entry), _get_purchases(buyer_entry)
+        if seller != buyer and is_disputed(seller_entry, buyer_entry):
+            discrepancies.append(build_discrepancy(trade, seller_entry, buyer_entry))
+        if not sold.count and (seller == buyer or not bought.count):
             continue
-        buyer_totals, patronage_minor = totals[buyer, currency], min(sold.net_minor, bought.net_minor)
-        buyer_totals.bought_minor += effective.net_minor
-        seller_totals.patronage_sales_minor += patronage_minor
-        buyer_totals.patronage_purchases_minor += patronage_minor
-        seller_totals.shares_fee_minor += max(seller_fees.sold_minor, buyer_fees.bought_minor)
-        buyer_totals.group_buy_fee_minor += buyer_fees.goods_minor
-        # Invented purchases must not cover shares, so the seller's report wins if there is one. It cannot deduct more
-        # than the returns that the buyer reports.
-        floor_minor = min(0, bought.fee_minor)
-        buyer_totals.supplier_fee_minor += (
-            max(sold.fee_minor, floor_minor) if trade in seller_reports else bought.fee_minor
-        )
-        is_mismatch = (sold, seller_fees.sold_minor) != (bought, buyer_fees.bought_minor)
-        if is_mismatch and (seller, month) in reported_months and (buyer, month) in reported_months:
-            discrepancies.append(
-                AccountDiscrepancy(
-                    month,
-                    currency,
-                    seller,
-                    buyer,
-                    _get_reported_total(seller_reports, trade),
-                    _get_reported_total(buyer_reports, trade),
-                )
-            )
+        fee_minor = sold.fee_minor if seller == buyer else max(sold.fee_minor, min(0, bought.fee_minor))
+        fees[month, currency] += fee_minor
+        seller_totals, buyer_totals = totals[seller, currency], totals[buyer, currency]
+        seller_totals.sold_minor += sold.net_minor
+        seller_totals.fee_minor += fee_minor
+        if seller == buyer:
+            seller_totals.guest_sales_minor += sold.net_minor
+            seller_totals.guest_fee_minor += fee_minor
+            continue
+        buyer_totals.bought_minor += bought.net_minor
+        seller_totals.patronage_sales_minor += min(sold.net_minor, max(0, bought.net_minor))
+        buyer_totals.patronage_purchases_minor += min(bought.net_minor, max(0, sold.net_minor))
+        seller_totals.shares_fee_minor += shares_minor
+        buyer_totals.group_buy_fee_minor += goods_minor
+        buyer_totals.supplier_fee_minor += fee_minor
     return AccountReconciliation(dict(totals), tuple(discrepancies), dict(fees))
 
 
-def detect_mismatches(entry: AccountEntry | None, counterparty_entry: AccountEntry | None) -> tuple[bool, bool]:
-    """Compare two members' reports of their trade with each other.
+def iter_trades(
+    accounts: Mapping[bytes, Mapping[AccountKey, AccountEntry]],
+) -> Iterator[tuple[TradeKey, AccountEntry, AccountEntry]]:
+    """Yield both directions of every account with the seller's and the buyer's entry, sorted. Absent ones are empty."""
+    entries = {
+        (key.month, key.currency, member_id, key.counterparty): entry
+        for member_id, member_entries in accounts.items()
+        for key, entry in member_entries.items()
+    }
+    for month, currency, seller, buyer in sorted({*entries, *((*key[:2], key[3], key[2]) for key in entries)}):
+        trade = month, currency, seller, buyer
+        yield trade, entries.get(trade, NO_ENTRY), entries.get((month, currency, buyer, seller), NO_ENTRY)
 
-    Return whether they disagree on the first member's sales, and whether they disagree on that member's purchases.
-    """
-    mine, theirs = entry or AccountEntry(), counterparty_entry or AccountEntry()
+
+def is_disputed(seller_entry: AccountEntry, buyer_entry: AccountEntry) -> bool:
+    """Return whether two members' entries disagree on what the first sold to the second."""
+    bought_shares_minor = buyer_entry.group_buy_fees.bought_minor if buyer_entry.bought.count else 0
     return (
-        _normalize_report(mine.sold, mine.group_buy_fees.sold_minor)
-        != _normalize_report(theirs.bought, theirs.group_buy_fees.bought_minor),
-        _normalize_report(mine.bought, mine.group_buy_fees.bought_minor)
-        != _normalize_report(theirs.sold, theirs.group_buy_fees.sold_minor),
+        _get_sales(seller_entry) != (_get_purchases(buyer_entry)[0], bought_shares_minor)
+        or seller_entry.billed_sales != buyer_entry.billed_purchases
     )
 
 
-def _normalize_report(total: SalesTotal, shares_fee_minor: int) -> tuple[SalesTotal, int]:
-    """Return a member's reported sales total and group buy fee for comparison; both are zero without sales."""
-    return (total, shares_fee_minor) if total.count else (NO_SALES, 0)
+def build_discrepancy(trade: TradeKey, seller_entry: AccountEntry, buyer_entry: AccountEntry) -> AccountDiscrepancy:
+    """Return what each side reports for a disputed trade."""
+    sold, bought = seller_entry.sold, buyer_entry.bought
+    return AccountDiscrepancy(*trade, sold if sold.count else None, bought if bought.count else None)
 
 
-def _get_reported_total(reports: Mapping[TradeKey, _TradeReport], trade: TradeKey) -> SalesTotal | None:
-    return reports[trade][0] if trade in reports else None
+def _get_sales(entry: AccountEntry) -> tuple[SalesTotal, int]:
+    """Return an entry's sales and the fee on the shares among them. A report without sales counts as absent."""
+    return (entry.sold, entry.group_buy_fees.sold_minor) if entry.sold.count else (NO_SALES, 0)
 
 
-def _index_by_trade(
-    accounts: Mapping[bytes, Mapping[AccountKey, AccountEntry]],
-) -> tuple[dict[TradeKey, _TradeReport], dict[TradeKey, _TradeReport], ReportedMonths]:
-    """Index the sellers' and the buyers' sales reports by (month, currency, seller, buyer).
-
-    Also return the (member, month) pairs for which any report was published.
-    """
-    seller_reports: dict[TradeKey, _TradeReport] = {}
-    buyer_reports: dict[TradeKey, _TradeReport] = {}
-    reported_months: ReportedMonths = set()
-    for member_id, entries in accounts.items():
-        for account_key, entry in entries.items():
-            reported_months.add((member_id, account_key.month))
-            if entry.sold.count:
-                seller_reports[account_key.month, account_key.currency, member_id, account_key.counterparty] = (
-                    entry.sold,
-                    entry.group_buy_fees,
-                )
-            if entry.bought.count and account_key.counterparty != member_id:
-                buyer_reports[account_key.month, account_key.currency, account_key.counterparty, member_id] = (
-                    entry.bought,
-                    entry.group_buy_fees,
-                )
-    return seller_reports, buyer_reports, reported_months
+def _get_purchases(entry: AccountEntry) -> tuple[SalesTotal, int]:
+    """Return an entry's purchases and the fee on those for group buys. A report without sales counts as absent."""
+    return (entry.bought, entry.group_buy_fees.goods_minor) if entry.bought.count else (NO_SALES, 0)

@@ -6,7 +6,7 @@ zero. See protocol/spec/treasury.md.
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
@@ -19,7 +19,7 @@ from coopnode.protocol.treasury.sales_reports import (
     AccountKey,
     AccountReconciliation,
     BilledAmounts,
-    TradeKey,
+    iter_trades,
 )
 
 CENTRAL_BILLING_PARAMETER = "central_billing"
@@ -124,11 +124,12 @@ def build_statements(
 ) -> StatementRun:
     """Build all members' billing statements for the months *first* to *last*.
 
-    *accounts* and *reconciliation* cover these months; *journal* is the complete journal.
+    *reconciliation* covers these months. *accounts* also covers the months since the earliest discrepancy, if that is
+    before *first*. *journal* is the complete journal.
     """
     statements: defaultdict[tuple[bytes, str], MemberStatement] = defaultdict(MemberStatement)
     coop_fees: defaultdict[str, int] = defaultdict(int)
-    lines, discrepancies = _match_reports(accounts)
+    lines, discrepancies = _match_reports(accounts, first)
     for line in lines:
         seller_statement, buyer_statement = (
             statements[line.seller, line.currency],
@@ -166,23 +167,24 @@ def _apply_journal_entry(statement: MemberStatement, journal_entry: JournalEntry
 
 
 def _match_reports(
-    accounts: Mapping[bytes, Mapping[AccountKey, AccountEntry]],
+    accounts: Mapping[bytes, Mapping[AccountKey, AccountEntry]], first: int
 ) -> tuple[list[StatementLine], list[StatementDiscrepancy]]:
-    """Return the billed amounts on which each seller and buyer agree, and the discrepancies."""
-    seller_reports: dict[TradeKey, BilledAmounts] = {}
-    buyer_reports: dict[TradeKey, BilledAmounts] = {}
-    for member_id, entries in accounts.items():
-        for key, entry in entries.items():
-            if key.counterparty != member_id:
-                seller_reports[key.month, key.currency, member_id, key.counterparty] = entry.billed_sales
-                buyer_reports[key.month, key.currency, key.counterparty, member_id] = entry.billed_purchases
+    """Return the billed amounts on which each seller and buyer agree, and the discrepancies, from month *first* on.
+
+    Credits first cancel the charges that the buyer has not reported. Otherwise a buyer could omit a charge, report its
+    reversal, and be paid by the seller.
+    """
     lines, discrepancies = [], []
-    for trade in sorted(seller_reports.keys() | buyer_reports.keys()):
-        seller_report, buyer_report = seller_reports.get(trade, NOT_BILLED), buyer_reports.get(trade, NOT_BILLED)
-        agreed = BilledAmounts(
-            min(seller_report.charged_minor, buyer_report.charged_minor),
-            min(seller_report.credited_minor, buyer_report.credited_minor),
-        )
+    unconfirmed = Counter[tuple[str, bytes, bytes]]()
+    for trade, seller_entry, buyer_entry in iter_trades(accounts):
+        seller_report, buyer_report = seller_entry.billed_sales, buyer_entry.billed_purchases
+        charged_minor = min(seller_report.charged_minor, buyer_report.charged_minor)
+        credited_minor = min(seller_report.credited_minor, buyer_report.credited_minor)
+        open_minor = unconfirmed[trade[1:]] + seller_report.charged_minor - charged_minor
+        unconfirmed[trade[1:]] = max(0, open_minor - credited_minor)
+        agreed = BilledAmounts(charged_minor, max(0, credited_minor - open_minor))
+        if trade[0] < first or trade[2] == trade[3]:
+            continue
         if agreed != NOT_BILLED:
             lines.append(StatementLine(*trade, agreed))
         if seller_report != buyer_report:

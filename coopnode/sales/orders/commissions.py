@@ -14,15 +14,15 @@ from coopnode.protocol.messaging.messages import DirectMessage, get_party_member
 from coopnode.protocol.orders import commissions
 from coopnode.protocol.orders.commissions import COMMISSION
 from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.protocol.treasury import sales
-from coopnode.protocol.treasury.sales import FULFILLED_STATUSES
 from coopnode.sales.orders import treasury_reporting
 from coopnode.storage.tables.storefronts import CommissionRow
 
 
 def record_commission(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
     """Store an order's commission if this member earns or owes it."""
-    commission = _get_commission(order, thread_id)
+    commission = _get_commission(order, thread_id, mailbox.context.env.now_ms())
     if commission is not None and mailbox.context.member_id in (commission.seller, commission.curator):
         mailbox.tx.storefronts.save_commission(commission)
 
@@ -30,11 +30,10 @@ def record_commission(mailbox: MessageBox, thread_id: bytes, order: OrderState) 
 def report_commission(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
     """As the seller, report an order's commission to the owner of the storefront that referred the buyer.
 
-    Nothing is sent if the owner's node placed the order and so knows the amount. Commissions paid through the co-op's
-    monthly billing are always reported, because billing relies on the reports.
+    Nothing is sent if the owner's node placed the order and so derives the amount itself.
     """
-    commission = _get_commission(order, thread_id)
-    if commission is None or (commission.curator == get_party_member_id(order.buyer) and not commission.on_statement):
+    commission = _get_commission(order, thread_id, mailbox.context.env.now_ms())
+    if commission is None or commission.curator == get_party_member_id(order.buyer):
         return
     body = {
         "order": thread_id,
@@ -51,11 +50,13 @@ def report_commission(mailbox: MessageBox, thread_id: bytes, order: OrderState) 
         mailbox.send(COMMISSION, body, thread_id=commission_thread_id, to=[messages.make_party_id(commission.curator)])
 
 
-def _get_commission(order: OrderState, thread_id: bytes) -> CommissionRow | None:
+def _get_commission(order: OrderState, thread_id: bytes, now_ms: int) -> CommissionRow | None:
     """Return an order's commission, or None if there is none or the order is not yet accepted."""
     recipient = (order.quote or {}).get("commission")
-    if recipient is None or not order.number:
+    if recipient is None or (accrual_ms := sales.get_accrual_ms(order)) is None:
         return None
+    latest_ms = max(event.message.sent_at_ms for event in order.history)
+    is_due = accrual_ms <= max(now_ms, latest_ms) and order.status is not OrderStatus.CANCELED
     return CommissionRow(
         get_party_member_id(order.seller),
         thread_id,
@@ -64,8 +65,8 @@ def _get_commission(order: OrderState, thread_id: bytes) -> CommissionRow | None
         order.number,
         order.currency,
         commissions.calculate_commission_minor(order),
-        order.status in FULFILLED_STATUSES,
-        order.history[-1].message.sent_at_ms,
+        is_due,
+        accrual_ms if is_due else latest_ms,
         on_statement=bool(recipient.get("on_statement")),
     )
 
@@ -95,6 +96,8 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     if not messages or get_party_member_id(thread.first_message.recipients[0]) != mailbox.context.member_id:
         return
     latest, body = messages[-1], messages[-1].body
+    if mailbox.tx.messages.list_thread(body["order"]) or mailbox.tx.messages.is_thread_deleted(body["order"]):
+        return  # this node placed the order, and what both sides signed outranks the seller's report
     mailbox.tx.storefronts.save_commission(
         CommissionRow(
             latest.member_id,
@@ -111,4 +114,8 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     )
 
 
-HANDLERS = {COMMISSION: MessageHandler(_validate_message, _handle_thread, lambda _: None, lambda _: False)}
+HANDLERS = {
+    COMMISSION: MessageHandler(
+        _validate_message, _handle_thread, lambda _: None, lambda _: False, treasury_reporting.check_message_date
+    )
+}

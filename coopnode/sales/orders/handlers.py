@@ -16,6 +16,7 @@ from coopnode.protocol.messaging.messages import DirectMessage, get_party_member
 from coopnode.protocol.orders import events
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.protocol.treasury import sales
 from coopnode.sales.cart import guest_retention
 from coopnode.sales.group_buys import labels as group_buy_labels
 from coopnode.sales.group_buys import queries as group_buy_queries
@@ -76,7 +77,9 @@ def handle_order_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     ]
     for side, member_id in sides:
         _index_order(mailbox, thread_id, order, side, member_id)
-    treasury_reporting.record_order_sales(mailbox, thread_id, order, thread)
+    treasury_reporting.record_order_sales(mailbox, thread_id, order)
+    deadlines_ms = [at_ms for at_ms in sales.list_deadlines_ms(order) if at_ms > now_ms]
+    tx.messages.set_timer(thread_id, events.ORDER_MESSAGE_KIND, min(deadlines_ms, default=None))
     commissions.record_commission(mailbox, thread_id, order)
     # Defer selling until a peer has confirmed that this node's stock is not stale.
     is_seller = any(side is OrderSide.SELLER for side, _ in sides)
@@ -222,6 +225,10 @@ def should_resend(message: DirectMessage) -> bool:
 
 HANDLERS = {
     events.ORDER_MESSAGE_KIND: MessageHandler(
-        validate_order_message, handle_order_thread, run_order_tasks, should_resend
+        validate_order_message,
+        handle_order_thread,
+        run_order_tasks,
+        should_resend,
+        treasury_reporting.check_message_date,
     )
 }

@@ -7,16 +7,18 @@ sales cannot be observed in real time.
 from __future__ import annotations
 
 from collections.abc import Iterable
+from functools import partial
 
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.governance import parameter_history
-from coopnode.p2p.messaging.send_receive import MessageBox, MessageThread
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import parameters
-from coopnode.protocol.messaging import messages as messages_module
+from coopnode.protocol.messaging.messages import DirectMessage
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.treasury import sales
-from coopnode.protocol.treasury.sales import FULFILLED_STATUSES, RecognizedSale
+from coopnode.protocol.treasury.sales import RecognizedSale
 from coopnode.protocol.treasury.sales_reports import ACCOUNT_COLLECTION, AccountKey, build_account_entry
 from coopnode.storage import Transaction
 from coopnode.storage.tables.own_trades import TreasurySaleRow
@@ -28,17 +30,18 @@ LAST_PUBLISHED_KEY = "accounts_published_at_ms"
 """`meta` key for the time of the last publication."""
 
 
-def record_order_sales(mailbox: MessageBox, thread_id: bytes, order: OrderState, thread: MessageThread) -> None:
-    """Record the sales and returns that result from an order's current state."""
-    if order.status not in FULFILLED_STATUSES and not any(line.returned for line in order.lines):
-        return
-    messages = messages_module.merge_messages(
-        thread.by_author.get(order.seller, ()), thread.by_author.get(order.buyer, ())
-    )
-    order_sales = sales.derive_order_sales(
-        thread_id, messages, lambda at_ms: _get_lowest_fee_bp(mailbox.tx, mailbox.context, at_ms)
-    )
-    save_sales(mailbox, thread_id, order_sales)
+def record_order_sales(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
+    """Record the sales and returns that an order has produced so far."""
+    now_ms, fee_at = mailbox.context.env.now_ms(), partial(get_lowest_fee_bp, mailbox.tx, mailbox.context)
+    if order.number:
+        order_sales = sales.derive_order_sales(thread_id, order, fee_at, now_ms)
+        save_sales(mailbox, thread_id, [*order_sales, *sales.derive_referral_sales(thread_id, order, now_ms)])
+
+
+def check_message_date(mailbox: MessageBox, message: DirectMessage) -> None:
+    """Reject a message that is dated in the future, which would postpone the fee and the bill. The sender retries."""
+    if message.sent_at_ms > mailbox.context.env.now_ms() + sales.MAX_CLOCK_LEAD_MS:
+        raise ProtocolError(RejectionReason.OUT_OF_RANGE, "the message is dated more than a day ahead; check the clock")
 
 
 def save_sales(mailbox: MessageBox, thread_id: bytes, thread_sales: Iterable[RecognizedSale]) -> None:
@@ -86,7 +89,7 @@ def _to_sale_row(sale: RecognizedSale, thread_id: bytes, own_member_id: bytes) -
     )
 
 
-def _get_lowest_fee_bp(tx: Transaction, context: NodeContext, at_ms: int) -> int:
+def get_lowest_fee_bp(tx: Transaction, context: NodeContext, at_ms: int) -> int:
     """Return the co-op's lowest sales fee, in basis points, during the 24 hours before *at_ms*."""
     membership, window_start_ms = context.require_membership(), at_ms - sales.DAY_MS
     current = membership.roster.policy_entries.get(FEE_PARAMETER)

@@ -125,7 +125,7 @@ def build_order_view(
         payment=payment_views.build_payment_view(order, mailbox.context.env.now_ms()),
         stripe=stripe_account.build_stripe_status(mailbox.tx, thread_id, order) if side is OrderSide.SELLER else None,
         on_statement=order.is_centrally_billed,
-        statement_month=_get_statement_month(thread_id, order),
+        statement_month=_get_statement_month(thread_id, order, mailbox.context.env.now_ms()),
         shipments=[_build_shipment(shipment) for shipment in order.shipments],
         invoices=[_build_invoice(invoice, currency) for invoice in order.invoices],
         credit_notes=[_build_invoice(credit_note, currency) for credit_note in order.credit_notes],
@@ -289,12 +289,12 @@ def _build_coop_fee(order: OrderState, catalog: CatalogReader) -> OrderCoopFee |
     )
 
 
-def _get_statement_month(thread_id: bytes, order: OrderState) -> int:
+def _get_statement_month(thread_id: bytes, order: OrderState, now_ms: int) -> int:
     """Return the month (YYYYMM) of the co-op's billing statement that includes the order, or 0."""
     if not order.is_centrally_billed:
         return 0
-    order_sales = sales.derive_order_sales(thread_id, [event.message for event in order.history], lambda _: 0)
-    return sales.to_month(order_sales[0].at_ms) if order_sales else 0
+    order_sales = sales.derive_order_sales(thread_id, order, lambda _: 0, now_ms)
+    return next((sales.to_month(sale.at_ms) for sale in order_sales if sale.statement_minor), 0)
 
 
 def _build_quote(order: OrderState, now_ms: int) -> QuoteSchema | None:

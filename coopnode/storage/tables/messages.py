@@ -174,6 +174,19 @@ class MessageTable:
         self._db.execute("DELETE FROM messages WHERE thread = ?", (thread_id,))
         self._db.execute("INSERT OR IGNORE INTO deleted_threads VALUES (?)", (thread_id,))
 
+    def set_timer(self, thread_id: bytes, kind: str, at_ms: int | None) -> None:
+        """Set when the handler for *kind* must process a thread again; None cancels the timer."""
+        if at_ms is None:
+            self._db.execute("DELETE FROM thread_timers WHERE thread = ? AND kind = ?", (thread_id, kind))
+        else:
+            self._db.execute("INSERT OR REPLACE INTO thread_timers VALUES (?, ?, ?)", (thread_id, kind, at_ms))
+
+    def list_due_timers(self, now_ms: int, limit: int) -> list[tuple[bytes, str]]:
+        """Return (thread ID, kind) for the timers that have run out, oldest first."""
+        return self._db.execute(
+            "SELECT thread, kind FROM thread_timers WHERE at_ms <= ? ORDER BY at_ms, thread LIMIT ?", (now_ms, limit)
+        ).fetchall()
+
     def is_thread_deleted(self, thread_id: bytes) -> bool:
         """Return whether a message thread has been deleted, leaving only its ID as a tombstone."""
         return self._db.execute("SELECT 1 FROM deleted_threads WHERE thread = ?", (thread_id,)).fetchone() is not None

@@ -10,6 +10,9 @@ import sqlite3
 from collections.abc import Iterable
 from dataclasses import dataclass
 
+_REMOVED = b""
+"""The thread of a sale that no longer exists. The row remains so that even an emptied account is reported again."""
+
 
 @dataclass(frozen=True, slots=True)
 class TreasurySaleRow:
@@ -47,13 +50,10 @@ class TreasurySaleTable:
         stored_ids = {
             row[0] for row in self._db.execute("SELECT sale_id FROM treasury_sales WHERE thread = ?", (thread_id,))
         }
-        for removed_id in stored_ids - rows.keys():
-            self._db.execute(
-                "UPDATE treasury_sales SET published = 0 WHERE (month, currency, counterparty) ="
-                " (SELECT month, currency, counterparty FROM treasury_sales WHERE sale_id = ?)",
-                (removed_id,),
-            )
-            self._db.execute("DELETE FROM treasury_sales WHERE sale_id = ?", (removed_id,))
+        self._db.executemany(
+            "UPDATE treasury_sales SET thread = ?, published = 0 WHERE sale_id = ?",
+            [(_REMOVED, sale_id) for sale_id in sorted(stored_ids - rows.keys())],
+        )
         fees_by_id = {
             sale_id: (rows[sale_id].share_fee_minor, rows[sale_id].group_buy_fee_minor)
             for sale_id in sorted(stored_ids & rows.keys())
@@ -64,7 +64,7 @@ class TreasurySaleTable:
             [(*fees, sale_id, *fees) for sale_id, fees in fees_by_id.items()],
         )
         self._db.executemany(
-            "INSERT INTO treasury_sales VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, 0, ?, ?, ?)",
+            "INSERT OR REPLACE INTO treasury_sales VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, 0, ?, ?, ?)",
             (
                 (
                     *(sale.sale_id, sale.thread_id, sale.month, sale.currency, sale.counterparty, sale.is_sold),
@@ -91,8 +91,8 @@ class TreasurySaleTable:
             "SELECT sale_id, thread, month, currency, counterparty, is_sold, net_minor, fee_minor, at_ms, "
             "statement_minor,"
             " share_fee_minor, group_buy_fee_minor FROM treasury_sales"
-            " WHERE month = ? AND currency = ? AND counterparty = ? ORDER BY at_ms, sale_id",
-            (month, currency, counterparty),
+            " WHERE month = ? AND currency = ? AND counterparty = ? AND thread <> ? ORDER BY at_ms, sale_id",
+            (month, currency, counterparty, _REMOVED),
         )
         return [TreasurySaleRow(*row) for row in rows]
 

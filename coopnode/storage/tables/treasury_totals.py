@@ -8,8 +8,9 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import astuple, fields
+from dataclasses import astuple, dataclass, fields
 
+from coopnode.protocol.encoding import decode, encode
 from coopnode.protocol.treasury.sales_reports import (
     AccountEntry,
     AccountKey,
@@ -19,6 +20,7 @@ from coopnode.protocol.treasury.sales_reports import (
     MonthlyTotalsRow,
     SalesTotal,
     TradeKey,
+    parse_account_entry,
 )
 
 _ENTRY_COLUMNS = (
@@ -32,8 +34,20 @@ AccountRow = tuple[
 ]
 
 
+@dataclass(frozen=True, slots=True)
+class AuditRow:
+    """A request that this member made as treasurer for the proof of a disputed trade."""
+
+    trade: TradeKey
+    audit_id: bytes
+    """Random. The IDs of the threads with the two members are derived from it."""
+    deadline_ms: int
+    proven: tuple[AccountEntry, AccountEntry] | None = None
+    """The seller's and the buyer's entry according to the evidence; None while responses are awaited."""
+
+
 class TreasuryTotalsTable:
-    """Access to the `treasury_accounts`, `treasury_roots`, `treasury_totals` and `treasury_discrepancies` tables."""
+    """Access to the members' reported accounts, their reconciled totals, discrepancies and audits."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._db = connection
@@ -73,13 +87,6 @@ class TreasuryTotalsTable:
         )
         return list(map(_parse_row, rows))
 
-    def has_entries(self, member_id: bytes, month: int) -> bool:
-        """Return whether a member has reported any trades to the treasury for a month."""
-        row = self._db.execute(
-            "SELECT 1 FROM treasury_accounts WHERE month = ? AND member_id = ? LIMIT 1", (month, member_id)
-        )
-        return row.fetchone() is not None
-
     def apply_changes(
         self, member_id: bytes, root: bytes | None, changes: Mapping[AccountKey, AccountEntry | None]
     ) -> None:
@@ -114,22 +121,23 @@ class TreasuryTotalsTable:
         """Add *deltas*, keyed by (member ID, currency), to the treasury's trade totals for a month."""
         assignments = ", ".join(f"{column} = treasury_totals.{column} + excluded.{column}" for column in _TOTAL_COLUMNS)
         self._db.executemany(
-            "INSERT INTO treasury_totals VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"
+            "INSERT INTO treasury_totals VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"
             f" ON CONFLICT (month, member_id, currency) DO UPDATE SET {assignments}",
             [(month, member_id, currency, *astuple(totals)) for (member_id, currency), totals in deltas.items()],
         )
 
-    def list_group_buy_totals(self, last_month: int, extra_members: Collection[bytes] = ()) -> list[MonthlyTotalsRow]:
-        """Return the monthly treasury totals up to *last_month* for members that have group buy fees.
+    def list_carried_totals(self, last_month: int, extra_members: Collection[bytes] = ()) -> list[MonthlyTotalsRow]:
+        """Return the monthly totals up to *last_month* of the members for whom `has_carried_fees` in any month.
 
-        The totals of *extra_members* are included even if they have no such fees.
+        The totals of *extra_members* are included in any case.
         """
-        group_buy_members = (
-            "SELECT member_id FROM treasury_totals WHERE shares_fee_minor <> 0 OR group_buy_fee_minor <> 0"
+        members = (
+            "SELECT member_id FROM treasury_totals"
+            " WHERE shares_fee_minor <> 0 OR guest_fee_minor < 0 OR fee_minor < guest_fee_minor"
         )
         extra_condition = f" OR member_id IN ({', '.join('?' * len(extra_members))})" if extra_members else ""
         return self._select_totals(
-            f"month <= ? AND (member_id IN ({group_buy_members}){extra_condition})", last_month, *extra_members
+            f"month <= ? AND (member_id IN ({members}){extra_condition})", last_month, *extra_members
         )
 
     def list_totals(self, first_month: int, last_month: int) -> list[MonthlyTotalsRow]:
@@ -161,6 +169,27 @@ class TreasuryTotalsTable:
             (first_month, last_month),
         )
         return [(month, currency, bytes(seller), bytes(buyer)) for month, currency, seller, buyer in rows]
+
+    # Audits
+
+    def save_audit(self, audit: AuditRow) -> None:
+        """Insert or replace the audit of a trade."""
+        proven = None if audit.proven is None else encode([entry.to_value() for entry in audit.proven])
+        self._db.execute(
+            "INSERT OR REPLACE INTO treasury_audits VALUES (?, ?, ?, ?, ?, ?, ?)",
+            (*audit.trade, audit.audit_id, audit.deadline_ms, proven),
+        )
+
+    def get_audits(self) -> dict[TradeKey, AuditRow]:
+        """Return all audits by trade."""
+        audits = {}
+        for month, currency, seller, buyer, audit_id, deadline_ms, data in self._db.execute(
+            "SELECT * FROM treasury_audits ORDER BY month, currency, seller, buyer"
+        ):
+            trade = month, currency, bytes(seller), bytes(buyer)
+            entries = [] if data is None else [parse_account_entry(value) for value in decode(bytes(data), len(data))]
+            audits[trade] = AuditRow(trade, bytes(audit_id), deadline_ms, (entries[0], entries[1]) if entries else None)
+        return audits
 
 
 def _total_to_columns(total: SalesTotal) -> tuple[int, int, int, bytes]:

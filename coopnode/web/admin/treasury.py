@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from urllib.parse import urlencode
 
 from aiohttp import web
 from msgspec.structs import asdict
@@ -16,7 +17,13 @@ from coopnode.governance.public_views import PublicGovernanceView
 from coopnode.protocol.treasury.journal import JournalEntryKind
 from coopnode.storage import Transaction
 from coopnode.treasury.journal_export import JournalFormat
-from coopnode.treasury.rpc_schemas import ExportJournal, GetTreasuryReport, RecordJournalEntry, SetNodeCost
+from coopnode.treasury.rpc_schemas import (
+    ExportJournal,
+    GetTreasuryReport,
+    RecordJournalEntry,
+    RequestProof,
+    SetNodeCost,
+)
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 
 PATH = "/admin/treasury"
@@ -67,6 +74,14 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return await render(request, form, translate_message(error), 400)
         return see_other(PATH, done="journal_entry_recorded")
 
+    async def request_proof(request: web.Request, form: Form) -> web.StreamResponse:
+        """Ask both members of a disputed trade for their signed orders (treasurer only)."""
+        try:
+            await node.execute(RequestProof(**{name: form.get(name, "") for name in RequestProof.__struct_fields__}))
+        except NodeError as error:
+            return await render(request, {}, translate_message(error), 400)
+        return see_other(f"{PATH}?{urlencode({'period': form.get('period', '')})}#disputes")
+
     async def set_node_cost(request: web.Request, form: Form) -> web.StreamResponse:
         """Set this node's monthly running cost."""
         try:
@@ -85,6 +100,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     yield admin.page_route(PATH, show_treasury)
     yield admin.form_route(PATH, record_entry)
+    yield admin.form_route(f"{PATH}/proof", request_proof)
     yield admin.form_route(f"{PATH}/cost", set_node_cost)
     yield admin.page_route(f"{PATH}/export", export_journal)
 

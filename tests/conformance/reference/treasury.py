@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter, defaultdict
 from typing import Any
 
 from tests.conformance.reference.encoding import VectorInput, VectorOutput, decode_canonical, sha256, unhex
@@ -36,60 +37,51 @@ def op_countersignatures(inputs: VectorInput) -> VectorOutput:
 
 
 def op_accounts(inputs: VectorInput) -> VectorOutput:
-    reports: dict[tuple[int, str, str, str], dict[str, tuple[Any, Any]]] = {}
-    reported = set()
+    reports: dict[tuple[int, str, str, str], dict[str, Any]] = {}
     for member, rows in inputs["accounts"].items():
         for key, data in rows.items():
             month, currency, counterparty = key.split("/")
             value = decode_canonical(unhex(data), MAX_RECORD_BYTES)
-            group_buy_fees = value.get("group_buy_fees", [0, 0, 0])
-            reported.add((member, int(month)))
+            shares_sold, shares_bought, goods = value.get("group_buy_fees", [0, 0, 0])
+            as_seller = reports.setdefault((int(month), currency, member, counterparty), dict(NO_REPORTS))
+            as_seller["billed_sales"] = value.get("billed_sales", [0, 0])
             if value["sold"][2]:
-                reports.setdefault((int(month), currency, member, counterparty), {})["seller"] = (
-                    value["sold"],
-                    group_buy_fees,
-                )
+                as_seller |= {"sold": value["sold"], "shares_sold": shares_sold}
+            as_buyer = reports.setdefault((int(month), currency, counterparty, member), dict(NO_REPORTS))
+            as_buyer["billed_purchases"] = value.get("billed_purchases", [0, 0])
             if value["bought"][2] and counterparty != member:
-                reports.setdefault((int(month), currency, counterparty, member), {})["buyer"] = (
-                    value["bought"],
-                    group_buy_fees,
-                )
-    member_totals: dict[tuple[str, str], dict[str, int]] = {}
-    shares: dict[tuple[str, str], dict[int, list[tuple[int, int, int]]]] = {}
+                as_buyer |= {"bought": value["bought"], "shares_bought": shares_bought, "goods": goods}
+    sums: defaultdict[tuple[str, str], Counter[str]] = defaultdict(Counter)
     discrepancies = []
-
-    def add(member: str, currency: str, **amounts: int) -> None:
-        totals = member_totals.setdefault((member, currency), dict.fromkeys(TOTAL_NAMES, 0))
-        for name, minor in amounts.items():
-            totals[name] += minor
-
-    for (month, currency, seller, buyer), sides in sorted(reports.items()):
-        no_report = ([0, 0, 0, b""], [0, 0, 0])
-        (sold, seller_fees), (bought, buyer_fees) = sides.get("seller", no_report), sides.get("buyer", no_report)
-        if seller == buyer:
-            add(seller, currency, sold=sold[0], guests=sold[0], fee=sold[1], patronage_sales=sold[0] if sold[1] else 0)
-            continue
-        fee, amount = max((item[1], item[0]) for item in (sold, bought))
-        both = min(sold[0], bought[0])
-        add(seller, currency, sold=amount, fee=fee, patronage_sales=both)
-        add(buyer, currency, bought=amount, patronage_purchases=both)
-        seller_shares, buyer_shares = (shares.setdefault((item, currency), {}) for item in (seller, buyer))
-        owed = bought[1] if "seller" not in sides else sold[1] if sold[1] > 0 else max(sold[1], min(0, bought[1]))
-        seller_shares.setdefault(month, []).append((max(seller_fees[0], buyer_fees[1]), 0, 0))
-        buyer_shares.setdefault(month, []).append((0, buyer_fees[2], owed))
-        if (sold, seller_fees[0]) != (bought, buyer_fees[1]) and {(seller, month), (buyer, month)} <= reported:
+    for (month, currency, seller, buyer), trade in sorted(reports.items()):
+        sold, bought = trade["sold"], trade["bought"]
+        if seller != buyer and any(trade[first] != trade[second] for first, second in COMPARED):
             discrepancies.append([month, currency, seller, buyer])
-    for (member, currency), months in shares.items():
-        due = 0
-        for last in sorted(months):
-            rows = [row for month, month_rows in months.items() if month <= last for row in month_rows]
-            distributed, goods, owed = (sum(column) for column in zip(*rows, strict=True))
-            before, due = due, max(0, distributed - min(goods, max(0, owed)))
-            add(member, currency, fee=due - before)
+        if not sold[2] and not bought[2]:
+            continue
+        if seller == buyer:
+            sums[seller, currency].update(sold=sold[0], guests=sold[0], guest_fee=sold[1])
+            continue
+        fee = sold[1] if sold[1] >= 0 else min(0, max(sold[1], bought[1]))
+        sums[seller, currency].update(
+            sold=sold[0], member_fee=fee, S=trade["shares_sold"], patronage_sales=min(sold[0], max(0, bought[0]))
+        )
+        sums[buyer, currency].update(
+            bought=bought[0], G=trade["goods"], F=fee, patronage_purchases=min(bought[0], max(0, sold[0]))
+        )
+    for row in sums.values():  # the monthly changes add up to the cumulative figures of the last month
+        uncovered = max(0, row["S"] - max(0, min(row["G"], row["F"])))
+        row["fee"] = max(0, row["member_fee"]) + max(0, row["guest_fee"]) + uncovered
     return {
-        "totals": [[*key, *(item[name] for name in TOTAL_NAMES)] for key, item in sorted(member_totals.items())],
+        "totals": [[*key, *(row[name] for name in TOTAL_NAMES)] for key, row in sorted(sums.items())],
         "discrepancies": discrepancies,
     }
 
 
 TOTAL_NAMES = ("sold", "bought", "fee", "guests", "patronage_sales", "patronage_purchases")
+COMPARED = (("sold", "bought"), ("shares_sold", "shares_bought"), ("billed_sales", "billed_purchases"))
+NO_REPORTS = {
+    **dict.fromkeys(("sold", "bought"), (0, 0, 0, b"")),
+    **dict.fromkeys(("shares_sold", "shares_bought", "goods"), 0),
+    **{name: [0, 0] for name in ("billed_sales", "billed_purchases")},
+}

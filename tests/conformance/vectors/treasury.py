@@ -41,7 +41,7 @@ def build_treasury_vectors() -> list[Vector]:
     )
     add_accounts(
         "omitted sale",
-        "the fee is due, and nothing counts as patronage",
+        "the buyer's claim is disputed and charges nothing",
         {A: {make_key(C): AccountEntry(sale)}, B: {make_key(A): AccountEntry(bought=large_sale)}},
     )
     add_accounts(
@@ -49,10 +49,12 @@ def build_treasury_vectors() -> list[Vector]:
         "the lower amount counts as patronage",
         {A: {make_key(B): AccountEntry(sale)}, B: {make_key(A): AccountEntry(bought=large_sale)}},
     )
-    add_accounts("buyer has no records", "no discrepancy is reported", {A: {make_key(B): AccountEntry(sale)}, B: {}})
+    add_accounts(
+        "buyer has no records", "the seller owes the fee that it reports", {A: {make_key(B): AccountEntry(sale)}, B: {}}
+    )
     add_accounts(
         "guest sales",
-        "only sales with a fee count as patronage",
+        "they count as the member reports them",
         {A: {make_key(A): AccountEntry(sale)}, B: {make_key(B): AccountEntry(make_total(500, 0))}, C: {}},
     )
     refund = make_total(-400, -8)
@@ -64,7 +66,20 @@ def build_treasury_vectors() -> list[Vector]:
     add_accounts(
         "return reported by both sides",
         "it counts",
-        {A: {make_key(B): AccountEntry(refund)}, B: {make_key(A): AccountEntry(bought=refund)}},
+        {
+            A: {make_key(B, NOVEMBER): AccountEntry(sale), make_key(B): AccountEntry(refund)},
+            B: {make_key(A, NOVEMBER): AccountEntry(bought=sale), make_key(A): AccountEntry(bought=refund)},
+        },
+    )
+    add_accounts(
+        "forged purchase",
+        "a member without records owes nothing",
+        {A: {}, B: {make_key(A): AccountEntry(bought=make_total(100, 5_000_000))}},
+    )
+    add_accounts(
+        "invented guest returns",
+        "they neither create a credit nor cancel the fee on other sales",
+        {A: {make_key(A): AccountEntry(refund), make_key(B): AccountEntry(sale)}, B: {}},
     )
     francs = make_key(B, currency="CHF")
     add_accounts(
@@ -104,7 +119,11 @@ def build_treasury_vectors() -> list[Vector]:
     )
     add_accounts("invented goods", "the supplier's report counts", inflated)
     seller_left = make_group_buy(sale, 20, 19, DECEMBER, DECEMBER)
-    add_accounts("supplier has left", "the organizer's report counts", {B: seller_left[B], C: seller_left[C]})
+    add_accounts(
+        "supplier has no records",
+        "the goods cover nothing until they are proven",
+        {B: seller_left[B], C: seller_left[C]},
+    )
     add_accounts(
         "shares in the following month", "no fee is owed on them", make_group_buy(sale, 20, 19, NOVEMBER, DECEMBER)
     )

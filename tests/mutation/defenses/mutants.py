@@ -802,6 +802,81 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "max(0, 0 -",
             "unit/protocol/treasury/test_sales_reports.py::test_shares_exceeding_the_group_purchase_owe_a_fee",
         ),
+        (
+            "max(sold.fee_minor, min(0, bought.fee_minor))",
+            "max(sold.fee_minor, bought.fee_minor)",
+            "unit/treasury/test_audits.py::test_forged_account_record_is_an_unproven_claim",
+        ),
+        (
+            "return uncovered_minor + excess_minor",
+            "return uncovered_minor",
+            "unit/protocol/treasury/test_sales_reports.py::test_invented_returns_earn_no_credit",
+        ),
+        (
+            "min(totals.guest_sales_minor, covered_minor)",
+            "totals.guest_sales_minor",
+            "unit/protocol/treasury/test_sales_reports.py::test_guest_sales_earn_refund_only_as_far_as_their_fee_covers",
+        ),
+        (
+            "min(charged_minor, MAX_BILLED_MINOR)",
+            "charged_minor",
+            "unit/protocol/treasury/test_sales_reports.py::test_huge_commissions_leave_the_record_valid",
+        ),
+    ),
+    *_in_file(
+        "coopnode/protocol/treasury/sales.py",
+        (
+            "until_ms = max([now_ms, *times_ms])",
+            "until_ms = max(times_ms)",
+            "unit/protocol/treasury/test_sales.py::test_fee_accrues_without_the_sellers_help",
+        ),
+        (
+            " and not order.dispute",
+            "",
+            "unit/protocol/treasury/test_sales.py::test_statement_bills_only_delivered_and_undisputed_orders",
+        ),
+        (
+            'if not referrer.get("on_statement") or',
+            "if True or",
+            "unit/protocol/treasury/test_sales.py::test_storefront_that_placed_the_order_derives_its_commission",
+        ),
+    ),
+    *_in_file(
+        "coopnode/protocol/treasury/statements.py",
+        (
+            "max(0, credited_minor - open_minor)",
+            "credited_minor",
+            "unit/protocol/treasury/test_statements.py::test_buyer_cannot_omit_a_charge_and_collect_its_reversal",
+        ),
+    ),
+    *_in_file(
+        "coopnode/protocol/treasury/audits.py",
+        (
+            "message.number < read_counts[message.author]",
+            "True",
+            "unit/protocol/treasury/test_audits.py::test_seller_cannot_add_a_cancellation_that_was_never_delivered",
+        ),
+    ),
+    *_in_file(
+        "coopnode/sales/orders/treasury_reporting.py",
+        (
+            "+ sales.MAX_CLOCK_LEAD_MS",
+            "+ 2**53",
+            "unit/treasury/test_audits.py::test_postdated_message_is_not_accepted",
+        ),
+    ),
+    *_in_file(
+        "coopnode/treasury/audits.py",
+        (
+            "is_awaited and now_ms < audit.deadline_ms",
+            "is_awaited",
+            "unit/treasury/test_audits.py::test_silent_seller_only_delays_the_audit",
+        ),
+        (
+            "if not is_entitled or not",
+            "if not",
+            "unit/treasury/test_audits.py::test_orders_are_disclosed_only_to_a_treasurer_and_only_in_a_dispute",
+        ),
     ),
     *_in_file(
         "coopnode/protocol/validation.py",

@@ -130,7 +130,7 @@ def test_unreported_sale_is_detected(transport: FakeTransport) -> None:
     publish_all_accounts(transport)
     report = transport.net.run_operation("cara", rpc(GetTreasuryReport))
     assert [(item["seller_name"], item["sold"]) for item in report["discrepancies"]] == [("anna", None)]
-    assert get_member_totals(report, "anna")["sold"] == "30.00 EUR", "the buyer's figure is used"
+    assert get_member_totals(report, "anna")["sold"] == "20.00 EUR", "the buyer's claim is unproven"
 
 
 def test_accounts_are_published_at_most_hourly(transport: FakeTransport) -> None:

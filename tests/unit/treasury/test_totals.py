@@ -114,9 +114,10 @@ def test_former_members_account_is_ignored(database: Database) -> None:
     database.write(write_account, anna, {AccountKey(202612, "EUR", bert): sold, AccountKey(202612, "EUR", anna): sold})
     database.write(write_account, bert, {AccountKey(202612, "EUR", anna): bought})
     database.write(totals.update_stored_totals, SimpleNamespace(membership=fake_membership()), 9)  # type: ignore[arg-type]
-    actual = database.read(lambda tx: LedgerSnapshot(tx, fake_membership(anna)).reconcile(YEAR)).totals
-    assert (actual[anna, "EUR"].fee_minor, actual[bert, "EUR"].patronage_purchases_minor) == (20, 0), (
-        "the buyer's figures are used"
+    actual = database.read(lambda tx: LedgerSnapshot(tx, fake_membership(anna)).reconcile(YEAR))
+    assert (actual.totals, actual.discrepancies) == (
+        {(bert, "EUR"): sales_reports.MemberTotals(bought_minor=1_000)},
+        (),
     )
 
 

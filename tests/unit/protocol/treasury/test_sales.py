@@ -7,12 +7,14 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from fractions import Fraction
 from types import SimpleNamespace
-from typing import cast
+from typing import Any, cast
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
+from coopnode.protocol.orders.reducer import reduce_order
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.protocol.treasury import sales
 from coopnode.protocol.treasury.sales import RecognizedSale
@@ -25,8 +27,8 @@ PARCEL = {"name": "parcel", "kind": "ship", "fee_minor": 590, "tax_bp": 700}
 THREAD_ID = bytes(16)
 
 
-def get_sales(harness: OrderHarness, fee_bp: int = 200) -> list[RecognizedSale]:
-    return sales.derive_order_sales(THREAD_ID, harness.messages, lambda at_ms: fee_bp)
+def get_sales(harness: OrderHarness, fee_bp: int = 200, *, days: int = 0) -> list[RecognizedSale]:
+    return sales.derive_order_sales(THREAD_ID, harness.order, lambda at_ms: fee_bp, START_MS + days * sales.DAY_MS)
 
 
 def test_sale_counts_on_receipt_and_excludes_shipping_and_tax() -> None:
@@ -83,7 +85,7 @@ def test_backdated_quote_does_not_change_fee_date() -> None:
     first, quote, *rest = harness.messages
     backdated = replace(quote, sent_at_ms=1)
     for messages, at_ms in ((harness.messages, quote.sent_at_ms), ([first, backdated, *rest], first.sent_at_ms)):
-        sales.derive_order_sales(THREAD_ID, messages, lambda moment: lookups.append(moment) or 0)  # type: ignore[func-returns-value]
+        sales.derive_order_sales(THREAD_ID, reduce_order(messages), lambda moment: lookups.append(moment) or 0, 0)  # type: ignore[func-returns-value]
         assert lookups.pop() == at_ms
 
 
@@ -104,7 +106,7 @@ def test_group_buy_share_uses_fee_rate_at_time_of_quote() -> None:
     harness.send(OrderSide.SELLER, "shipment", shipment=1, status="shipped")
     harness.send(OrderSide.BUYER, "receive")
     raised_ms = START_MS - 2 * sales.DAY_MS
-    (sale,) = sales.derive_order_sales(THREAD_ID, harness.messages, lambda at_ms: 500 if at_ms > raised_ms else 200)
+    (sale,) = sales.derive_order_sales(THREAD_ID, harness.order, lambda at_ms: 500 if at_ms > raised_ms else 200, 0)
     assert sale.share_fee_minor == 119
 
 
@@ -199,3 +201,66 @@ def test_storefront_commission_is_billed_once_due() -> None:
     assert sales.derive_commission_sales(THREAD_ID, [commission_message(1, 90, due=True)]) == [], (
         "paid directly, not through the statement"
     )
+    assert sales.derive_commission_sales(THREAD_ID, []) == []
+
+
+def test_fee_accrues_on_payment_but_not_before_acceptance() -> None:
+    harness = OrderHarness()
+    harness.place_order([FLOUR], PARCEL, accepts=False)
+    harness.send(OrderSide.SELLER, "confirm_payment", amount_minor=7_010)
+    assert (get_sales(harness, days=999), sales.get_accrual_ms(harness.order)) == ([], None)
+    harness.send(OrderSide.SELLER, "accept", number="1")
+    assert [(sale.fee_minor, sale.at_ms) for sale in get_sales(harness)] == [(120, START_MS + 4 * MINUTE_MS)]
+    harness.send(OrderSide.SELLER, "cancel")
+    assert [sale.fee_minor for sale in get_sales(harness)] == [120, -120]
+
+
+@pytest.mark.parametrize(
+    ("side", "event", "days", "minutes"),
+    [
+        (OrderSide.SELLER, {"event": "shipment", "shipment": 1, "status": "shipped"}, 14, 4),
+        (OrderSide.SELLER, {"event": "shipment", "shipment": 1, "status": "ready", "lines": [[0, 1]]}, 14, 4),
+        (OrderSide.BUYER, {"event": "report_payment", "amount_minor": 7_010}, 14, 4),
+        (OrderSide.SELLER, {"event": "complete"}, 60, 3),  # invalid here, so only the acceptance counts
+    ],
+)
+def test_fee_accrues_without_the_sellers_help(side: OrderSide, event: dict[str, Any], days: int, minutes: int) -> None:
+    harness = OrderHarness()
+    harness.place_order([FLOUR], PARCEL)
+    harness.send(side, **event)
+    assert get_sales(harness, days=days) == []
+    (sale,) = get_sales(harness, days=days + 1)
+    assert (sale.fee_minor, sale.at_ms) == (120, START_MS + days * sales.DAY_MS + minutes * MINUTE_MS)
+    harness.send(OrderSide.BUYER, "comment", text="Any news?")
+    late = replace(harness.messages[-1], sent_at_ms=START_MS + 99 * sales.DAY_MS)
+    order = reduce_order([*harness.messages[:-1], late])
+    assert sales.derive_order_sales(THREAD_ID, order, lambda _: 200, 0) == [sale], "later messages do not move the sale"
+
+
+def test_order_canceled_in_time_never_owes_a_fee() -> None:
+    harness = OrderHarness()
+    harness.place_order([FLOUR], PARCEL)
+    harness.send(OrderSide.BUYER, "cancel")
+    assert get_sales(harness, days=999) == []
+
+
+def test_statement_bills_only_delivered_and_undisputed_orders() -> None:
+    harness = OrderHarness()
+    harness.place_order([FLOUR], PARCEL, quote_fields={"on_statement": True})
+    assert [(sale.fee_minor, sale.statement_minor) for sale in get_sales(harness, days=61)] == [(120, 0)]
+    harness.send(OrderSide.SELLER, "shipment", shipment=1, status="shipped")
+    assert [sale.statement_minor for sale in get_sales(harness, days=15)] == [7_010]
+    harness.send(OrderSide.SELLER, "complete")
+    harness.send(OrderSide.BUYER, "dispute", text="Nothing has arrived")
+    assert [(sale.fee_minor, sale.statement_minor) for sale in get_sales(harness)] == [(120, 7_010), (0, -7_010)]
+    harness.send(OrderSide.BUYER, "close_dispute")
+    assert sum(sale.statement_minor for sale in get_sales(harness)) == 7_010
+
+
+def test_storefront_that_placed_the_order_derives_its_commission() -> None:
+    for curator, expected in ((BUYER, [600]), (SELLER, [])):
+        harness = OrderHarness()
+        referrer = {"member": get_party_member_id(curator), "storefront": "shop", "on_statement": True}
+        harness.place_order([FLOUR | {"commission_bp": 1_000}], PARCEL, quote_fields={"commission": referrer})
+        harness.send(OrderSide.SELLER, "confirm_payment", amount_minor=7_010)
+        assert [sale.statement_minor for sale in sales.derive_referral_sales(THREAD_ID, harness.order, 0)] == expected

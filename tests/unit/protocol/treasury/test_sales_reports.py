@@ -1,8 +1,9 @@
-"""Tests for reconciling members' accounts: an omitted sale is detected and gains nothing."""
+"""Tests for reconciling members' accounts: an omitted sale is detected, and a report binds only its author."""
 
 from __future__ import annotations
 
 import hashlib
+from collections import Counter
 from collections.abc import Iterable
 from dataclasses import replace
 from typing import Any
@@ -14,7 +15,7 @@ from hypothesis import strategies as st
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.treasury import sales_reports
 from coopnode.protocol.treasury.sales import DAY_MS, RecognizedSale
-from coopnode.protocol.treasury.sales_reports import AccountEntry, AccountKey, SalesTotal
+from coopnode.protocol.treasury.sales_reports import AccountEntry, AccountKey, GroupBuyFees, MemberTotals, SalesTotal
 from tests.unit.protocol.builders import FAST_SETTINGS, raises_rejection
 
 ANNA, BERT, CARA = (name * 20 for name in (b"a", b"b", b"c"))
@@ -57,15 +58,18 @@ def test_honest_accounts_agree_and_add_up(sales: list[RecognizedSale]) -> None:
         currency_sales = [row for row in sales if row.currency == currency]
         sums = [row for (_, row_currency), row in settlement.totals.items() if row_currency == currency]
         assert sum(row.sold_minor for row in sums) == sum(row.net_minor for row in currency_sales)
-        assert sum(row.fee_minor for row in sums) == sum(row.fee_minor for row in currency_sales)
+        fees = Counter[tuple[bytes, bool]]()
+        for sale in currency_sales:
+            fees[sale.seller, sale.for_guest] += sale.fee_minor
+        assert sum(row.fee_minor for row in sums) == fees.total() - sum(min(0, fee) for fee in fees.values())
         assert sum(row.bought_minor for row in sums) == sum(
             row.net_minor for row in currency_sales if row.seller != row.buyer
         )
 
 
-def test_seller_omitting_a_sale_still_owes_the_fee() -> None:
+def test_sale_omitted_by_the_seller_is_disputed() -> None:
     first, second = make_sale(1, ANNA, BERT), make_sale(2, ANNA, BERT, 9_000)
-    honest, ledgers = make_ledgers(first, second), make_ledgers(first, second)
+    ledgers = make_ledgers(first, second)
     ledgers[ANNA] = sales_reports.build_account(ANNA, [first])
     settlement = sales_reports.reconcile_accounts(ledgers)
     (difference,) = settlement.discrepancies
@@ -73,10 +77,44 @@ def test_seller_omitting_a_sale_still_owes_the_fee() -> None:
     assert difference.sold is not None
     assert difference.bought is not None
     assert (difference.sold.net_minor, difference.bought.net_minor) == (1_000, 10_000)
-    assert (
-        settlement.totals[ANNA, "EUR"].fee_minor
-        == sales_reports.reconcile_accounts(honest).totals[ANNA, "EUR"].fee_minor
+    assert settlement.totals[ANNA, "EUR"].fee_minor == 20
+
+
+@FAST_SETTINGS
+@given(sales_lists, st.lists(st.integers(-(10**9), 10**9), min_size=7, max_size=7), st.booleans())
+def test_forged_record_cannot_charge_another_member(
+    sales: list[RecognizedSale], forged: list[int], is_new: bool
+) -> None:
+    ledgers = make_ledgers(*(sale for sale in sales if sale.net_minor >= 0))
+    honest = sales_reports.reconcile_accounts(ledgers).totals.get((ANNA, "EUR"), MemberTotals())
+    entry = AccountEntry(SalesTotal(*forged[:2], 1, bytes(32)), SalesTotal(*forged[2:4], 1, bytes(32)))
+    ledgers[BERT][AccountKey(MONTH + is_new, "EUR", ANNA)] = replace(entry, group_buy_fees=GroupBuyFees(*forged[4:]))
+    settlement = sales_reports.reconcile_accounts(ledgers)
+    totals = settlement.totals[ANNA, "EUR"]
+    assert (totals.fee_minor, totals.sold_minor, totals.bought_minor) == (
+        honest.fee_minor,
+        honest.sold_minor,
+        honest.bought_minor,
     )
+    assert min(totals.patronage_sales_minor, totals.patronage_purchases_minor) >= 0
+    assert len(settlement.discrepancies) == 2
+
+
+def test_invented_returns_earn_no_credit() -> None:
+    sales = make_sale(1, ANNA, CARA), make_sale(2, ANNA, ANNA, -(10**9)), make_sale(3, BERT, CARA, -(10**9))
+    totals = sales_reports.reconcile_accounts(make_ledgers(*sales)).totals
+    assert (totals[ANNA, "EUR"].fee_minor, totals[BERT, "EUR"].fee_minor) == (20, 0)
+    assert [sales_reports.has_carried_fees(row) for row in (MemberTotals(fee_minor=-1), MemberTotals())] == [
+        True,
+        False,
+    ]
+
+
+def test_huge_commissions_leave_the_record_valid() -> None:
+    sale = replace(make_sale(1, ANNA, BERT, 0), statement_minor=10**15)
+    sales = [replace(sale, sale_id=hashlib.sha256(bytes([number])).digest()) for number in range(10)]
+    entry = sales_reports.build_account_entry(sales, [])
+    assert sales_reports.parse_account_entry(entry.to_value()) == entry
 
 
 def test_invented_purchase_earns_no_patronage_refund() -> None:
@@ -87,12 +125,8 @@ def test_invented_purchase_earns_no_patronage_refund() -> None:
     assert [difference.buyer for difference in settlement.discrepancies] == [BERT]
 
 
-def test_return_reported_only_by_seller_does_not_reduce_fee() -> None:
+def test_return_reported_only_by_seller_earns_no_credit() -> None:
     ledgers = make_ledgers(make_sale(1, ANNA, BERT), make_sale(2, ANNA, CARA))
-    ledgers[ANNA] = sales_reports.build_account(
-        ANNA, [make_sale(1, ANNA, BERT), make_sale(2, ANNA, CARA), make_sale(3, ANNA, BERT, -1_000)]
-    )
-    assert sales_reports.reconcile_accounts(ledgers).totals[ANNA, "EUR"].fee_minor == 40
     ledgers[BERT] = {}
     ledgers[ANNA] = sales_reports.build_account(ANNA, [make_sale(2, ANNA, CARA), make_sale(3, ANNA, BERT, -1_000)])
     assert sales_reports.reconcile_accounts(ledgers).totals[ANNA, "EUR"].fee_minor == 20
@@ -103,23 +137,17 @@ def test_same_sales_with_different_total_are_a_discrepancy() -> None:
     ((place, entry),) = ledgers[ANNA].items()
     ledgers[ANNA] = {place: AccountEntry(replace(entry.sold, fee_minor=0))}
     settlement = sales_reports.reconcile_accounts(ledgers)
-    assert (len(settlement.discrepancies), settlement.totals[ANNA, "EUR"].fee_minor) == (1, 20)
+    assert (len(settlement.discrepancies), settlement.totals[ANNA, "EUR"].fee_minor) == (1, 0)
 
 
-def test_guest_sales_earn_refund_only_if_they_owe_a_fee() -> None:
-    free = replace(make_sale(1, ANNA, ANNA), fee_minor=0)
-    for guest_sale, earns_minor in ((free, 0), (make_sale(2, ANNA, ANNA), 1_000)):
+def test_guest_sales_earn_refund_only_as_far_as_their_fee_covers() -> None:
+    for net_minor, rate_bp, earns_minor in ((1_000, 200, 1_000), (10**12, 200, 1_000), (1_000, 0, 0)):
+        guest_sale = replace(make_sale(1, ANNA, ANNA, net_minor), fee_minor=20)
         totals = sales_reports.reconcile_accounts(make_ledgers(guest_sale)).totals[ANNA, "EUR"]
-        assert (totals.guest_sales_minor, totals.patronage_sales_minor) == (1_000, earns_minor)
+        assert sales_reports.limit_guest_patronage(totals, rate_bp).patronage_sales_minor == earns_minor
 
 
-def test_member_without_accounts_causes_no_discrepancy() -> None:
-    settlement = sales_reports.reconcile_accounts(make_ledgers(make_sale(1, ANNA, BERT), without=[BERT]))
-    assert settlement.discrepancies == ()
-    assert settlement.totals[BERT, "EUR"].bought_minor == 1_000
-
-
-def test_one_sided_sale_is_reported_once_both_have_published() -> None:
+def test_one_sided_sale_is_disputed() -> None:
     ledgers = make_ledgers(make_sale(1, ANNA, BERT), make_sale(2, BERT, CARA))
     ledgers[BERT] = sales_reports.build_account(BERT, [make_sale(2, BERT, CARA)])
     (difference,) = sales_reports.reconcile_accounts(ledgers).discrepancies
@@ -156,13 +184,10 @@ def test_malformed_record_value_is_rejected(value: Any) -> None:
 def test_each_trade_direction_is_compared_separately() -> None:
     ledgers = make_ledgers(make_sale(1, ANNA, BERT), make_sale(2, BERT, ANNA))
     ((_, mine),), ((_, theirs),) = ledgers[ANNA].items(), ledgers[BERT].items()
-    assert sales_reports.detect_mismatches(mine, theirs) == (False, False)
-    assert sales_reports.detect_mismatches(mine, replace(theirs, bought=SalesTotal())) == (True, False)
-    assert sales_reports.detect_mismatches(None, theirs) == (True, True)
-    assert sales_reports.detect_mismatches(None, AccountEntry(replace(SalesTotal(), root=bytes(32)))) == (
-        False,
-        False,
-    ), "an entry without sales equals a missing entry"
+    theirs = replace(theirs, bought=SalesTotal())
+    assert (sales_reports.is_disputed(mine, theirs), sales_reports.is_disputed(theirs, mine)) == (True, False)
+    empty = AccountEntry(replace(SalesTotal(), root=bytes(32)))
+    assert not sales_reports.is_disputed(empty, AccountEntry()), "an entry without sales equals a missing entry"
 
 
 # Group buy shares
@@ -204,7 +229,9 @@ def test_shares_exceeding_the_group_purchase_owe_a_fee() -> None:
     assert settlement.fees == {(MONTH, "EUR"): 120}
     ledgers = make_ledgers(make_share_sale(1, BERT, CARA))
     ledgers[BERT] = {}
-    assert sales_reports.reconcile_accounts(ledgers).totals[BERT, "EUR"].fee_minor == 20, "the buyer's figure is used"
+    assert sales_reports.reconcile_accounts(ledgers).totals[BERT, "EUR"].fee_minor == 0, (
+        "a participant's claim is unproven"
+    )
     ledgers = make_ledgers(make_sale(1, ANNA, BERT, 500), make_share_sale(2, BERT, CARA))
     ledgers[BERT] = sales_reports.build_account(
         BERT, [make_group_purchase(1, ANNA, BERT, 10**6), make_share_sale(2, BERT, CARA)]
@@ -221,9 +248,6 @@ def test_buyer_inventing_share_fees_is_reported() -> None:
     ledgers[CARA] = {place: replace(entry, group_buy_fees=replace(entry.group_buy_fees, bought_minor=10**9))}
     (difference,) = sales_reports.reconcile_accounts(ledgers).discrepancies
     assert (difference.seller, difference.buyer) == (BERT, CARA)
-    theirs = ledgers[BERT][replace(place, counterparty=CARA)]
-    assert sales_reports.detect_mismatches(theirs, ledgers[CARA][place]) == (True, False)
-    assert sales_reports.detect_mismatches(ledgers[CARA][place], theirs) == (False, True)
 
 
 def test_unrelated_returns_do_not_create_share_fees() -> None:

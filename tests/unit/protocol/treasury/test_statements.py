@@ -135,3 +135,16 @@ def test_billed_amounts_round_trip_through_record() -> None:
 def test_central_billing_is_off_until_voted_for() -> None:
     assert not statements.is_central_billing_enabled({})
     assert statements.is_central_billing_enabled({"central_billing": "yes"})
+
+
+def test_buyer_cannot_omit_a_charge_and_collect_its_reversal() -> None:
+    seller, buyer = b"s" * 20, b"b" * 20
+    accounts = {
+        seller: {
+            AccountKey(202611, "EUR", buyer): AccountEntry(billed_sales=BilledAmounts(900, 0)),
+            AccountKey(202612, "EUR", buyer): AccountEntry(billed_sales=BilledAmounts(50, 900)),
+        },
+        buyer: {AccountKey(202612, "EUR", seller): AccountEntry(billed_purchases=BilledAmounts(50, 900))},
+    }
+    run = statements.build_statements(accounts, sales_reports.reconcile_accounts({}), [], 202612, 202612)
+    assert (run.statements[seller, "EUR"].balance_minor, run.discrepancies) == (50, ())

@@ -18,6 +18,7 @@ from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.governance.state import DORMANT
 from coopnode.protocol.messaging import messages as messages_module
 from coopnode.protocol.orders import group_buys
+from coopnode.protocol.orders.reducer import reduce_order
 from coopnode.protocol.treasury import sales
 from coopnode.sales.group_buys import labels
 from coopnode.sales.group_buys import service as group_buy_service
@@ -365,7 +366,8 @@ def test_coop_fee_is_paid_once_by_the_supplier(group_buy_env: GroupBuyEnvironmen
         messages = messages_module.merge_messages(
             thread.by_author[thread.first_message.recipients[0]], thread.by_author[thread.first_message.author]
         )
-        return [sale.fee_minor for sale in sales.derive_order_sales(bytes.fromhex(thread_id), messages, lambda _: 100)]
+        order_sales = sales.derive_order_sales(bytes.fromhex(thread_id), reduce_order(messages), lambda _: 100, 0)
+        return [sale.fee_minor for sale in order_sales]
 
     assert get_fees(supplier_order) == [114]
     assert get_fees(shares) == [0]

@@ -27,13 +27,22 @@ def test_late_group_buy_fee_marks_report_as_unpublished(tmp_path: Path) -> None:
 
 def test_group_buy_totals_cover_all_months(tmp_path: Path) -> None:
     db, bert, cara = open_database(tmp_path / "node.db"), b"b" * 20, b"c" * 20
-    group_buy, plain = MemberTotals(group_buy_fee_minor=20), MemberTotals(supplier_fee_minor=5)
+    group_buy, plain = MemberTotals(shares_fee_minor=20), MemberTotals(supplier_fee_minor=5)
     db.write(
         lambda tx: tx.treasury_totals.add_totals(202611, {(member, "EUR"): plain for member in (ANNA, bert, cara)})
     )
     db.write(lambda tx: tx.treasury_totals.add_totals(202612, {(ANNA, "EUR"): group_buy}))
     totals = db.read(
-        lambda tx: [tx.treasury_totals.list_group_buy_totals(202612, extra_members) for extra_members in ((), [bert])]
+        lambda tx: [tx.treasury_totals.list_carried_totals(202612, extra_members) for extra_members in ((), [bert])]
     )
     assert totals[0] == [(202611, ANNA, "EUR", plain), (202612, ANNA, "EUR", group_buy)]
     assert totals[1] == [(202611, ANNA, "EUR", plain), (202611, bert, "EUR", plain), (202612, ANNA, "EUR", group_buy)]
+
+
+def test_account_is_reported_again_when_its_last_sale_is_removed(tmp_path: Path) -> None:
+    db = open_database(tmp_path / "node.db")
+    db.write(lambda tx: tx.treasury_sales.set_order_sales(THREAD, [SALE]))
+    db.write(lambda tx: tx.treasury_sales.mark_published(202612, "EUR", ANNA))
+    db.write(lambda tx: tx.treasury_sales.set_order_sales(THREAD, []))
+    assert db.read(lambda tx: tx.treasury_sales.list_unpublished_accounts()) == [(202612, "EUR", ANNA)]
+    assert db.read(lambda tx: tx.treasury_sales.list_by_account(202612, "EUR", ANNA)) == []
