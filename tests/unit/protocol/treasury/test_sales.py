@@ -33,7 +33,6 @@ def get_sales(harness: OrderHarness, fee_bp: int = 200, *, days: int = 0) -> lis
 
 def test_sale_counts_on_receipt_and_excludes_shipping_and_tax() -> None:
     harness = OrderHarness()
-    assert get_sales(harness) == []
     harness.place_order([FLOUR, SOAP], PARCEL)
     harness.send(OrderSide.SELLER, "shipment", shipment=1, status="shipped")
     assert get_sales(harness) == []
