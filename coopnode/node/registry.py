@@ -28,6 +28,7 @@ from coopnode.node import operations as node_operations
 from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS
 from coopnode.sales.discounts import operations as discount_operations
 from coopnode.sales.group_buys import operations as group_buy_operations
+from coopnode.sales.guests import operations as guest_operations
 from coopnode.sales.invoices import operations as invoice_operations
 from coopnode.sales.orders import (
     commissions,
@@ -77,6 +78,7 @@ OPERATIONS: Mapping[str, RpcOperation] = {
         *order_operations.OPERATIONS,
         *pick_list.OPERATIONS,
         *csv_export.OPERATIONS,
+        *guest_operations.OPERATIONS,
         *saved_replies.OPERATIONS,
         *payment_operations.OPERATIONS,
         *shipping_operations.OPERATIONS,

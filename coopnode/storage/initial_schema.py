@@ -371,9 +371,11 @@ CREATE TABLE stock_reservations (
     location TEXT NOT NULL,
     quantity_milli INTEGER NOT NULL,
     expires_at_ms INTEGER NOT NULL,
+    is_unsecured INTEGER NOT NULL DEFAULT 0,
     PRIMARY KEY (thread, sku, location)
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX stock_reservations_by_sku ON stock_reservations (sku, location, expires_at_ms);
+CREATE INDEX stock_reservations_unsecured ON stock_reservations (sku) WHERE is_unsecured = 1;
 
 -- Orders that await processing.
 CREATE TABLE deferred_orders (

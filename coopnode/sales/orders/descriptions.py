@@ -17,6 +17,8 @@ from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus
 from coopnode.protocol.orders.models import OrderEvent, OrderState, compute_quote_total
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.group_buys.labels import AUTOMATIC_MESSAGES
+from coopnode.sales.guests import messages as guest_messages
+from coopnode.sales.orders.notifications import EXPIRY_EVENT
 from coopnode.sales.orders.quotes import (
     LIMITED_STOCK,
     MINIMUM_QUANTITY,
@@ -161,7 +163,7 @@ def get_event_text(event: OrderEvent) -> str:
         ),
     }
     return "\n".join(
-        translations.get(text) or (_(text) if text in AUTOMATIC_MESSAGES else text)
+        translations.get(text) or (_(text) if text in AUTOMATIC_MESSAGES | guest_messages.AUTOMATIC_MESSAGES else text)
         for text in texts
         if isinstance(text, str)
     )
@@ -227,6 +229,7 @@ def format_notification(kind: str, side: str, *, number: str, name: str) -> str:
             OrderEventKind.PLACE_ORDER: _("You have a new order: {number}.", number=number)
             if number
             else _("A new order is waiting for your confirmation."),
+            EXPIRY_EVENT: _("{order} has expired, and its items are available again.", order=order_label),
             OrderEventKind.CANCEL: _("{order}: the customer canceled items.", order=order_label),
             OrderEventKind.COMMENT: _("{order}: the customer sent you a message.", order=order_label),
             OrderEventKind.RECEIVE: _("{order}: the customer received the goods.", order=order_label),
@@ -238,6 +241,7 @@ def format_notification(kind: str, side: str, *, number: str, name: str) -> str:
     else:
         order_label = _("your order {number}", number=number) if number else _("your order")
         labels = {
+            EXPIRY_EVENT: _("{name} canceled {order} because it has expired.", name=name, order=order_label),
             OrderEventKind.QUOTE: _("{name} sent a quote for you to review.", name=name),
             OrderEventKind.REJECT: _("{name} could not accept {order}.", name=name, order=order_label),
             OrderEventKind.ACCEPT: _("{name} has accepted {order}.", name=name, order=order_label),

@@ -21,6 +21,8 @@ from coopnode.sales.cart import guest_retention
 from coopnode.sales.group_buys import labels as group_buy_labels
 from coopnode.sales.group_buys import queries as group_buy_queries
 from coopnode.sales.group_buys import service as group_buy_service
+from coopnode.sales.guests import expiry
+from coopnode.sales.guests import messages as guest_messages
 from coopnode.sales.orders import (
     buyer_automation,
     commissions,
@@ -78,8 +80,7 @@ def handle_order_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     for side, member_id in sides:
         _index_order(mailbox, thread_id, order, side, member_id)
     treasury_reporting.record_order_sales(mailbox, thread_id, order)
-    deadlines_ms = [at_ms for at_ms in sales.list_deadlines_ms(order) if at_ms > now_ms]
-    tx.messages.set_timer(thread_id, events.ORDER_MESSAGE_KIND, min(deadlines_ms, default=None))
+    _set_timer(mailbox, thread_id, order)
     commissions.record_commission(mailbox, thread_id, order)
     # Defer selling until a peer has confirmed that this node's stock is not stale.
     is_seller = any(side is OrderSide.SELLER for side, _ in sides)
@@ -110,6 +111,16 @@ def handle_order_thread(mailbox: MessageBox, thread_id: bytes) -> None:
                 group_buy_service.handle_bulk_order(mailbox, order)
         except ProtocolError as error:  # the thread is full; do not block other orders
             log.warning("Skipping automatic handling of order %s: %s", thread_id.hex(), error.detail)
+
+
+def _set_timer(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
+    """Have the order handled again when its fee accrues or, on the seller's node, when it expires."""
+    deadlines_ms, now_ms = sales.list_deadlines_ms(order), mailbox.context.env.now_ms()
+    is_seller = get_party_member_id(order.seller) == mailbox.context.member_id
+    if is_seller and (deadline := expiry.get_expiry(mailbox.tx, order)) is not None:
+        deadlines_ms.append(deadline.at_ms)
+    next_ms = min((at_ms for at_ms in deadlines_ms if at_ms > now_ms), default=None)
+    mailbox.tx.messages.set_timer(thread_id, events.ORDER_MESSAGE_KIND, next_ms)
 
 
 def get_next_action(order: OrderState, side: OrderSide) -> str:
@@ -220,6 +231,7 @@ def should_resend(message: DirectMessage) -> bool:
     return (
         body.get("event") != events.OrderEventKind.QUOTE
         and body.get("reason") not in seller_automation.AUTOMATIC_MESSAGES | group_buy_labels.AUTOMATIC_MESSAGES
+        and body.get("reason", body.get("text")) not in guest_messages.AUTOMATIC_MESSAGES
     )
 
 

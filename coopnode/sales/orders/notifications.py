@@ -14,9 +14,10 @@ from coopnode.common.errors import NotFoundError
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.sales.guests import expiry
 from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel, GuestEmailConsent
 from coopnode.storage.tables.orders import GUEST_SIDE
@@ -55,6 +56,8 @@ NOTIFIABLE_EVENTS = {
 NOTIFICATION_RETENTION_MS = 90 * 24 * 3600 * 1000
 OPT_IN_EVENT = "email_opt_in"
 """Pseudo event for the email that asks a guest to confirm their address."""
+EXPIRY_EVENT = "expiry"
+"""Pseudo event for an order that the seller's node has ended."""
 MAX_OPT_IN_REQUESTS, OPT_IN_WINDOW_MS = 3, 24 * 3600 * 1000
 """Rate limit for confirmation emails per address."""
 _CODE_BYTES = 16
@@ -82,10 +85,19 @@ def queue_order_notifications(
             channels = get_notification_channels(
                 mailbox.context.config, is_guest=recipient == GUEST_SIDE, has_email=is_opted_in
             )
-            notices.add(thread_id, recipient, event.kind.value, now_ms, channels)
+            kind = EXPIRY_EVENT if side is OrderSide.BUYER and expiry.is_expiry_event(event) else event.kind.value
+            notices.add(thread_id, recipient, kind, now_ms, channels)
     if side is OrderSide.BUYER and order.status is OrderStatus.ORDERED:  # the node may have ordered automatically
         notices.withdraw(thread_id, recipient, OrderEventKind.QUOTE.value)
     return max(processed_count, len(counterparty_events))
+
+
+def queue_expiry_notification(mailbox: MessageBox, thread_id: bytes) -> None:
+    """Notify the seller that an order has expired. The buyer is notified of the events that end it."""
+    channels = get_notification_channels(mailbox.context.config, is_guest=False, has_email=False)
+    mailbox.tx.notifications.add(
+        thread_id, OrderSide.SELLER.value, EXPIRY_EVENT, mailbox.context.env.now_ms(), channels
+    )
 
 
 def get_notification_channels(config: NodeConfig, *, is_guest: bool, has_email: bool) -> frozenset[DeliveryChannel]:
@@ -162,7 +174,10 @@ def resolve_opt_in_code(tx: Transaction, context: NodeContext, code: str) -> str
 def confirm_opt_in(tx: Transaction, context: NodeContext, code: str) -> str:
     """Confirm a guest's opt-in to order emails and return the checkout's access token. Raises NotFoundError."""
     access_token = resolve_opt_in_code(tx, context, code)
-    tx.notifications.confirm_guest_email(_verify_opt_in_code(context, code) or b"")
+    checkout_id = _verify_opt_in_code(context, code) or b""
+    tx.notifications.confirm_guest_email(checkout_id)
+    for row in tx.orders.list_by_cart(checkout_id):  # an order from this node's member may have waited for this
+        tx.messages.set_timer(row.thread_id, ORDER_MESSAGE_KIND, 0)
     return access_token
 
 

@@ -20,6 +20,7 @@ from coopnode.protocol.orders.models import EventBody, OrderState
 from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.sales.cart.pricing_inputs import SellerTerms
+from coopnode.sales.guests import limits as guest_limits
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import ReservationRow
 
@@ -93,6 +94,15 @@ def reserve_for_quote(
     return expires_at_ms
 
 
+def can_hold_stock(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
+    """Return whether a placed order may keep its goods reserved and be accepted without the seller's review."""
+    return (
+        not guest_limits.is_unsecured(mailbox.tx, thread_id, order)
+        or any(row.expires_at_ms == MAX_TIME_MS for row in mailbox.tx.orders.list_reservations(thread_id))
+        or guest_limits.is_within_limit(mailbox, thread_id, _get_quoted_quantities(order))
+    )
+
+
 def has_quote_reservations(mailbox: MessageBox, skus: Iterable[str]) -> bool:
     """Return whether quotes are temporarily reserving any of these SKUs."""
     now_ms = mailbox.context.env.now_ms()
@@ -151,7 +161,7 @@ def sync_order_stock(mailbox: MessageBox, thread_id: bytes, order: OrderState) -
     """Bring reservations and published stock in line with the order's state. Seller side only."""
     tx, context = mailbox.tx, mailbox.context
     terms = SellerTerms(tx, context, context.member_id)
-    sold, expires_at_ms = _get_sold_quantities(order), _get_reservation_expiry(order)
+    sold, expires_at_ms = _get_sold_quantities(order), _get_reservation_expiry(mailbox, thread_id, order)
     deducted = {
         reservation.sku: reservation.quantity_milli
         for reservation in tx.orders.list_reservations(thread_id)
@@ -184,7 +194,8 @@ def sync_order_stock(mailbox: MessageBox, thread_id: bytes, order: OrderState) -
             for sku, quantity_milli in _get_quoted_quantities(order).items()
         ]
     if reservations or deducted or order.status not in (OrderStatus.NEW, OrderStatus.REQUESTED):
-        tx.orders.set_reservations(thread_id, reservations)
+        is_unsecured = expires_at_ms in (0, MAX_TIME_MS) and guest_limits.is_unsecured(tx, thread_id, order)
+        tx.orders.set_reservations(thread_id, reservations, is_unsecured=is_unsecured)
 
 
 def _get_quoted_quantities(order: OrderState) -> Mapping[str, int]:
@@ -208,10 +219,10 @@ def _get_sold_quantities(order: OrderState) -> Mapping[str, int]:
     return quantities
 
 
-def _get_reservation_expiry(order: OrderState) -> int:
+def _get_reservation_expiry(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> int:
     """Return the expiry time of an order's stock reservation; 0 if there is none or the goods are sold."""
-    if order.status is OrderStatus.ORDERED:
+    if order.status is OrderStatus.ORDERED and can_hold_stock(mailbox, thread_id, order):
         return MAX_TIME_MS  # until the seller responds
-    if order.status is not OrderStatus.QUOTED or order.quote is None:
+    if order.status not in (OrderStatus.QUOTED, OrderStatus.ORDERED) or order.quote is None:
         return 0
     return int(order.quote.get("reserved_until_ms", 0))

@@ -225,6 +225,10 @@ class OrderView(Struct, kw_only=True):
     """Shown only to the seller."""
     on_statement: bool
     """Whether the order is settled through the co-op's monthly billing statement."""
+    is_expired: bool = False
+    """Whether the order ended because it was not paid, accepted or picked up in time."""
+    expires_at_ms: int | None = None
+    """When that will happen. Only the seller knows."""
     statement_month: int
     """Month (YYYYMM) of the billing statement that includes the order, or 0 if there is none yet."""
     shipments: list[ShipmentSchema]

@@ -25,8 +25,11 @@ from coopnode.protocol.treasury import statements
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.group_buys import queries as group_buy_queries
 from coopnode.sales.group_buys import service as group_buy_service
+from coopnode.sales.guests import expiry
+from coopnode.sales.guests import limits as guest_limits
+from coopnode.sales.guests import messages as guest_messages
 from coopnode.sales.invoices import issuing
-from coopnode.sales.orders import commissions, customers, loading, reservations, tax_exemptions
+from coopnode.sales.orders import commissions, customers, loading, notifications, reservations, tax_exemptions
 from coopnode.sales.orders.numbering import ORDER_SERIES, advance_counters, allocate_number
 from coopnode.sales.orders.quotes import (
     SOLD_OUT,
@@ -52,6 +55,8 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
     context = mailbox.context
     advance_counters(mailbox.tx, order)
     stripe_account.watch_order(mailbox, thread_id, order)
+    if _end_order(mailbox, thread_id, order):
+        return
     if GROUP_BUY in group_buy_queries.get_initial_request(order) and group_buy_service.handle_share(
         mailbox, thread_id, order
     ):
@@ -68,11 +73,15 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
                 {"event": events.OrderEventKind.REJECT.value, "reason": UNDELIVERABLE_MESSAGE},
             )
             return
-        reservations.clear_cooldown(mailbox, order)
+        can_hold = reservations.can_hold_stock(mailbox, thread_id, order)
+        if can_hold:
+            reservations.clear_cooldown(mailbox, order)
         if not _can_honor_quote(mailbox, thread_id, order):
             _send_quote(mailbox, thread_id, order)
             return
-        if context.config.auto_accept_orders and "tax_exemption" not in (
+        if not can_hold:
+            _explain_review(mailbox, thread_id, order)
+        elif context.config.auto_accept_orders and "tax_exemption" not in (
             order.quote or {}
         ):  # a person must verify the buyer's VAT ID
             number = allocate_number(mailbox.tx, ORDER_SERIES, context.env.now_ms())
@@ -81,6 +90,29 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
     reservations.sync_order_stock(mailbox, thread_id, order)
     issuing.issue_automatic_invoice(mailbox, thread_id, order)
     commissions.report_commission(mailbox, thread_id, order)
+
+
+def _end_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
+    """End an order that has expired or comes from a refused guest, and return whether it did."""
+    if guest_limits.is_refused(mailbox.tx, order):
+        _send_event(
+            mailbox, thread_id, order, {"event": events.OrderEventKind.REJECT.value, "reason": guest_messages.REFUSED}
+        )
+        return True
+    deadline = expiry.get_expiry(mailbox.tx, order)
+    if deadline is None or deadline.at_ms > mailbox.context.env.now_ms():
+        return False
+    for body in expiry.build_expiry_events(order, deadline.message):
+        _send_event(mailbox, thread_id, order, body)
+    notifications.queue_expiry_notification(mailbox, thread_id)
+    return True
+
+
+def _explain_review(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
+    """Tell the guest, once, why their order is neither accepted nor reserved."""
+    body: dict[str, object] = {"event": events.OrderEventKind.COMMENT.value, "text": guest_messages.NOT_RESERVED}
+    if not any(event.side is OrderSide.SELLER and event.message.body == body for event in order.history):
+        _send_event(mailbox, thread_id, order, body)
 
 
 def _send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:

@@ -30,6 +30,7 @@ from coopnode.protocol.orders.models import (
 from coopnode.protocol.orders.totals import OrderTotal, compute_line_amount, is_deposit, is_tax_included
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.protocol.treasury import sales
+from coopnode.sales.guests import expiry
 from coopnode.sales.invoices import builder
 from coopnode.sales.orders import descriptions, handlers, loading
 from coopnode.sales.orders.rpc_schemas import (
@@ -125,6 +126,8 @@ def build_order_view(
         payment=payment_views.build_payment_view(order, mailbox.context.env.now_ms()),
         stripe=stripe_account.build_stripe_status(mailbox.tx, thread_id, order) if side is OrderSide.SELLER else None,
         on_statement=order.is_centrally_billed,
+        is_expired=any(map(expiry.is_expiry_event, order.history)),
+        expires_at_ms=_get_expiry_ms(mailbox, order) if side is OrderSide.SELLER else None,
         statement_month=_get_statement_month(thread_id, order, mailbox.context.env.now_ms()),
         shipments=[_build_shipment(shipment) for shipment in order.shipments],
         invoices=[_build_invoice(invoice, currency) for invoice in order.invoices],
@@ -287,6 +290,11 @@ def _build_coop_fee(order: OrderState, catalog: CatalogReader) -> OrderCoopFee |
         fee_bp=fee_bp,
         payer_name=catalog.get_member_name(quote["fee_payer"]) if has_other_payer else "",
     )
+
+
+def _get_expiry_ms(mailbox: MessageBox, order: OrderState) -> int | None:
+    deadline = expiry.get_expiry(mailbox.tx, order)
+    return None if deadline is None else deadline.at_ms
 
 
 def _get_statement_month(thread_id: bytes, order: OrderState, now_ms: int) -> int:

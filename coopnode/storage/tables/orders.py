@@ -249,14 +249,18 @@ class OrderTable:
 
     # Stock reservations
 
-    def set_reservations(self, thread_id: bytes, reservations: Iterable[ReservationRow]) -> None:
-        """Replace an order's stock reservations."""
+    def set_reservations(
+        self, thread_id: bytes, reservations: Iterable[ReservationRow], *, is_unsecured: bool = False
+    ) -> None:
+        """Replace an order's stock reservations. *is_unsecured* makes them count in `get_unsecured_milli`."""
         self._db.execute("DELETE FROM stock_reservations WHERE thread = ?", (thread_id,))
         rows = (
             (thread_id, reservation.sku, reservation.location, reservation.quantity_milli, reservation.expires_at_ms)
             for reservation in reservations
         )
-        self._db.executemany("INSERT INTO stock_reservations VALUES (?, ?, ?, ?, ?)", rows)
+        self._db.executemany(
+            "INSERT INTO stock_reservations VALUES (?, ?, ?, ?, ?, ?)", ((*row, int(is_unsecured)) for row in rows)
+        )
 
     def list_reservations(self, thread_id: bytes) -> list[ReservationRow]:
         """Return the stock reserved for or sold with an order."""
@@ -281,6 +285,21 @@ class OrderTable:
             (sku, location, now_ms, before_ms, exclude_thread_id),
         ).fetchone()
         return int(row[0])
+
+    def get_unsecured_milli(
+        self, exclude_thread_id: bytes, skus: Iterable[str] | None = None
+    ) -> dict[str, tuple[int, int]]:
+        """Return by SKU what unpaid guest orders hold, and how much of that is deducted from the published stock."""
+        select = (
+            "SELECT sku, sum(quantity_milli), sum(CASE WHEN expires_at_ms = 0 THEN quantity_milli ELSE 0 END)"
+            " FROM stock_reservations WHERE is_unsecured = 1 AND thread <> ?"
+        )
+        if skus is None:
+            rows = self._db.execute(f"{select} GROUP BY sku", (exclude_thread_id,)).fetchall()
+        else:
+            select += " AND sku = ? GROUP BY sku"
+            rows = [row for sku in skus for row in self._db.execute(select, (exclude_thread_id, sku))]
+        return {sku: (int(held_milli), int(deducted_milli)) for sku, held_milli, deducted_milli in rows}
 
     def get_quote_reservation_expiry_ms(self, requester: bytes, sku: str) -> int | None:
         """Return when a buyer's last stock reservation for a quote on this SKU expires, or None if none is recorded."""

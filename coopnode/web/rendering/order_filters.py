@@ -80,6 +80,8 @@ def get_buyer_status(order: CheckoutOrderView) -> BuyerOrderStatus:
                 "are back."
             ),
         )
+    if order.is_expired:
+        return BuyerOrderStatus(_("expired"), STYLE_WARNING, _("Nothing will be shipped and there is nothing to pay."))
     if order.is_waiting_for_stops:
         return BuyerOrderStatus(
             _("pending"),

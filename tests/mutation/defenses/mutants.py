@@ -866,6 +866,24 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
+        "coopnode/sales/guests/limits.py",
+        (
+            "held_milli, deducted_milli = holds.get(sku, (0, 0))",
+            "held_milli, deducted_milli = 0, 0",
+            "unit/sales/orders/test_guest_limits.py::test_guests_cannot_drain_the_stock",
+        ),
+        (
+            "return own_guest is None or",
+            "return own_guest is not None and",
+            "unit/sales/orders/test_guest_limits.py::test_only_confirmation_on_the_sellers_own_site_lifts_the_limit",
+        ),
+        (
+            "return is_pending and",
+            "return False and",
+            "unit/sales/orders/test_guest_limits.py::test_seller_refuses_the_guests_of_one_node",
+        ),
+    ),
+    *_in_file(
         "coopnode/treasury/audits.py",
         (
             "is_awaited and now_ms < audit.deadline_ms",

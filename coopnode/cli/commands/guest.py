@@ -1,0 +1,66 @@
+"""The `coopnode guest` commands: limits on guest orders."""
+
+from __future__ import annotations
+
+import click
+
+from coopnode.cli import output
+from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.sales.guests.rpc_schemas import BlockGuests, GetGuestSettings, GuestSettingsView, SetGuestLimits
+
+
+@click.group("guest")
+@with_examples("coopnode guest set --stock-percent 20", "coopnode guest block 'Corner Shop'")
+def guest() -> None:
+    """Limit unpaid guest orders, or refuse a node's guests."""
+
+
+@guest.command("show")
+@json_option
+@with_examples("coopnode guest show")
+@pass_state
+def show_settings(state: CliContext, *, as_json: bool) -> None:
+    """Show your limits and the blocked nodes."""
+    _print_settings(state.execute(GetGuestSettings()), as_json=as_json)
+
+
+@guest.command("set")
+@click.option("--stock-percent", type=int, help="Share of a product's stock that unpaid guest orders may hold.")
+@click.option("--payment-days", type=int, help="Days after the due date until an order not paid in advance expires.")
+@click.option("--pickup-days", type=int, help="Days until a guest's unpaid order expires if it is not picked up.")
+@json_option
+@with_examples("coopnode guest set --stock-percent 20 --pickup-days 5")
+@pass_state
+def set_limits(state: CliContext, /, *, as_json: bool, **limits: int | None) -> None:
+    """Change your limits. They also apply to open orders."""
+    _print_settings(state.execute(SetGuestLimits(**limits)), as_json=as_json)
+
+
+@guest.command("block")
+@click.argument("member")
+@json_option
+@with_examples("coopnode guest block 'Corner Shop'")
+@pass_state
+def block_guests(state: CliContext, member: str, *, as_json: bool) -> None:
+    """Refuse guests who order through MEMBER's node."""
+    _print_settings(state.execute(BlockGuests(member)), as_json=as_json)
+
+
+@guest.command("unblock")
+@click.argument("member")
+@json_option
+@with_examples("coopnode guest unblock 'Corner Shop'")
+@pass_state
+def unblock_guests(state: CliContext, member: str, *, as_json: bool) -> None:
+    """Admit the guests of MEMBER's node again."""
+    _print_settings(state.execute(BlockGuests(member, is_blocked=False)), as_json=as_json)
+
+
+def _print_settings(settings: GuestSettingsView, *, as_json: bool) -> None:
+    if as_json:
+        output.print_json(settings)
+        return
+    limits = settings.limits
+    output.print_line(f"Unpaid guest orders may hold {limits.stock_percent} % of a product's stock.")
+    output.print_line(f"Days until expiry: {limits.payment_days} if unpaid, {limits.pickup_days} if not picked up.")
+    output.print_line(f"Blocked nodes: {', '.join(node.member_name for node in settings.blocked) or 'none'}")

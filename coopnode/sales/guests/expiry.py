@@ -1,0 +1,80 @@
+"""Expiry of orders that are not paid or not collected.
+
+The seller's node ends them with ordinary events, so the goods go back into stock. A payment that arrives later is
+recorded and shown as a refund due.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from coopnode.common.schemas import Json
+from coopnode.protocol.decimals import encode_decimal
+from coopnode.protocol.orders import group_buys
+from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
+from coopnode.protocol.orders.models import OrderEvent, OrderState
+from coopnode.protocol.orders.payments import is_collected_in_person
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.sales.guests import limits, messages
+from coopnode.sales.payments.status import DAY_MS, PREPAID_KINDS, get_payment_kind, iter_events
+from coopnode.storage import Transaction
+
+
+@dataclass(frozen=True, slots=True)
+class OrderExpiry:
+    """When an order expires, and the message that tells both sides why."""
+
+    at_ms: int
+    message: str
+
+
+def get_expiry(tx: Transaction, order: OrderState) -> OrderExpiry | None:
+    """Return the expiry of one of this member's sales, or None if it has none. Only the seller's clock is used.
+
+    An order on which anything was paid, or whose goods have left the shop, is left to the seller.
+    """
+    if order.quote is None or order.placement is None or order.paid_minor > order.refunded_minor:
+        return None
+    is_guest, uncollected = order.buyer[-1] != 0, limits.list_uncollected(order)
+    if group_buys.is_group_buy_share(order) or len(uncollected) < len(order.shipments):
+        return None
+    if is_guest and order.status is OrderStatus.ORDERED:
+        placed = [*iter_events(order, OrderEventKind.PLACE_ORDER)][-1].message
+        stored = tx.messages.get(placed.message_id)
+        assert stored is not None, "the order was derived from stored messages"
+        return OrderExpiry(stored.at_ms + limits.load_limits(tx).payment_days * DAY_MS, messages.NOT_ACCEPTED)
+    if (order.status is not OrderStatus.ACCEPTED and not uncollected) or any(line.received for line in order.lines):
+        return None
+    kind, settings = get_payment_kind(order), limits.load_limits(tx)
+    *_, latest = iter_events(order, OrderEventKind.ACCEPT, OrderEventKind.SHIPMENT)
+    if kind in PREPAID_KINDS and not uncollected and order.balance_due_minor > 0:
+        # A reported payment is the buyer's word, so it extends the period only once.
+        days = (order.payment_method or {}).get("due_days", 0) + settings.payment_days * (
+            2 if order.reported_paid_minor else 1
+        )
+        return OrderExpiry(latest.message.sent_at_ms + days * DAY_MS, messages.NOT_PAID)
+    is_invoiced = kind is PaymentKind.INVOICE and order.invoices  # the buyer may well have the goods
+    if is_guest and not is_invoiced and is_collected_in_person(order.quote, order.placement):
+        return OrderExpiry(latest.message.sent_at_ms + settings.pickup_days * DAY_MS, messages.NOT_COLLECTED)
+    return None
+
+
+def build_expiry_events(order: OrderState, message: str) -> list[Json]:
+    """Return the seller's events that end an expired order."""
+    if order.status is OrderStatus.ORDERED:
+        return [{"event": OrderEventKind.REJECT.value, "reason": message}]
+    bodies: list[Json] = []
+    if any(line.unfulfilled for line in order.lines):
+        bodies.append({"event": OrderEventKind.CANCEL.value, "reason": message})
+    if ready := [
+        [number, encode_decimal(line.in_transit)] for number, line in enumerate(order.lines) if line.in_transit
+    ]:
+        bodies.append({"event": OrderEventKind.RECEIVE_RETURN.value, "lines": ready, "text": message})
+    return bodies
+
+
+def is_expiry_event(event: OrderEvent) -> bool:
+    """Return whether the seller's node ended an order with this event because it had expired."""
+    body = event.message.body
+    is_applied = event.side is OrderSide.SELLER and event.reason is None
+    return is_applied and str(body.get("reason", body.get("text"))) in messages.EXPIRY_MESSAGES

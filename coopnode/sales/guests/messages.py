@@ -1,0 +1,24 @@
+"""Texts that the seller's node sends by itself. They are signed in English and translated by exact match."""
+
+from __future__ import annotations
+
+from coopnode.common.i18n import Message
+
+REFUSED = Message(
+    "This shop does not take guest orders through this site. Order on the shop's own site, or contact the shop."
+).id
+NOT_RESERVED = Message(
+    "This order needs the shop's approval or payment in advance. Until then, the items are not reserved."
+).id
+NOT_ACCEPTED = Message(
+    "This order has expired because it was neither paid nor accepted in time. "
+    "Any late payment is due back to the buyer."
+).id
+NOT_PAID = Message(
+    "This order has expired because it was not paid in time. Any late payment is due back to the buyer."
+).id
+NOT_COLLECTED = Message(
+    "This order has expired because it was not picked up in time. Any late payment is due back to the buyer."
+).id
+EXPIRY_MESSAGES = frozenset({NOT_ACCEPTED, NOT_PAID, NOT_COLLECTED})
+AUTOMATIC_MESSAGES = EXPIRY_MESSAGES | {REFUSED, NOT_RESERVED}

@@ -1,0 +1,51 @@
+"""Requests and results of the RPC operations on a seller's guest limits."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from coopnode.common.rpc import RpcRequest
+
+
+class GuestLimits(Struct):
+    """What a seller risks on orders that are not paid yet."""
+
+    stock_percent: int = 50
+    """The share of a product's stock that all unpaid orders of unconfirmed guests may hold together."""
+    payment_days: int = 7
+    """Days until an order expires that is not paid in advance as agreed, or a guest's order that is not accepted."""
+    pickup_days: int = 10
+    """Days until a guest's unpaid order expires if it is not collected."""
+
+
+class BlockedNode(Struct):
+    """A member whose guests cannot order from this seller."""
+
+    member: str
+    member_name: str
+
+
+class GuestSettingsView(Struct):
+    """A seller's guest limits and blocked nodes."""
+
+    limits: GuestLimits
+    blocked: list[BlockedNode]
+
+
+class GetGuestSettings(RpcRequest[GuestSettingsView], tag="guest.show"):
+    """Return this seller's guest limits and blocked nodes."""
+
+
+class SetGuestLimits(RpcRequest[GuestSettingsView], tag="guest.set"):
+    """Change this seller's guest limits. None keeps a value."""
+
+    stock_percent: int | None = None
+    payment_days: int | None = None
+    pickup_days: int | None = None
+
+
+class BlockGuests(RpcRequest[GuestSettingsView], tag="guest.block"):
+    """Refuse or admit the guests of one member's node. `member` is a name, an ID or a prefix of either."""
+
+    member: str
+    is_blocked: bool = True

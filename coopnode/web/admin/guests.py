@@ -1,0 +1,67 @@
+"""Admin page for the limits on guest orders."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from aiohttp import web
+from msgspec.structs import asdict
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.i18n import translate_message
+from coopnode.common.schemas import Json
+from coopnode.sales.guests.rpc_schemas import BlockGuests, GetGuestSettings, SetGuestLimits
+from coopnode.storage import Transaction
+from coopnode.web.admin.auth import AdminAuth, Form, see_other
+
+PATH = "/admin/guests"
+
+
+def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    """Return the guest limit routes."""
+
+    async def show_guest_settings(request: web.Request) -> web.StreamResponse:
+        """Show the limits and the blocked nodes."""
+        return await render(request, {}, "")
+
+    async def render(request: web.Request, form: Form, error_message: str) -> web.StreamResponse:
+        settings = await admin.node.execute(GetGuestSettings())
+
+        def build(_: Transaction, catalog: CatalogReader) -> Json:
+            return {
+                "form": {name: form.get(name, str(value)) for name, value in asdict(settings.limits).items()},
+                "blocked": settings.blocked,
+                "members": catalog.list_members(),
+                "error_message": error_message,
+            }
+
+        return await admin.render_page(request, "admin/guests.html", build, status=400 if error_message else 200)
+
+    async def save_limits(request: web.Request, form: Form) -> web.StreamResponse:
+        """Change the limits."""
+        try:
+            values = {name: _parse_number(form.get(name, "")) for name in SetGuestLimits.__struct_fields__}
+            await admin.node.execute(SetGuestLimits(**values))
+        except NodeError as error:
+            return await render(request, form, translate_message(error))
+        return see_other(PATH, done="saved")
+
+    async def block_guests(request: web.Request, form: Form) -> web.StreamResponse:
+        """Refuse the guests of `member`, or with `unblock` admit them again."""
+        try:
+            await admin.node.execute(BlockGuests(form.get("member", ""), "unblock" not in form))
+        except NodeError as error:
+            return await render(request, {}, translate_message(error))
+        return see_other(PATH, done="saved")
+
+    yield admin.page_route(PATH, show_guest_settings)
+    yield admin.form_route(PATH, save_limits)
+    yield admin.form_route(f"{PATH}/block", block_guests)
+
+
+def _parse_number(text: str) -> int:
+    try:
+        return int(text[:10])
+    except ValueError as error:
+        raise InvalidInputError("Enter a whole number in each field.") from error

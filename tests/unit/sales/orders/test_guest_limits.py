@@ -1,0 +1,164 @@
+"""Stock is not given away on an anonymous word: the limit on unpaid guest orders, expiry and blocked nodes."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from itertools import count
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode.common.errors import InvalidInputError
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.inventory.rpc_schemas import AddListing
+from coopnode.sales.cart import checkout
+from coopnode.sales.cart.pricing_inputs import SellerTerms
+from coopnode.sales.guests.rpc_schemas import BlockGuests, SetGuestLimits
+from coopnode.sales.orders import notifications, reservations
+from coopnode.sales.orders.buyer_automation import PriceLimit
+from coopnode.sales.orders.rpc_schemas import GetOrder, SubmitOrderAction
+from coopnode.sales.payments.rpc_schemas import AddPaymentMethod
+from coopnode.storage import Transaction
+from tests.support.rpc import rpc
+from tests.unit.sales.order_environment import OrderEnvironment, create_environment
+
+LISTING = {"title": "Ten in stock", "price_minor": 500, "currency": "EUR", "tax_bp": 1_900}
+_TOKENS = map(str, count())
+
+
+@pytest.fixture
+def env(tmp_path: Path) -> OrderEnvironment:
+    env = create_environment(tmp_path)
+    env.net.run_operation("anna", rpc(AddListing), sku="ten", listing=LISTING, quantity_milli=10_000)
+    return env
+
+
+def order_as_guest(
+    env: OrderEnvironment, quantity: int, *, host: str = "bert", sku: str = "ten", token: str = ""
+) -> str:
+    """Order for pickup through the named member's site, and return the order's ID."""
+    token, context = token or next(_TOKENS), env.net[host].context
+    draft = checkout.SellerOrderDraft(
+        env.net["anna"].member_id, ((sku, quantity),), PriceLimit(10**9, "EUR", "pick-up")
+    )
+    customer = {"name": "x", "email": "x@example.org"}
+    env.post.execute(host, lambda tx, context: checkout.check_out(tx, context, token, [draft], customer, {}))
+    return context.database.read(checkout.list_checkout_orders, token)[0].thread_id.hex()
+
+
+def view(env: OrderEnvironment, order: str) -> Any:
+    return env.net.run_operation("anna", rpc(GetOrder), order=order, side="seller")
+
+
+def act(env: OrderEnvironment, order: str, action: str, **data: Any) -> None:
+    env.post.execute("anna", rpc(SubmitOrderAction), order=order, side="seller", action=action, data=data)
+
+
+def get_available(env: OrderEnvironment) -> Any:
+    context = env.net["anna"].context
+    return context.database.read(
+        lambda tx: reservations.get_available_quantity(
+            tx, context, SellerTerms(tx, context, context.member_id), "ten", b""
+        )
+    )
+
+
+def pass_days(env: OrderEnvironment, days: float) -> None:
+    env.net.clock.tick(days * 24 * 60)
+    env.post.run_maintenance()
+    env.post.deliver_all()
+
+
+@pytest.mark.parametrize("auto_accept", [True, False])
+def test_guests_cannot_drain_the_stock(env: OrderEnvironment, auto_accept: bool) -> None:
+    context = env.net["anna"].context
+    context.config = replace(context.config, auto_accept_orders=auto_accept)
+    drain = order_as_guest(env, 10)
+    assert (view(env, drain)["status"], get_available(env)) == ("ordered", 10)
+    assert "not reserved" in view(env, drain)["history"][-1]["text"]
+    small = [order_as_guest(env, quantity) for quantity in (2, 2, 1, 1, 1, 1)]
+    pass_days(env, 1 / 24)
+    assert get_available(env) == 5
+    assert [view(env, order)["status"] for order in small].count("accepted") == (3 if auto_accept else 0)
+    pass_days(env, 10)
+    assert get_available(env) == 10
+    assert all(view(env, order)["is_expired"] for order in (drain, *small))
+
+
+def test_last_units_are_sold_only_for_a_few_products(env: OrderEnvironment) -> None:
+    for sku in "abcdef":
+        env.net.run_operation("anna", rpc(AddListing), sku=sku, listing=LISTING, quantity_milli=1_000)
+    statuses = [view(env, order_as_guest(env, 1, sku=sku))["status"] for sku in "abcdef"]
+    assert statuses == [*["accepted"] * 5, "ordered"]
+
+
+def test_only_full_payment_lifts_the_limit(env: OrderEnvironment) -> None:
+    order = order_as_guest(env, 10)
+    act(env, order, "confirm_payment", amount_minor=1)
+    assert view(env, order)["status"] == "ordered"
+    act(env, order, "confirm_payment", amount_minor=4_999)
+    pass_days(env, 30)
+    assert (view(env, order)["status"], get_available(env)) == ("accepted", 0)
+
+
+def test_only_confirmation_on_the_sellers_own_site_lifts_the_limit(env: OrderEnvironment) -> None:
+    for host, status in (("bert", "ordered"), ("anna", "accepted")):
+        context = env.net[host].context
+        context.config = replace(context.config, smtp_server="mail.example.org")
+        order = order_as_guest(env, 10, host=host, token="token")
+
+        def confirm(tx: Transaction, context: NodeContext) -> tuple[str, PostCommit]:
+            code = notifications.make_opt_in_code(context, checkout.hash_access_token("token"))
+            return notifications.confirm_opt_in(tx, context, code), PostCommit()
+
+        env.post.execute(host, confirm)
+        pass_days(env, 0)
+        assert view(env, order)["status"] == status
+
+
+def test_uncollected_order_expires_and_owes_no_fee(env: OrderEnvironment) -> None:
+    order = order_as_guest(env, 2)
+    pass_days(env, 9)
+    act(env, order, "shipment", status="ready")
+    pass_days(env, 9)
+    assert get_available(env) == 8
+    pass_days(env, 1)
+    assert (get_available(env), view(env, order)["balance_due"]["minor"]) == (10, 0)
+    assert "not picked up in time" in view(env, order)["history"][-1]["text"]
+    assert "expiry" in env.list_orders("anna")["orders"][0]["unread_events"]
+    assert env.net["anna"].context.database.read(lambda tx: tx.treasury_sales.list_unpublished_accounts()) == []
+
+
+def test_late_payment_for_an_expired_order_is_due_as_a_refund(env: OrderEnvironment) -> None:
+    method = {"kind": "link", "url": "https://pay.example.org", "due_days": 3}
+    env.post.execute("anna", rpc(AddPaymentMethod), method=method)
+    order = env.buy(("ten", 2))
+    pass_days(env, 9)
+    assert view(env, order)["status"] == "accepted"
+    pass_days(env, 1)
+    assert "not paid in time" in env.view_order("bert", order)["history"][-1]["text"]
+    act(env, order, "confirm_payment", amount_minor=1_000)
+    seller_view = view(env, order)
+    assert (seller_view["status"], seller_view["next_action"], get_available(env)) == ("canceled", "refund", 10)
+
+
+def test_seller_refuses_the_guests_of_one_node(env: OrderEnvironment) -> None:
+    waiting = order_as_guest(env, 10)
+    env.post.execute("anna", rpc(BlockGuests), member="bert")
+    orders = waiting, order_as_guest(env, 1), order_as_guest(env, 1, host="anna"), env.buy(("ten", 1))
+    assert [view(env, order)["status"] for order in orders] == ["rejected", "rejected", "accepted", "accepted"]
+    env.post.execute("anna", rpc(BlockGuests), member="bert", is_blocked=False)
+    assert view(env, order_as_guest(env, 1))["status"] == "accepted"
+
+
+def test_seller_sets_the_limit(env: OrderEnvironment) -> None:
+    for fields in ({"stock_percent": 101}, {"pickup_days": 0}):
+        with pytest.raises(InvalidInputError, match="must be from"):
+            env.post.execute("anna", rpc(SetGuestLimits), **fields)
+    env.post.execute("anna", rpc(SetGuestLimits), stock_percent=0)
+    order = order_as_guest(env, 1)
+    assert view(env, order)["status"] == "ordered"
+    env.post.execute("anna", rpc(SetGuestLimits), stock_percent=10)
+    assert view(env, order)["status"] == "accepted"
