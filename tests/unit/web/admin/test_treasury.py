@@ -102,9 +102,13 @@ async def test_report_shows_members_chart_approvals_and_discrepancies(
         "incl. €3.00 sold to guests",
         "€8.00 Printer",
         "Leaflets: €5.00",
-        "€7.00 in sales",
+        "reports €7.00 with a fee of €0.14",
+        "Unproven.",
     ):
         assert text in parse_page(response).text
+    trade = {"seller": me.hex(), "buyer": other.hex(), "period": "2026-12", "currency": "EUR"}
+    assert {*trade.values()} <= {*parse_page(response).attribute_values("input", "value")}
+    assert "no dispute in that month" in (await member.post_form("/admin/treasury/proof", **trade)).text
     assert '<rect class="expenses"' in response.text
     assert 'value="6.50"' in response.text
 
