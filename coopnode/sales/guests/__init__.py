@@ -1,1 +1,1 @@
-"""The seller's limits on guests: how much stock their unpaid orders hold, when orders expire, and whose guests may buy."""
+"""Limits on guests: how much stock their unpaid orders hold, when orders expire, and whose guests may buy."""
