@@ -19,8 +19,8 @@ from typing import IO, Any
 
 import click
 
-from coopnode.cli import output
 from coopnode.common.errors import NodeError
+from coopnode.common.safe_text import sanitize_text
 
 _DISK_FULL_ERRNOS = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG)
 _KNOWN_ERRORS = (
@@ -36,7 +36,7 @@ class CommandError(click.ClickException):
     """A failed command, with a machine-readable code."""
 
     def __init__(self, message: str, code: str) -> None:
-        super().__init__(output.sanitize_text(message))
+        super().__init__(sanitize_text(message))
         self.code = code
         self.as_json = False
 

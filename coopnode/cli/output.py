@@ -9,7 +9,6 @@ from __future__ import annotations
 import json
 import sys
 import time
-import unicodedata
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, Protocol
@@ -17,6 +16,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 import click
 
 from coopnode.common.i18n import Message
+from coopnode.common.safe_text import sanitize_text
 
 if TYPE_CHECKING:
     from coopnode.catalog.rpc_schemas import PublicationStatus, PublishResult
@@ -25,24 +25,6 @@ if TYPE_CHECKING:
     from coopnode.node.liveness.models import LivenessFinding
 
 PROGRESS_LINE_INTERVAL_S = 5.0
-REPLACEMENT = "\N{REPLACEMENT CHARACTER}"
-# Overrides, embeddings and isolates reorder the surrounding text. Right-to-left letters and the joiners needed by emoji
-# and many scripts are allowed.
-_BIDI_CONTROLS = frozenset("\u202a\u202b\u202c\u202d\u202e\u2066\u2067\u2068\u2069")
-_UNSAFE_CATEGORIES = frozenset({"Cc", "Cs", "Zl", "Zp"})
-
-
-def sanitize_text(text: str, *, multiline: bool = False) -> str:
-    """Make text safe for a terminal. Newlines and tabs become spaces unless `multiline` is set."""
-    if text.isascii() and text.isprintable():
-        return text
-    return "".join(_sanitize_char(char, multiline) for char in text)
-
-
-def _sanitize_char(char: str, multiline: bool) -> str:
-    if char in "\n\t":
-        return char if multiline else " "
-    return REPLACEMENT if char in _BIDI_CONTROLS or unicodedata.category(char) in _UNSAFE_CATEGORIES else char
 
 
 def print_line(text: str = "", *, multiline: bool = False) -> None:

@@ -12,6 +12,7 @@ import click
 
 from coopnode.cli import output
 from coopnode.cli.context import with_examples
+from coopnode.common.safe_text import sanitize_text
 
 
 @click.command()
@@ -48,7 +49,7 @@ def demo(directory: Path | None, *, once: bool) -> None:
                 return
             _wait_for_interrupt(scenario.check_alive)
         except DemoFailedError as error:
-            raise click.ClickException(output.sanitize_text(str(error))) from error
+            raise click.ClickException(sanitize_text(str(error))) from error
         finally:
             scenario.stop()
 

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import re
 import time
-from collections.abc import Iterator
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -17,16 +16,7 @@ from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.common.errors import InvalidInputError
 from coopnode.governance import parsing as governance_parsing
-from coopnode.governance.rpc_schemas import GetMinutes, MinutesView, VerifyMinutes
-from coopnode.governance.schemas import MinutesBlockSchema, MinutesEntrySchema
-
-PRINT_CSS = """
-body { font: 11pt/1.4 Georgia, serif; max-width: 42em; margin: 2em auto; padding: 0 1em; }
-h1 { font-size: 1.5em; } h2 { font-size: 1.05em; margin: 1.6em 0 .3em; break-after: avoid; }
-p { margin: .2em 0; } ul { margin: .3em 0; padding-left: 1.2em; } li { margin: .3em 0; break-inside: avoid; }
-blockquote { margin: .3em 0; padding-left: .8em; border-left: 2px solid #999; overflow-wrap: anywhere; }
-.names { color: #555; font-size: .9em; }
-"""
+from coopnode.governance.rpc_schemas import GetMinutes, VerifyMinutes
 
 
 @click.group(invoke_without_command=True)
@@ -55,6 +45,8 @@ def minutes(
     """
     if context.invoked_subcommand is not None:
         return
+    from coopnode.governance import minutes_document
+
     state: CliContext = context.obj
     since_block, since_ms = _parse_since(since if block_number is None else None)
     result = state.execute(GetMinutes(since_block=since_block, since_ms=since_ms, limit=limit, block=block_number))
@@ -62,24 +54,24 @@ def minutes(
         output.print_json(result)
         return
     if html is not None:
-        html.write_text(_render_html(result), "utf-8")
+        html.write_text(minutes_document.render_html(result), "utf-8")
         output.print_note(
             f"Wrote {output.pluralize(len(result.blocks), 'block')} to {html}. Open it in a browser to print it."
         )
         return
     output.print_line(f"Minutes of {result.coop}")
-    output.print_line(_describe_extent(result))
+    output.print_line(minutes_document.describe_extent(result))
     for block in result.blocks:
         output.print_line()
-        output.print_line(_format_title(block))
+        output.print_line(minutes_document.format_title(block))
         if block.leader:
-            output.print_line(f"  {_format_signers(block)}")
+            output.print_line(f"  {minutes_document.format_signers(block)}")
         for entry in block.entries:
             output.print_line(f"  {entry.text}")
             # The prefix keeps a proposer from making their text look like further entries.
-            for line in _list_wording_lines(entry):
+            for line in minutes_document.list_wording_lines(entry):
                 output.print_line(f"    > {line}".rstrip())
-            for text, _ in _iter_notes(entry):
+            for text, _ in minutes_document.iter_notes(entry):
                 output.print_line(f"    {text}")
         if not block.entries:
             output.print_line("  No decisions.")
@@ -97,84 +89,6 @@ def _parse_since(text: str | None) -> tuple[int, int]:
         except (ValueError, OverflowError) as error:
             raise InvalidInputError("'{text}' is not a valid date: use the format 2027-03-01.", text=text) from error
     return 0, int(time.time() * 1_000) - governance_parsing.parse_duration(text)
-
-
-def _describe_extent(result: MinutesView) -> str:
-    if result.is_complete:
-        return f"Complete up to block {result.blocks[-1].block}, the latest that this node has."
-    return f"Excerpt: {len(result.blocks):,} of {output.pluralize(result.total, 'block')}."
-
-
-def _list_wording_lines(entry: MinutesEntrySchema) -> list[str]:
-    if entry.wording is None:
-        return []
-    lines = entry.wording.text.splitlines()
-    if entry.wording.effect.kind != "resolve":
-        lines.append(f"If passed, it {entry.wording.effect.text}.")
-    if entry.wording.options:
-        lines.append(f"Options: {', '.join(entry.wording.options)}.")
-    return lines
-
-
-def _format_title(block: MinutesBlockSchema) -> str:
-    from coopnode.common.i18n import format_datetime
-
-    name = "Charter" if block.leader is None else f"Block {block.block}"
-    return f"{name}, {format_datetime(block.time_ms)}"
-
-
-def _format_signers(block: MinutesBlockSchema) -> str:
-    return f"Proposed by {block.leader_name}, signed by {', '.join(block.signed_by)}." if block.leader else ""
-
-
-def _iter_notes(entry: MinutesEntrySchema) -> Iterator[tuple[str, int | None]]:
-    """Yield the notes below an entry, each with the block that it refers to, if any."""
-    for names, title in ((entry.voted, "Voted"), (entry.absent, "Did not vote")):
-        if names:
-            yield f"{title}: {', '.join(names)}.", None
-    for later in entry.superseded_by:
-        label = "Superseded" if entry.standing == "superseded" else "Partly superseded"
-        yield f"{label} by '{later.title}' in block {later.block}.", later.block
-    if entry.standing == "expired":
-        yield "It has since expired.", None
-
-
-def _render_html(result: MinutesView) -> str:
-    """Render the minutes as a self-contained HTML document."""
-    from html import escape
-
-    def clean(text: str) -> str:
-        return escape(output.sanitize_text(text))
-
-    def render_wording(entry: MinutesEntrySchema) -> str:
-        lines = _list_wording_lines(entry)
-        return f"<blockquote>{'<br>'.join(map(clean, lines))}</blockquote>" if lines else ""
-
-    def render_note(text: str, block_number: int | None) -> str:
-        is_linked = block_number in included
-        content = f'<a href="#block-{block_number}">{clean(text)}</a>' if is_linked else clean(text)
-        return f'<p class="names">{content}</p>'
-
-    parts, included = [], {block.block for block in result.blocks}
-    for block in result.blocks:
-        entries = [
-            f"<li>{clean(entry.text)}{render_wording(entry)}"
-            + "".join(render_note(text, block_number) for text, block_number in _iter_notes(entry))
-            + "</li>"
-            for entry in block.entries
-        ]
-        items_html = "\n".join(entries or ["<li>No decisions.</li>"])
-        parts.append(
-            f'<h2 id="block-{block.block}">{clean(_format_title(block))}</h2>\n<p '
-            f'class="names">{clean(_format_signers(block))}</p>\n<ul>\n{items_html}\n</ul>'
-        )
-    title = clean(f"Minutes of {result.coop}")
-    head = (
-        '<meta charset="utf-8">\n<meta name="viewport" content="width=device-width, initial-scale=1">\n'
-        f"<title>{title}</title>\n<style>{PRINT_CSS}</style>"
-    )
-    body = "\n".join([f"<h1>{title}</h1>", f"<p>{_describe_extent(result)}</p>", *parts])
-    return f'<!doctype html>\n<html lang="en">\n{head}\n{body}\n</html>\n'
 
 
 @minutes.command()

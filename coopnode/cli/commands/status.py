@@ -10,6 +10,7 @@ from coopnode.cli.commands import status_watch
 from coopnode.cli.commands.sync import print_transfers
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.common.errors import NodeError
+from coopnode.common.safe_text import sanitize_text
 from coopnode.node.rpc_schemas import (
     ConnectedPeer,
     ForcePublish,
@@ -49,7 +50,7 @@ def status(state: CliContext, *, is_live: bool, as_json: bool) -> None:
 
 def _print_status(node: NodeStatus) -> None:
     for alert in node.alerts:
-        click.secho(output.sanitize_text(f"!!! {alert.text}"), fg="red", bold=True)
+        click.secho(sanitize_text(f"!!! {alert.text}"), fg="red", bold=True)
         output.print_line()
     runtime = node.runtime
     run_status = "not running" if runtime is None else f"running at {runtime.url}"

@@ -9,6 +9,7 @@ from contextlib import contextmanager, suppress
 
 from coopnode.cli import output
 from coopnode.cli.rpc_client import RpcClient
+from coopnode.common.safe_text import sanitize_text
 from coopnode.node.metric_definitions import NodeMetrics
 from coopnode.node.rpc_schemas import GetStatus, NodeStatus
 
@@ -90,7 +91,7 @@ def _open_display(*, as_json: bool) -> Iterator[Callable[[NodeStatus, StatusRows
                 grid = Table.grid(padding=(0, 2))
                 for label, value in status_rows:
                     style = "bold red" if label == "Warning" or value == "NOT READY" else ""
-                    grid.add_row(Text(label, style="bold"), Text(output.sanitize_text(value), style=style))
+                    grid.add_row(Text(label, style="bold"), Text(sanitize_text(value), style=style))
                 live.update(grid, refresh=True)
 
             yield draw

@@ -9,6 +9,7 @@ import sys
 import pytest
 
 from coopnode.cli import output
+from coopnode.common.safe_text import sanitize_text
 
 
 class FakeTerminal(io.StringIO):
@@ -32,11 +33,11 @@ class FakeTerminal(io.StringIO):
     ],
 )
 def test_unsafe_characters_are_replaced(text: str, expected: str) -> None:
-    assert output.sanitize_text(text) == expected
+    assert sanitize_text(text) == expected
 
 
 def test_newlines_can_be_preserved() -> None:
-    assert output.sanitize_text("one\ntwo\x1b", multiline=True) == "one\ntwo\ufffd"
+    assert sanitize_text("one\ntwo\x1b", multiline=True) == "one\ntwo\ufffd"
 
 
 def test_json_output_is_ascii(capsys: pytest.CaptureFixture[str]) -> None:

@@ -1,0 +1,98 @@
+"""The minutes as a document: the lines of their plain-text form, and printable HTML."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from html import escape
+
+from coopnode.common.i18n import format_datetime
+from coopnode.common.safe_text import sanitize_text
+from coopnode.governance.rpc_schemas import MinutesView
+from coopnode.governance.schemas import MinutesBlockSchema, MinutesEntrySchema
+
+PRINT_CSS = """
+body { font: 11pt/1.4 Georgia, serif; max-width: 42em; margin: 2em auto; padding: 0 1em; }
+h1 { font-size: 1.5em; } h2 { font-size: 1.05em; margin: 1.6em 0 .3em; break-after: avoid; }
+p { margin: .2em 0; } ul { margin: .3em 0; padding-left: 1.2em; } li { margin: .3em 0; break-inside: avoid; }
+blockquote { margin: .3em 0; padding-left: .8em; border-left: 2px solid #999; overflow-wrap: anywhere; }
+.names { color: #555; font-size: .9em; }
+"""
+
+
+def describe_extent(result: MinutesView) -> str:
+    """Say whether the minutes are complete or an excerpt."""
+    if result.is_complete:
+        return f"Complete up to block {result.blocks[-1].block}, the latest that this node has."
+    return f"Excerpt: {len(result.blocks):,} of {result.total:,} {'block' if result.total == 1 else 'blocks'}."
+
+
+def list_wording_lines(entry: MinutesEntrySchema) -> list[str]:
+    """Return the wording that an entry decided, line by line."""
+    if entry.wording is None:
+        return []
+    lines = entry.wording.text.splitlines()
+    if entry.wording.effect.kind != "resolve":
+        lines.append(f"If passed, it {entry.wording.effect.text}.")
+    if entry.wording.options:
+        lines.append(f"Options: {', '.join(entry.wording.options)}.")
+    return lines
+
+
+def format_title(block: MinutesBlockSchema) -> str:
+    """Return a block's heading, with its time in UTC."""
+    name = "Charter" if block.leader is None else f"Block {block.block}"
+    return f"{name}, {format_datetime(block.time_ms)}"
+
+
+def format_signers(block: MinutesBlockSchema) -> str:
+    """Say who proposed and who signed a block; empty for the genesis."""
+    return f"Proposed by {block.leader_name}, signed by {', '.join(block.signed_by)}." if block.leader else ""
+
+
+def iter_notes(entry: MinutesEntrySchema) -> Iterator[tuple[str, int | None]]:
+    """Yield the notes below an entry, each with the block that it refers to, if any."""
+    for names, title in ((entry.voted, "Voted"), (entry.absent, "Did not vote")):
+        if names:
+            yield f"{title}: {', '.join(names)}.", None
+    for later in entry.superseded_by:
+        label = "Superseded" if entry.standing == "superseded" else "Partly superseded"
+        yield f"{label} by '{later.title}' in block {later.block}.", later.block
+    if entry.standing == "expired":
+        yield "It has since expired.", None
+
+
+def render_html(result: MinutesView) -> str:
+    """Render the minutes as a self-contained HTML document."""
+
+    def clean(text: str) -> str:
+        return escape(sanitize_text(text))
+
+    def render_wording(entry: MinutesEntrySchema) -> str:
+        lines = list_wording_lines(entry)
+        return f"<blockquote>{'<br>'.join(map(clean, lines))}</blockquote>" if lines else ""
+
+    def render_note(text: str, block_number: int | None) -> str:
+        is_linked = block_number in included
+        content = f'<a href="#block-{block_number}">{clean(text)}</a>' if is_linked else clean(text)
+        return f'<p class="names">{content}</p>'
+
+    parts, included = [], {block.block for block in result.blocks}
+    for block in result.blocks:
+        entries = [
+            f"<li>{clean(entry.text)}{render_wording(entry)}"
+            + "".join(render_note(text, block_number) for text, block_number in iter_notes(entry))
+            + "</li>"
+            for entry in block.entries
+        ]
+        items_html = "\n".join(entries or ["<li>No decisions.</li>"])
+        parts.append(
+            f'<h2 id="block-{block.block}">{clean(format_title(block))}</h2>\n<p '
+            f'class="names">{clean(format_signers(block))}</p>\n<ul>\n{items_html}\n</ul>'
+        )
+    title = clean(f"Minutes of {result.coop}")
+    head = (
+        '<meta charset="utf-8">\n<meta name="viewport" content="width=device-width, initial-scale=1">\n'
+        f"<title>{title}</title>\n<style>{PRINT_CSS}</style>"
+    )
+    body = "\n".join([f"<h1>{title}</h1>", f"<p>{describe_extent(result)}</p>", *parts])
+    return f'<!doctype html>\n<html lang="en">\n{head}\n{body}\n</html>\n'
