@@ -25,6 +25,7 @@ PROTOCOL_IMPORTS = {
     "coopnode",
     "cryptography",
     "msgpack",
+    "nacl",
     "__future__",
     "base64",
     "binascii",
@@ -38,6 +39,7 @@ PROTOCOL_IMPORTS = {
     "heapq",
     "hmac",
     "itertools",
+    "json",
     "math",
     "re",
     "typing",
@@ -54,7 +56,7 @@ OPTIONAL_OR_INDIRECT_LIBRARIES = {
     "requests",
     "yarl",
 }
-IMPORT_NAMES = {"pillow": "PIL", "opening-hours-py": "opening_hours", "markdown-it-py": "markdown_it"}
+IMPORT_NAMES = {"pynacl": "nacl", "pillow": "PIL", "opening-hours-py": "opening_hours", "markdown-it-py": "markdown_it"}
 SQL = re.compile(
     r"\b(SELECT\s.+\sFROM|INSERT\s+(OR\s+\w+\s+)?INTO|UPDATE\s+\w+\s+SET|DELETE\s+FROM|CREATE\s+(TABLE|INDEX))\b", re.S
 )
