@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import shutil
 import subprocess
+import sys
 import tempfile
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
@@ -19,24 +20,26 @@ from coopnode.protocol.crypto.belenios.election import Election, Question
 from coopnode.protocol.crypto.belenios.key_generation import KeyCeremony, KeyTranscript
 from coopnode.protocol.crypto.belenios.tally import make_partial_decryption
 
+VERIFY_SCRIPT = Path(__file__).resolve().parents[2] / "examples" / "verify_secret_vote.py"
 COOP_ID = hashlib.sha256(b"co-op").digest()
 POLL_ID = hashlib.sha256(b"poll").digest()
 
 
 def run_belenios_verify(archive: bytes) -> subprocess.CompletedProcess[str]:
-    """Run `belenios-tool election verify`, whose exit status is 0 if it accepts. Skips the test without version 3."""
+    """Have `belenios-tool` judge an archive; the exit status is 0 if it accepts. Skips the test without version 3.
+
+    `election verify` alone misses some forgeries, so this runs the script that we recommend to auditors.
+    """
     if not _has_belenios_3():
         pytest.skip("belenios-tool 3 is not installed; see .ci/install-belenios")
-    with tempfile.TemporaryDirectory() as directory:
-        (Path(directory) / "election.bel").write_bytes(archive)
-        command = ["belenios-tool", "election", "verify", "--dir", directory]
-        return subprocess.run(command, capture_output=True, text=True, check=False)
+    with tempfile.NamedTemporaryFile(suffix=".bel") as file:
+        Path(file.name).write_bytes(archive)
+        return subprocess.run([sys.executable, VERIFY_SCRIPT, file.name], capture_output=True, text=True, check=False)
 
 
 def assert_belenios_accepts(archive: bytes) -> None:
     result = run_belenios_verify(archive)
     assert result.returncode == 0, result.stderr
-    assert "all checks passed" in result.stderr
 
 
 @cache

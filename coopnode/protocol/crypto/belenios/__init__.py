@@ -6,7 +6,7 @@ The modules, in the order of an election:
 2. `election`: the question and the key, whose fingerprint every later proof hashes.
 3. `ballots`: voters encrypt their choice and prove that it is valid.
 4. `tally`: the ballots are added up, and a threshold of trustees decrypts only the sum.
-5. `archive`: everything public, in the format that `belenios-tool election verify` reads.
+5. `archive`: everything public, in the format that `belenios-tool` verifies.
 
 Messages are fixed-size byte strings. `make_*` functions are deterministic: randomness comes from a secret seed of
 `group.SEED_BYTES` bytes. `check_*` functions accept untrusted bytes and raise `ProtocolError`. All other functions

@@ -1,4 +1,7 @@
-"""The public archive of an election, for `belenios-tool election verify` (Belenios specification, "Public data")."""
+"""The public archive of an election, for `belenios-tool` (Belenios specification, "Public data").
+
+examples/verify_secret_vote.py runs the commands that together verify an archive.
+"""
 
 from __future__ import annotations
 
