@@ -129,10 +129,15 @@ class ChainBuilder:
             state=next_state.state_hash,
         )
         signers = state.tellers[: quorum_size(len(state.tellers))]
-        finals = [self.sign_statement(teller, FINAL, **position, block=block.statement_id) for teller in signers]
+        finals = [
+            self.sign_statement(teller, FINAL, **position, block=blocks.parse_block(block).block_id)
+            for teller in signers
+        ]
         identities = {**self.membership.identities, **known_identities.get_updated_identities(next_state)}
         self.membership = replace(
-            self.membership, roster=replace(next_state, block_id=block.statement_id), identities=identities
+            self.membership,
+            roster=replace(next_state, block_id=blocks.parse_block(block).block_id),
+            identities=identities,
         )
         return blocks.encode_certificate([blocks.parse_block(block)], finals)
 

@@ -16,6 +16,7 @@ from typing import Any
 from benchmarks.chain_builder import ChainBuilder, OfflineNode, batched
 from coopnode.core.post_commit import PostCommit
 from coopnode.protocol.governance import ballot_timeliness, statements
+from coopnode.protocol.governance.blocks import parse_block
 from coopnode.protocol.governance.simplex import quorum_size
 from coopnode.protocol.governance.statements import ACCEPT, BALLOT, BALLOT_LIST, BLOCK, FINAL, SignedStatement
 from coopnode.protocol.p2p.items import ItemKind
@@ -103,7 +104,8 @@ class PollSimulation:
             position: dict[str, Any] = {name: block.fields[name] for name in ("teller_epoch", "slot")}
             for kind in (ACCEPT, FINAL):
                 votes = [
-                    self.builder.sign_statement(teller, kind, **position, block=block.statement_id) for teller in others
+                    self.builder.sign_statement(teller, kind, **position, block=parse_block(block).block_id)
+                    for teller in others
                 ]
                 self.deliver(votes[: quorum_size(len(state.tellers)) - 1], phase)
 

@@ -167,6 +167,7 @@ class NodeContext:
         current_membership = self.ingest.membership
         return (
             current_membership is not None
+            and not current_membership.preview_slot
             and current_membership.roster.is_member(self.member_id)
             and not self.publisher.is_awaiting_key_vote(current_membership)
         )
@@ -208,6 +209,9 @@ class NodeContext:
         imported.
         """
         post_commit, rejection = PostCommit(), None
+        roster_proof = tx.meta.get(local_coop_state.ROSTER_PROOF_KEY)
+        if roster_proof is not None:  # blocks apply to the genesis, not to the preview
+            self._set_roster_proof(tx, None)
         for data in identity_statements:
             self.ingest.ingest(tx, ItemKind.IDENTITY, data)
         try:
@@ -217,8 +221,25 @@ class NodeContext:
                 )
         except ProtocolError as error:
             rejection = error
+        if roster_proof is not None and not post_commit.roster_changed:
+            self._set_roster_proof(tx, roster_proof)
         post_commit.merge(self.process_pending(tx))
         return post_commit, rejection
+
+    def import_roster_proof(self, tx: Transaction, data: bytes) -> None:
+        """Preview the co-op's public state, unless this node has blocks or a newer preview. Raises ProtocolError."""
+        current = self.require_membership()
+        preview = local_coop_state.membership_from_roster_proof(current.genesis, data)
+        if current.roster.slot or preview.preview_slot <= current.preview_slot:
+            return
+        for member_id, member_identity in preview.identities.items():
+            for statement in member_identity.branches:
+                self.ingest.store_identity(tx, member_id, statement)
+        self._set_roster_proof(tx, data)
+
+    def _set_roster_proof(self, tx: Transaction, data: bytes | None) -> None:
+        tx.meta.set(local_coop_state.ROSTER_PROOF_KEY, data)
+        self.reload(tx)
 
     def _import_certificate(self, tx: Transaction, certificate: bytes, post_commit: PostCommit) -> bool:
         """Import one batch of finalized blocks; return whether it was new.

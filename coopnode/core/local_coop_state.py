@@ -23,6 +23,8 @@ from coopnode.storage import Transaction
 log = logging.getLogger(__name__)
 SNAPSHOT_INTERVAL_SLOTS = 32
 """Number of consensus rounds (slots) between snapshots of the co-op state."""
+ROSTER_PROOF_KEY = "roster_proof"
+"""Key in `meta`: the latest proof of the public state, kept until the node receives its first block."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,6 +34,11 @@ class CoopMembership:
     genesis: CoopGenesis
     roster: CoopState
     identities: Mapping[bytes, MemberIdentity]
+    preview_slot: int = 0
+    """If not 0, this node has no blocks, which are for members only, and `roster` is the public state at this slot.
+
+    `roster.slot` and `roster.block_id` then name the genesis, which is where the node's own chain ends.
+    """
 
     @property
     def coop_id(self) -> bytes:
@@ -72,6 +79,13 @@ def membership_from_genesis(genesis: CoopGenesis) -> CoopMembership:
     )
 
 
+def membership_from_roster_proof(genesis: CoopGenesis, data: bytes) -> CoopMembership:
+    """Return an outsider's view of a co-op. Raises ProtocolError if the proof is invalid."""
+    public, identities = state_proofs.verify_roster_proof(data, genesis.coop_id)
+    roster = replace(public, slot=0, block_id=genesis.coop_id, outcomes={})
+    return CoopMembership(genesis, roster, identities, preview_slot=public.slot)
+
+
 def load_membership(tx: Transaction) -> CoopMembership | None:
     """Load the co-op's state and members' keys from the database; return None if the node has no co-op.
 
@@ -83,6 +97,8 @@ def load_membership(tx: Transaction) -> CoopMembership | None:
     coop_id = tx.meta.get("coop_id")
     assert coop_id is not None
     membership = _load_snapshot(tx, membership_from_genesis(blocks.verify_genesis(bundle, coop_id)))
+    if (roster_proof := tx.meta.get(ROSTER_PROOF_KEY)) is not None:
+        membership = membership_from_roster_proof(membership.genesis, roster_proof)
     logs = _load_identity_logs(tx)
     membership = membership.with_identities({**membership.identities, **_reduce_identity_logs(logs, membership)})
     for data in tx.blocks.list_after(membership.roster.slot, 1_000_000):

@@ -283,7 +283,7 @@ class CatalogPublisher:
 
     def update_phase(self, tx: Transaction, membership: CoopMembership | None) -> None:
         """Allow publishing (phase WAITING to READY) once this member is admitted and enough peers have synced."""
-        if self.phase is not PublisherPhase.WAITING or membership is None:
+        if self.phase is not PublisherPhase.WAITING or membership is None or membership.preview_slot:
             return
         if not membership.roster.is_member(self.stream.member_id) or self.is_awaiting_key_vote(membership):
             return

@@ -27,7 +27,7 @@ from coopnode.p2p.peer_bans import PeerBanList
 from coopnode.p2p.quota_throttle import QuotaThrottle
 from coopnode.p2p.reachability.dial_back import DialBackService
 from coopnode.p2p.rejection_counts import RejectionLog
-from coopnode.p2p.request_handlers import build_status, handle_request, indicates_rollback
+from coopnode.p2p.request_handlers import build_status, handle_blocks_request, handle_request, indicates_rollback
 from coopnode.p2p.request_limiter import PeerRequestLimiter, QueueFullError
 from coopnode.p2p.secure_socket import ConnectionOrigin, SecureSocket
 from coopnode.p2p.sync.catchup import catch_up_with_peer
@@ -415,8 +415,11 @@ class GossipService:
         await connection.drain()
         if not connection.is_open:
             return
-        if isinstance(request, BlocksRequest):  # always served, since membership is determined from the blocks
-            connection.send(await self._host.read(handle_request, request))
+        if isinstance(request, BlocksRequest):  # served before admission: the peer may need blocks to recognize us
+            entry = self._context.require_membership().roster.members.get(connection.peer or b"")
+            connection.send(await self._host.read(handle_blocks_request, request, entry))
+            return
+        if not self._is_member(connection):  # a visit stays admitted after a block has removed the member
             return
         if isinstance(request, DialBackRequest):
             connection.send(await self.dial_back.serve_request(connection, request))

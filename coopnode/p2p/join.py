@@ -1,8 +1,8 @@
-"""Join a co-op: fetch and verify its founding data (genesis) and blocks, then submit an application.
+"""Join a co-op: fetch and verify its founding data (genesis) and roster, then submit an application.
 
-Requests go through the HTTP tunnel. Any node may supply the genesis and the blocks, because they are verified
-against the co-op ID in the invitation. The invitation itself goes only to a node that proves to be a member on the
-resulting roster. See protocol/spec/identity.md section 3.2.
+Requests go through the HTTP tunnel. Any node may supply the genesis and the roster proof, because they are verified
+against the co-op ID in the invitation. The invitation itself goes only to a node that proves to be a member on that
+roster. Blocks are for members, so they follow after admission. See protocol/spec/identity.md section 3.2.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ import json
 import logging
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
+from http import HTTPStatus
 from typing import Protocol, TypeVar
 
 from coopnode.common.errors import NodeError
@@ -20,6 +21,7 @@ from coopnode.p2p.address_policy import (
     open_client,
 )
 from coopnode.p2p.peer_client import (
+    BLOCKS_PATH,
     AnyListener,
     PeerClient,
     PeerRequestError,
@@ -43,7 +45,7 @@ log = logging.getLogger(__name__)
 MAX_PROBLEM_BYTES = 64 * 1024
 TIMEOUT_S = 20.0
 MAX_CHAIN_RESPONSE_BYTES = 4 * MAX_MESSAGE_BYTES
-GENESIS_PATH, APPLICATIONS_PATH = "/coop/v1/genesis", "/coop/v1/applications"
+GENESIS_PATH, ROSTER_PATH, APPLICATIONS_PATH = "/coop/v1/genesis", "/coop/v1/roster", "/coop/v1/applications"
 INITIAL_POLL_INTERVAL_S = 0.3
 NAMES_PER_REQUEST = 1_000
 """Page size when fetching member names."""
@@ -79,9 +81,12 @@ class _BootstrapPeer:
 
     async def get(self, path: str, listener: AnyListener) -> bytes:
         """Return the body of a successful response. Raises PeerRequestError."""
+        return (await self.request(path, listener)).require_ok().body
+
+    async def request(self, path: str, listener: AnyListener) -> TunnelResponse:
+        """Return the response whatever its status. Raises PeerRequestError."""
         target = TunnelTarget(self.address, self.coop_id, listener)
-        response = await self.client.request(target, path, max_bytes=MAX_CHAIN_RESPONSE_BYTES, timeout_s=TIMEOUT_S)
-        return response.require_ok().body
+        return await self.client.request(target, path, max_bytes=MAX_CHAIN_RESPONSE_BYTES, timeout_s=TIMEOUT_S)
 
     async def submit_application(self, parsed_invitation: InvitationCode, application: bytes) -> None:
         """Send the application if the node is a member. Raises PeerRequestError, or NodeError if it is rejected."""
@@ -95,7 +100,7 @@ class _BootstrapPeer:
 
 
 async def join_coop(context: NodeContext, text: str, *, associate: bool = False) -> None:
-    """Download and verify the co-op's governance blocks, then apply for membership (non-voting if *associate*).
+    """Download and verify the co-op's roster, then apply for membership (non-voting if *associate*).
 
     Works without a running node; `poll_for_admission` then waits for the block that admits us. Raises NodeError.
     """
@@ -106,7 +111,7 @@ async def join_coop(context: NodeContext, text: str, *, associate: bool = False)
 
 
 async def fetch_chain(context: NodeContext, text: str) -> dict[bytes, str]:
-    """Download a co-op's governance blocks with an invitation, without asking to join. Return the members' names.
+    """Download a co-op's roster with an invitation, without asking to join. Return the members' names.
 
     The names are as a member reports them; everything else is verified. Raises NodeError.
     """
@@ -299,10 +304,22 @@ async def _fetch_blocks(
     peer: _BootstrapPeer,
     import_blocks: Callable[[Sequence[bytes], Sequence[bytes]], Awaitable[None]],
 ) -> None:
-    """Fetch and import the missing finalized blocks. Raises ProtocolError for invalid ones."""
+    """Import the missing finalized blocks, or only the public roster if the co-op does not accept our key.
+
+    Raises ProtocolError for invalid data.
+    """
+    membership = context.require_membership()
+    if not membership.roster.slot:
+        if proof := await peer.get(f"{ROSTER_PATH}?after={membership.preview_slot}", AnyListener.UNVERIFIED):
+            context.write(context.import_roster_proof, proof)
+        if context.member_id not in context.require_membership().roster.members:
+            return
     while True:
         slot = context.require_membership().roster.slot
-        data = await peer.get(f"/coop/v1/blocks?after={slot}", AnyListener.UNVERIFIED)
+        response = await peer.request(f"{BLOCKS_PATH}?after={slot}", AnyListener.UNVERIFIED)
+        if response.status == HTTPStatus.FORBIDDEN:  # our key still needs the members' vote
+            return
+        data = response.require_ok().body
         has_more, blocks, identity_statements = validation.check_row(unpack(data), _BLOCKS_RESPONSE_SHAPE)
         await import_blocks(blocks, identity_statements)
         if not has_more or context.require_membership().roster.slot == slot:

@@ -35,11 +35,12 @@ from coopnode.p2p.address_policy import (
     parse_address_source,
     resolve_host,
 )
+from coopnode.p2p.dialer_proof import ChannelBoundRequest, sign_for_channel
 from coopnode.p2p.secure_socket import ChannelError, SecureSocket, dial_channel
 from coopnode.p2p.tunnel_transport import TunnelTransport
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.p2p.channel import ChannelService
-from coopnode.protocol.p2p.tunnel import decode_listener_proof, verify_listener_proof
+from coopnode.protocol.p2p.tunnel import decode_listener_proof, sign_dialer_proof, verify_listener_proof
 from coopnode.storage.tables.peers import PeerAddressRow
 
 log = logging.getLogger(__name__)
@@ -48,6 +49,9 @@ CONNECT_TIMEOUT_S = 10.0
 """Time allowed for the connection, the encryption handshake and the listener's proof together."""
 KEEP_ALIVE_S = 15.0
 """How long an idle tunnel is reused. Shorter than the idle timeouts of nodes and reverse proxies."""
+BLOCKS_PATH, BALLOTS_PATH = "/coop/v1/blocks", "/coop/v1/ballots"
+MEMBERS_ONLY_PATHS = (BLOCKS_PATH, BALLOTS_PATH)
+"""Requests for these paths prove who we are. All others are anonymous."""
 # aiohttp's parser for this header takes quadratic time and raises arbitrary errors.
 _NEXT_LINK = re.compile(r'<([^<>]*)>; ?rel="?next\b')
 
@@ -186,6 +190,9 @@ class PeerClient:
         if session.closed:
             raise PeerUnreachableError("this node is shutting down")
         token = _open_tunnel.set(partial(self._open_tunnel, target))
+        keys = self._context.keys
+        sign = partial(sign_dialer_proof, keys.identity, keys.signing_seed, target.coop_id)
+        sign_for_channel.set(sign if path.startswith(MEMBERS_ONLY_PATHS) else None)
         try:
             async with session.request(
                 hdrs.METH_GET if body is None else hdrs.METH_POST,
@@ -216,6 +223,7 @@ class PeerClient:
             self._session = aiohttp.ClientSession(
                 connector=_TunnelConnector(keepalive_timeout=KEEP_ALIVE_S, limit=0),
                 cookie_jar=aiohttp.DummyCookieJar(),
+                request_class=ChannelBoundRequest,
                 headers={hdrs.ACCEPT_ENCODING: "identity"},
                 auto_decompress=False,
             )
@@ -232,7 +240,7 @@ class PeerClient:
             known = membership.get_identity(target.listener)
             checked_against = None if known is None else known.current.statement_id
         elif membership is not None and target.listener is AnyListener.ON_ROSTER:
-            checked_against = membership.roster.block_id
+            checked_against = membership.roster.block_id + b"%d" % membership.preview_slot
         key = (target.address.url, target.address.source, target.coop_id, target.listener, checked_against)
         return f"{hashlib.sha256(repr(key).encode()).hexdigest()[:32]}.invalid"
 

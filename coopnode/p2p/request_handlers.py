@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+from itertools import takewhile
+
 from coopnode.core import restore_detection
 from coopnode.core.context import NodeContext
 from coopnode.p2p.sync.deltas import build_wire_segment
 from coopnode.protocol.catalog import head, trie
 from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.governance.blocks import decode_certificate
+from coopnode.protocol.governance.state import MemberEntry
 from coopnode.protocol.limits import MAX_ITEMS, MAX_RESPONSE_BYTES
 from coopnode.protocol.p2p import reconciliation
 from coopnode.protocol.p2p.items import ItemKind
@@ -32,7 +36,7 @@ from coopnode.storage.tables.gossip_items import MAX_SEQ
 
 
 def handle_request(tx: Transaction, request: DataRequest) -> DataResponse:
-    """Return the response to a peer's request."""
+    """Return the response to a member's request."""
     match request:
         case ChangesRequest():
             return _handle_since(tx, request)
@@ -163,6 +167,23 @@ def _handle_get_blocks(tx: Transaction, request: BlocksRequest) -> BlocksRespons
     return BlocksResponse(
         request.request, len(blocks) < len(stored_blocks) or len(stored_blocks) == MAX_ITEMS, blocks, identities
     )
+
+
+def handle_blocks_request(tx: Transaction, request: BlocksRequest, entry: MemberEntry | None) -> BlocksResponse:
+    """Return the blocks that the peer with this roster entry may see; a peer without one gets none.
+
+    A former member gets those up to the end of the membership, so that their node learns of it.
+    """
+    if entry is None:
+        return BlocksResponse(request.request, False, [], [])
+    response = _handle_get_blocks(tx, request)
+    if entry.is_current:
+        return response
+    allowed = list(
+        takewhile(lambda data: decode_certificate(data).blocks[0].slot <= entry.since_slot, response.certificates)
+    )
+    has_more = response.has_more and len(allowed) == len(response.certificates)
+    return BlocksResponse(request.request, has_more, allowed, response.identities)
 
 
 def build_status(tx: Transaction, context: NodeContext, peer: bytes) -> StatusMessage:

@@ -14,6 +14,8 @@ from coopnode.protocol.p2p.channel import MAX_SINGLE_FRAME_MESSAGE_BYTES
 log = logging.getLogger(__name__)
 CHUNK_BYTES = MAX_SINGLE_FRAME_MESSAGE_BYTES
 """The largest message that fits one frame, and the buffer size above which the protocol must pause writing."""
+HANDSHAKE_HASH_INFO = "handshake_hash"
+"""The name under which `get_extra_info` returns the hash that identifies the channel."""
 
 
 class TunnelTransport(asyncio.Transport):
@@ -24,7 +26,7 @@ class TunnelTransport(asyncio.Transport):
     """
 
     def __init__(self, socket: SecureSocket, protocol: asyncio.Protocol, peer: str = "") -> None:
-        super().__init__({"peername": (peer, 0)})
+        super().__init__({"peername": (peer, 0), HANDSHAKE_HASH_INFO: socket.handshake_hash})
         self._socket = socket
         self._protocol = protocol
         self._unsent = bytearray()

@@ -126,7 +126,11 @@ def create_app(
     app.router.add_routes(verifier.create_routes())
     app.router.add_routes(list(endpoints.create_routes(node, readiness, metrics)))
     app.router.add_routes(tenant_proxy.create_routes())
-    tunnel_only_routes = [chain_and_joining.create_application_route(node), *peer_messages.create_routes(node)]
+    tunnel_only_routes = [
+        chain_and_joining.create_application_route(node),
+        *chain_and_joining.create_member_routes(node),
+        *peer_messages.create_routes(node),
+    ]
     tunnel_app.router.add_routes([*tunnel_only_routes, *tunnel_server.select_shared_routes(app)])
     app.router.add_routes(tunnel_server.create_plaintext_rejections(tunnel_only_routes))
     return app

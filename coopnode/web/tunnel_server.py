@@ -23,7 +23,7 @@ from coopnode.web.middleware.rate_limit import IS_TUNNEL_KEY, RELAY_CLIENT_PREFI
 
 SHARED_PATHS = frozenset(
     (
-        *(endpoints.GENESIS.path, endpoints.BLOCKS.path, endpoints.BALLOTS.path, endpoints.MEMBERS.path),
+        *(endpoints.GENESIS.path, endpoints.ROSTER_PROOF.path, endpoints.MEMBERS.path),
         *(endpoints.PROVED_LISTING.path, endpoints.PROVED_LISTINGS.path),
         *(endpoints.PROVED_PRODUCT.path, endpoints.PROVED_PRODUCTS.path),
         IMAGE_PATH + "{hash}",
@@ -60,7 +60,7 @@ class TunnelServer:
         context = self._node.context
         coop_id, keys = context.require_membership().coop_id, context.keys
         await socket.send(sign_listener_proof(keys.identity, keys.signing_seed, coop_id, socket.handshake_hash))
-        # The dialer stays anonymous, so this is all the admission there is. The connection limiter takes over.
+        # The dialer is anonymous so far, so this is all the admission there is. The connection limiter takes over.
         origin.on_admitted()
         # If a relay's callers shared their limits, one could block the rest. The relay limits each caller's tunnels.
         client = origin.address if origin.relay_id is None else RELAY_CLIENT_PREFIX + socket.handshake_hash.hex()

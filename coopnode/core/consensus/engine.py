@@ -126,6 +126,8 @@ class ConsensusEngine:
     def publish_statement(self, tx: Transaction, kind: str, fields: dict[str, Any]) -> GossipItem:
         """Sign and store a statement (such as a proposal, ballot or consensus vote) and return it for broadcast."""
         identity = self._publisher.keys.identity
+        if statements.is_salted(kind):
+            fields = {**fields, "salt": self._env.random_bytes(statements.SALT_BYTES)}
         statement = statements.sign_statement(
             kind,
             member_id=identity.member_id,
@@ -158,7 +160,7 @@ class ConsensusEngine:
     def _step(self, tx: Transaction, output: ConsensusOutput) -> bool:
         """Perform one consensus step and return whether another may be possible."""
         membership = self._ingest.membership
-        if membership is None or not membership.roster.is_member(self._member_id):
+        if membership is None or membership.preview_slot or not membership.roster.is_member(self._member_id):
             return False
         ctx = ValidationContext(tx, membership, self._env.now_ms())
         rounds = self._get_active_rounds(ctx)

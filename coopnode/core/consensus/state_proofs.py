@@ -11,12 +11,12 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from itertools import pairwise
 
-from coopnode.core.local_coop_state import CoopMembership
+from coopnode.core.local_coop_state import CoopMembership, membership_from_genesis
 from coopnode.protocol.crypto import identity
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES, IdentityStatement
 from coopnode.protocol.encoding import decode, encode
 from coopnode.protocol.errors import InternalError, ProtocolError
-from coopnode.protocol.governance import blocks, state, state_proofs
+from coopnode.protocol.governance import block_validation, blocks, state, state_proofs, visibility
 from coopnode.protocol.governance.blocks import FinalityCertificate
 from coopnode.protocol.governance.simplex import quorum_size
 from coopnode.protocol.governance.state import CoopState
@@ -29,24 +29,26 @@ EpochPaths = Mapping[int, TellerTermRow]
 
 
 def build_state_proof(tx: Transaction, membership: CoopMembership, keys: Sequence[bytes]) -> bytes:
-    """Return a proof of the presence or absence of `keys` in the co-op state after the latest block."""
+    """Return a proof of the presence or absence of `keys` in the co-op state after the latest block.
+
+    Raises InternalError for the key of a members-only entry.
+    """
+    if not all(map(visibility.is_public_key, keys)):
+        raise InternalError("a state proof must not disclose a members-only entry")
+    if membership.preview_slot:
+        membership = membership_from_genesis(membership.genesis)
     paths, state = _load_epoch_paths(tx, membership), membership.roster
+    if state.teller_epoch not in paths:
+        raise InternalError("the current tellers cannot be derived from earlier blocks")
     steps = _collect_steps(paths, paths[state.teller_epoch])
-    if steps and _step_reaches(steps[-1], state):
-        if (
-            steps[-1].certificate.blocks[0].block_id == state.block_id
-        ):  # Otherwise the verifier re-executes the step and learns the full state.
-            steps[-1] = replace(steps[-1], entries=(*steps[-1].entries, *state_proofs.prove_entries(state, keys)))
+    if steps and steps[-1].certificate.blocks[0].block_id == state.block_id:
+        steps[-1] = replace(steps[-1], entries=(*steps[-1].entries, *state_proofs.prove_entries(state, keys)))
     elif state.slot:
         anchor, final_steps = _find_shortest_path(membership, paths, state, _load_certificate(tx, state), keys)
         steps = [*_collect_steps(paths, anchor), *final_steps]
-    signers = {statement.member_id for step in steps for statement in step.certificate.finals}
+    signers = {item.member_id for step in steps for item in (*step.certificate.finals, *step.certificate.calls)}
     # The verifier may also need to check objects signed by the members being proved.
     signers.update(membership.identities.keys() & {key.removeprefix(MEMBER_PREFIX) for key in keys})
-    if any(
-        step.parent_state is not None for step in steps
-    ):  # Re-execution needs the identity of every member named in those blocks.
-        signers.update(membership.identities)
     genesis_ids = {statement.statement_id for founder in membership.genesis.founders for statement in founder.log}
     log = {
         statement.statement_id: statement
@@ -59,6 +61,16 @@ def build_state_proof(tx: Transaction, membership: CoopMembership, keys: Sequenc
     return state_proofs.encode_state_proof(membership.genesis.bundle, extra_statements, steps)
 
 
+def build_roster_proof(tx: Transaction, membership: CoopMembership) -> bytes:
+    """Return a proof of the entire public state after the latest block, for a node that is not a member."""
+    log = {
+        statement.statement_id: statement.signed.to_bytes()
+        for member_id in membership.roster.members
+        for statement in _get_identity_statements(membership, member_id)
+    }
+    return state_proofs.encode_roster_proof(build_state_proof(tx, membership, ()), membership.roster, log.values())
+
+
 def update_epoch_path(tx: Transaction, before: CoopState, membership: CoopMembership) -> None:
     """Store the proof of who the current tellers are, if none is stored yet or this one is shorter.
 
@@ -68,25 +80,7 @@ def update_epoch_path(tx: Transaction, before: CoopState, membership: CoopMember
     assert data is not None
     full_certificate = blocks.decode_certificate(data)
     if full_certificate.calls:
-        paths = _load_epoch_paths(tx, membership)
-        anchor, steps = (
-            _find_shortest_path(membership, paths, before, _load_certificate(tx, before), ())
-            if before.slot
-            else (paths[0], [])
-        )
-        # Verifiers that do not execute actions need a proof of the resulting tellers.
-        teller_keys = (
-            (TELLERS_KEY, *(MEMBER_PREFIX + teller for teller in state.tellers))
-            if full_certificate.blocks[0].block_id == state.block_id
-            else ()
-        )
-        rows = tuple(before.rows()) if before.slot else ()
-        _store_path(
-            tx,
-            state,
-            anchor,
-            [*steps, StateProofStep(full_certificate, state_proofs.prove_entries(state, teller_keys), rows)],
-        )
+        _store_reconvened_path(tx, before, membership, full_certificate)
         return
     certificate = _load_certificate(tx, state)
     if before.slot and before.teller_epoch != state.teller_epoch:
@@ -103,6 +97,33 @@ def update_epoch_path(tx: Transaction, before: CoopState, membership: CoopMember
         _store_path(tx, state, paths[stored.base_epoch], [*_decode_steps(stored.proof_steps), step])
     else:
         _store_if_shorter(tx, membership, state, certificate)
+
+
+def _store_reconvened_path(
+    tx: Transaction, before: CoopState, membership: CoopMembership, certificate: FinalityCertificate
+) -> None:
+    """Store the proof of the tellers that the members' calls in `certificate` appointed. Raises InternalError."""
+    state, paths = membership.roster, _load_epoch_paths(tx, membership)
+    anchor, steps = (
+        _find_shortest_path(membership, paths, before, _load_certificate(tx, before), ())
+        if before.slot
+        else (paths[0], [])
+    )
+    steps.append(
+        StateProofStep(
+            replace(_load_certificate(tx, state), calls=certificate.calls),
+            state_proofs.prove_entries(state, (TELLERS_KEY, *(MEMBER_PREFIX + teller for teller in state.tellers))),
+            visibility.redact_state(before) if before.slot else (),
+            certificate.blocks[: block_validation.find_reconvene_index(certificate)],
+        )
+    )
+    verifier = _replay_path(membership, paths, anchor)
+    try:
+        for step in steps:
+            verifier.apply_step(step)
+    except ProtocolError as error:
+        raise InternalError(f"the reconvene calls do not suffice for the last finalized roster: {error}") from error
+    _store_path(tx, state, anchor, steps)
 
 
 def _store_if_shorter(
@@ -166,12 +187,6 @@ def _build_step(
         if verifier.recorded_identities.get(teller) != state.members[teller].identity_id:
             proof_keys.append(MEMBER_PREFIX + teller)
     return StateProofStep(certificate, state_proofs.prove_entries(state, dict.fromkeys(proof_keys)))
-
-
-def _step_reaches(step: StateProofStep, state: CoopState) -> bool:
-    """Return whether a step of a state proof ends at the block that produced `state`."""
-    blocks = step.certificate.blocks[:1] if step.parent_state is None else step.certificate.blocks
-    return any(block.block_id == state.block_id for block in blocks)
 
 
 def _load_certificate(tx: Transaction, state: CoopState) -> FinalityCertificate:

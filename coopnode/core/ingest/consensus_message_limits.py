@@ -10,6 +10,7 @@ from collections import Counter
 
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import statements
+from coopnode.protocol.governance.blocks import parse_block
 from coopnode.protocol.governance.simplex import can_store_proposal, can_store_vote, max_faulty
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.statements import ACCEPT, BLOCK, SignedStatement
@@ -28,6 +29,8 @@ class ConsensusVoteLimiter:
         self._seq = 0
         self._counts: Counter[tuple[bytes, str, int, int]] = Counter()
         """(teller, kind, teller set number, round) -> number of stored proposals or votes."""
+        self._block_items: dict[bytes, bytes] = {}
+        """Block ID -> ID of the stored statement that proposes it."""
         self._accept_votes: Counter[bytes] = Counter()
         """Block ID -> number of accept votes."""
         self._latest_slots: dict[tuple[int, bytes], int] = {}
@@ -47,11 +50,10 @@ class ConsensusVoteLimiter:
             raise ProtocolError(RejectionReason.QUOTA, "this teller is too far ahead of the others")
         count = self._counts[statement.member_id, statement.kind, epoch, slot]
         if statement.kind == BLOCK:
-            is_allowed = can_store_proposal(count, self._accept_votes[statement.statement_id], teller_count)
+            is_allowed = can_store_proposal(count, self._accept_votes[parse_block(statement).block_id], teller_count)
         else:
-            is_allowed = can_store_vote(
-                tx.gossip_items.contains(statement.fields.get("block", statement.statement_id)), count
-            )
+            item_id = self._block_items.get(statement.fields.get("block", b""), statement.statement_id)
+            is_allowed = can_store_vote(tx.gossip_items.contains(item_id), count)
         if not is_allowed:
             raise ProtocolError(RejectionReason.QUOTA, "this teller sent too many messages for one slot")
 
@@ -61,6 +63,8 @@ class ConsensusVoteLimiter:
             statement = statements.decode_statement(item.data)
             epoch, slot = statement.fields["teller_epoch"], statement.fields["slot"]
             self._counts[statement.member_id, statement.kind, epoch, slot] += 1
+            if statement.kind == BLOCK:
+                self._block_items[parse_block(statement).block_id] = statement.statement_id
             self._accept_votes[statement.fields.get("block", b"")] += statement.kind == ACCEPT
             self._latest_slots[epoch, statement.member_id] = max(
                 slot, self._latest_slots.get((epoch, statement.member_id), 0)

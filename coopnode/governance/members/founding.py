@@ -83,7 +83,7 @@ async def join_coop(context: NodeContext, request: JoinCoop) -> JoinResult:
         coop=membership.roster.name,
         coop_id=membership.coop_id.hex(),
         member_count=len(membership.roster.members),
-        block=membership.roster.slot,
+        block=membership.preview_slot or membership.roster.slot,
         state="member" if context.is_member else "applied",
         admission=parameters.get_choice_parameter(membership.roster.policy, "admission"),
     )

@@ -160,7 +160,7 @@ def recover_keys(
 ) -> RecoveredIdentity:
     """Create new keys in this data directory for a member who has lost their node.
 
-    The co-op's blocks must be fetched first. With the recovery key, the new keys are valid immediately; otherwise the
+    The co-op's roster must be fetched first. With the recovery key, the new keys are valid immediately; otherwise the
     members must vote. The directory then belongs to that member and must be reopened. Raises NotFoundError,
     InvalidInputError or NodeError.
     """

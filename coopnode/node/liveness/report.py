@@ -143,7 +143,7 @@ def _name_members(tx: Transaction, context: NodeContext, member_ids: Iterable[by
 
 
 def _build_applicant_report(ctx: ValidationContext, *, is_running: bool) -> LivenessReport:
-    """Explain what an application waits for. An applicant receives only blocks, so cannot tell who is missing."""
+    """Explain what an application waits for. An applicant sees only the public state, so cannot tell who is missing."""
     text, application = load_application(ctx.tx)
     if text is None or application is None:
         return LivenessReport()

@@ -9,6 +9,7 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Sequence
 
+from coopnode.p2p.peer_client import BALLOTS_PATH
 from coopnode.p2p.query_forwarding import ForwardingHost, QueryForwarder
 from coopnode.protocol import validation
 from coopnode.protocol.encoding import unpack
@@ -18,7 +19,6 @@ from coopnode.protocol.governance.statements import BALLOT, SignedStatement
 from coopnode.protocol.limits import MAX_ITEMS, MAX_SIGNED_BYTES
 from coopnode.storage import Transaction
 
-BALLOTS_PATH = "/coop/v1/ballots"
 _RESPONSE_SHAPE: tuple[tuple[str, validation.FieldValidator], ...] = (
     ("more", validation.boolean),
     ("ballots", validation.array(validation.blob(65, MAX_SIGNED_BYTES), 0, MAX_ITEMS)),

@@ -1,7 +1,8 @@
 """Encoding of the genesis (the co-op's founding document), consensus blocks and finality certificates.
 
 A quorum of tellers' final votes for a block also finalizes its ancestors, so a certificate holds one or more blocks and
-the final votes for the last. Validation is in `block_validation`. See protocol/spec/consensus.md.
+the final votes for the last. Blocks are for members only. Outsiders get their headers, which commit to the actions by
+hash. Validation is in `block_validation`. See protocol/spec/consensus.md.
 """
 
 from __future__ import annotations
@@ -9,6 +10,7 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from typing import Any
 
 from coopnode.protocol import validation
@@ -19,7 +21,7 @@ from coopnode.protocol.encoding import decode, encode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.charter import RuleRow, validate_charter
-from coopnode.protocol.governance.statements import BLOCK, FINAL, RECONVENE, SignedStatement
+from coopnode.protocol.governance.statements import BLOCK, FINAL, RECONVENE, STATEMENT_SCHEMAS, SignedStatement
 from coopnode.protocol.limits import (
     MAX_CERTIFICATE_BLOCKS,
     MAX_FOUNDERS,
@@ -69,6 +71,19 @@ _CERTIFICATE: tuple[tuple[str, validation.FieldValidator], ...] = (
     ("blocks", validation.array(validation.blob(65, MAX_SIGNED_BYTES), 1, MAX_CERTIFICATE_BLOCKS)),
     ("finals", validation.array(validation.blob(65, MAX_SIGNED_BYTES), 1, MAX_TELLERS)),
     ("calls", validation.array(validation.blob(65, MAX_SIGNED_BYTES), 0, 10_000)),
+)
+_HEADER: tuple[tuple[str, validation.FieldValidator], ...] = (
+    *(
+        (name, STATEMENT_SCHEMAS[BLOCK].required[name])
+        for name in ("teller_epoch", "slot", "parent", "time_ms", "state")
+    ),
+    ("body", validation.binary(32)),
+)
+HEADERS = validation.array(validation.tuple_of(*_HEADER), 0, MAX_CERTIFICATE_BLOCKS)
+"""Validates a list of results of `BlockHeader.to_row`."""
+_HEADER_CERTIFICATE: tuple[tuple[str, validation.FieldValidator], ...] = (
+    ("headers", validation.array(validation.tuple_of(*_HEADER), 1, MAX_CERTIFICATE_BLOCKS)),
+    *_CERTIFICATE[1:],
 )
 
 
@@ -168,22 +183,34 @@ def resolve_identities(log: Iterable[bytes]) -> dict[bytes, MemberIdentity]:
     return {member_id: identity.resolve_identity(member_log, member_id) for member_id, member_log in logs.items()}
 
 
-@dataclass(frozen=True, slots=True)
-class Block:
-    """A decoded block. Validate it with `validate_block`."""
+@dataclass(frozen=True)
+class BlockHeader:
+    """The public part of a block, from which its ID is computed."""
 
-    statement: SignedStatement
     teller_epoch: int
     slot: int
     parent: bytes
     time_ms: int
-    actions: tuple[dict[str, Any], ...]
     state_hash: bytes
+    body_hash: bytes
+    """ID of the block's signed statement. The statement's salt keeps outsiders from guessing the actions."""
 
-    @property
+    @cached_property
     def block_id(self) -> bytes:
-        """SHA-256 of the body: 32 bytes."""
-        return self.statement.statement_id
+        """SHA-256 of the encoded header: 32 bytes."""
+        return hashlib.sha256(encode(self.to_row())).digest()
+
+    def to_row(self) -> list[Any]:
+        """Return the header's fields in their wire order."""
+        return [self.teller_epoch, self.slot, self.parent, self.time_ms, self.state_hash, self.body_hash]
+
+
+@dataclass(frozen=True)
+class Block(BlockHeader):
+    """A decoded block. Validate it with `validate_block`."""
+
+    statement: SignedStatement
+    actions: tuple[dict[str, Any], ...]
 
     @property
     def leader(self) -> bytes:
@@ -191,11 +218,11 @@ class Block:
         return self.statement.member_id
 
 
-@dataclass(frozen=True, slots=True)
-class FinalityCertificate:
-    """Blocks with the votes that finalize them. Verify it with `verify_certificate`."""
+@dataclass(frozen=True)
+class HeaderCertificate:
+    """The public part of a finality certificate, as state proofs carry it."""
 
-    blocks: tuple[Block, ...]
+    blocks: tuple[BlockHeader, ...]
     """In chain order."""
     finals: tuple[SignedStatement, ...]
     """The tellers' votes to finalize the last block."""
@@ -203,17 +230,25 @@ class FinalityCertificate:
     """Members' signed calls to replace unresponsive tellers, if that happened."""
 
 
+@dataclass(frozen=True)
+class FinalityCertificate(HeaderCertificate):
+    """Blocks with the votes that finalize them. Verify it with `verify_certificate`."""
+
+    blocks: tuple[Block, ...]
+
+
 def parse_block(statement: SignedStatement) -> Block:
     """Return the block contained in a signed statement of kind `block`."""
     fields = statement.fields
     return Block(
-        statement,
         fields["teller_epoch"],
         fields["slot"],
         fields["parent"],
         fields["time_ms"],
-        tuple(fields["actions"]),
         fields["state"],
+        statement.statement_id,
+        statement,
+        tuple(fields["actions"]),
     )
 
 
@@ -224,12 +259,8 @@ def encode_certificate(
 
     Votes and calls are sorted by member ID.
     """
-    groups = [sorted(group, key=lambda statement: statement.member_id) for group in (finals, calls)]
     return encode(
-        [
-            [block.statement.signed.to_bytes() for block in blocks],
-            *([statement.signed.to_bytes() for statement in group] for group in groups),
-        ]
+        [[block.statement.signed.to_bytes() for block in blocks], _sort_by_author(finals), _sort_by_author(calls)]
     )
 
 
@@ -237,7 +268,27 @@ def decode_certificate(data: bytes) -> FinalityCertificate:
     """Decode a finality certificate without verifying it."""
     blocks, finals, calls = validation.check_row(decode(data, MAX_MESSAGE_BYTES), _CERTIFICATE)
     return FinalityCertificate(
-        tuple(parse_block(statements.decode_statement_as(block, BLOCK)) for block in blocks),
-        tuple(statements.decode_statement_as(final, FINAL) for final in finals),
-        tuple(statements.decode_statement_as(call, RECONVENE) for call in calls),
+        tuple(map(parse_block, _decode_all(blocks, BLOCK))), _decode_all(finals, FINAL), _decode_all(calls, RECONVENE)
     )
+
+
+def encode_header_certificate(certificate: HeaderCertificate) -> bytes:
+    """Encode a certificate with headers in place of blocks. No action is included, even if the blocks are complete."""
+    headers = [header.to_row() for header in certificate.blocks]
+    return encode([headers, _sort_by_author(certificate.finals), _sort_by_author(certificate.calls)])
+
+
+def decode_header_certificate(data: bytes) -> HeaderCertificate:
+    """Decode a header certificate without verifying it."""
+    headers, finals, calls = validation.check_row(decode(data, MAX_MESSAGE_BYTES), _HEADER_CERTIFICATE)
+    return HeaderCertificate(
+        tuple(BlockHeader(*row) for row in headers), _decode_all(finals, FINAL), _decode_all(calls, RECONVENE)
+    )
+
+
+def _sort_by_author(group: Iterable[SignedStatement]) -> list[bytes]:
+    return [statement.signed.to_bytes() for statement in sorted(group, key=lambda statement: statement.member_id)]
+
+
+def _decode_all(group: Iterable[bytes], kind: str) -> tuple[SignedStatement, ...]:
+    return tuple(statements.decode_statement_as(data, kind) for data in group)

@@ -103,6 +103,11 @@ PARAMETERS: dict[str, PolicyParameter] = {
     "admission": PolicyParameter(
         "invitation", "whether new members are admitted by invitation or by vote", choices=("invitation", "vote")
     ),
+    "publicity": PolicyParameter(
+        "members",
+        "who sees named ballots, discussion and proposals about a person in later votes",
+        choices=("members", "public"),
+    ),
     "seconders": PolicyParameter(0, "number of seconders required to bring a proposal to a vote", 0, 20),
     "attesters": PolicyParameter(0, "attestations required for each criterion of an applicant (0 for none)", 0, 10),
     "wait_ms": PolicyParameter(30 * DAY_MS, "maximum waiting period before a new member can vote", 0, 366 * DAY_MS),

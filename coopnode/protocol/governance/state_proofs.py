@@ -2,13 +2,14 @@
 
 Only the tellers are trusted; a relaying node can serve a stale proof but cannot forge one. A proof leads from the
 genesis to a recent block in steps and may skip blocks. A step is valid if a quorum of the tellers known so far signed
-it. Skipping loses no security, since that quorum could have forked the chain anyway. See protocol/spec/consensus.md.
+it. Skipping loses no security, since that quorum could have forked the chain anyway. A proof holds only block
+headers and public entries, never actions. See protocol/spec/consensus.md.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import pairwise
 from typing import Any
 
@@ -18,13 +19,14 @@ from coopnode.protocol.crypto import identity as crypto_identity
 from coopnode.protocol.crypto.identity import IdentityStatement, MemberIdentity
 from coopnode.protocol.encoding import decode, encode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance import block_validation, blocks, state_restoration, statements
+from coopnode.protocol.governance import block_validation, blocks, state_restoration, statements, visibility
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
-from coopnode.protocol.governance.blocks import Block, CoopGenesis, FinalityCertificate
+from coopnode.protocol.governance.blocks import BlockHeader, CoopGenesis, HeaderCertificate
 from coopnode.protocol.governance.simplex import quorum_size
 from coopnode.protocol.governance.state import CoopState, MemberEntry, PolicyEntry, create_genesis_state
 from coopnode.protocol.governance.statements import SignedStatement
-from coopnode.protocol.limits import MAX_MESSAGE_BYTES, MAX_SIGNED_BYTES
+from coopnode.protocol.governance.visibility import StateRows
+from coopnode.protocol.limits import MAX_INT, MAX_MESSAGE_BYTES, MAX_SIGNED_BYTES
 
 TELLERS_KEY, MEMBER_PREFIX, POLICY_PREFIX = b"tellers", b"member/", b"policy/"
 """State keys and key prefixes."""
@@ -33,16 +35,12 @@ _MAX_ELEMENTS = MAX_MESSAGE_BYTES
 _BYTES = validation.blob(1, MAX_MESSAGE_BYTES)
 _SIGNED = validation.array(validation.blob(65, MAX_SIGNED_BYTES), 0, _MAX_ELEMENTS)
 _ENTRY = validation.tuple_of(("key", _BYTES), ("value", validation.nullable(_BYTES)), *proof.MERKLE_PATH_FIELDS)
+_STATE_ROWS = validation.array(validation.tuple_of(("key", _BYTES), ("value", _BYTES)), 0, _MAX_ELEMENTS)
 _STEPS = validation.array(
     validation.tuple_of(
-        ("run", _BYTES),
-        ("lines", validation.array(_ENTRY, 0, _MAX_ELEMENTS)),
-        (
-            "before",
-            validation.nullable(
-                validation.array(validation.tuple_of(("key", _BYTES), ("value", _BYTES)), 0, _MAX_ELEMENTS)
-            ),
-        ),
+        ("certificate", _BYTES),
+        ("entries", validation.array(_ENTRY, 0, _MAX_ELEMENTS)),
+        ("before", validation.nullable(validation.tuple_of(("state", _STATE_ROWS), ("headers", blocks.HEADERS)))),
     ),
     0,
     _MAX_ELEMENTS,
@@ -53,6 +51,12 @@ _ROW: tuple[tuple[str, validation.FieldValidator], ...] = (
     ("identities", _SIGNED),
     ("steps", _STEPS),
 )
+_ROSTER_PROOF: tuple[tuple[str, validation.FieldValidator], ...] = (
+    ("state_proof", _BYTES),
+    ("state", _STATE_ROWS),
+    ("identities", _SIGNED),
+)
+MAX_ROSTER_PROOF_BYTES = 4 * MAX_MESSAGE_BYTES
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,14 +80,16 @@ class StateEntryProof:
 class StateProofStep:
     """One step of a state proof: a finalized block, the votes for it and entries of the resulting co-op state."""
 
-    certificate: FinalityCertificate
+    certificate: HeaderCertificate
     """The block, followed by its descendants up to the one that the final votes are for."""
     entries: tuple[StateEntryProof, ...] = ()
-    parent_state: tuple[tuple[bytes, bytes], ...] | None = None
-    """The full co-op state before these blocks, to replay them.
+    parent_state: StateRows | None = None
+    """The redacted state after the previous step, against which the certificate's reconvene calls are checked.
 
     Needed after the members replaced unresponsive tellers, because then no known teller has signed.
     """
+    unfinalized: tuple[BlockHeader, ...] = ()
+    """With `parent_state`: the old tellers' blocks after the previous step, up to the one that the calls name."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -141,9 +147,11 @@ def steps_to_rows(steps: Iterable[StateProofStep]) -> list[Any]:
     """Encode the steps of a state proof, each a finalized block with its votes, as lists for transmission."""
     return [
         [
-            blocks.encode_certificate(step.certificate.blocks, step.certificate.finals, step.certificate.calls),
+            blocks.encode_header_certificate(step.certificate),
             [[entry.key, entry.value, entry.levels, entry.leaf] for entry in step.entries],
-            None if step.parent_state is None else [list(entry) for entry in step.parent_state],
+            None
+            if step.parent_state is None
+            else [[list(entry) for entry in step.parent_state], [header.to_row() for header in step.unfinalized]],
         ]
         for step in steps
     ]
@@ -154,11 +162,12 @@ def parse_steps(value: Any) -> list[StateProofStep]:
     _STEPS(value, "steps")
     return [
         StateProofStep(
-            blocks.decode_certificate(certificate),
+            blocks.decode_header_certificate(certificate),
             tuple(StateEntryProof(*entry) for entry in entries),
-            None if parent_state is None else tuple((key, item) for key, item in parent_state),
+            None if before is None else tuple((key, item) for key, item in before[0]),
+            () if before is None else tuple(BlockHeader(*row) for row in before[1]),
         )
-        for certificate, entries, parent_state in value
+        for certificate, entries, before in value
     ]
 
 
@@ -188,6 +197,16 @@ def verify_state_proof(data: bytes, coop_id: bytes | None) -> VerifiedState:
     (not_enough_finals, wrong_parent, wrong_slot, wrong_state, proof_mismatch), or if the genesis or a certificate is
     invalid.
     """
+    verifier = replay_state_proof(data, coop_id)
+    genesis, block = verifier.genesis, verifier.block
+    slot, time_ms = (0, genesis.time_ms) if block is None else (block.slot, block.time_ms)
+    return VerifiedState(
+        genesis.coop_id, genesis.name, slot, time_ms, verifier.entries, block is None, verifier.identity_logs
+    )
+
+
+def replay_state_proof(data: bytes, coop_id: bytes | None) -> StateProofVerifier:
+    """Return a verifier that has checked all steps of a state proof. Raises like `verify_state_proof`."""
     _, bundle, log, steps = validation.check_row(decode(data, MAX_MESSAGE_BYTES), _ROW)
     coop_id = blocks.compute_coop_id(bundle) if coop_id is None else coop_id
     genesis = blocks.verify_genesis(bundle, coop_id)
@@ -196,8 +215,28 @@ def verify_state_proof(data: bytes, coop_id: bytes | None) -> VerifiedState:
     verifier = StateProofVerifier(genesis, logs)
     for step in parse_steps(steps):
         verifier.apply_step(step)
-    slot, time_ms = (0, genesis.time_ms) if verifier.block is None else (verifier.block.slot, verifier.block.time_ms)
-    return VerifiedState(coop_id, genesis.name, slot, time_ms, verifier.entries, verifier.is_complete, logs)
+    return verifier
+
+
+def encode_roster_proof(state_proof: bytes, state: CoopState, identity_log: Iterable[bytes]) -> bytes:
+    """Encode the entire public part of `state`, given a proof of its block and the members' signed key changes."""
+    return encode([state_proof, [list(row) for row in visibility.redact_state(state)], list(identity_log)])
+
+
+def verify_roster_proof(data: bytes, coop_id: bytes) -> tuple[CoopState, dict[bytes, MemberIdentity]]:
+    """Return the public state that a roster proof establishes, and the identity of everyone on its roster.
+
+    Raises ProtocolError like `verify_state_proof`, or (unknown_author) if a recorded identity statement is missing.
+    """
+    state_proof, rows, log = validation.check_row(decode(data, MAX_ROSTER_PROOF_BYTES), _ROSTER_PROOF)
+    state = replay_state_proof(state_proof, coop_id).restore_public_state(rows)
+    logs = group_by_member(map(crypto_identity.decode_identity_statement, log))
+    identities = {}
+    for member_id, entry in state.members.items():
+        if all(statement.statement_id != entry.identity_id for statement in logs.get(member_id, ())):
+            raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the roster proof lacks the identity of a member")
+        identities[member_id] = crypto_identity.resolve_identity(logs[member_id], member_id, entry.identity_id)
+    return state, identities
 
 
 def group_by_member(log: Iterable[IdentityStatement]) -> dict[bytes, list[IdentityStatement]]:
@@ -217,21 +256,19 @@ class StateProofVerifier:
 
     def __init__(self, genesis: CoopGenesis, log: Mapping[bytes, Sequence[IdentityStatement]]) -> None:
         start = create_genesis_state(genesis)
-        self._genesis, self._identity_logs = genesis, log
-        self.block: Block | None = None
+        self.genesis, self.identity_logs = genesis, log
+        self.block: BlockHeader | None = None
         """The last proved block, or None before the first step."""
         self.teller_epoch, self.tellers = start.teller_epoch, start.tellers
         self.recorded_identities = {entry.member_id: entry.identity_id for entry in start.members.values()}
         """Member ID -> ID of their latest key change recorded by a block, as proved so far."""
         self.entries: dict[bytes, bytes | None] = dict(start.rows())
         """Entries proved by the last step."""
-        self.is_complete = True
 
     def apply_step(self, step: StateProofStep) -> None:
         """Verify one step of a state proof. Raises ProtocolError, after which the verifier must be discarded."""
         if step.parent_state is not None:
-            self._replay_certificate(step.certificate, step.parent_state)
-            return
+            self._reconvene(step.certificate.calls, self.restore_public_state(step.parent_state), step.unfinalized)
         certificate, block = step.certificate, step.certificate.blocks[0]
         if self.block is not None and block.slot < self.block.slot:
             raise ProtocolError(RejectionReason.WRONG_SLOT, "the steps of a state proof must be in slot order")
@@ -245,7 +282,7 @@ class StateProofVerifier:
                     state_entry.key.removeprefix(MEMBER_PREFIX), decode(state_entry.value, MAX_MESSAGE_BYTES)
                 )
                 self.recorded_identities[entry.member_id] = entry.identity_id
-        self.entries, self.is_complete = {state_entry.key: state_entry.value for state_entry in step.entries}, False
+        self.entries = {state_entry.key: state_entry.value for state_entry in step.entries}
         tellers_value = self.entries.get(TELLERS_KEY)
         teller_epoch, tellers = self.teller_epoch, self.tellers
         if tellers_value is not None:
@@ -260,7 +297,13 @@ class StateProofVerifier:
             self._require_quorum(certificate, tellers)
         self.teller_epoch, self.tellers, self.block = teller_epoch, tuple(tellers), block
 
-    def _require_quorum(self, certificate: FinalityCertificate, tellers: Sequence[bytes]) -> None:
+    def restore_public_state(self, entries: StateRows) -> CoopState:
+        """Return the public state after the last proved block. Raises ProtocolError (wrong_state) for other entries."""
+        if self.block is None:
+            return create_genesis_state(self.genesis)
+        return state_restoration.restore_public_state(entries, self.genesis, self.block)
+
+    def _require_quorum(self, certificate: HeaderCertificate, tellers: Sequence[bytes]) -> None:
         """Raise ProtocolError (not_enough_finals) unless a quorum of `tellers` signed the certificate."""
         last, signers = certificate.blocks[-1], set()
         for final in certificate.finals:
@@ -274,8 +317,8 @@ class StateProofVerifier:
             raise ProtocolError(RejectionReason.NOT_ENOUGH_FINALS, detail)
 
     def _is_valid_vote(self, final: SignedStatement) -> bool:
-        """Return whether a teller's vote is signed with their latest key verified so far, or with a newer one."""
-        log = self._identity_logs.get(final.member_id, ())
+        """Return whether a vote or call is signed with its author's latest key verified so far, or with a newer one."""
+        log = self.identity_logs.get(final.member_id, ())
         recorded = next(
             (statement for statement in log if statement.statement_id == self.recorded_identities.get(final.member_id)),
             None,
@@ -288,27 +331,29 @@ class StateProofVerifier:
             .with_recorded_epoch(recorded.epoch)
         )
         try:
-            statements.verify_statement(final, self._genesis.coop_id, identity)
+            statements.verify_statement(final, self.genesis.coop_id, identity)
         except ProtocolError:
             return False
         return True
 
-    def _get_identity(self, member_id: bytes) -> MemberIdentity | None:
-        log = self._identity_logs.get(member_id)
-        return (
-            None
-            if log is None
-            else crypto_identity.resolve_identity(log, member_id, self.recorded_identities.get(member_id))
-        )
+    def _get_identity(self, member_id: bytes) -> MemberIdentity:
+        log = self.identity_logs[member_id]
+        return crypto_identity.resolve_identity(log, member_id, self.recorded_identities[member_id])
 
-    def _replay_certificate(self, certificate: FinalityCertificate, entries: tuple[tuple[bytes, bytes], ...]) -> None:
-        """Validate a finality certificate by executing its blocks on the complete co-op state, like a full node."""
-        before = create_genesis_state(self._genesis)
-        if self.block is not None:
-            before = state_restoration.restore_state(entries, self._genesis, self.block)
+    def _reconvene(self, calls: Sequence[SignedStatement], before: CoopState, headers: Sequence[BlockHeader]) -> None:
+        """Trust the tellers that result from reconvene calls.
+
+        The calls are judged by the last finalized roster, since no quorum vouches for the blocks in `headers`. Waiting
+        periods are not checked: all dates are the callers' own claims.
+        """
+        block_ids = [before.block_id, *(header.block_id for header in headers)]
+        if [header.parent for header in headers] != block_ids[:-1]:
+            raise ProtocolError(RejectionReason.WRONG_PARENT, "the unfinalized blocks do not extend the previous step")
         self.recorded_identities = {entry.member_id: entry.identity_id for entry in before.members.values()}
-        after = block_validation.verify_certificate(certificate, before, BlockContext(self._get_identity))
-        self.recorded_identities = {entry.member_id: entry.identity_id for entry in after.members.values()}
-        self.teller_epoch, self.tellers = after.teller_epoch, after.tellers
-        self.block = next(block for block in certificate.blocks if block.block_id == after.block_id)
-        self.entries, self.is_complete = dict(after.rows()), True
+        state = block_validation.apply_reconvene(
+            replace(before, block_id=block_ids[-1]),
+            [call for call in calls if before.is_active(call.member_id) and self._is_valid_vote(call)],
+            MAX_INT,
+            BlockContext(self._get_identity).for_finalized_blocks(),
+        )
+        self.teller_epoch, self.tellers = state.teller_epoch, state.tellers

@@ -6,15 +6,16 @@ state hash before they are parsed. See protocol/spec/consensus.md.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+import hashlib
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 from coopnode.protocol.catalog import trie
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.encoding import decode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance import statements
-from coopnode.protocol.governance.blocks import Block, CoopGenesis
+from coopnode.protocol.governance import statements, visibility
+from coopnode.protocol.governance.blocks import BlockHeader, CoopGenesis
 from coopnode.protocol.governance.charter import parse_rule
 from coopnode.protocol.governance.polls import InterimResult, PollResult, PollState
 from coopnode.protocol.governance.state import (
@@ -29,14 +30,40 @@ from coopnode.protocol.governance.state import (
 ENTRY_KINDS = ("member", "poll", "outcome", "policy", "charter", "office", "attested", "invitation")
 
 
-def restore_state(entries: Iterable[tuple[bytes, bytes]], genesis: CoopGenesis, block: Block) -> CoopState:
+def restore_state(entries: Iterable[tuple[bytes, bytes]], genesis: CoopGenesis, block: BlockHeader) -> CoopState:
     """Rebuild the co-op state after a finalized block from the state's (key, value) entries.
 
     Raises ProtocolError (wrong_state) unless the entries match the block's state hash.
     """
     encoded = dict(entries)
-    if trie.hash_subtree(trie.make_entries(encoded.items()), 0) != block.state_hash:
+    _check_state_hash(trie.make_entries(encoded.items()), block)
+    return _parse_state(encoded, genesis, block)
+
+
+def restore_public_state(entries: Iterable[tuple[bytes, bytes]], genesis: CoopGenesis, block: BlockHeader) -> CoopState:
+    """Rebuild the public part of the state after a block from the result of `visibility.redact_state`.
+
+    No block can be applied to the result, because it lacks entries such as the polls. Raises ProtocolError
+    (wrong_state) unless the entries match the block's state hash.
+    """
+    redacted = dict(entries)
+    public = {key: value for key, value in redacted.items() if visibility.is_public_key(key)}
+    digests = [
+        trie.make_entry(key, value) if key in public else hashlib.sha256(key).digest() + value
+        for key, value in redacted.items()
+    ]
+    if any(len(digest) != trie.ENTRY_BYTES for digest in digests):
+        raise ProtocolError(RejectionReason.WRONG_STATE, "a members-only entry must be given as its hash and size")
+    _check_state_hash(b"".join(sorted(digests)), block)
+    return _parse_state(public, genesis, block)
+
+
+def _check_state_hash(digests: bytes, block: BlockHeader) -> None:
+    if trie.hash_subtree(digests, 0) != block.state_hash:
         raise ProtocolError(RejectionReason.WRONG_STATE, "the snapshot does not match the block's state hash")
+
+
+def _parse_state(encoded: Mapping[bytes, bytes], genesis: CoopGenesis, block: BlockHeader) -> CoopState:
     by_kind: dict[str, dict[bytes, Any]] = {kind: {} for kind in ENTRY_KINDS}
     values = {key: decode(data, len(data)) for key, data in encoded.items()}
     teller_epoch, _, elected, elected_until_ms = values.pop(b"tellers")

@@ -51,6 +51,9 @@ BLOCK, ACCEPT, SKIP, FINAL, RETURN, RECONVENE = "block", "accept", "skip", "fina
 _MS = validation.integer(0, 2**53)
 _HASH = validation.binary(32)
 _MEMBER = validation.binary(MEMBER_ID_BYTES)
+SALT_BYTES = 16
+_SALT = validation.binary(SALT_BYTES)
+"""Random bytes in a statement whose ID is public, so that nobody can confirm a guess about its content."""
 _SLOT = validation.integer(1, 2**48)
 _CHAIN_SLOT = validation.integer(0, 2**48)
 _TELLER_EPOCH = validation.integer(0, 2**48)
@@ -133,6 +136,7 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
         },
         # Each proposal has its own slot, so it cannot be edited.
         slot_fields=("epoch", "revision"),
+        optional={"salt": _SALT},
     ),
     SECOND: StatementSchema({"proposal": _HASH}, slot_fields=("proposal",)),
     BALLOT: StatementSchema(
@@ -219,6 +223,7 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
             "state": _HASH,
         },
         slot_fields=(SLOT_BY_ID,),
+        optional={"salt": _SALT},
     ),
     ACCEPT: StatementSchema(
         {"teller_epoch": _TELLER_EPOCH, "slot": _SLOT, "block": _HASH}, slot_fields=("teller_epoch", "slot", "block")
@@ -261,6 +266,11 @@ class SignedStatement:
 def compute_slot(kind: str, member_id: bytes, *values: Any) -> bytes:
     """Hash a signed statement's kind, author and subject into its slot key. Only the newest per key is kept."""
     return hashlib.sha256(encode([kind, member_id, *values])).digest()
+
+
+def is_salted(kind: str) -> bool:
+    """Return whether the author of a statement of this kind must add SALT_BYTES random bytes as its `salt`."""
+    return "salt" in (STATEMENT_SCHEMAS[kind].optional or {})
 
 
 def sign_statement(

@@ -5,6 +5,15 @@ See protocol/spec/consensus.md, section 17.
 
 from __future__ import annotations
 
+from coopnode.protocol.catalog import trie
+from coopnode.protocol.governance import parameters
+from coopnode.protocol.governance.state import CoopState
+from coopnode.protocol.governance.statements import SignedStatement
+
+StateRows = tuple[tuple[bytes, bytes], ...]
+_PUBLIC_ENTRY_KINDS = frozenset(
+    {b"tellers", b"member", b"policy", b"charter", b"office", b"outcome", b"attested", b"invitation"}
+)
 _IMPERSONAL_EFFECTS = frozenset({"resolve", "set_parameter", "set_by_median", "set_rule", "spend"})
 
 
@@ -15,3 +24,30 @@ def is_about_person(effect_kind: str) -> bool:
     An unknown kind counts as personal, so that a new effect stays private until it is listed as impersonal.
     """
     return effect_kind not in _IMPERSONAL_EFFECTS
+
+
+def allows_publicity(state: CoopState, proposal: SignedStatement) -> bool:
+    """Return whether a poll that opened in `state` would be fully public.
+
+    A proposal that was written before the co-op chose publicity stays private.
+    """
+    return (
+        parameters.get_choice_parameter(state.policy, "publicity") == "public"
+        and state.policy_entries["publicity"].since_ms <= proposal.revision // 1_000
+    )
+
+
+def is_public_key(key: bytes) -> bool:
+    """Return whether outsiders may see the value of the state entry with this key."""
+    return key.partition(b"/")[0] in _PUBLIC_ENTRY_KINDS
+
+
+def redact_state(state: CoopState) -> StateRows:
+    """Return all entries of the state, with each members-only value replaced by its hash and size.
+
+    The keys stay, so that a verifier can tell that no public entry is missing.
+    """
+    return tuple(
+        (key, value if is_public_key(key) else trie.make_entry(key, value)[trie.HASH_BYTES :])
+        for key, value in state.rows()
+    )

@@ -1,8 +1,9 @@
-"""The listener's proof of identity in an HTTP tunnel. See protocol/spec/transport.md section 2.
+"""Proofs of identity in an HTTP tunnel. See protocol/spec/transport.md section 2.
 
 The encrypted channel does not say who is at its other end. The listener therefore signs the channel's handshake hash
 and sends the signature with its identity log as the first message. Anyone who terminates the channel in between has a
-different hash on each side and cannot pass the proof on. The dialer stays anonymous.
+different hash on each side and cannot pass the proof on. The dialer stays anonymous, unless it asks for
+members-only data; it then sends the same kind of proof under another domain.
 """
 
 from __future__ import annotations
@@ -19,6 +20,9 @@ from coopnode.protocol.limits import MAX_MESSAGE_BYTES
 from coopnode.protocol.p2p.message_fields import IDENTITY_LOG
 
 TUNNEL_DOMAIN = "tunnel"
+DIALER_DOMAIN = "tunnel-dialer"
+MAX_DIALER_LOG = 8
+"""A dialer sends only its latest key changes, so that the proof fits in an HTTP header."""
 _PROOF_ROW: tuple[tuple[str, validation.FieldValidator], ...] = (
     ("member", validation.binary(MEMBER_ID_BYTES)),
     ("log", IDENTITY_LOG),
@@ -37,8 +41,19 @@ class ListenerProof:
 
 def sign_listener_proof(listener: MemberIdentity, seed: bytes, coop_id: bytes, handshake_hash: bytes) -> bytes:
     """Return the first message of a tunnel. *seed* is the listener's current signing key."""
-    signed = signing.sign_object(TUNNEL_DOMAIN, coop_id, encode([listener.member_id, handshake_hash]), seed)
-    return encode([listener.member_id, [statement.signed.to_bytes() for statement in listener.log], signed.signature])
+    return _sign_proof(TUNNEL_DOMAIN, listener.member_id, listener.log, seed, coop_id, handshake_hash)
+
+
+def sign_dialer_proof(dialer: MemberIdentity, seed: bytes, coop_id: bytes, handshake_hash: bytes) -> bytes:
+    """Return a dialer's proof of identity. It has the format of a listener's, and is verified with DIALER_DOMAIN."""
+    return _sign_proof(DIALER_DOMAIN, dialer.member_id, dialer.log[-MAX_DIALER_LOG:], seed, coop_id, handshake_hash)
+
+
+def _sign_proof(
+    domain: str, member_id: bytes, log: Iterable[IdentityStatement], seed: bytes, coop_id: bytes, handshake_hash: bytes
+) -> bytes:
+    signed = signing.sign_object(domain, coop_id, encode([member_id, handshake_hash]), seed)
+    return encode([member_id, [statement.signed.to_bytes() for statement in log], signed.signature])
 
 
 def decode_listener_proof(data: bytes) -> ListenerProof:
@@ -53,6 +68,7 @@ def verify_listener_proof(
     handshake_hash: bytes,
     known_log: Iterable[IdentityStatement],
     recorded_id: bytes | None,
+    domain: str = TUNNEL_DOMAIN,
 ) -> None:
     """Verify that the holder of the member's latest key is at the other end of the channel with *handshake_hash*.
 
@@ -64,4 +80,4 @@ def verify_listener_proof(
     """
     listener = identity.resolve_identity([*known_log, *proof.log], proof.member_id, recorded_id)
     signed = SignedObject(proof.signature, encode([proof.member_id, handshake_hash]))
-    signing.verify_object(signed, TUNNEL_DOMAIN, coop_id, listener.current.key)
+    signing.verify_object(signed, domain, coop_id, listener.current.key)

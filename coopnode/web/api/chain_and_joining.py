@@ -1,28 +1,36 @@
-"""HTTP endpoints for nodes that join or verify a co-op: governance blocks, ballots and membership applications.
+"""HTTP endpoints for nodes that join or verify a co-op: genesis, roster, blocks, ballots and applications.
 
-The charter, blocks and members' keys are public because they are needed to verify everything else.
+The genesis and the roster are public, because they are needed to verify everything else. Blocks and ballots are served
+only inside the tunnel, to a dialer that proves a member's key.
 """
 
 from __future__ import annotations
 
 from typing import Any
 
-from aiohttp import web
+from aiohttp import hdrs, web
 
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
+from coopnode.core.consensus.state_proofs import build_roster_proof
 from coopnode.core.ingest.pipeline import IngestStatus
+from coopnode.core.local_coop_state import CoopMembership
 from coopnode.node.runtime import NodeRuntime
+from coopnode.p2p.dialer_proof import identify_dialer
 from coopnode.p2p.join import APPLICATIONS_PATH
-from coopnode.p2p.request_handlers import handle_request
+from coopnode.p2p.peer_client import BALLOTS_PATH, BLOCKS_PATH
+from coopnode.p2p.request_handlers import handle_blocks_request
+from coopnode.p2p.tunnel_transport import HANDSHAKE_HASH_INFO
 from coopnode.protocol import validation
 from coopnode.protocol.encoding import decode, encode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import statements
+from coopnode.protocol.governance.state import MemberEntry
 from coopnode.protocol.limits import MAX_ITEMS, MAX_RESPONSE_BYTES, MAX_STATEMENT_BYTES
 from coopnode.protocol.p2p.items import ItemKind
-from coopnode.protocol.p2p.messages import BlocksRequest, BlocksResponse
+from coopnode.protocol.p2p.messages import BlocksRequest
 from coopnode.storage import Transaction
 from coopnode.web.api import endpoints
+from coopnode.web.api.catalog import require_coop
 from coopnode.web.api.endpoints import MSGPACK, BallotListRequest, BlockListRequest
 from coopnode.web.api.routing import bind_operation, parse_query
 
@@ -50,8 +58,20 @@ def _read_ballots(tx: Transaction, poll_id: bytes, after: bytes) -> list[Any]:
     return [len(batch) < len(remaining), batch]
 
 
+def _require_roster_entry(node: NodeRuntime, request: web.Request, *, is_current: bool) -> MemberEntry:
+    """Return the roster entry of the member who sent a tunnel request. Raises NodeError (403) for anyone else."""
+    membership = require_coop(node)
+    handshake_hash = request.get_extra_info(HANDSHAKE_HASH_INFO, b"")
+    member_id = identify_dialer(membership, request.headers.get(hdrs.AUTHORIZATION, ""), handshake_hash)
+    entry = membership.roster.members.get(member_id or b"")
+    if entry is None or (is_current and not entry.is_current):
+        raise NodeError("Only members of the co-op may read this.", status=403, code=RejectionReason.NOT_MEMBER.value)
+    return entry
+
+
 def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
-    """Return the routes through which other nodes and verifiers download governance data."""
+    """Return the public routes from which other nodes and verifiers learn who the co-op is."""
+    cached_proof: tuple[CoopMembership | None, bytes] = None, b""
 
     async def get_genesis(request: web.Request) -> web.Response:
         """Return the co-op's signed founding data (the genesis), from which its ID is derived."""
@@ -60,14 +80,34 @@ def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
             raise NotFoundError("This node is not part of a co-op yet.")
         return web.Response(body=bundle, content_type=MSGPACK)
 
+    async def get_roster_proof(request: web.Request) -> web.Response:
+        """Return a proof of the public state, or an empty body if the client already knows the latest block."""
+        nonlocal cached_proof
+        after = parse_query(request, BlockListRequest).after
+        require_coop(node)
+        membership = await node.write(lambda _: node.context.require_membership())  # without uncommitted blocks
+        if membership.roster.slot <= after:
+            return web.Response(body=b"", content_type=MSGPACK)
+        if cached_proof[0] is not membership:
+            cached_proof = membership, await node.read(build_roster_proof, membership)
+        return web.Response(body=cached_proof[1], content_type=MSGPACK)
+
+    return [*bind_operation(endpoints.GENESIS, get_genesis), *bind_operation(endpoints.ROSTER_PROOF, get_roster_proof)]
+
+
+def create_member_routes(node: NodeRuntime) -> list[web.RouteDef]:
+    """Return the routes for members-only data. They are served only inside the HTTP tunnel."""
+
     async def get_blocks(request: web.Request) -> web.Response:
         """Return the finalized governance blocks after a given number, with the key records needed to verify them."""
-        reply = await node.read(handle_request, BlocksRequest(0, parse_query(request, BlockListRequest).after))
-        assert isinstance(reply, BlocksResponse)
+        entry = _require_roster_entry(node, request, is_current=False)
+        after = parse_query(request, BlockListRequest).after
+        reply = await node.read(handle_blocks_request, BlocksRequest(0, after), entry)
         return web.Response(body=encode([reply.has_more, reply.certificates, reply.identities]), content_type=MSGPACK)
 
     async def get_ballots(request: web.Request) -> web.Response:
         """Return the ballots counted in a poll, ordered by voter, for a recount."""
+        _require_roster_entry(node, request, is_current=True)
         voter = bytes.fromhex(parse_query(request, BallotListRequest).after)
         try:
             poll_id = bytes.fromhex(request.match_info["poll"])
@@ -75,11 +115,7 @@ def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
             raise NotFoundError("The poll ID must be hexadecimal.") from error
         return web.Response(body=encode(await node.read(_read_ballots, poll_id, voter)), content_type=MSGPACK)
 
-    return [
-        *bind_operation(endpoints.GENESIS, get_genesis),
-        *bind_operation(endpoints.BLOCKS, get_blocks),
-        *bind_operation(endpoints.BALLOTS, get_ballots),
-    ]
+    return [web.get(BLOCKS_PATH, get_blocks), web.get(BALLOTS_PATH + "/{poll}", get_ballots)]
 
 
 def create_application_route(node: NodeRuntime) -> web.RouteDef:

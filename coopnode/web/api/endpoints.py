@@ -388,22 +388,12 @@ GENESIS: ApiEndpoint[ApiResponse] = ApiEndpoint(
     requires_coop=False,
     can_return_404=True,
 )
-BLOCKS: ApiEndpoint[ApiResponse] = ApiEndpoint(
-    "blocks",
-    "/coop/v1/blocks",
-    "List finalized blocks with the identity statements needed to verify them.",
+ROSTER_PROOF: ApiEndpoint[ApiResponse] = ApiEndpoint(
+    "roster_proof",
+    "/coop/v1/roster",
+    "Get the roster, charter and policy with a proof; empty if no block after the given one is finalized.",
     query_type=BlockListRequest,
     media_type=MSGPACK,
-    requires_coop=False,
-)
-BALLOTS: ApiEndpoint[ApiResponse] = ApiEndpoint(
-    "ballots",
-    "/coop/v1/ballots/{poll}",
-    "List the counted ballots of a closed poll, ordered by voter.",
-    query_type=BallotListRequest,
-    media_type=MSGPACK,
-    requires_coop=False,
-    can_return_404=True,
 )
 OPENAPI_DOCUMENT: ApiEndpoint[ApiResponse] = ApiEndpoint(
     "document", "/api/v1/openapi.json", "Get this OpenAPI 3.1 document.", requires_coop=False

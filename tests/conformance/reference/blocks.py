@@ -195,7 +195,7 @@ def validate_block(parent: ReferenceState, epoch_state: ReferenceState, block: d
     parent.verify(block)
     state = execute_block(parent, epoch_state, block["slot"], block["time_ms"], block["actions"])
     require(state.hash() == block["state"], "wrong_state")
-    state.block_id = block["id"]
+    state.block_id = block["block_id"]
     return state
 
 
@@ -223,7 +223,7 @@ def apply_certificate(before: ReferenceState, data: bytes) -> ReferenceState:
     finals = [parse_statement(item, "final") for item in value[1]]
     calls = [parse_statement(item, "reconvene") for item in value[2]]
     call_parent = calls[0]["parent"] if calls else None
-    ids = [item["id"] for item in blocks]
+    ids = [item["block_id"] for item in blocks]
     if before.block_id in ids:  # the certificate overlaps the local chain
         blocks, ids = blocks[ids.index(before.block_id) + 1 :], ids[ids.index(before.block_id) :]
         calls = calls if call_parent in ids else []
@@ -231,7 +231,7 @@ def apply_certificate(before: ReferenceState, data: bytes) -> ReferenceState:
             return before
     elif blocks[0]["slot"] <= before.slot:
         return before
-    require(not calls or call_parent != blocks[-1]["id"], "wrong_parent")
+    require(not calls or call_parent != blocks[-1]["block_id"], "wrong_parent")
     before = before.copy()
     before.is_certified = True
     state = latest = epoch_state = before
@@ -246,7 +246,7 @@ def apply_certificate(before: ReferenceState, data: bytes) -> ReferenceState:
     tellers, epoch_state.logs = epoch_state.tellers(), state.logs
     for final in finals:
         named = (final["teller_epoch"], final["slot"], final["block"])
-        require(named == (blocks[-1]["teller_epoch"], blocks[-1]["slot"], blocks[-1]["id"]), "wrong_slot")
+        require(named == (blocks[-1]["teller_epoch"], blocks[-1]["slot"], blocks[-1]["block_id"]), "wrong_slot")
         require(final["member"] in tellers, "not_entitled")
         epoch_state.verify(final)
     require(len({final["member"] for final in finals}) >= QUORUM_SIZES[len(tellers)], "not_enough_finals")

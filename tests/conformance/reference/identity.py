@@ -245,6 +245,8 @@ OPTIONAL_FIELDS: dict[str, dict[str, Validator]] = {
         "encryption_key": KEY,
         "recover_since_ms": MS,
     },
+    "proposal": {"salt": binary(16)},
+    "block": {"salt": binary(16)},
     "application": {"associate": boolean},
     "ballot": {"reason": text_field(1, 2000), "earlier": packed_array(32, 8)},
     "ballot_list": {"base": KEY, "removed_ids": packed_array(32, 500)},
@@ -266,6 +268,9 @@ def parse_statement(data: bytes, kind: str | None = None) -> dict[str, Any]:
     )
     value["id"] = sha256(body)
     name = sha256(encode_canonical([value["kind"], value["member"], *[value[field] for field in slot]]))
+    if value["kind"] == "block":
+        header = [value[field] for field in ("teller_epoch", "slot", "parent", "time_ms", "state", "id")]
+        value["block_id"] = sha256(encode_canonical(header))
     return {**value, "slot_id": name, "data": data, "order": (value["epoch"], value["revision"])}
 
 

@@ -416,7 +416,7 @@ def state_from_input(inputs: VectorInput) -> ReferenceState:
         summarize_trie([(unhex(key), unhex(value)) for key, value in inputs["rows"]])[2] == block["state"],
         "wrong_state",
     )
-    state.block_id, state.slot, state.time_ms = block["id"], block["slot"], block["time_ms"]
+    state.block_id, state.slot, state.time_ms = block["block_id"], block["slot"], block["time_ms"]
     state.add_identities([unhex(item) for item in inputs["identities"]])
     return state
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from itertools import pairwise
 from typing import Any
 
-from tests.conformance.reference.blocks import QUORUM_SIZES, SIGNED, apply_certificate
-from tests.conformance.reference.catalog import COUNT, encode_entry, fold_proof_path, summarize_trie
+from tests.conformance.reference.blocks import QUORUM_SIZES, SIGNED, apply_reconvene
+from tests.conformance.reference.catalog import COUNT, encode_entry, fold_proof_path, summarize_subtree
 from tests.conformance.reference.encoding import (
     RejectionError,
     VectorInput,
@@ -14,9 +14,11 @@ from tests.conformance.reference.encoding import (
     array_of,
     binary,
     decode_canonical,
+    encode_canonical,
     integer,
     nil_or,
     require,
+    sha256,
     tuple_of,
     unhex,
 )
@@ -28,9 +30,17 @@ BYTES = binary(1, MAX_BYTES)
 PROVED_ROW = tuple_of(
     BYTES, nil_or(BYTES), array_of(0, 64, tuple_of(COUNT, COUNT, array_of(4, 4, binary(32)))), binary(0, 1088)
 )
-STEP = tuple_of(BYTES, array_of(0, MAX_BYTES, PROVED_ROW), nil_or(array_of(0, MAX_BYTES, tuple_of(BYTES, BYTES))))
+HEADER = tuple_of(integer(0, 2**48), integer(1, 2**48), binary(32), integer(0, 2**53), binary(32), binary(32))
+BEFORE = tuple_of(array_of(0, MAX_BYTES, tuple_of(BYTES, BYTES)), array_of(0, 2048, HEADER))
+STEP = tuple_of(BYTES, array_of(0, MAX_BYTES, PROVED_ROW), nil_or(BEFORE))
+PUBLIC_KINDS = (b"tellers", b"member", b"policy", b"charter", b"office", b"outcome", b"attested", b"invitation")
 STATE_PROOF = tuple_of(integer(1, 1), BYTES, array_of(0, MAX_BYTES, SIGNED), array_of(0, MAX_BYTES, STEP))
 ProvedRows = dict[bytes, bytes | None]
+
+
+def parse_header(row: list[Any]) -> dict[str, Any]:
+    fields = dict(zip(("teller_epoch", "slot", "parent", "time_ms", "state", "body"), row, strict=True))
+    return {**fields, "id": sha256(encode_canonical(row))}
 
 
 class StateProofVerifier:
@@ -63,15 +73,17 @@ class StateProofVerifier:
             signers.add(member)
         return len(signers)
 
-    def apply_step(self, data: bytes, proved_rows: list[Any]) -> None:
+    def apply_step(self, data: bytes, proved_rows: list[Any], before: list[Any] | None) -> None:
         value = decode_canonical(data, MAX_BYTES)
-        tuple_of(array_of(1, 2048, SIGNED), array_of(1, 13, SIGNED), array_of(0, 10000, SIGNED))(value)
-        blocks = [parse_statement(vote, "block") for vote in value[0]]
+        tuple_of(array_of(1, 2048, HEADER), array_of(1, 13, SIGNED), array_of(0, 10000, SIGNED))(value)
+        blocks = [parse_header(row) for row in value[0]]
         finals = [parse_statement(vote, "final") for vote in value[1]]
+        if before is not None:
+            self.reconvene([parse_statement(call, "reconvene") for call in value[2]], *before)
         block, last = blocks[0], blocks[-1]
         require(self.block is None or block["slot"] >= self.block["slot"], "wrong_slot")
-        for before, after in pairwise(blocks):
-            require(after["parent"] == before["id"], "wrong_parent")
+        for earlier, later in pairwise(blocks):
+            require(later["parent"] == earlier["id"], "wrong_parent")
         named = (last["teller_epoch"], last["slot"], last["id"])
         require(all((vote["teller_epoch"], vote["slot"], vote["block"]) == named for vote in finals), "wrong_slot")
         require(self.count_signers(self.tellers, finals) >= QUORUM_SIZES[len(self.tellers)], "not_enough_finals")
@@ -92,20 +104,25 @@ class StateProofVerifier:
             require(self.count_signers(tellers, finals) >= QUORUM_SIZES[len(tellers)], "not_enough_finals")
         self.epoch, self.tellers, self.block = epoch, tellers, block
 
-    def apply_full_step(self, data: bytes, rows: list[Any]) -> None:
-        """Validate a finality certificate against the complete state, as a full node does."""
+    def reconvene(self, calls: list[dict[str, Any]], rows: list[Any], headers: list[Any]) -> None:
+        """Trust the tellers that the calls appoint, judged by the state after the previous step."""
         before = self.genesis_state.copy()
         if self.block is not None:
-            require(summarize_trie([(key, item) for key, item in rows])[2] == self.block["state"], "wrong_state")
+            public = {key: item for key, item in rows if key.split(b"/")[0] in PUBLIC_KINDS}
+            entries = [encode_entry(key, item) if key in public else sha256(key) + item for key, item in rows]
+            require(all(len(entry) == 68 for entry in entries), "wrong_state")
+            require(summarize_subtree(entries)[2] == self.block["state"], "wrong_state")
             before = ReferenceState(self.genesis_state.coop)
             before.logs = self.genesis_state.logs
-            before.read_rows([[key.hex(), item.hex()] for key, item in rows])
+            before.read_rows([[key.hex(), item.hex()] for key, item in public.items()])
             before.block_id, before.slot, before.time_ms = (self.block[name] for name in ("id", "slot", "time_ms"))
-        after = apply_certificate(before, data)
+        for header in map(parse_header, headers):
+            require(header["parent"] == before.block_id, "wrong_parent")
+            before.block_id = header["id"]
+        self.recorded = {member_id: member_row["identity"] for member_id, member_row in before.members.items()}
+        before.is_certified = True
+        after = apply_reconvene(before, [call for call in calls if self.count_signers(before.active(), [call])], 2**63)
         self.epoch, self.tellers = after.teller_epoch, after.tellers()
-        self.recorded = {member_id: member_row["identity"] for member_id, member_row in after.members.items()}
-        self.block = {"id": after.block_id, "slot": after.slot, "time_ms": after.time_ms, "state": after.hash()}
-        self.proved_rows = dict(after.rows())
 
 
 def op_state_proof(inputs: VectorInput) -> VectorOutput:
@@ -116,10 +133,7 @@ def op_state_proof(inputs: VectorInput) -> VectorOutput:
     state.add_identities(log)
     verifier = StateProofVerifier(state)
     for data, proved_rows, before in steps:
-        if before is None:
-            verifier.apply_step(data, proved_rows)
-        else:
-            verifier.apply_full_step(data, before)
+        verifier.apply_step(data, proved_rows, before)
     block = verifier.block or {"slot": 0, "time_ms": state.time_ms}
     proved_rows = [
         [key.hex(), None if item is None else item.hex()] for key, item in sorted(verifier.proved_rows.items())

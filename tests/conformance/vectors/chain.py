@@ -17,7 +17,6 @@ from tests.conformance.vectors.builders import (
     NOW_MS,
     Vector,
     flip_bit,
-    get_object_id,
     make_bytes,
     make_identity,
     make_key_change,
@@ -28,7 +27,7 @@ from tests.conformance.vectors.builders import (
     share_value,
     to_hex_list,
 )
-from tests.conformance.vectors.coop_builders import ALL_NAMES, DAY_MS, FOUNDED_MS, THREE_NAMES, VectorCoop
+from tests.conformance.vectors.coop_builders import ALL_NAMES, DAY_MS, FOUNDED_MS, THREE_NAMES, VectorCoop, get_block_id
 
 SMALL_COOP = VectorCoop()
 
@@ -87,7 +86,7 @@ class ChainBuilder:
     def make_final_vote(self, name: str, **changes: Any) -> bytes:
         """Return a member's final vote for the last block."""
         last = encoding.decode_canonical(self.blocks[-1][64:], 16384)
-        fields = {"teller_epoch": last["teller_epoch"], "slot": last["slot"], "block": get_object_id(self.blocks[-1])}
+        fields = {"teller_epoch": last["teller_epoch"], "slot": last["slot"], "block": get_block_id(self.blocks[-1])}
         return self.coop.sign_statement("final", name, {**fields, **changes})
 
     def encode_certificate(self, *finals: bytes) -> bytes:
@@ -308,7 +307,7 @@ def build_certificate_vectors() -> list[Vector]:
     add_signed_case("final of an outsider", "no teller", "not_entitled", *finals, single_block.make_final_vote("dora"))
     add_signed_case("forged final", "one bit is flipped", "bad_signature", *finals[:2], flip_bit(finals[2], 0))
     accept = SMALL_COOP.sign_statement(
-        "accept", "anna", {"teller_epoch": 0, "slot": 1, "block": get_object_id(single_block.blocks[0])}
+        "accept", "anna", {"teller_epoch": 0, "slot": 1, "block": get_block_id(single_block.blocks[0])}
     )
     add_signed_case("accept for a final", "another kind", "unknown_kind", *finals, accept)
     add_case(
@@ -452,7 +451,7 @@ def build_reconvene_vectors() -> list[Vector]:
         )
 
     chain = ChainBuilder(coop).add_block()
-    unfinished = [make_call(name, parent=get_object_id(chain.blocks[0])) for name in ("anna", "bert")]
+    unfinished = [make_call(name, parent=get_block_id(chain.blocks[0])) for name in ("anna", "bert")]
     behind = chain.reconvene(*unfinished, after_ms=DAY_MS + wait_ms).add_block()
     add_chain_case(
         "reconvened after an unfinished block", "it comes first in the certificate", [behind.encode_certificate()]

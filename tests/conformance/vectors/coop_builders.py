@@ -12,6 +12,7 @@ from dataclasses import replace
 from typing import Any
 
 from coopnode.protocol.crypto import identity
+from coopnode.protocol.encoding import encode
 from coopnode.protocol.governance import blocks, state, statements
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from coopnode.protocol.governance.polls import InterimResult, PollState
@@ -111,7 +112,7 @@ class StateFixture:
             "state": state.state_hash,
         }
         self.block = coop.sign_statement("block", "anna", fields)
-        self.state = replace(state, slot=slot, time_ms=time_ms, block_id=get_object_id(self.block))
+        self.state = replace(state, slot=slot, time_ms=time_ms, block_id=get_block_id(self.block))
 
     def to_inputs(self, *people: str) -> dict[str, Any]:
         """Return the vector inputs: the state and the members' identities."""
@@ -151,3 +152,10 @@ def mark_passed(poll: PollState, enact_ms: int, chosen: tuple[int, ...] = ()) ->
 
 def parse_statement(data: bytes) -> statements.SignedStatement:
     return statements.decode_statement(data)
+
+
+def get_block_id(data: bytes) -> bytes:
+    """Return the ID of the block in a signed statement: the hash of its header."""
+    fields = statements.decode_statement(data).fields
+    header = [fields[name] for name in ("teller_epoch", "slot", "parent", "time_ms", "state")]
+    return hashlib.sha256(encode([*header, get_object_id(data)])).digest()

@@ -241,8 +241,8 @@ def _offer_proof_examples() -> dict[str, list[Row]]:
 def _state_proof_steps(state_proof: bytes) -> dict[str, list[Row]]:
     _, bundle, (seller_identity,), ((certificate, (roster_entry,), _),) = _decode(state_proof)
     genesis, (genesis_signature,), (founder,) = _decode(bundle)
-    (block,), (vote,), _ = _decode(certificate)
-    block_fields = _decode(block[64:])
+    (header,), (vote,), _ = _decode(certificate)
+    block_fields = dict(zip(("teller_epoch", "slot", "parent", "time_ms", "state", "body"), header, strict=True))
     key, value, levels, leaf = roster_entry
     assert not levels
     assert _sha256(b"\x01" + leaf) == block_fields["state"]
@@ -250,8 +250,8 @@ def _state_proof_steps(state_proof: bytes) -> dict[str, list[Row]]:
         "genesis": [("body", genesis), ("decoded", _describe(genesis)), ("SHA-256", _sha256(genesis))],
         "founder": [*_signed_rows(founder), ("genesis signature", genesis_signature)],
         "block": [
-            ("body", block[64:]),
-            ("ID", get_object_id(block)),
+            ("header", encode(header)),
+            ("ID", _sha256(encode(header))),
             *[(name, block_fields[name]) for name in ("teller_epoch", "slot", "time_ms", "state")],
         ],
         "final-vote": _signed_rows(vote),

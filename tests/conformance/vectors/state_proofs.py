@@ -5,13 +5,14 @@ See protocol/spec/consensus.md.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from typing import Any
 
+from coopnode.protocol.catalog import trie
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.governance import blocks as governance_blocks
-from coopnode.protocol.governance import state_proofs
+from coopnode.protocol.governance import state_proofs, visibility
 from coopnode.protocol.governance.blocks import FinalityCertificate
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.state_proofs import MEMBER_PREFIX, TELLERS_KEY, StateProofStep
@@ -161,27 +162,7 @@ def build_state_proof_vectors() -> list[Vector]:
         source=alone,
     )
 
-    # Reconvening.
-    three_founders = ProvableChain("anna", "bert", "cleo").add_block()
-    before = three_founders.states[0]
-    fields = {"parent": before.block_id, "updated_at_ms": before.time_ms}
-    calls = [three_founders.coop.sign_statement("reconvene", name, fields) for name in ("anna", "bert")]
-    three_founders.builder.reconvene(*calls, after_ms=20 * DAY_MS).add_block().finalize()
-    run = governance_blocks.decode_certificate(three_founders.builder.certificates[1])
-    rows = tuple(sorted(before.rows()))
-    first_step, reconvened = three_founders.make_step(0), StateProofStep(run, parent_state=rows)
-    add_case("reconvened", "the certificate is fully validated", [first_step, reconvened], source=three_founders)
-    fewer = StateProofStep(run, parent_state=rows[1:])
-    add_case(
-        "reconvened, an entry missing",
-        "not the state before",
-        [first_step, fewer],
-        "wrong_state",
-        source=three_founders,
-    )
-    one_call = StateProofStep(replace(run, calls=run.calls[:1]), parent_state=rows)
-    description = "two of three are needed"
-    add_case("reconvened, one call", description, [first_step, one_call], "not_enough_finals", source=three_founders)
+    vectors.extend(_build_reconvene_vectors())
 
     data = five.encode_proof([fee])
     add_case("state proof in the long form", "canonical", b"\xdc\x00\x04" + data[1:], "not_canonical")
@@ -189,3 +170,53 @@ def build_state_proof_vectors() -> list[Vector]:
     add_case("state proof of three items", "four are needed", encode([1, five.coop.bundle, []]), "wrong_shape")
     share_value("charter of five", five.coop.bundle.hex())
     return vectors
+
+
+def _build_reconvene_vectors() -> Iterator[Vector]:
+    """Three of four members continue from a block that was never finalized, while the state has a private entry."""
+    chain = ProvableChain("anna", "bert", "cleo").admit("dora")
+    motion = {"title": "Motion", "text": "", "method": "yes_no", "options": [], "seats": 1, "window_ms": 0}
+    motion |= {"hidden": False, "review_ms": 0, "effect": {"kind": "resolve"}, "salt": make_bytes("salt", 16)}
+    chain.add_block({"kind": "open", "proposal": chain.coop.sign_statement("proposal", "anna", motion), "seconds": []})
+    before = chain.states[-1]
+    named = chain.builder.add_block().state
+    fields = {"parent": named.block_id, "updated_at_ms": named.time_ms}
+    calls = [chain.coop.sign_statement("reconvene", name, fields) for name in ("anna", "bert", "dora")]
+    chain.builder.reconvene(*calls, after_ms=20 * DAY_MS)
+    chain.add_block()
+    run, rows = governance_blocks.decode_certificate(chain.builder.certificates[-1]), visibility.redact_state(before)
+    entries = state_proofs.prove_entries(chain.states[-1], [FEE_KEY])
+    step = StateProofStep(replace(run, blocks=run.blocks[1:]), entries, rows, run.blocks[:1])
+    cleo, value = before.members[make_member_id("cleo")].row
+    cases = [
+        ("reconvened", "the calls appoint the tellers", step, "ok"),
+        ("reconvened, an entry missing", "not the state before", replace(step, parent_state=rows[1:]), "wrong_state"),
+        (
+            "reconvened, a member hidden",
+            "a public value cannot be replaced by its hash",
+            replace(step, parent_state=tuple((dict(rows) | {cleo: trie.make_entry(cleo, value)[32:]}).items())),
+            "wrong_state",
+        ),
+        (
+            "reconvened, a private entry disclosed",
+            "its hash and size are expected",
+            replace(step, parent_state=tuple(before.rows())),
+            "wrong_state",
+        ),
+        ("reconvened, a header missing", "the calls name it", replace(step, unfinalized=()), "wrong_parent"),
+        (
+            "reconvened, another header",
+            "it does not follow the previous step",
+            replace(step, unfinalized=run.blocks[1:]),
+            "wrong_parent",
+        ),
+        (
+            "reconvened, one call",
+            "too few",
+            replace(step, certificate=replace(step.certificate, calls=run.calls[:1])),
+            "not_enough_finals",
+        ),
+    ]
+    for name, description, last, expect in cases:
+        data = chain.encode_proof([chain.make_step(1, with_tellers=True), last])
+        yield make_vector(name, description, "state_proof", expect, data=data.hex(), coop=chain.coop.coop_id.hex())

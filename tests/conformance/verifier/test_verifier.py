@@ -117,7 +117,6 @@ def test_verifier_agrees_on_testimonials(backend: str) -> None:
 
 
 def test_verifier_accepts_state_proofs_after_reconvening(tmp_path: Path, create_chain: Any) -> None:
-    """The verifier does not execute actions, so it needs more state entries than a node does."""
     chain = create_chain(5)
     vectors: list[dict[str, Any]] = []
 

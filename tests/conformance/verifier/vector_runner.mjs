@@ -36,7 +36,7 @@ const decodeIdentityLog = async (log) =>
   Promise.all(log.map((item) => identity.decodeIdentityStatement(parseBytes(item))));
 const parsePairs = (rows) => rows.map(([key, value]) => [parseBytes(key), parseBytes(value)]);
 
-const SUPPORTED_KINDS = /kind.(block|final|reconvene)/s;
+const SUPPORTED_KINDS = /kind.(final|reconvene)/s;
 
 const OPERATIONS = {
   decode: (input) => ({ value: toNotation(encoding.decode(parseBytes(input.data), input.max_bytes)) }),
@@ -126,9 +126,7 @@ const OPERATIONS = {
   async state_proof(input) {
     const result = await stateProofs.verifyStateProof(parseBytes(input.data), parseBytes(input.coop));
     const lines = [...result.entries].map(([key, value]) => [key, value === null ? null : toHex(value)]);
-    // The verifier does not execute actions, so it has no entries right after a reconvene.
-    const shown = lines.length ? { lines: lines.sort() } : {};
-    return { name: result.name, slot: result.slot, time_ms: result.timeMs, ...shown };
+    return { name: result.name, slot: result.slot, time_ms: result.timeMs, lines: lines.sort() };
   },
 };
 

@@ -121,11 +121,11 @@ async def test_invitation_is_sent_only_to_a_member(coop: LocalCoop) -> None:
             invited = await node.perform(rpc(CreateInvitation), endpoints=[get_url(server)])
             with pytest.raises(NodeError, match="not a member of the co-op"):
                 await join.join_coop(newcomer, invited["invitation"])
-            assert set(log.paths) == {"/coop/v1/genesis", "/coop/v1/blocks"}
+            assert set(log.paths) == {"/coop/v1/genesis", "/coop/v1/roster"}
 
             invited = await node.perform(rpc(CreateInvitation), endpoints=[get_url(server), node.url])
             await join.join_coop(newcomer, invited["invitation"])
-            assert set(log.paths) == {"/coop/v1/genesis", "/coop/v1/blocks"}
+            assert set(log.paths) == {"/coop/v1/genesis", "/coop/v1/roster"}
 
 
 async def test_unparsable_response_is_an_ordinary_failure(coop: LocalCoop, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -1,6 +1,6 @@
 // The light client's view of the co-op's chain: genesis, blocks and finality certificates. Spec section 10.
 //
-// Actions in blocks are not executed; a quorum of tellers (the validators) has already checked them.
+// A proof holds only block headers. The actions are for members, and a quorum of tellers has checked them.
 
 import { bytesEqual, compareBytes, concatBytes, encodeUtf8, ensure, toHex } from "./bytes.mjs";
 import { decode, encode } from "./encoding.mjs";
@@ -12,7 +12,8 @@ import {
   resolveIdentity,
 } from "./identity.mjs";
 import { buildSigningInput, parseSignedObject, verifySignature } from "./keys.mjs";
-import { summarizeRecords } from "./trie.mjs";
+import { sha256 } from "./sha2.mjs";
+import { makeEntry, summarizeEntries } from "./trie.mjs";
 import { MAX_EPOCH, MAX_INT, MAX_MS, array, binary, integer, mapOf, oneOf, text, tupleOf } from "./validation.mjs";
 
 export const MAX_MESSAGE_BYTES = 2097152;
@@ -142,8 +143,21 @@ export function buildGenesisEntries(genesis) {
     .sort(([left], [right]) => compareBytes(left, right));
 }
 
+const PUBLIC_KEY = /^(tellers|member|policy|charter|office|outcome|attested|invitation)(\/|$)/;
+
+/** Return whether the value of the state entry with this key is public (10.17). */
+export function isPublicKey(key) {
+  return PUBLIC_KEY.test(String.fromCharCode(...key.subarray(0, 16)));
+}
+
+/** Return the hash of a redacted state, in which each members-only value is replaced by its hash and size. */
 export function computeStateHash(rows) {
-  return summarizeRecords(rows).hash;
+  const entries = rows.map(([key, value]) => {
+    if (isPublicKey(key)) return makeEntry(key, value);
+    ensure(value.length === 36, "wrong_state", "expected a hash and a size");
+    return concatBytes(sha256(key), value);
+  });
+  return summarizeEntries(entries.sort(compareBytes)).hash;
 }
 
 function getInitialTellers({ founders, policy: policy }) {
@@ -166,14 +180,6 @@ export function getQuorumSize(tellerCount) {
 
 const validateSlot = integer(1, MAX_EPOCH);
 const STATEMENT_SCHEMAS = {
-  block: {
-    teller_epoch: integer(0, MAX_EPOCH),
-    slot: validateSlot,
-    parent: binary(32),
-    time_ms: integer(0, MAX_MS),
-    actions: array(0, 64, (action) => (ensure(action instanceof Map, "wrong_shape"), action)),
-    state: binary(32),
-  },
   final: { teller_epoch: integer(0, MAX_EPOCH), slot: validateSlot, block: binary(32) },
   reconvene: { parent: binary(32), updated_at_ms: integer(0, MAX_MS) },
 };
@@ -200,13 +206,27 @@ export function decodeStatement(data, kind = null) {
   return { ...mapOf({ ...HEADER_FIELDS, ...STATEMENT_SCHEMAS[value.get("kind")] })(value), id, body, signature };
 }
 
-const CERTIFICATE_ROW = tupleOf(array(1, 64, SIGNED_BYTES), array(1, 13, SIGNED_BYTES), array(0, 10000, SIGNED_BYTES));
+export const HEADER_ROW = tupleOf(
+  integer(0, MAX_EPOCH),
+  validateSlot,
+  binary(32),
+  integer(0, MAX_MS),
+  binary(32),
+  binary(32),
+);
+const CERTIFICATE_ROW = tupleOf(array(1, 2048, HEADER_ROW), array(1, 13, SIGNED_BYTES), array(0, 10000, SIGNED_BYTES));
 
-/** Decode a finality certificate: blocks, their finalize votes and any reconvene calls (10.3). */
+/** Return the fields of a validated block header, with the block's ID (10.2). */
+export function parseHeader(row) {
+  const [tellerEpoch, slot, parent, timeMs, state] = row;
+  return { teller_epoch: tellerEpoch, slot, parent, time_ms: timeMs, state, id: sha256(encode(row)) };
+}
+
+/** Decode a header certificate: block headers, their finalize votes and any reconvene calls (10.13). */
 export function decodeCertificate(data) {
-  const [blocks, finals, calls] = CERTIFICATE_ROW(decode(data, MAX_MESSAGE_BYTES));
+  const [headers, finals, calls] = CERTIFICATE_ROW(decode(data, MAX_MESSAGE_BYTES));
   return {
-    blocks: blocks.map((encoded) => decodeStatement(encoded, "block")),
+    blocks: headers.map(parseHeader),
     finals: finals.map((encoded) => decodeStatement(encoded, "final")),
     calls: calls.map((encoded) => decodeStatement(encoded, "reconvene")),
   };

@@ -1,6 +1,4 @@
 // Reconvening: how members replace tellers that have been lost. Spec section 10.10.
-//
-// The verifier does not execute actions, so it accepts only calls that name the last verified block.
 
 import { countTellerSeats } from "./blocks.mjs";
 import { bytesEqual, compareBytes, ensure, toHex } from "./bytes.mjs";

@@ -4,12 +4,14 @@
 // commits to the state, and the state may name the next set of tellers.
 
 import {
+  HEADER_ROW,
   MAX_MESSAGE_BYTES,
   SIGNED_BYTES,
   buildGenesisEntries,
   computeStateHash,
   decodeCertificate,
   getQuorumSize,
+  parseHeader,
   verifyGenesis,
 } from "./blocks.mjs";
 import { ProtocolError, bytesEqual, encodeUtf8, ensure, fromHex, toHex } from "./bytes.mjs";
@@ -23,12 +25,14 @@ import { MAX_EPOCH, MAX_MS, array, binary, integer, nullable, text, tupleOf } fr
 const UNBOUNDED = Infinity;
 const ENCODED_BYTES = binary(0, MAX_MESSAGE_BYTES);
 const ENTRY_PROOF_ROW = tupleOf(ENCODED_BYTES, nullable(ENCODED_BYTES), PROOF_LEVELS, PROOF_LEAF);
-const PRIOR_ENTRIES = nullable(array(0, UNBOUNDED, tupleOf(ENCODED_BYTES, ENCODED_BYTES)));
+const BEFORE_ROW = nullable(
+  tupleOf(array(0, UNBOUNDED, tupleOf(ENCODED_BYTES, ENCODED_BYTES)), array(0, 2048, HEADER_ROW)),
+);
 const STATE_PROOF_ROW = tupleOf(
   integer(1, 1),
   ENCODED_BYTES,
   array(0, UNBOUNDED, SIGNED_BYTES),
-  array(0, UNBOUNDED, tupleOf(ENCODED_BYTES, array(0, UNBOUNDED, ENTRY_PROOF_ROW), PRIOR_ENTRIES)),
+  array(0, UNBOUNDED, tupleOf(ENCODED_BYTES, array(0, UNBOUNDED, ENTRY_PROOF_ROW), BEFORE_ROW)),
 );
 
 const validateMemberId = binary(MEMBER_ID_BYTES);
@@ -115,18 +119,28 @@ export class StateProofVerifier {
     ensure(signers.size >= getQuorumSize(tellers.length), "not_enough_finals", `${signers.size} of ${tellers.length}`);
   }
 
+  /** Trust the tellers that result from reconvene calls, judged by the last finalized roster (10.13, rule 6). */
+  async reconvene(calls, redactedState, headers) {
+    if (this.slot) {
+      ensure(bytesEqual(computeStateHash(redactedState), this.stateHash), "wrong_state");
+      this.setEntries(redactedState);
+    }
+    for (const header of headers.map(parseHeader)) {
+      ensure(bytesEqual(header.parent, this.blockId), "wrong_parent");
+      this.blockId = header.id;
+    }
+    const active = this.listMembers().filter((member) => member.status === "active" && member.suspendedUntilMs === 0);
+    const entitled = calls.filter((call) => active.some((member) => bytesEqual(member.id, call.member)));
+    const isSigned = await Promise.all(entitled.map((call) => this.isSignedByAuthor(call)));
+    const validCalls = entitled.filter((_, index) => isSigned[index]);
+    Object.assign(this, await applyReconvene(this, validCalls));
+  }
+
   /** Verify one step: a finality certificate and the entries proved against its first block. */
-  async applyStep([encoded, entries, priorEntries]) {
+  async applyStep([encoded, entries, before]) {
     const certificate = decodeCertificate(encoded);
     const [first, last] = [certificate.blocks[0], certificate.blocks.at(-1)];
-    if (priorEntries !== null) {
-      if (priorEntries.length || this.slot) {
-        ensure(bytesEqual(computeStateHash(priorEntries), this.stateHash), "wrong_state");
-        this.setEntries(priorEntries);
-      }
-      Object.assign(this, await applyReconvene(this, certificate.calls));
-      ensure(bytesEqual(first.parent, this.blockId), "wrong_parent");
-    }
+    if (before !== null) await this.reconvene(certificate.calls, ...before);
     ensure(first.slot >= this.slot, "wrong_slot");
     certificate.blocks
       .slice(1)

@@ -55,7 +55,7 @@ function hashNode(count, size, left, right) {
 const getNibble = (hash, depth) => (depth % 2 ? hash[depth >> 1] & 15 : hash[depth >> 1] >> 4);
 
 /** Return {count, size, hash} of the subtree with these sorted entries. */
-function summarizeEntries(entries, depth = 0) {
+export function summarizeEntries(entries, depth = 0) {
   if (entries.length <= LEAF_ENTRIES) return summarizeLeaf(entries);
   const children = Array.from({ length: 16 }, (_, nibble) =>
     summarizeEntries(

@@ -15,6 +15,7 @@ from coopnode.protocol.encoding import decode, encode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import blocks as governance_blocks
 from coopnode.protocol.governance import invitation, statements
+from coopnode.protocol.governance.blocks import parse_block
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.protocol.p2p.messages import BlocksRequest, BlocksResponse
 from coopnode.storage import Transaction
@@ -324,7 +325,7 @@ def test_restored_teller_never_signs_two_finals_in_a_slot(net: InMemoryCoop, nam
     connect_all(net)
     assert {net[other].slot for other in ("anna", "bert", "cora")} == {3}
     assert_one_final_per_slot(net)
-    proposals = {block.fields["slot"]: block.statement_id for block in get_sent_of_kind(net, statements.BLOCK)}
+    proposals = {block.fields["slot"]: parse_block(block).block_id for block in get_sent_of_kind(net, statements.BLOCK)}
     assert len({proposal.statement_id for proposal in get_sent_of_kind(net, statements.BLOCK)}) == len(proposals)
 
 

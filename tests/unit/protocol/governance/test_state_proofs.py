@@ -17,6 +17,7 @@ from coopnode.protocol.governance.blocks import Block, FinalityCertificate
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.state_proofs import MEMBER_PREFIX, TELLERS_KEY, StateProofStep
 from coopnode.protocol.governance.statements import LEAVE, RECONVENE
+from coopnode.protocol.governance.visibility import redact_state
 from coopnode.protocol.limits import MAX_MESSAGE_BYTES
 from tests.unit.protocol.builders import (
     OTHER_COOP,
@@ -115,8 +116,7 @@ def test_genesis_state_is_fully_known_without_blocks() -> None:
 def test_proof_steps_round_trip(chain: RecordingCoop) -> None:
     steps = [chain.make_tellers_step(0), StateProofStep(chain.history[0][0], parent_state=((b"key", b"value"),))]
     row = decode(chain.encode_proof(*steps), MAX_MESSAGE_BYTES)[3]
-    assert state_proofs.parse_steps(row) == steps
-    assert state_proofs.steps_to_rows(steps) == row
+    assert state_proofs.steps_to_rows(state_proofs.parse_steps(row)) == state_proofs.steps_to_rows(steps) == row
 
 
 def test_blocks_can_be_skipped_while_genesis_tellers_still_sign() -> None:
@@ -416,12 +416,12 @@ def reconvene_members(chain: RecordingCoop, *members: MemberSigner) -> StateProo
     chain.state = before
     certificate = chain.make_certificate(block, signers=members, calls=calls)
     chain.apply_certificate(certificate)
-    return StateProofStep(certificate, parent_state=tuple(before.rows()))
+    return StateProofStep(certificate, state_proofs.prove_entries(chain.state, [FEE]), redact_state(before))
 
 
 @pytest.mark.parametrize("pages_before", [0, 1])
 def test_proof_follows_a_reconvened_chain(pages_before: int) -> None:
-    """No previous teller signs for the reconvened members, so their first block is validated in full."""
+    """No previous teller signs for the reconvened members, so their calls are checked against the roster."""
     chain = make_chain(5)
     for _ in range(pages_before):
         chain.commit_block()
@@ -429,7 +429,6 @@ def test_proof_follows_a_reconvened_chain(pages_before: int) -> None:
     step = reconvene_members(chain, *chain.members[:4])
     first = chain.verify_proof(*before, step)
     assert (first.slot, first.get_policy_entry("fee_bp")) == (pages_before + 1, chain.state.policy_entries["fee_bp"])
-    assert first.get_policy_entry("none") is None  # The full state is included.
     chain.commit_block()
     later = chain.make_step(-1, FEE)
     assert chain.verify_proof(*before, step, later).slot == pages_before + 2
@@ -447,3 +446,38 @@ def test_full_state_before_reconvening_must_match_signed_state(chain: RecordingC
     fewer = tuple(line for line in step.parent_state if line[0] != MEMBER_PREFIX + make_member(5).member_id)
     with raises_rejection(RejectionReason.WRONG_STATE):
         chain.verify_proof(chain.make_tellers_step(0), replace(step, parent_state=fewer))
+
+
+def test_reconvene_calls_of_strangers_do_not_count(chain: RecordingCoop) -> None:
+    step = reconvene_members(chain, *chain.members[:4])
+    stranger = chain.sign_statement(make_member(11), RECONVENE, **step.certificate.calls[0].fields)
+    forged = replace(step.certificate, calls=(*step.certificate.calls[:1], stranger))
+    with raises_rejection(RejectionReason.NOT_ENOUGH_FINALS):
+        chain.verify_proof(chain.make_tellers_step(0), replace(step, certificate=forged))
+
+
+# Members-only data
+
+
+def test_proofs_disclose_neither_actions_nor_polls(chain: RecordingCoop) -> None:
+    chain.commit_block(chain.make_open_action(chain.make_proposal(text="the accusation")))
+    opening = chain.make_step(-1, FEE)
+    proof = chain.encode_proof(chain.make_tellers_step(0), opening, reconvene_members(chain, *chain.members[:4]))
+    assert b"the accusation" in b"".join(chain.chain)
+    assert state_proofs.verify_state_proof(proof, chain.coop_id).slot == 3
+    assert b"the accusation" not in proof
+
+
+def test_roster_proof_establishes_the_public_state(chain: RecordingCoop) -> None:
+    state = chain.commit_block(chain.make_open_action(chain.make_proposal(text="the accusation")))
+    proof = chain.encode_proof(chain.make_tellers_step(0), chain.make_step(-1))
+    log = [member.identity.log[0].signed.to_bytes() for member in chain.members]
+    data = state_proofs.encode_roster_proof(proof, state, log)
+    assert b"the accusation" not in data
+    public, identities = state_proofs.verify_roster_proof(data, chain.coop_id)
+    assert public == replace(state, polls={})
+    assert identities.keys() == state.members.keys()
+    with raises_rejection(RejectionReason.UNKNOWN_AUTHOR):
+        state_proofs.verify_roster_proof(state_proofs.encode_roster_proof(proof, state, log[1:]), chain.coop_id)
+    with raises_rejection(RejectionReason.WRONG_STATE):
+        state_proofs.verify_roster_proof(state_proofs.encode_roster_proof(proof, public, log), chain.coop_id)

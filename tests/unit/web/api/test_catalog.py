@@ -382,7 +382,7 @@ async def test_routes_respond_without_a_coop(coop: LocalCoop) -> None:
         ("/api/v1/proposals/" + "00" * 32, 404, "not_found"),
         ("/api/v1/proposals/ff", 404, "not_found"),
         ("/api/v1/proposals/" + "0%20" * 32, 404, "not_found"),
-        ("/coop/v1/blocks?after=-1", 400, "bad_input"),
+        ("/coop/v1/roster?after=-1", 400, "bad_input"),
         ("/coop/v1/nothing", 404, "not_found"),
         ("/gossip/v1", 400, "bad_request"),
     ],

@@ -71,7 +71,7 @@ async def test_no_next_link_beyond_the_maximum_offset(node: RunningNode) -> None
 
 
 @pytest.mark.parametrize(
-    "path", ["/coop/v1/genesis", "/coop/v1/blocks", "/api/v1/votes.ics", "/api/v1/openapi.json", "/static/style.css"]
+    "path", ["/coop/v1/genesis", "/coop/v1/roster", "/api/v1/votes.ics", "/api/v1/openapi.json", "/static/style.css"]
 )
 async def test_matching_etag_returns_304(node: RunningNode, path: str) -> None:
     first = await node.get(path)
