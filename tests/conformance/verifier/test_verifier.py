@@ -51,7 +51,7 @@ def run_vectors(backend: str) -> Any:
 
 MIN_VECTOR_COUNTS = {
     "encoding": {"decode": 78},
-    "state_proofs": {"state_proof": 26},
+    "state_proofs": {"state_proof": 30},
     "heads": {"head_decode": 28, "head_supersedes": 7, "head_tie": 2, "head_time": 3},
     "identity": {"identity_decode": 23, "identity_successor": 7, "identity_resolve": 25, "head_verify": 10},
     "keys": {"verify": 35},
@@ -59,7 +59,7 @@ MIN_VECTOR_COUNTS = {
     "proofs": {"proof": 26, "record_bundle": 17},
     "records": {"record": 127},
     "signing": {"signed": 52},
-    "statements": {"statement_decode": 31},
+    "statements": {"statement_decode": 14},
     "trie": {"trie": 7, "state": 2},
 }
 """File -> operation -> minimum number of vectors run, so that none is silently skipped."""

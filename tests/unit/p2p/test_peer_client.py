@@ -151,17 +151,20 @@ async def test_unparsable_response_is_an_ordinary_failure(coop: LocalCoop, monke
             await post(client, anna, get_url(server))
 
 
-async def test_unexpected_error_does_not_end_the_wait_for_admission(coop: LocalCoop) -> None:
+async def test_unexpected_error_does_not_end_the_wait_for_admission(
+    coop: LocalCoop, monkeypatch: pytest.MonkeyPatch
+) -> None:
     newcomer, attempts = coop.add_node("Cora").context, []
 
-    async def import_blocks(*arguments: object) -> NoReturn:
+    async def fail(*arguments: object) -> NoReturn:
         attempts.append(arguments)
         raise IndexError
 
     async with running_node(coop.shops[0]) as node, PeerClient(newcomer) as client:
         invited = await node.perform(rpc(CreateInvitation), endpoints=[node.url])
         await join.fetch_chain(newcomer, invited["invitation"])
-        host = cast(join.JoinHost, SimpleNamespace(context=newcomer, import_blocks=import_blocks))
+        monkeypatch.setattr(join, "_fetch_blocks", fail)
+        host = cast(join.JoinHost, SimpleNamespace(context=newcomer, import_blocks=fail))
         task = asyncio.create_task(join.poll_for_admission(host, client))
         await wait_until(lambda: task.done() or len(attempts) > 1, "for a second attempt")
         assert task.cancel()

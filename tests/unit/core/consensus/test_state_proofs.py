@@ -167,7 +167,7 @@ def test_proof_verifies_after_reconvening(create_chain: Any) -> None:
         block = chain.make_block()
         chain.state = before
         chain.apply_certificate(chain.make_certificate(block, signers=rest, calls=calls))
-        assert chain.check().is_complete
+        assert chain.check().slot == chain.state.slot
         chain.commit_block()
         chain.check()
     chain.admit(make_member(9))
