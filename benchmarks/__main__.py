@@ -24,6 +24,7 @@ from benchmarks.replication import measure_replication
 from benchmarks.resource_usage import benchmark_resource_usage
 from benchmarks.results import BenchmarkResult, format_table, save_json
 from benchmarks.search import benchmark_search
+from benchmarks.secret_ballots import benchmark_secret_ballots
 from benchmarks.shopping_lists import benchmark_shopping_lists
 from benchmarks.transport import UNENCRYPTED_REVISION, benchmark_transport
 from benchmarks.treasury import benchmark_treasury
@@ -119,6 +120,7 @@ def build_suites(
         "orders": benchmark_orders,
         "treasury": lambda: benchmark_treasury(large_count),
         "governance": lambda: benchmark_governance(years),
+        "secret-ballots": benchmark_secret_ballots,
         "quota-flood": benchmark_quota_flood,
         "head-verification": microbenchmarks.benchmark_head_verification,
         "record-verification": microbenchmarks.benchmark_record_verification,

@@ -25,8 +25,8 @@ _TABLE_ROW = re.compile(r"^\| ([a-z0-9.-]+) \| (\d\S*) \| ([^|]*) \| ([^|]*) \|"
 _SPDX_EXPRESSION = re.compile(r"[\w.+-]+( (AND|OR|WITH) [\w.+-]+)*")
 """Matches an SPDX license expression, as opposed to a free-text license name."""
 _CLASSIFIER_PREFIX = "License :: OSI Approved :: "
-_LICENSE_OVERRIDES = {"click-default-group": "BSD-3-Clause", "pyrage": "MIT"}
-"""Packages that ship a license text but do not name the license in their metadata."""
+_LICENSE_OVERRIDES = {"click-default-group": "BSD-3-Clause", "pynacl": "Apache-2.0", "pyrage": "MIT"}
+"""Packages that ship a license text but do not name the license precisely in their metadata."""
 _PAGE_HEADER = (
     "# Dependencies\n\nPackages installed by `pip install coopnode`. "
     "`requirements.lock` pins versions and hashes;\nthe container image is built from "
@@ -133,7 +133,7 @@ def get_license(name: str) -> str:
         if classifier.startswith(_CLASSIFIER_PREFIX)
     ]
     declared = str(fields.get("license", "")).split("\n")[0].strip()
-    return " or ".join(from_classifiers) or declared or _LICENSE_OVERRIDES.get(name, "")
+    return _LICENSE_OVERRIDES.get(name) or " or ".join(from_classifiers) or declared
 
 
 def _iter_requirements(name: str) -> Iterator[str]:

@@ -7,12 +7,22 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from tests.conformance.adapters import base, channel, goal_rooms, governance, orders, state_proofs, treasury, tunnel
+from tests.conformance.adapters import (
+    base,
+    belenios,
+    channel,
+    goal_rooms,
+    governance,
+    orders,
+    state_proofs,
+    treasury,
+    tunnel,
+)
 from tests.conformance.adapters.base import VectorInput, VectorOutput
 
 OPERATIONS: dict[str, Callable[[VectorInput], VectorOutput]] = {
     name.removeprefix("op_"): function
-    for module in (base, channel, governance, state_proofs, orders, goal_rooms, treasury, tunnel)
+    for module in (base, belenios, channel, governance, state_proofs, orders, goal_rooms, treasury, tunnel)
     for name, function in vars(module).items()
     if name.startswith("op_")
 }

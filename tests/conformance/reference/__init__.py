@@ -10,6 +10,7 @@ from collections.abc import Callable
 
 from tests.conformance.reference import (
     ballot_lists,
+    belenios,
     blocks,
     catalog,
     channel,
@@ -44,6 +45,7 @@ OPERATIONS: dict[str, Callable[[VectorInput], VectorOutput]] = {
         tally,
         polls,
         ballot_lists,
+        belenios,
         messaging,
         orders,
         goal_rooms,

@@ -18,6 +18,7 @@ from tests.conformance.spec import SPEC_DIR
 from tests.conformance.vectors import (
     actions,
     ballot_lists,
+    belenios,
     catalog,
     chain,
     channel,
@@ -74,6 +75,11 @@ FILES: dict[str, tuple[str, str, Callable[[], list[Vector]]]] = {
     "ballot_lists": ("voting.md 11", "ballot lists", ballot_lists.build_ballot_list_vectors),
     "effects": ("voting.md 13", "effects of passed proposals", enactment.build_enactment_vectors),
     "tally_methods": ("voting.md 4 to 10", "tally methods", counting.build_counting_vectors),
+    "belenios": (
+        "secret-ballots.md, Cryptography",
+        "key generation, encrypted ballots and decryption",
+        belenios.build_belenios_vectors,
+    ),
     "direct_messages": (
         "messaging.md 1, 2, 5",
         "direct messages and their order",
