@@ -181,7 +181,7 @@ def _list_approval_claims(
     abstention: _Encrypted, approvals: _Encrypted, question: Question
 ) -> tuple[list[tuple[_Encrypted, int]], list[tuple[_Encrypted, int]]]:
     """Return the claims "abstains or approves 0 to n answers" and "does not abstain or approves none"."""
-    counts = [(approvals, count) for count in range(len(question.answers) + 1)]
+    counts: list[tuple[_Encrypted, int]] = [(approvals, count) for count in range(len(question.answers) + 1)]
     return [(abstention, 1), *counts], [(abstention, 0), (approvals, 0)]
 
 

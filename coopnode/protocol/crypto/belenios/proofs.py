@@ -75,7 +75,7 @@ def prove_disjunction(prefix: str, key: bytes, claims: Sequence[tuple[Opening, i
     true_index = [opening.plaintext == value for opening, value in claims].index(True)
     nonces = [derive_scalar(seed, f"nonce|{index}|{prefix}") for index in range(len(claims))]
     challenges = [derive_scalar(seed, f"challenge|{index}|{prefix}") for index in range(len(claims))]
-    commitments = []
+    commitments: list[bytes] = []
     for (opening, value), nonce, challenge in zip(claims, nonces, challenges, strict=True):
         commitments += encrypt(key, Opening((opening.plaintext - value) * challenge, nonce))
     challenges[true_index] += hash_to_scalar(prefix + format_points(*commitments)) - sum(challenges)
