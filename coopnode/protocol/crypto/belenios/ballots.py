@@ -37,7 +37,7 @@ from coopnode.protocol.crypto.belenios.serialization import dump_json, hash_base
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 
 CIPHERTEXT_BYTES = 2 * POINT_BYTES
-_Encrypted = TypeVar("_Encrypted", Ciphertext, Opening)
+_Encrypted = TypeVar("_Encrypted", bound=Ciphertext | Opening)
 
 
 @dataclass(frozen=True)
@@ -181,7 +181,7 @@ def _list_approval_claims(
     abstention: _Encrypted, approvals: _Encrypted, question: Question
 ) -> tuple[list[tuple[_Encrypted, int]], list[tuple[_Encrypted, int]]]:
     """Return the claims "abstains or approves 0 to n answers" and "does not abstain or approves none"."""
-    counts: list[tuple[_Encrypted, int]] = [(approvals, count) for count in range(len(question.answers) + 1)]
+    counts = [(approvals, count) for count in range(len(question.answers) + 1)]
     return [(abstention, 1), *counts], [(abstention, 0), (approvals, 0)]
 
 
