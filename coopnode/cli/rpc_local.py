@@ -39,6 +39,7 @@ class LocalRpcClient:
         registry.register_message_handlers()
         upgrade_notice = upgrade_backup.backup_before_upgrade(data_dir, passphrase, Environment())
         self._context, self._lock = open_context(data_dir, Environment(), passphrase)
+        self._context.consensus.heartbeats.is_node_running = False
         if upgrade_notice:
             output.print_note(upgrade_notice)
         try:

@@ -84,6 +84,10 @@ def _build_fast_preset() -> CharterPreset:
         "poll_extension_ms": 0,
         "ballot_grace_ms": 500,
         "reconvene_ms": 5_000,
+        "reconvene_majority_ms": 10_000,
+        # Long enough that a node which is stopped or overloaded during a demo keeps its seat.
+        "teller_silence_ms": 3_600_000,
+        "member_silence_ms": 4 * 3_600_000,
     }
     return CharterPreset("for testing: decisions take seconds; not for real votes", rules, policy)
 

@@ -33,6 +33,7 @@ from coopnode.protocol.crypto.identity import MemberIdentity
 from coopnode.protocol.crypto.keys import derive_public_key
 from coopnode.protocol.encoding import deflate, encode
 from coopnode.protocol.governance import statements
+from coopnode.protocol.governance.simplex import quorum_size
 from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS, MAX_DELTA_BYTES, MAX_DELTA_OPS, STREAM_MEMBERS, STREAM_PUBLIC
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Transaction, instance_ids
@@ -216,11 +217,13 @@ class CatalogPublisher:
         self.update_phase(tx, membership)
 
     def count_required_peers(self, tx: Transaction, membership: CoopMembership | None) -> int:
-        """Return how many voting members must sync with this node after startup before it may publish."""
+        """Return how many teller candidates must sync with this node after startup before it may publish."""
         return (
             0
             if membership is None
-            else min(REQUIRED_SYNCED_PEERS, len(self._get_reachable_members(tx, membership.roster.active)))
+            else min(
+                REQUIRED_SYNCED_PEERS, len(self._get_reachable_members(tx, membership.roster.members.teller_candidates))
+            )
         )
 
     @property
@@ -234,9 +237,25 @@ class CatalogPublisher:
 
         Syncing with one peer is enough, so that a shop can keep selling while most members are offline.
         """
+        return self.is_intact and (self.phase is PublisherPhase.READY or bool(self._synced_peers))
+
+    @property
+    def is_intact(self) -> bool:
+        """Whether this node may publish, or merely waits for peers without any sign of a restore from backup."""
         if self.phase is PublisherPhase.WAITING:
-            return bool(self._synced_peers) and not (self._restored or self._rollback_reporters)
+            return not (self._restored or self._rollback_reporters)
         return self.phase is PublisherPhase.READY
+
+    def can_vote_among(self, tx: Transaction, tellers: Collection[bytes]) -> bool:
+        """Return whether this node has caught up enough to vote as one of *tellers*.
+
+        Publishing can require more peers than a quorum, and a restart must not stall a co-op that still has one.
+        """
+        if self.phase is not PublisherPhase.WAITING or not self.is_intact:
+            return self.phase is PublisherPhase.READY
+        others = self._get_reachable_members(tx, tellers)
+        required = min(REQUIRED_SYNCED_PEERS, len(others), quorum_size(len(tellers)) - 1)
+        return len(self._synced_peers & others) >= required
 
     def has_synced_with_tellers(self, tx: Transaction, tellers: Collection[bytes]) -> bool:
         """Return whether every reachable teller has synced with this node since startup.
@@ -287,7 +306,7 @@ class CatalogPublisher:
             return
         if not membership.roster.is_member(self.stream.member_id) or self.is_awaiting_key_vote(membership):
             return
-        others = self._get_reachable_members(tx, membership.roster.active)
+        others = self._get_reachable_members(tx, membership.roster.members.teller_candidates)
         if not self._overridden and len(self._synced_peers & others) < min(REQUIRED_SYNCED_PEERS, len(others)):
             return
         if self._restored or self._should_trust_reports(tx):

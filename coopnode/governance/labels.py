@@ -81,6 +81,9 @@ def get_parameter_label(name: str) -> str:
         "poll_extension_ms": _("the extra voting time after a last-minute change of result"),
         "dormant_ms": _("the period of inactivity before a member becomes dormant"),
         "teller_seats": _("the number of tellers"),
+        "teller_silence_ms": _("how long a node can be offline before its member cannot be a teller"),
+        "member_silence_ms": _("how long a node can be offline before its member becomes dormant"),
+        "reconvene_majority_ms": _("how long a majority waits for offline tellers before replacing them"),
         "reconvene_ms": _("how long the co-op waits for offline tellers before replacing them"),
         "ballot_grace_ms": _("the grace period for ballots after closing"),
     }

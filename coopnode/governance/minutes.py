@@ -25,7 +25,7 @@ from coopnode.governance.schemas import (
     TallySchema,
 )
 from coopnode.governance.supersession import DecisionLog
-from coopnode.protocol.governance import block_validation, blocks, statements
+from coopnode.protocol.governance import block_validation, blocks, reconvene, statements
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from coopnode.protocol.governance.blocks import Block, FinalityCertificate
 from coopnode.protocol.governance.polls import PollState
@@ -140,7 +140,7 @@ def replay_certificate(
     epoch_start = block_validation.find_reconvene_index(certificate)
     for index, block in enumerate(certificate.blocks):
         if index == epoch_start:
-            state = epoch_state = block_validation.apply_reconvene(state, certificate.calls, block.time_ms, identities)
+            state = epoch_state = reconvene.build_state(state, {call.member_id for call in certificate.calls})
         if block_validation.has_teller_change(state, epoch_state):
             return  # the rest are empty blocks that only finalize the change of tellers
         after = block_validation.execute_block(state, epoch_state, block.slot, block.time_ms, block.actions, identities)

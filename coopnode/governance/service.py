@@ -176,6 +176,10 @@ def reactivate_membership(tx: Transaction, context: NodeContext) -> PostCommit:
 
 def call_to_reconvene(tx: Transaction, context: NodeContext) -> PostCommit:
     """Call on the members to replace unresponsive tellers."""
-    context.require_membership()
-    fields = {"parent": context.consensus.get_tip_block_id(tx), "updated_at_ms": context.env.now_ms()}
+    if context.member_id not in context.require_membership().roster.members.teller_candidates:
+        raise NodeError(
+            "You cannot call to reconvene: only voting members whose node was running before the stall can. Keep your "
+            "node running; it rejoins once the others have reconvened."
+        )
+    fields = {"parent": context.consensus.get_tip_block_id(tx), "updated_at_ms": context.env.now_ms(), "group": b""}
     return PostCommit(own_items=[context.sign_statement(tx, statements.RECONVENE, fields)])

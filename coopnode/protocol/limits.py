@@ -116,6 +116,8 @@ MAX_SLOT_TIMEOUT_MS = 60_000
 MAX_PROPOSALS_PER_SLOT = 8  # Can be exceeded only by proposals with more than f accept votes.
 MAX_SLOTS_AHEAD = 64  # Other nodes' proposals and votes beyond this window are deferred.
 MAX_TELLERS = 13
+MAX_SILENT_MEMBERS = 256
+"""Members named in one `silent` action."""
 RECONVENE_EPOCH_GAP = 1_000  # Epochs reserved for the old tellers, whose set may still change unobserved.
 MAX_UNFINALIZED_BLOCKS = 64  # At this depth only empty blocks may follow.
 MAX_CERTIFICATE_BLOCKS = 2_048  # About a day and a half of empty blocks.

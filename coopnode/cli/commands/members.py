@@ -86,6 +86,9 @@ def show_tellers(state: CliContext, *, as_json: bool) -> None:
     output.print_line(
         f"A decision is final once {result.quorum:,} of {len(result.tellers):,} tellers have signed it: {text}."
     )
+    if liveness.tellers is not None and liveness.tellers.unready:
+        names = ", ".join(member.member_name for member in liveness.tellers.unready)
+        output.print_line(f"Cannot be tellers until their nodes run: {names}.")
     output.print_findings(liveness.findings)
     if result.elected_until_ms:
         output.print_line(f"The elected tellers serve until {output.format_time(result.elected_until_ms)}.")
@@ -187,7 +190,8 @@ def leave_coop(state: CliContext, reason: str, *, yes: bool, as_json: bool) -> N
 def reactivate_membership(state: CliContext, *, as_json: bool) -> None:
     """Get your vote back after your membership became dormant.
 
-    A member becomes dormant, and cannot vote, after not voting for a long time or not joining a call to reconvene.
+    A member becomes dormant, and cannot vote, after not voting for a long time. A member who is dormant only because
+    their node was offline is reactivated automatically when it runs again.
     """
     result = state.execute_and_broadcast(ReactivateMembership())
     if as_json:
@@ -205,27 +209,28 @@ def reconvene(state: CliContext, *, yes: bool, as_json: bool) -> None:
     """Call on the members to replace unresponsive tellers.
 
     Tellers are the members whose nodes count votes and record decisions. If too many are offline, decisions stall, and
-    the co-op can reconvene: continue without them. This requires more than two thirds of the members, and the tellers
-    get a grace period to return.
+    the co-op can reconvene: continue without them. The tellers get time to return: by default 14 days if more than two
+    thirds of the members call, and 30 days if more than half do, or exactly half with the longest-standing member.
     """
     if not yes:
         click.confirm(
-            "Continue without the unresponsive tellers? Members who do not join the call lose their vote",
+            "Continue without the unresponsive tellers? Members who do not join the call "
+            "lose their vote until their node is back",
             abort=True,
             err=True,
         )
-    result = state.execute_and_broadcast(CallToReconvene())
-    if as_json:
-        output.print_json(result)
-        return
-    from coopnode.governance.labels import format_duration
-
-    calls, needed, wait = result.calls, result.required_calls, format_duration(result.grace_period_ms)
-    output.print_line(
-        f"{output.pluralize(calls, 'member')} of the {needed:,} required {'calls' if calls == 1 else 'call'} for it."
-    )
-    output.print_line(
-        f"Once there are enough calls, the tellers have {wait} to return before the others continue without them."
-    )
+    state.execute_and_broadcast(CallToReconvene())
     liveness = state.execute(GetStatus()).liveness
-    output.print_findings(finding for finding in liveness.findings if finding.severity == "error")
+    if as_json:
+        output.print_json(liveness.reconvene)
+        return
+    from coopnode.node.liveness import findings
+
+    assert liveness.reconvene is not None
+    if not liveness.reconvene.callers:
+        output.print_line("The tellers have responded with a new block, so there is no need to reconvene.")
+        return
+    output.print_line(
+        f"You have called to reconvene. Keep this node running. {findings.describe_rule(liveness.reconvene)}"
+    )
+    output.print_findings(liveness.findings)

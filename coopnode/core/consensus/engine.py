@@ -12,21 +12,23 @@ import logging
 from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 from functools import partial
+from itertools import chain
 from typing import Any
 
 from coopnode.common.environment import Environment
 from coopnode.core import local_coop_state
 from coopnode.core.consensus import mempool, own_ballots, resubmit_after_key_change, state_proofs, statement_pruning
+from coopnode.core.consensus.heartbeats import HeartbeatMonitor
 from coopnode.core.consensus.pending_blocks import ConsensusRounds
 from coopnode.core.consensus.tally import NEVER_MS, BallotCounter
-from coopnode.core.consensus.teller_replacement import ReconveneQuorum, find_reconvene_quorum
+from coopnode.core.consensus.teller_replacement import ReconveneCalls, load_calls
 from coopnode.core.ingest.consensus_message_limits import CONSENSUS_TOPIC
 from coopnode.core.ingest.pipeline import IngestPipeline, get_object_id
 from coopnode.core.ingest.statement_rules import ValidationContext
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.core.publisher import CatalogPublisher, PublisherPhase
 from coopnode.protocol.errors import InternalError, ProtocolError, RejectionReason
-from coopnode.protocol.governance import block_validation, blocks, scheduled_effects, statements
+from coopnode.protocol.governance import block_validation, blocks, reconvene, scheduled_effects, statements
 from coopnode.protocol.governance.actions import Action
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from coopnode.protocol.governance.blocks import FinalityCertificate
@@ -71,13 +73,17 @@ class ConsensusEngine:
         self._last_seq = 0
         self._mempool_cache: tuple[object, bool] = (None, False)
         self._deadline_cache: tuple[CoopState | None, tuple[int, int]] = (None, (NEVER_MS, NEVER_MS))
+        self._calls_cache: tuple[object, dict[bytes, ReconveneCalls]] = (None, {})
         self.ballot_counter = BallotCounter(self.publish_statement)
+        self.heartbeats = HeartbeatMonitor(self._member_id, self.publish_statement)
 
     def reset_cache(self) -> None:
         """Drop in-memory state after a transaction rollback."""
         self._rounds = None
         self._mempool_cache = (None, False)
+        self._calls_cache = (None, {})
         self.ballot_counter.reset_cache()
+        self.heartbeats.reset_cache()
 
     def advance(self, tx: Transaction) -> ConsensusOutput:
         """Propose, vote and finalize as far as possible. Call after gossip arrives and at `next_deadline_ms`."""
@@ -163,17 +169,30 @@ class ConsensusEngine:
         if membership is None or membership.preview_slot or not membership.roster.is_member(self._member_id):
             return False
         ctx = ValidationContext(tx, membership, self._env.now_ms())
-        rounds = self._get_active_rounds(ctx)
-        for candidate in (self._rounds, rounds):
+        self.heartbeats.load_heartbeats(tx)
+        old_rounds = self._sync_rounds(ctx)
+        calls = self._get_calls(ctx, old_rounds).get(old_rounds.parent.block_id)
+        is_silent = partial(self.heartbeats.is_silent, old_rounds.parent, now_ms=ctx.now_ms)
+        group = None if calls is None else calls.choose_group(ctx.now_ms, is_silent)
+        rounds = self._get_active_rounds(ctx, old_rounds, () if calls is None else calls.build_proof(group))
+        for candidate in (old_rounds, rounds):
             data = None if candidate is None else candidate.build_certificate()
             if data is not None:
                 self._finalize(tx, data)
                 output.finalized_count += 1
                 return True
-        if self._publisher.phase is not PublisherPhase.READY or not self._publisher.can_sign(tx, membership):
+        if not self._publisher.is_intact or not self._publisher.can_sign(tx, membership):
             return False
-        output.statements.extend(resubmit_after_key_change.resubmit_statements(tx, self.publish_statement))
-        if rounds is None or self._member_id not in rounds.base_state.tellers:
+        if self._publisher.phase is PublisherPhase.READY:
+            output.statements.extend(resubmit_after_key_change.resubmit_statements(tx, self.publish_statement))
+        if self._show_presence(ctx, calls, group, output):
+            return True
+        return rounds is not None and self._act_as_teller(ctx, rounds, output)
+
+    def _act_as_teller(self, ctx: ValidationContext, rounds: ConsensusRounds, output: ConsensusOutput) -> bool:
+        """Sign what is due from a teller, if this node is one. Return whether another step may be possible."""
+        tx, tellers = ctx.tx, rounds.base_state.tellers
+        if self._member_id not in tellers or not self._publisher.can_vote_among(tx, tellers):
             return False
         if self._must_abstain(tx, rounds):
             return self._announce_return(ctx, rounds, output)
@@ -183,37 +202,64 @@ class ConsensusEngine:
             return True
         return self._vote_or_propose(ctx, rounds, output)
 
-    def _get_active_rounds(self, ctx: ValidationContext) -> ConsensusRounds | None:
+    def _show_presence(
+        self,
+        ctx: ValidationContext,
+        calls: ReconveneCalls | None,
+        group: frozenset[bytes] | None,
+        output: ConsensusOutput,
+    ) -> bool:
+        """Sign a heartbeat, an offer to be a teller or a confirmation if one is due, and return whether one was."""
+        is_caught_up = self._publisher.can_vote_among(ctx.tx, ctx.roster.tellers)
+        items = self.heartbeats.publish_readiness(ctx) if is_caught_up else []
+        if calls is None or self._member_id not in calls.calls:
+            items += self.heartbeats.publish_heartbeat(ctx, b"") if is_caught_up else []
+        else:  # A caller cannot wait to catch up with tellers that are gone.
+            items += self._negotiate_group(ctx, calls, group if self._member_id in (group or ()) else None)
+        output.statements.extend(items)
+        return bool(items)
+
+    def _negotiate_group(
+        self, ctx: ValidationContext, calls: ReconveneCalls, group: frozenset[bytes] | None
+    ) -> list[GossipItem]:
+        """Announce the group with which this caller would take over, and confirm it once enough others agree."""
+        confirmed_id = calls.get_confirmed_group(self._member_id)
+        if confirmed_id is not None or group is None:
+            return self.heartbeats.publish_heartbeat(ctx, confirmed_id or b"")
+        group_id = reconvene.hash_group(calls.state.block_id, group)
+        items = self.heartbeats.publish_heartbeat(ctx, group_id)
+        if self.heartbeats.is_node_running and calls.can_confirm(group, self.heartbeats.get_group):
+            fields = {**calls.calls[self._member_id].fields, "group": group_id}
+            items.append(self.publish_statement(ctx.tx, statements.RECONVENE, fields))
+        return items
+
+    def _get_calls(self, ctx: ValidationContext, rounds: ConsensusRounds) -> dict[bytes, ReconveneCalls]:
+        """Return the calls to reconvene by block, for the latest finalized block and the notarized ones after it."""
+        key = (rounds, rounds.parent.block_id, ctx.tx.gossip_items.get_last_topic_seq(statements.RECONVENE.encode()))
+        if self._calls_cache[0] != key:
+            block_ids = [rounds.base_state.block_id, *(block.block_id for block in rounds.get_unfinalized_blocks())]
+            states = {block_id: rounds.get_state_after(block_id) for block_id in block_ids}
+            self._calls_cache = key, load_calls(ctx.tx, states)
+        return self._calls_cache[1]
+
+    def _get_active_rounds(
+        self, ctx: ValidationContext, rounds: ConsensusRounds, proof: tuple[SignedStatement, ...]
+    ) -> ConsensusRounds | None:
         """Return the consensus state to vote in, or None while unresponsive tellers are being replaced."""
-        rounds = self._sync_rounds(ctx)
-        chain = [
-            rounds.base_state,
-            *(rounds.get_state_after(block.block_id) for block in rounds.get_unfinalized_blocks()),
-        ]
-        calls = [find_reconvene_quorum(ctx.tx, state) for state in chain]
-        last = calls[-1]
-        if last is not None and last.can_new_tellers_start(ctx.now_ms):
-            return self._get_recovery_rounds(ctx, rounds, last)
+        if proof:
+            return self._get_recovery_rounds(ctx, rounds, proof)
         self._ingest.reconvened_state = None
-        return (
-            None if any(quorum is not None and quorum.must_old_tellers_stop(ctx.now_ms) for quorum in calls) else rounds
-        )
+        must_stop = any(calls.must_stop(self._member_id, ctx.now_ms) for calls in self._calls_cache[1].values())
+        return None if must_stop else rounds
 
     def _get_recovery_rounds(
-        self, ctx: ValidationContext, rounds: ConsensusRounds, calls: ReconveneQuorum
+        self, ctx: ValidationContext, rounds: ConsensusRounds, proof: tuple[SignedStatement, ...]
     ) -> ConsensusRounds | None:
         """Return the consensus state of the tellers who replace unresponsive ones, or None if they cannot start yet."""
-        if self._recovery_rounds is None or (
-            self._recovery_rounds.base_state.block_id,
-            self._recovery_rounds.callers,
-        ) != (
-            rounds.parent.block_id,
-            calls.callers,
-        ):
+        current, callers = self._recovery_rounds, {call.member_id for call in proof}
+        if current is None or (current.base_state.block_id, current.callers) != (rounds.parent.block_id, callers):
             try:
-                base_state = block_validation.apply_reconvene(
-                    rounds.parent, calls.calls, ctx.now_ms, self._make_block_context(ctx)
-                )
+                base_state = reconvene.apply_calls(rounds.parent, proof, ctx.now_ms, ctx.membership.get_identity)
             except ProtocolError as error:
                 log.info("Members cannot reconvene yet: %s", error)
                 return None
@@ -222,11 +268,12 @@ class ConsensusEngine:
                 self._make_block_context(ctx),
                 self._member_id,
                 unfinalized=rounds.get_unfinalized_blocks(),
-                calls=calls.calls,
+                calls=proof,
             )
             self._recovery_rounds.add_statements(
                 [statements.decode_statement(item.data) for item in ctx.tx.gossip_items.list_by_topic(CONSENSUS_TOPIC)]
             )
+        assert self._recovery_rounds is not None
         self._ingest.reconvened_state = self._recovery_rounds.base_state
         return self._recovery_rounds
 
@@ -235,7 +282,8 @@ class ConsensusEngine:
         steady_ms = self._env.monotonic_ms()
         # A quorum of reconvene calls requires a block: either the old tellers prove liveness or their replacements
         # start.
-        has_reconvene_quorum = bool(rounds.calls) or find_reconvene_quorum(ctx.tx, rounds.parent) is not None
+        calls = self._calls_cache[1].get(rounds.parent.block_id)
+        has_reconvene_quorum = bool(rounds.calls) or (calls is not None and calls.start_ms is not None)
         is_pending = (
             self._has_pending_actions(ctx, rounds)
             or has_reconvene_quorum
@@ -292,7 +340,8 @@ class ConsensusEngine:
             deadline_ms <= max(ctx.now_ms, rounds.parent.time_ms)
             for deadline_ms in self._get_deadlines_ms(rounds.parent)
         ]
-        cache_key = (rounds.parent.block_id, self._ingest.change_count, is_due, len(rounds.simplex.evidence))
+        silent = self._get_silent_actions(ctx, rounds)
+        cache_key = (rounds.parent.block_id, self._ingest.change_count, is_due, len(rounds.simplex.evidence), silent)
         if self._mempool_cache[0] != cache_key:
             self._mempool_cache = cache_key, bool(self._select_actions(ctx, rounds))
         return self._mempool_cache[1]
@@ -302,13 +351,16 @@ class ConsensusEngine:
         block_context = ctx.membership.build_block_context(self.ballot_counter.make_ballot_lookup(ctx))
         now_ms = max(ctx.now_ms, rounds.parent.time_ms)
         state = scheduled_effects.begin_block(replace(rounds.parent, slot=rounds.simplex.slot, time_ms=now_ms))
-        return mempool.select_actions(
-            state,
-            mempool.iter_candidate_actions(
-                ctx, rounds.get_evidence(), partial(self.ballot_counter.iter_count_actions, ctx)
-            ),
-            block_context,
+        evidence = chain(
+            rounds.get_evidence(), *(calls.list_double_confirmations() for calls in self._calls_cache[1].values())
         )
+        candidates = mempool.iter_candidate_actions(ctx, evidence, partial(self.ballot_counter.iter_count_actions, ctx))
+        return mempool.select_actions(state, chain(candidates, self._get_silent_actions(ctx, rounds)), block_context)
+
+    def _get_silent_actions(self, ctx: ValidationContext, rounds: ConsensusRounds) -> list[Action]:
+        """Return the actions that record silent members, unless too many tellers are silent to finalize them."""
+        actions = self.heartbeats.get_silent_actions(rounds.parent, ctx.now_ms)
+        return actions if actions and self.heartbeats.has_quorum(rounds.base_state, ctx.now_ms) else []
 
     def _get_deadlines_ms(self, state: CoopState) -> tuple[int, int]:
         """Return the times of the next scheduled change to the co-op state and of the next ballot count."""
@@ -320,13 +372,16 @@ class ConsensusEngine:
         return self._deadline_cache[1]
 
     def _can_accept(self, ctx: ValidationContext, rounds: ConsensusRounds, block_id: bytes) -> bool:
-        """Return whether a valid block proposal also agrees with this node's clock, ballots and known keys."""
+        """Return whether a valid block proposal also agrees with this node's clock, ballots, heartbeats and keys."""
         block = rounds.get_block(block_id)
         try:
             block_validation.check_block_time(block, ctx.now_ms)
         except ProtocolError:
             return False
+        parent = rounds.get_state_after(block.parent)
         for action in block.actions:
+            if action["kind"] == "silent" and not self.heartbeats.can_accept(parent, action, ctx.now_ms):
+                return False
             if action["kind"] == "key" and self._is_key_change_contested(ctx, action):
                 return False
             if action["kind"] == "count" and not self.ballot_counter.is_valid_count(ctx, action):
@@ -353,8 +408,8 @@ class ConsensusEngine:
 
     def _has_called_since_restore(self, tx: Transaction, calls: Iterable[SignedStatement]) -> bool:
         """Return whether this node signed one of the `calls` to replace the tellers after its last restore."""
-        restore_revision = tx.meta.get_int(RECOVERY_REVISION_KEY)
-        return any(call.member_id == self._member_id and call.revision > restore_revision for call in calls)
+        restored_ms = tx.meta.get_int(RECOVERY_REVISION_KEY) // 1_000
+        return any(call.member_id == self._member_id and call.fields["updated_at_ms"] >= restored_ms for call in calls)
 
     def _announce_return(self, ctx: ValidationContext, rounds: ConsensusRounds, output: ConsensusOutput) -> bool:
         """Announce once that this teller was restored from backup, so that it can resume voting on blocks.

@@ -28,6 +28,7 @@ PENDING_KINDS = (
     statements.ATTESTATION,
     statements.LEAVE,
     statements.REACTIVATE,
+    statements.READY,
     statements.RETURN,
     statements.RECONVENE,
     statements.INVITATION,  # After the applications that depend on it.

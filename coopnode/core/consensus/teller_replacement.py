@@ -1,63 +1,119 @@
-"""Replacement of unresponsive tellers, once a quorum of members has signed a "reconvene call" for it.
+"""Replacement of lost tellers, once a majority of the members has called to reconvene.
 
-A waiting period follows, which each node times with its own clock. The old tellers stop halfway through it, and the new
-ones start at its end. The gap prevents a fork as long as messages are delayed by at most a quarter of the period.
-Model-checked in `reconvene.pml`. See protocol/spec/consensus.md.
+A waiting period follows, which each node times with its own clock. The old tellers stop half of `reconvene_ms` before
+its end. At its end, the callers' nodes agree on the group that takes over: each announces the group in a heartbeat,
+and confirms it once enough others announce the same. A confirmation is irrevocable; the announcements keep nodes from
+spending it on a group that the others do not see, or whose tellers are gone. Model-checked in `reconvene.pml`. See
+protocol/spec/consensus.md §10.
 """
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Callable, Collection, Mapping
+from dataclasses import dataclass, field
 
-from coopnode.protocol.governance import block_validation, parameters, statements
+from coopnode.protocol.governance import reconvene, statements
+from coopnode.protocol.governance.reconvene import ReconveneRule
+from coopnode.protocol.governance.simplex import quorum_size
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.statements import RECONVENE, SignedStatement
 from coopnode.storage import Transaction
 
 
-@dataclass(frozen=True, slots=True)
-class ReconveneQuorum:
-    """A quorum of members' signed calls to replace the tellers, all naming the same block."""
+@dataclass(slots=True)
+class ReconveneCalls:
+    """The calls and confirmations that name the block of `state`."""
 
-    calls: tuple[SignedStatement, ...]
-    """The calls that count. Later ones are excluded because nodes could disagree on whether they arrived in time."""
-    reached_at_ms: int
-    """Local time at which the quorum was reached."""
-    wait_ms: int
+    state: CoopState
+    rule: ReconveneRule
+    calls: dict[bytes, SignedStatement] = field(default_factory=dict)
+    received_ms: dict[bytes, int] = field(default_factory=dict)
+    """When each member's call arrived, by the local clock."""
+    confirmations: dict[bytes, dict[bytes, SignedStatement]] = field(default_factory=dict)
+    """Group ID -> confirmations by member."""
+
+    def add(self, statement: SignedStatement, received_ms: int) -> None:
+        """Add a call or confirmation by a member of the electorate."""
+        member_id, group = statement.member_id, statement.fields["group"]
+        if group:
+            self.confirmations.setdefault(group, {})[member_id] = statement
+        else:
+            self.calls[member_id], self.received_ms[member_id] = statement, received_ms
 
     @property
-    def callers(self) -> frozenset[bytes]:
-        """IDs of the members who signed a call to replace the tellers."""
-        return frozenset(call.member_id for call in self.calls)
+    def start_ms(self) -> int | None:
+        """When the waiting period ends by the local clock, or None if there are too few calls."""
+        return self.rule.get_start_ms(self.received_ms)
 
-    def must_old_tellers_stop(self, now_ms: int) -> bool:
-        """Return whether the tellers being replaced must stop signing: half of the waiting period has passed."""
-        return now_ms >= self.reached_at_ms + self.wait_ms // 2
+    def get_confirmed_group(self, member_id: bytes) -> bytes | None:
+        """Return the ID of the group that a member has confirmed, or None."""
+        return next((group for group, signers in self.confirmations.items() if member_id in signers), None)
 
-    def can_new_tellers_start(self, now_ms: int) -> bool:
-        """Return whether the replacement tellers may start signing: the whole waiting period has passed."""
-        return now_ms >= self.reached_at_ms + self.wait_ms
+    def must_stop(self, member_id: bytes, now_ms: int) -> bool:
+        """Return whether a teller must sign nothing further in the old teller epoch."""
+        start_ms = self.start_ms
+        is_late = start_ms is not None and now_ms >= start_ms - self.rule.wait_ms // 2
+        return is_late or self.get_confirmed_group(member_id) is not None
+
+    def choose_group(self, now_ms: int, is_silent: Callable[[bytes], bool]) -> frozenset[bytes] | None:
+        """Return the callers who should take over now, or None if they are too few or must still wait.
+
+        Silent callers are left out, and so are calls from the last half of `reconvene_ms`, which some nodes may lack.
+        """
+        dates_ms = {
+            member_id: max(call.fields["updated_at_ms"], self.state.time_ms)
+            for member_id, call in self.calls.items()
+            if not is_silent(member_id)
+        }
+        start_ms = self.rule.get_start_ms(dates_ms)
+        if start_ms is None or now_ms < start_ms:
+            return None
+        group = frozenset(
+            caller for caller, date_ms in dates_ms.items() if date_ms <= start_ms - self.rule.wait_ms // 2
+        )
+        local_start_ms = self.rule.get_start_ms({caller: self.received_ms[caller] for caller in group})
+        return group if local_start_ms is not None and now_ms >= local_start_ms else None
+
+    def can_confirm(self, group: Collection[bytes], get_announced: Callable[[bytes], bytes]) -> bool:
+        """Return whether a majority, and a quorum of the group's tellers, announce this group."""
+        group_id = reconvene.hash_group(self.state.block_id, group)
+        present = {caller for caller in group if get_announced(caller) == group_id}
+        if not self.rule.is_majority(present):
+            return False
+        tellers = reconvene.build_state(self.state, group).tellers
+        return len(present.intersection(tellers)) >= quorum_size(len(tellers))
+
+    def build_proof(self, chosen: frozenset[bytes] | None) -> tuple[SignedStatement, ...]:
+        """Return one statement per member of the group that a majority has confirmed, or none without such a group.
+
+        Confirmations name a group only by its ID. Its members are either `chosen` or just those who confirmed.
+        """
+        for group_id, signers in self.confirmations.items():
+            for group in (chosen or (), signers.keys()):
+                confirmers = signers.keys() & group
+                if self.rule.is_majority(confirmers) and reconvene.hash_group(self.state.block_id, group) == group_id:
+                    return tuple(signers.get(caller) or self.calls[caller] for caller in sorted(group))
+        return ()
+
+    def list_double_confirmations(self) -> list[tuple[SignedStatement, SignedStatement]]:
+        """Return pairs of conflicting confirmations, which prove that their author tried to fork the chain."""
+        first: dict[bytes, SignedStatement] = {}
+        return [
+            (first[member_id], confirmation)
+            for _, signers in sorted(self.confirmations.items())
+            for member_id, confirmation in signers.items()
+            if first.setdefault(member_id, confirmation) is not confirmation
+        ]
 
 
-def find_reconvene_quorum(tx: Transaction, state: CoopState) -> ReconveneQuorum | None:
-    """Return the calls to replace the tellers after the block of `state`, or None if they are not a quorum."""
-    topic = RECONVENE.encode()
-    if not tx.gossip_items.get_last_topic_seq(topic):
-        return None
-    received = [
-        (item.received_ms, statements.decode_statement(item.data)) for item in tx.gossip_items.list_by_topic(topic)
-    ]
-    calls = [
-        entry
-        for entry in received
-        if entry[1].fields["parent"] == state.block_id and state.is_active(entry[1].member_id)
-    ]
-    needed = block_validation.reconvene_quorum_size(len(state.active))
-    if len(calls) < needed:
-        return None
-    reached_at_ms = sorted(received_ms for received_ms, _ in calls)[needed - 1]
-    wait_ms = parameters.get_int_parameter(state.policy, "reconvene_ms")
-    cutoff_ms = sorted(call.fields["updated_at_ms"] for _, call in calls)[needed - 1] + wait_ms // 2
-    return ReconveneQuorum(
-        tuple(call for _, call in calls if call.fields["updated_at_ms"] <= cutoff_ms), reached_at_ms, wait_ms
-    )
+def load_calls(tx: Transaction, states: Mapping[bytes, CoopState]) -> dict[bytes, ReconveneCalls]:
+    """Return the stored calls and confirmations by the block that they name, for the blocks in `states`."""
+    by_block: dict[bytes, ReconveneCalls] = {}
+    for item in tx.gossip_items.list_by_topic(RECONVENE.encode()):
+        statement = statements.decode_statement(item.data)
+        state = states.get(statement.fields["parent"])
+        if state is not None and statement.member_id in state.members.teller_candidates:
+            if state.block_id not in by_block:
+                by_block[state.block_id] = ReconveneCalls(state, reconvene.get_rule(state))
+            by_block[state.block_id].add(statement, item.received_ms)
+    return by_block

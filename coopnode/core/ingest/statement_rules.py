@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from coopnode.core.ingest.consensus_message_limits import CONSENSUS_TOPIC, ConsensusVoteLimiter
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance import admission, effects, parameters, polls, statements
+from coopnode.protocol.governance import admission, effects, parameters, polls, presence, statements
 from coopnode.protocol.governance.actions import poll_lifecycle
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.state import DORMANT, AttestationEntry, CoopState
@@ -22,7 +22,7 @@ from coopnode.protocol.limits import COMMENT_WINDOW_MS
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Transaction
 
-OFF_CHAIN_KINDS = frozenset({statements.CONTACT, statements.COMMENT, statements.OUTCOME})
+OFF_CHAIN_KINDS = frozenset({statements.CONTACT, statements.COMMENT, statements.OUTCOME, statements.HEARTBEAT})
 """Kinds of signed statement that no block depends on; they stay valid after a key rotation."""
 NON_ACTION_KINDS = frozenset(
     {
@@ -35,6 +35,7 @@ NON_ACTION_KINDS = frozenset(
         statements.SKIP,
         statements.FINAL,
         statements.RECONVENE,
+        statements.HEARTBEAT,
     }
 )
 """Kinds of signed statement that blocks never include, so their arrival needs no new block proposal."""
@@ -218,6 +219,16 @@ def _validate_status_change(statement: SignedStatement, validation: ValidationCo
     return statement.kind.encode()
 
 
+def _validate_ready(statement: SignedStatement, validation: ValidationContext) -> bytes:
+    state = validation.roster
+    if statement.fields["slot"] > state.slot:
+        raise ProtocolError(RejectionReason.UNKNOWN_PROPOSAL, "the block that the statement names is not known yet")
+    entry = state.members[statement.member_id]
+    if not presence.can_become_ready(entry, state) or statement.fields["until_ms"] < state.time_ms:
+        raise ProtocolError(RejectionReason.SUPERSEDED, "the statement has expired, or the member cannot become ready")
+    return _validate_status_change(statement, validation)
+
+
 def _validate_attestation(statement: SignedStatement, validation: ValidationContext) -> bytes:
     fields = statement.fields
     existing = validation.roster.attested.get((fields["about"], fields["criterion"]), ())
@@ -246,6 +257,7 @@ _VALIDATORS: dict[str, Callable[[SignedStatement, ValidationContext], bytes]] = 
     statements.RECONVENE: _validate_reconvene,
     statements.LEAVE: _validate_status_change,
     statements.REACTIVATE: _validate_status_change,
+    statements.READY: _validate_ready,
     statements.RETURN: _validate_status_change,
     statements.ATTESTATION: _validate_attestation,
 }

@@ -24,12 +24,10 @@ from coopnode.governance.members.rpc_schemas import (
     MembershipApplication,
     MembershipChange,
     ReactivateMembership,
-    ReconveneStatus,
 )
 from coopnode.governance.schemas import TellersResponse
 from coopnode.governance.views import GovernanceView
-from coopnode.protocol.governance import block_validation, parameters, statements
-from coopnode.protocol.governance.statements import RECONVENE
+from coopnode.protocol.governance import parameters, statements
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Transaction
 
@@ -108,19 +106,11 @@ def reactivate_membership(
 
 def call_to_reconvene(
     tx: Transaction, context: NodeContext, request: CallToReconvene
-) -> tuple[ReconveneStatus, PostCommit]:
+) -> tuple[MembershipChange, PostCommit]:
     """Sign a call to replace unresponsive tellers; it takes effect once enough members have signed one."""
     post_commit = governance_service.call_to_reconvene(tx, context)
     post_commit.merge(context.process_pending(tx))
-    state = context.require_membership().roster
-    calls = (statements.decode_statement(item.data) for item in tx.gossip_items.list_by_topic(RECONVENE.encode()))
-    tip_id = context.consensus.get_tip_block_id(tx)  # calls name this block, which need not be final
-    callers = {call.member_id for call in calls if call.fields["parent"] == tip_id}
-    return ReconveneStatus(
-        calls=len(callers),
-        required_calls=block_validation.reconvene_quorum_size(len(state.active)),
-        grace_period_ms=parameters.get_int_parameter(state.policy, "reconvene_ms"),
-    ), post_commit
+    return MembershipChange(context.require_membership().roster.name), post_commit
 
 
 OPERATIONS = (

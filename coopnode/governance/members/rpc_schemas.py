@@ -164,16 +164,7 @@ class ReactivateMembership(RpcRequest[MembershipChange], tag="coop.reactivate"):
     """Restore the voting rights of this member, which is dormant after a period of inactivity."""
 
 
-class ReconveneStatus(Struct):
-    """How many members have called to replace the tellers."""
-
-    calls: int
-    required_calls: int
-    grace_period_ms: int
-    """How long the tellers have to return once there are enough calls."""
-
-
-class CallToReconvene(RpcRequest[ReconveneStatus], tag="coop.reconvene"):
+class CallToReconvene(RpcRequest[MembershipChange], tag="coop.reconvene"):
     """Sign a call to replace unresponsive tellers; it takes effect once enough members have signed one."""
 
 

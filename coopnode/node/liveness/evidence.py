@@ -7,11 +7,11 @@ which belongs to the writer thread.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 from coopnode.core.consensus import mempool
 from coopnode.core.consensus.statement_pruning import iter_included_statements
-from coopnode.core.consensus.teller_replacement import ReconveneQuorum, find_reconvene_quorum
+from coopnode.core.consensus.teller_replacement import ReconveneCalls, load_calls
 from coopnode.core.ingest.consensus_message_limits import CONSENSUS_TOPIC
 from coopnode.core.ingest.pipeline import get_object_id
 from coopnode.core.ingest.statement_rules import ValidationContext, get_ballot_list_time_ms
@@ -21,27 +21,13 @@ from coopnode.protocol.governance.simplex import max_faulty
 from coopnode.protocol.governance.state import CoopState
 
 
-@dataclass(frozen=True, slots=True)
-class ReconveneCalls:
-    """The calls to reconvene that name the same block."""
-
-    block_id: bytes
-    callers: list[bytes]
-    first_received_ms: int
-    quorum: ReconveneQuorum | None
-
-
 def find_reconvene_calls(ctx: ValidationContext) -> ReconveneCalls | None:
     """Return the largest group of calls that name the same block, which need not be final, or None without calls."""
-    groups: dict[bytes, dict[bytes, int]] = {}
-    for item in ctx.tx.gossip_items.list_by_topic(statements.RECONVENE.encode()):
-        call = statements.decode_statement(item.data)
-        groups.setdefault(call.fields["parent"], {})[call.member_id] = item.received_ms
-    if not groups:
-        return None
-    block_id, received_ms = max(groups.items(), key=lambda group: len(group[1]))
-    quorum = find_reconvene_quorum(ctx.tx, replace(ctx.roster, block_id=block_id))
-    return ReconveneCalls(block_id, list(received_ms), min(received_ms.values()), quorum)
+    stored = ctx.iter_statements(statements.RECONVENE.encode(), statements.RECONVENE)
+    # The roster after a block that is not final is known only to the engine, and rarely differs.
+    states = {call.fields["parent"]: replace(ctx.roster, block_id=call.fields["parent"]) for call in stored}
+    groups = (group for group in load_calls(ctx.tx, states).values() if group.calls)
+    return max(groups, key=lambda group: len(group.calls), default=None)
 
 
 def get_due_since_ms(ctx: ValidationContext, calls: ReconveneCalls | None) -> int | None:
@@ -52,7 +38,7 @@ def get_due_since_ms(ctx: ValidationContext, calls: ReconveneCalls | None) -> in
     state = ctx.roster
     times = [
         scheduled_effects.next_due_ms(state),
-        None if calls is None or calls.quorum is None else calls.quorum.reached_at_ms,
+        None if calls is None or calls.start_ms is None else max(calls.received_ms.values()),
         *(get_ballot_list_time_ms(poll, state) for poll in _list_polls_to_count(ctx)),
         *_iter_action_times_ms(ctx),
     ]
@@ -118,7 +104,7 @@ def find_skipped_tellers(ctx: ValidationContext) -> set[bytes]:
 
 
 def find_disconnected_members(ctx: ValidationContext, own_id: bytes, connected: Collection[bytes]) -> set[bytes]:
-    """Return the voting members to which a node in a full mesh should have a connection, but has none.
+    """Return the teller candidates to which a node in a full mesh should have a connection, but has none.
 
     Two members that both lack a direct address need not be connected, so they say nothing about each other.
     """
@@ -129,4 +115,4 @@ def find_disconnected_members(ctx: ValidationContext, own_id: bytes, connected: 
         if not contact.fields["endpoints"] or contact.fields.get("circuit_relays")
     }
     exempt = indirect if connected and own_id in indirect else set()
-    return set(ctx.roster.active) - {own_id, *connected, *exempt}
+    return set(ctx.roster.members.teller_candidates) - {own_id, *connected, *exempt}

@@ -1,6 +1,6 @@
 """Explains in plain words why decisions wait or are at risk, and what to do.
 
-An error means that something is overdue, and makes `coopnode doctor` fail. A note is a risk or an ordinary wait.
+An error means that no decision can be recorded, and makes `coopnode doctor` fail. A note is a risk or an ordinary wait.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ def describe_liveness(
     if stall is not None:
         yield _describe_stall(stall, tellers, reconvene)
     elif tellers.spare <= 0 and tellers.total > 1:
-        yield _describe_risk(tellers)
+        yield _describe_risk(tellers, reconvene)
     if reconvene.callers:
         yield describe_calls(reconvene)
 
@@ -59,14 +59,7 @@ def _advise(stall: DecisionStall, reconvene: ReconveneProgress) -> Message:
         case "wait":
             return Message("Enough members have called to reconvene. They must keep their nodes running.")
         case "reconvene":
-            return Message(
-                "Ask the missing members to start their nodes. If they are gone for good, the others can call to "
-                "reconvene now, with `coopnode coop reconvene`. Decisions resume {wait} after {required} members have "
-                "called (so far: {count}).",
-                wait=format_duration(reconvene.wait_ms),
-                required=reconvene.required_calls,
-                count=len(reconvene.callers),
-            )
+            return _advise_reconvening(reconvene)
         case "return":
             return Message(
                 "Too few members remain to continue without them: reconvening takes {required}, and at most "
@@ -77,14 +70,52 @@ def _advise(stall: DecisionStall, reconvene: ReconveneProgress) -> Message:
             )
 
 
-def _describe_risk(tellers: TellerAvailability) -> LivenessFinding:
+def _advise_reconvening(reconvene: ReconveneProgress) -> Message:
+    return Message(
+        "Ask the missing members to start their nodes. If they are gone for good, the others can call to reconvene "
+        "now, with `coopnode coop reconvene`. {rule}",
+        rule=describe_rule(reconvene),
+    )
+
+
+def describe_rule(reconvene: ReconveneProgress) -> Message:
+    """Say how many calls it takes to reconvene, and after how long."""
+    text = Message(
+        "Decisions resume {wait} after the number of calls reaches {required}.",
+        wait=format_duration(reconvene.supermajority_wait_ms),
+        required=reconvene.supermajority_calls,
+    )
+    if reconvene.required_calls < reconvene.supermajority_calls:
+        text = Message(
+            "Decisions resume {wait} after the number of calls reaches {required}, or {short_wait} after it reaches "
+            "{supermajority}.",
+            wait=format_duration(reconvene.wait_ms),
+            required=reconvene.required_calls,
+            short_wait=format_duration(reconvene.supermajority_wait_ms),
+            supermajority=reconvene.supermajority_calls,
+        )
+    if reconvene.tie_breaker is None:
+        return text
+    return Message(
+        "{rule} Exactly half of the members suffice only with {name}, the longest-standing member.",
+        rule=text,
+        name=reconvene.tie_breaker.member_name,
+    )
+
+
+def _describe_risk(tellers: TellerAvailability, reconvene: ReconveneProgress) -> LivenessFinding:
     if not tellers.missing:
         text = Message("All {total} tellers must sign, so losing one would stop decisions.", total=tellers.total)
         advice = Message("With four voting members, one can be offline.")
         return LivenessFinding("no_spare_teller", "note", text, advice)
-    names, advice = _join_names(tellers.missing), Message("Ask the missing members to start their nodes.")
+    names = _join_names(tellers.missing)
     if tellers.spare == 0:
         text = Message("Losing one more teller would stop decisions. Missing: {names}.", names=names)
+        advice = Message(
+            "Ask the missing members to start their nodes. A teller that is silent for {period} loses their seat "
+            "automatically.",
+            period=format_duration(tellers.silence_ms),
+        )
         return LivenessFinding("no_spare_teller", "note", text, advice)
     text = Message(
         "The next decision will have to wait: {quorum} of {total} tellers must sign. Missing: {names}.",
@@ -92,7 +123,7 @@ def _describe_risk(tellers: TellerAvailability) -> LivenessFinding:
         total=tellers.total,
         names=names,
     )
-    return LivenessFinding("no_quorum", "note", text, advice)
+    return LivenessFinding("no_quorum", "error", text, _advise_reconvening(reconvene))
 
 
 def describe_calls(reconvene: ReconveneProgress) -> LivenessFinding:
@@ -114,10 +145,10 @@ def describe_calls(reconvene: ReconveneProgress) -> LivenessFinding:
     return LivenessFinding("reconvene_called", "note", text, advice)
 
 
-def describe_waiting_node() -> LivenessFinding:
-    """Describe a node that was restarted during a stall, and does not vote until it has heard from enough members."""
-    text = Message("This node signs no decisions yet, because too few members have responded since it started.")
-    advice = Message("To reconvene without them, run `coopnode publish --force`, unless you have restored a backup.")
+def describe_restored_node() -> LivenessFinding:
+    """Describe a node that may have lost data, and does not vote until it has heard from enough members."""
+    text = Message("This node signs no decisions, because it may have lost data that only the missing members hold.")
+    advice = Message("To reconvene without them and give up that data, run `coopnode publish --force`.")
     return LivenessFinding("not_signing", "note", text, advice)
 
 

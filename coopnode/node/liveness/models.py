@@ -33,6 +33,10 @@ class TellerAvailability(Struct, frozen=True):
     quorum: int
     missing: list[NamedMember]
     """Other tellers that appear to be offline. Empty while this node is stopped."""
+    silence_ms: int
+    """How long a teller must be silent to be replaced automatically, which takes a quorum of the others."""
+    unready: list[NamedMember]
+    """Voting members who cannot be tellers, because their node is not known to run."""
 
     @property
     def spare(self) -> int:
@@ -45,12 +49,19 @@ class ReconveneProgress(Struct, frozen=True):
 
     callers: list[NamedMember]
     required_calls: int
+    """The smallest majority: more than half, or exactly half if the longest-standing member is not missing."""
     wait_ms: int
-    """How long the tellers have to return once there are enough calls."""
+    """How long the tellers have to return once a majority has called."""
+    supermajority_calls: int
+    """More than two thirds."""
+    supermajority_wait_ms: int
+    """How long the tellers have to return once that many have called."""
+    tie_breaker: NamedMember | None
+    """The longest-standing member, if the number of members is even. A half that includes them is a majority."""
     resumes_at_ms: int | None
     """When the callers take over. Set once there are enough calls."""
     can_call: bool
-    """Whether this member can vote and has not called yet."""
+    """Whether this member is a teller candidate and has not called yet."""
 
 
 class DecisionStall(Struct, frozen=True):
@@ -59,7 +70,9 @@ class DecisionStall(Struct, frozen=True):
     since_ms: int
     remedy: Remedy
     remaining_members: int
-    """The voting members that are not known to be missing: the most that could call to reconvene."""
+    """The teller candidates that are not known to be missing: the most that could call to reconvene."""
+    can_reconvene: bool
+    """Whether those are a majority. If not, only the return of a member or a successor co-op helps."""
 
 
 class LivenessReport(Struct, frozen=True):

@@ -8,11 +8,10 @@ from typing import TYPE_CHECKING
 from coopnode.catalog.member_names import MemberNames
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.rpc_schemas import NamedMember
+from coopnode.core.consensus.teller_replacement import ReconveneCalls
 from coopnode.core.context import NodeContext
 from coopnode.core.ingest.statement_rules import ValidationContext
-from coopnode.core.publisher import PublisherPhase
 from coopnode.node.liveness import evidence, findings
-from coopnode.node.liveness.evidence import ReconveneCalls
 from coopnode.node.liveness.models import (
     AdmissionObstacle,
     DecisionStall,
@@ -23,8 +22,8 @@ from coopnode.node.liveness.models import (
 )
 from coopnode.p2p.join import load_application
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance import actions, invitation, parameters, statements
-from coopnode.protocol.governance.block_validation import reconvene_quorum_size
+from coopnode.protocol.governance import actions, invitation, parameters, presence, statements
+from coopnode.protocol.governance.reconvene import get_rule
 from coopnode.protocol.governance.simplex import max_faulty, quorum_size
 from coopnode.protocol.limits import SLOT_TIMEOUT_MS
 from coopnode.protocol.p2p.overlay import is_full_mesh
@@ -62,38 +61,46 @@ def build_report(tx: Transaction, context: NodeContext, connected: Collection[by
         is_applicant = context.member_id not in ctx.roster.members
         return _build_applicant_report(ctx, is_running=connected is not None) if is_applicant else LivenessReport()
     calls = evidence.find_reconvene_calls(ctx)
-    due_ms, reconvene = evidence.get_due_since_ms(ctx, calls), describe_calls(tx, context, calls)
+    due_ms = evidence.get_due_since_ms(ctx, calls)
     since_ms, missing = None, set[bytes]()
     if connected is not None:
         since_ms, missing = _find_stall(ctx, context.member_id, connected, due_ms, calls)
     state, stall = ctx.roster, None
-    missing_tellers = _name_members(tx, context, missing.intersection(state.tellers))
-    tellers = TellerAvailability(len(state.tellers), quorum_size(len(state.tellers)), missing_tellers)
+    candidates, reconvene = state.members.teller_candidates, describe_calls(tx, context, calls, missing)
+    tellers = TellerAvailability(
+        total=len(state.tellers),
+        quorum=quorum_size(len(state.tellers)),
+        missing=_name_members(tx, context, missing.intersection(state.tellers)),
+        silence_ms=presence.get_silence_ms(state, is_dormant=False),
+        unready=_name_members(tx, context, set(state.active) - candidates),
+    )
     if since_ms is not None:
-        remaining = len(set(state.active) - missing)
-        stall = DecisionStall(since_ms, _choose_remedy(tellers, reconvene, remaining, connected), remaining)
+        remaining = candidates - missing
+        can_reconvene = get_rule(state).is_majority(remaining)
+        remedy = _choose_remedy(tellers, reconvene, can_reconvene=can_reconvene, is_connected=bool(connected))
+        stall = DecisionStall(since_ms, remedy, len(remaining), can_reconvene)
     summary = list(findings.describe_liveness(tellers, reconvene, stall))
-    if (
-        stall is not None
-        and stall.remedy in ("reconvene", "wait")
-        and context.publisher.phase is PublisherPhase.WAITING
-    ):
-        summary.append(findings.describe_waiting_node())
+    if stall is not None and stall.can_reconvene and not context.publisher.is_intact:
+        summary.append(findings.describe_restored_node())
     if connected is None and due_ms is not None and _is_overdue(ctx, due_ms):
         summary.insert(0, findings.describe_unconfirmed_stall(due_ms))
     return LivenessReport(summary, tellers, reconvene, stall)
 
 
-def describe_calls(tx: Transaction, context: NodeContext, calls: ReconveneCalls | None) -> ReconveneProgress:
-    """Return how far the members' calls to reconvene have come."""
-    state = context.require_membership().roster
-    callers, quorum = ([], None) if calls is None else (calls.callers, calls.quorum)
+def describe_calls(
+    tx: Transaction, context: NodeContext, calls: ReconveneCalls | None, missing: Collection[bytes] = ()
+) -> ReconveneProgress:
+    """Return how far the members' calls to reconvene have come. `missing` are the members that seem to be offline."""
+    rule, callers = get_rule(context.require_membership().roster), () if calls is None else calls.calls
     return ReconveneProgress(
         callers=_name_members(tx, context, callers),
-        required_calls=reconvene_quorum_size(len(state.active)),
-        wait_ms=parameters.get_int_parameter(state.policy, "reconvene_ms"),
-        resumes_at_ms=None if quorum is None else quorum.reached_at_ms + quorum.wait_ms,
-        can_call=state.is_active(context.member_id) and context.member_id not in callers,
+        required_calls=rule.get_majority_size(has_senior=rule.senior in callers or rule.senior not in missing),
+        wait_ms=rule.majority_wait_ms,
+        supermajority_calls=rule.supermajority_size,
+        supermajority_wait_ms=rule.wait_ms,
+        tie_breaker=None if len(rule.electorate) % 2 else _name_members(tx, context, [rule.senior])[0],
+        resumes_at_ms=None if calls is None else calls.start_ms,
+        can_call=context.member_id in rule.electorate and context.member_id not in callers,
     )
 
 
@@ -110,7 +117,7 @@ def _find_stall(
         missing = evidence.find_disconnected_members(ctx, own_id, connected)
         if len(set(state.tellers) - missing) < quorum_size(len(state.tellers)):
             # No block can be made, so there is no point in waiting for one. A call shows that a member needs one.
-            return due_ms or (None if calls is None else calls.first_received_ms), missing
+            return due_ms or (None if calls is None else min(calls.received_ms.values())), missing
     else:
         missing = evidence.find_skipped_tellers(ctx) - {own_id, *connected}
     if due_ms is None or not _is_overdue(ctx, due_ms):
@@ -125,15 +132,13 @@ def _is_overdue(ctx: ValidationContext, due_ms: int) -> bool:
 
 
 def _choose_remedy(
-    tellers: TellerAvailability, reconvene: ReconveneProgress, remaining: int, connected: Collection[bytes] | None
+    tellers: TellerAvailability, reconvene: ReconveneProgress, *, can_reconvene: bool, is_connected: bool
 ) -> Remedy:
     if not tellers.missing:
         return "diagnose"
-    if not connected:
-        return "connect"
-    if reconvene.resumes_at_ms is not None:
-        return "wait"
-    return "reconvene" if remaining >= reconvene.required_calls else "return"
+    if can_reconvene:
+        return "reconvene" if reconvene.resumes_at_ms is None else "wait"
+    return "return" if is_connected else "connect"
 
 
 def _name_members(tx: Transaction, context: NodeContext, member_ids: Iterable[bytes]) -> list[NamedMember]:

@@ -20,7 +20,7 @@ def build_notices(tx: Transaction, context: NodeContext, url: str) -> Iterator[O
     calls = evidence.find_reconvene_calls(ValidationContext(tx, membership, context.env.now_ms()))
     if calls is None:
         return
-    kind = CALLED if calls.quorum is None else SCHEDULED
+    kind = CALLED if calls.start_ms is None else SCHEDULED
     # Named after the finalized block, so that a member who calls again and again causes only one notice.
     notification_id = f"{membership.roster.block_id.hex()}.{kind}"
     finding = findings.describe_calls(report.describe_calls(tx, context, calls))

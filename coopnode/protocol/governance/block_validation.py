@@ -14,14 +14,14 @@ from typing import Any
 from coopnode.protocol.crypto.identity import IdentityStatement
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import actions as governance_actions
-from coopnode.protocol.governance import parameters, scheduled_effects
+from coopnode.protocol.governance import reconvene, scheduled_effects
 from coopnode.protocol.governance.actions import Action
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from coopnode.protocol.governance.blocks import Block, FinalityCertificate
 from coopnode.protocol.governance.simplex import quorum_size
-from coopnode.protocol.governance.state import DORMANT, CoopState
+from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.statements import SignedStatement
-from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS, RECONVENE_EPOCH_GAP
+from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS
 
 
 def validate_block(block: Block, before: CoopState, base_state: CoopState, block_context: BlockContext) -> CoopState:
@@ -119,7 +119,8 @@ def verify_certificate(certificate: FinalityCertificate, before: CoopState, bloc
     new_identities: list[tuple[bytes, IdentityStatement]] = []
     for index, block in enumerate(certificate.blocks):
         if index == reconvene_index:
-            state = after = base_state = apply_reconvene(state, certificate.calls, block.time_ms, block_context)
+            state = reconvene.apply_calls(state, certificate.calls, block.time_ms, block_context.get_identity)
+            after = base_state = state
         state = validate_block(block, state, base_state, block_context)
         block_context = block_context.with_block_identities(state)
         if not has_teller_change(after, base_state):
@@ -176,45 +177,3 @@ def verify_final_vote(final: SignedStatement, block: Block, base_state: CoopStat
     if final.member_id not in base_state.tellers:
         raise ProtocolError(RejectionReason.NOT_ENTITLED, "the final vote is not from a teller")
     base_state.verify_statement(final, block_context.get_identity)
-
-
-def apply_reconvene(
-    before: CoopState, calls: Sequence[SignedStatement], time_ms: int, block_context: BlockContext
-) -> CoopState:
-    """Return the co-op state after more than two thirds of the active members replace unresponsive tellers.
-
-    `calls` are the members' signed requests to do so. Each must name the latest block of `before`. Members who sent
-    none lose their vote. Raises ProtocolError (wrong_parent, not_entitled, not_enough_finals, wrong_time), or for an
-    invalid signature.
-    """
-    call_times_ms: dict[bytes, int] = {}
-    for call in calls:
-        if call.fields["parent"] != before.block_id:
-            raise ProtocolError(RejectionReason.WRONG_PARENT, "a reconvene call names a different block")
-        if not before.is_active(call.member_id):
-            raise ProtocolError(RejectionReason.NOT_ENTITLED, "only active members can reconvene the co-op")
-        before.verify_statement(call, block_context.get_identity)
-        # A call cannot be older than the block that it names.
-        call_times_ms[call.member_id] = max(
-            call.fields["updated_at_ms"], call_times_ms.get(call.member_id, before.time_ms)
-        )
-    needed = reconvene_quorum_size(len(before.active))
-    if len(call_times_ms) < needed:
-        raise ProtocolError(
-            RejectionReason.NOT_ENOUGH_FINALS,
-            f"{len(call_times_ms)} members called to reconvene, but {needed} are required",
-        )
-    ready_ms = sorted(call_times_ms.values())[needed - 1] + parameters.get_int_parameter(before.policy, "reconvene_ms")
-    if time_ms < ready_ms:
-        raise ProtocolError(RejectionReason.WRONG_TIME, "the waiting period for the old tellers has not ended")
-    absent = (before.members[member_id] for member_id in before.active if member_id not in call_times_ms)
-    state = before.with_members(replace(entry, status=DORMANT, since_slot=before.slot) for entry in absent)
-    return replace(state.with_elected((), 0), teller_epoch=before.teller_epoch + RECONVENE_EPOCH_GAP)
-
-
-def reconvene_quorum_size(active_count: int) -> int:
-    """Return how many active members it takes to replace unresponsive tellers.
-
-    More than two thirds are needed, except that two suffice in a co-op of three.
-    """
-    return 2 if active_count == 3 else active_count * 2 // 3 + 1

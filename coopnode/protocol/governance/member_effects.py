@@ -79,9 +79,8 @@ def _check_not_last_voter(member_id: bytes, state: CoopState) -> None:
 
 def enact_expel(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
     """Mark the member as expelled. Their roster entry is kept to verify what they signed earlier."""
-    return state.with_member(
-        replace(state.require_member(effect["member"]), status=EXPELLED, suspended_until_ms=0, since_slot=state.slot)
-    )
+    entry = state.require_member(effect["member"]).without_readiness(state.slot, EXPELLED)
+    return state.with_member(replace(entry, suspended_until_ms=0))
 
 
 def suspend_pending_expulsion(poll: PollState, state: CoopState) -> CoopState:

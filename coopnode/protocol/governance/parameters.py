@@ -127,6 +127,18 @@ PARAMETERS: dict[str, PolicyParameter] = {
         SECOND_MS,
         90 * DAY_MS,
     ),
+    "reconvene_majority_ms": PolicyParameter(
+        30 * DAY_MS,
+        "time that unresponsive tellers have to return after a majority of the members calls to reconvene",
+        SECOND_MS,
+        366 * DAY_MS,
+    ),
+    "teller_silence_ms": PolicyParameter(
+        7 * DAY_MS, "time without a heartbeat after which a member cannot be a teller", 4 * SECOND_MS, 366 * DAY_MS
+    ),
+    "member_silence_ms": PolicyParameter(
+        30 * DAY_MS, "time without a heartbeat after which a member becomes dormant", 4 * SECOND_MS, 3_660 * DAY_MS
+    ),
     "ballot_grace_ms": PolicyParameter(
         30 * SECOND_MS, "time after a poll closes for ballots to reach all tellers before they are listed", 0, DAY_MS
     ),

@@ -32,7 +32,7 @@ NEWCOMER = "newcomer"
 ASSOCIATE = "associate"
 """Can trade but has no vote."""
 DORMANT = "dormant"
-"""Has not voted for a long time and is excluded from quorums until reactivated."""
+"""Has not voted, or their node has been silent, for a long time. Is excluded from quorums until reactivated."""
 LEFT = "left"
 EXPELLED = "expelled"
 CURRENT_STATUSES = frozenset({ACTIVE, NEWCOMER, ASSOCIATE, DORMANT})
@@ -63,6 +63,8 @@ class MemberEntry:
     """Until then the member cannot sell or vote but can still publish signed statements; 0 if not suspended."""
     fault_slot: int = 0
     """Latest consensus round in which this teller is proved to have signed conflicting messages."""
+    ready_ms: int | None = None
+    """When a block recorded that the member's node runs and has caught up; None if it is not known to run."""
 
     @property
     def is_current(self) -> bool:
@@ -74,12 +76,16 @@ class MemberEntry:
         """Whether the member can vote now."""
         return self.status == ACTIVE and not self.suspended_until_ms
 
+    def without_readiness(self, slot: int, status: str | None = None) -> MemberEntry:
+        """Return the entry of a member who has to become ready anew from `slot` on, optionally with a new status."""
+        return replace(self, status=status or self.status, since_slot=slot, ready_ms=None)
+
     @property
     def row(self) -> tuple[bytes, bytes]:
         """The entry's key and encoded value in the Merkle trie of the co-op state."""
         value = [self.status, self.key, self.epoch, self.identity_id, self.sponsor, self.since_slot, self.since_ms]
         return b"member/" + self.member_id, encode(
-            [*value, self.absent_since_ms, self.suspended_until_ms, self.fault_slot]
+            [*value, self.absent_since_ms, self.suspended_until_ms, self.fault_slot, self.ready_ms]
         )
 
 
@@ -136,11 +142,17 @@ class MemberRoster(dict[bytes, MemberEntry]):
         return tuple(sorted(entry.member_id for entry in self.values() if entry.is_active))
 
     @cached_property
+    def teller_candidates(self) -> frozenset[bytes]:
+        """IDs of the active members who are ready. If none is, all active members, so that there is always a teller."""
+        ready = frozenset(entry.member_id for entry in self.values() if entry.is_active and entry.ready_ms is not None)
+        return ready or frozenset(self.active)
+
+    @cached_property
     def seniors(self) -> tuple[bytes, ...]:
-        """IDs of the most senior active members, who serve as tellers if too few tellers are elected."""
-        active = (entry for entry in self.values() if entry.is_active)
+        """IDs of the most senior teller candidates, in order. They serve if too few tellers are elected."""
+        candidates = map(self.__getitem__, self.teller_candidates)
         first = nsmallest(
-            2 * MAX_TELLERS, active, key=lambda entry: (entry.fault_slot, entry.since_ms, entry.member_id)
+            2 * MAX_TELLERS, candidates, key=lambda entry: (entry.fault_slot, entry.since_ms, entry.member_id)
         )
         return tuple(entry.member_id for entry in first)
 
@@ -213,11 +225,10 @@ class CoopState:
     @cached_property
     def tellers(self) -> tuple[bytes, ...]:
         """IDs of the tellers in leader rotation order."""
-        seats = count_teller_seats(len(self.active), parameters.get_int_parameter(self.policy, "teller_seats"))
-        if seats == len(self.active):
-            return self.active
-        # Seats without an active elected teller go to the most senior members.
-        elected = [member_id for member_id in self.elected if self.is_active(member_id)]
+        candidates = self.members.teller_candidates
+        seats = count_teller_seats(len(candidates), parameters.get_int_parameter(self.policy, "teller_seats"))
+        # Seats without an available elected teller go to the most senior candidates.
+        elected = [member_id for member_id in self.elected if member_id in candidates]
         return tuple(sorted(list(dict.fromkeys([*elected[:seats], *self.members.seniors]))[:seats]))
 
     @cached_property
@@ -385,14 +396,14 @@ _TABLE_ENCODERS: dict[str, Callable[[Any, Any], tuple[bytes, bytes]]] = {
 """State attribute -> function that encodes one of its items as a (key, value) entry."""
 
 
-def count_teller_seats(active_count: int, configured_seats: int) -> int:
-    """Return the number of tellers. In a co-op with up to six active members, all of them are tellers.
+def count_teller_seats(candidate_count: int, configured_seats: int) -> int:
+    """Return the number of tellers. With up to six teller candidates, all of them are tellers.
 
     Larger co-ops have 4, 7, 10 or 13, depending on their size and `configured_seats`.
     """
-    if active_count <= MAX_MEMBERS_ALL_TELLERS:
-        return active_count
-    return max(size for size in TELLER_SEATS if size <= max(TELLER_SEATS[0], min(active_count, configured_seats)))
+    if candidate_count <= MAX_MEMBERS_ALL_TELLERS:
+        return candidate_count
+    return max(size for size in TELLER_SEATS if size <= max(TELLER_SEATS[0], min(candidate_count, configured_seats)))
 
 
 def create_genesis_state(genesis: CoopGenesis) -> CoopState:
@@ -408,6 +419,7 @@ def create_genesis_state(genesis: CoopGenesis) -> CoopState:
             None,
             0,
             time_ms,
+            ready_ms=time_ms,
         )
         for founder in genesis.founders
     )

@@ -47,6 +47,7 @@ PROPOSAL, SECOND, BALLOT, COMMENT, OUTCOME = "proposal", "second", "ballot", "co
 BALLOT_LIST, EXHIBIT = "ballot_list", "exhibit"
 ATTESTATION, LEAVE, REACTIVATE = "attestation", "leave", "reactivate"
 BLOCK, ACCEPT, SKIP, FINAL, RETURN, RECONVENE = "block", "accept", "skip", "final", "return", "reconvene"
+READY, HEARTBEAT = "ready", "heartbeat"
 
 _MS = validation.integer(0, 2**53)
 _HASH = validation.binary(32)
@@ -57,6 +58,7 @@ _SALT = validation.binary(SALT_BYTES)
 _SLOT = validation.integer(1, 2**48)
 _CHAIN_SLOT = validation.integer(0, 2**48)
 _TELLER_EPOCH = validation.integer(0, 2**48)
+_GROUP = validation.packed_array(32, 1)
 
 HEADER_FIELDS: dict[str, validation.FieldValidator] = {
     "v": validation.integer(0, 255),
@@ -233,7 +235,10 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
         {"teller_epoch": _TELLER_EPOCH, "slot": _SLOT, "block": _HASH}, slot_fields=("teller_epoch", "slot", "block")
     ),
     RETURN: StatementSchema({"slot": _CHAIN_SLOT, "nonce": validation.binary(16)}),
-    RECONVENE: StatementSchema({"parent": _HASH, "updated_at_ms": _MS}),
+    READY: StatementSchema({"slot": _CHAIN_SLOT, "until_ms": _MS}),
+    HEARTBEAT: StatementSchema({"updated_at_ms": _MS, "group": _GROUP}),
+    # A call has an empty group. Confirmations of different groups are all kept, as evidence.
+    RECONVENE: StatementSchema({"parent": _HASH, "updated_at_ms": _MS, "group": _GROUP}, slot_fields=("group",)),
 }
 
 

@@ -284,6 +284,9 @@ def format_policy_name(policy: PolicyParameterSchema) -> str:
         "poll_extension_ms": _("Extra voting time after a last-minute change of result"),
         "dormant_ms": _("Period of inactivity before a member becomes dormant"),
         "teller_seats": _("Number of tellers"),
+        "teller_silence_ms": _("How long a node can be offline before its member cannot be a teller"),
+        "member_silence_ms": _("How long a node can be offline before its member becomes dormant"),
+        "reconvene_majority_ms": _("How long a majority waits for offline tellers before replacing them"),
         "reconvene_ms": _("How long the co-op waits for offline tellers before replacing them"),
         "ballot_grace_ms": _("Grace period for ballots after closing"),
     }

@@ -11,10 +11,13 @@ from tests.conformance.reference.encoding import (
     VectorOutput,
     array_of,
     binary,
+    boolean,
     check_fields,
     decode_canonical,
+    encode_canonical,
     one_of,
     require,
+    sha256,
     tuple_of,
     unhex,
 )
@@ -29,6 +32,8 @@ ACTION_SCHEMAS: dict[str, dict[str, Validator]] = {
     "key": {"member": MEMBER, "log": array_of(1, 8, SIGNED)},
     "leave": {"statement": SIGNED},
     "reactivate": {"statement": SIGNED},
+    "ready": {"statement": SIGNED},
+    "silent": {"members": array_of(1, 256, MEMBER), "dormant": boolean},
     "return": {"statement": SIGNED},
     "evidence": {"first": SIGNED, "second": SIGNED},
     "open": {"proposal": SIGNED, "seconds": array_of(0, 20, SIGNED)},
@@ -55,6 +60,8 @@ def apply_action(state: ReferenceState, action: dict[str, Any]) -> None:
             apply_key_change(state, action["member"], action["log"])
         case "evidence":
             apply_evidence(state, action["first"], action["second"])
+        case "silent":
+            apply_silence(state, action["members"], is_dormant=action["dormant"])
         case "open":
             open_poll(state, action["proposal"], action["seconds"])
         case _:
@@ -117,11 +124,40 @@ def apply_status_change(state: ReferenceState, kind: str, data: bytes) -> None:
     require(member_row["since_slot"] <= parsed["slot"] < state.slot, "bad_action")
     if kind == "leave":
         require(state.active() != [member], "bad_action")
-        member_row.update(status="left", suspended_ms=0)
+        member_row.update(status="left", suspended_ms=0, ready_ms=None)
     if kind == "reactivate":
         require(member_row["status"] == "dormant", "bad_action")
         member_row.update(status="active", absent_ms=0)
-    member_row["since_slot"] = state.slot
+    if kind == "ready":
+        apply_readiness(state, member_row, parsed["until_ms"])
+    else:
+        member_row["since_slot"] = state.slot
+
+
+def apply_readiness(state: ReferenceState, member_row: dict[str, Any], until_ms: int) -> None:
+    require(state.time_ms <= until_ms, "bad_action")
+    if member_row["status"] == "dormant":
+        absent_ms, limit_ms = member_row["absent_ms"], state.get_number("dormant_ms")
+        require(absent_ms == 0 or limit_ms == 0 or state.time_ms < absent_ms + limit_ms, "bad_action")
+        member_row.update(status="active", since_slot=state.slot)
+    else:
+        require(member_row["status"] in ("active", "newcomer") and member_row["ready_ms"] is None, "bad_action")
+    member_row["ready_ms"] = state.time_ms
+
+
+def apply_silence(state: ReferenceState, members: list[bytes], *, is_dormant: bool) -> None:
+    require(all(map(state.is_member, members)), "not_member")
+    period_ms = max(state.get_number("teller_silence_ms"), state.get_number("member_silence_ms") * is_dormant)
+    for member in members:
+        ready_ms = state.members[member]["ready_ms"]
+        require(state.is_active(member) if is_dormant else ready_ms is not None, "bad_action")
+        seen_ms = state.members[member]["since_ms"] if ready_ms is None else ready_ms
+        require(seen_ms + period_ms <= state.time_ms, "bad_action")
+    require(any(member not in members for member in state.teller_candidates()), "bad_action")
+    for member in members:
+        state.members[member].update(ready_ms=None, since_slot=state.slot)
+        if is_dormant:
+            state.members[member]["status"] = "dormant"
 
 
 def apply_evidence(state: ReferenceState, first_data: bytes, second_data: bytes) -> None:
@@ -129,15 +165,21 @@ def apply_evidence(state: ReferenceState, first_data: bytes, second_data: bytes)
     require(first["member"] == second["member"] and is_equivocation(first, second), "bad_action")
     require(state.is_member(first["member"]), "not_member")
     member_row = state.members[first["member"]]
-    require(member_row["fault"] < first["slot"] <= state.slot, "bad_action")
+    if first["kind"] == "reconvene":
+        require(member_row["fault"] == 0, "bad_action")
+    else:
+        require(member_row["fault"] < first["slot"] <= state.slot, "bad_action")
     state.verify(first)
     state.verify(second)
-    member_row["fault"] = first["slot"]
+    member_row["fault"] = state.slot if first["kind"] == "reconvene" else first["slot"]
     state.elected = [member for member in state.elected if member != first["member"]]
 
 
 def is_equivocation(first: dict[str, Any], second: dict[str, Any]) -> bool:
     kinds = tuple(sorted((first["kind"], second["kind"])))
+    if kinds == ("reconvene", "reconvene"):
+        are_confirmations = first["group"] != b"" and second["group"] != b""
+        return bool(are_confirmations and first["parent"] == second["parent"] and first["group"] != second["group"])
     if kinds not in (("block", "block"), ("accept", "accept"), ("final", "final"), ("final", "skip")):
         return False
     if (first["teller_epoch"], first["slot"]) != (second["teller_epoch"], second["slot"]):
@@ -254,20 +296,29 @@ def apply_certificate(before: ReferenceState, data: bytes) -> ReferenceState:
 
 
 def apply_reconvene(before: ReferenceState, calls: list[dict[str, Any]], time_ms: int) -> ReferenceState:
-    active = before.active()
+    active = before.teller_candidates()
     call_times: dict[bytes, int] = {}
     for call in calls:
         require(call["parent"] == before.block_id, "wrong_parent")
         require(call["member"] in active, "not_entitled")
         before.verify(call)
         call_times[call["member"]] = max(call["updated_at_ms"], before.time_ms, call_times.get(call["member"], 0))
-    needed = next(number for number in range(len(active) + 1) if 3 * number > 2 * len(active))
-    needed = 2 if len(active) == 3 else needed
-    require(len(call_times) >= needed, "not_enough_finals")
-    require(time_ms >= sorted(call_times.values())[needed - 1] + before.get_number("reconvene_ms"), "wrong_time")
+    senior = min(active, key=before.rank)
+
+    def is_majority(members: set[bytes]) -> bool:
+        return 2 * len(members) > len(active) or (2 * len(members) == len(active) and senior in members)
+
+    def called_before(wait_ms: int) -> set[bytes]:
+        return {member for member, called_ms in call_times.items() if called_ms + wait_ms <= time_ms}
+
+    group = sha256(encode_canonical([before.block_id, sorted(call_times)]))
+    require(is_majority({call["member"] for call in calls if call["group"] == group}), "not_enough_finals")
+    short_ms = before.get_number("reconvene_ms")
+    long_ms = max(short_ms, before.get_number("reconvene_majority_ms"))
+    require(3 * len(called_before(short_ms)) > 2 * len(active) or is_majority(called_before(long_ms)), "wrong_time")
     state = before.copy()
     for member in set(active) - set(call_times):
-        state.members[member].update(status="dormant", since_slot=before.slot)
+        state.members[member].update(status="dormant", since_slot=before.slot, ready_ms=None)
     state.elected = []
     state.teller_epoch += 1000
     return state

@@ -171,7 +171,7 @@ def apply_effect(state: ReferenceState, proposal: dict[str, Any], chosen: list[i
         case "suspend":
             member_row["suspended_ms"] = max(member_row["suspended_ms"], now + effect["for_ms"])
         case "expel":
-            member_row.update(status="expelled", suspended_ms=0, since_slot=state.slot)
+            member_row.update(status="expelled", suspended_ms=0, since_slot=state.slot, ready_ms=None)
         case "appeal":
             member = proposal["member"]
             require(state.is_member(member), "not_member")

@@ -236,7 +236,9 @@ STATEMENT_SCHEMAS: dict[str, tuple[dict[str, Validator], list[str]]] = {
     "skip": ({"teller_epoch": TELLER_EPOCH, "slot": BLOCK_SLOT}, ["teller_epoch", "slot"]),
     "final": ({"teller_epoch": TELLER_EPOCH, "slot": BLOCK_SLOT, "block": KEY}, ["teller_epoch", "slot", "block"]),
     "return": ({"slot": CHAIN_SLOT, "nonce": binary(16)}, []),
-    "reconvene": ({"parent": KEY, "updated_at_ms": MS}, []),
+    "ready": ({"slot": CHAIN_SLOT, "until_ms": MS}, []),
+    "heartbeat": ({"updated_at_ms": MS, "group": packed_array(32, 1)}, []),
+    "reconvene": ({"parent": KEY, "updated_at_ms": MS, "group": packed_array(32, 1)}, ["group"]),
 }
 OPTIONAL_FIELDS: dict[str, dict[str, Validator]] = {
     "contact": {

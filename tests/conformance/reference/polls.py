@@ -197,7 +197,7 @@ def record_absences(state: ReferenceState, voters: list[bytes], voted: list[byte
             dormant.append(voter)
     if set(dormant) != set(state.active()):
         for voter in dormant:
-            state.members[voter].update(status="dormant", since_slot=state.slot)
+            state.members[voter].update(status="dormant", since_slot=state.slot, ready_ms=None)
 
 
 # Vector operations

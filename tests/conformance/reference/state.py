@@ -74,6 +74,9 @@ NUMERIC_PARAMETERS: dict[str, tuple[int, int, int, int, str]] = {
     "dormant_ms": (180 * DAY, 0, 3660 * DAY, 0, "charter"),
     "teller_seats": (7, 4, 13, 0, "charter"),
     "reconvene_ms": (14 * DAY, 1000, 90 * DAY, 0, "charter"),
+    "reconvene_majority_ms": (30 * DAY, 1000, 366 * DAY, 0, "charter"),
+    "teller_silence_ms": (7 * DAY, 4000, 366 * DAY, 0, "charter"),
+    "member_silence_ms": (30 * DAY, 4000, 3660 * DAY, 0, "charter"),
     "ballot_grace_ms": (30_000, 0, DAY, 0, "charter"),
     "rank_title": (60, 0, 100, 0, "number"),
     "rank_subject": (40, 0, 100, 0, "number"),
@@ -138,6 +141,7 @@ MEMBER_FIELDS = (
     "absent_ms",
     "suspended_ms",
     "fault",
+    "ready_ms",
 )
 POLL_FIELDS = (
     *(
@@ -247,20 +251,22 @@ class ReferenceState:
     def active(self) -> list[bytes]:
         return sorted(filter(self.is_active, self.members))
 
+    def teller_candidates(self) -> list[bytes]:
+        return [item for item in self.active() if self.members[item]["ready_ms"] is not None] or self.active()
+
+    def rank(self, member: bytes) -> tuple[int, int, bytes]:
+        return self.members[member]["fault"], self.members[member]["since_ms"], member
+
     def tellers(self) -> list[bytes]:
         """Return the current tellers, sorted by ID."""
-        active = self.active()
+        active = self.teller_candidates()
         if len(active) <= 6:
             return active
         number = max(
             item for item in (4, 7, 10, 13) if item <= min(len(active), max(4, self.get_number("teller_seats")))
         )
-
-        def rank(member: bytes) -> tuple[int, int, bytes]:
-            return self.members[member]["fault"], self.members[member]["since_ms"], member
-
         candidates = [item for item in self.elected if item in active]
-        candidates += sorted((item for item in active if item not in candidates), key=rank)
+        candidates += sorted((item for item in active if item not in candidates), key=self.rank)
         return sorted(candidates[:number])
 
     def add_identities(self, encoded: list[bytes]) -> None:
@@ -319,7 +325,7 @@ class ReferenceState:
         if self.get_number("attesters"):
             require(all(self.meets_criterion(member, criterion) for criterion in self.criteria()), "criteria_unmet")
         status = "associate" if application.get("associate") else "newcomer"
-        member_row = [status, last["key"], last["epoch"], last["id"], sponsor, self.slot, self.time_ms, 0, 0, 0]
+        member_row = [status, last["key"], last["epoch"], last["id"], sponsor, self.slot, self.time_ms, 0, 0, 0, None]
         self.members[member] = dict(zip(MEMBER_FIELDS, member_row, strict=True))
         self.add_identities(application["log"])
 
@@ -399,7 +405,7 @@ def parse_genesis(bundle: bytes, coop: bytes) -> tuple[ReferenceState, str]:
     for member, signature in zip(founders, signatures, strict=True):
         first = state.identity(member).log[0]
         check_signature(first["key"], signature, signing_input("genesis", coop, body))
-        member_row = ["active", first["key"], first["epoch"], first["id"], None, 0, time_ms, 0, 0, 0]
+        member_row = ["active", first["key"], first["epoch"], first["id"], None, 0, time_ms, 0, 0, 0, time_ms]
         state.members[member] = dict(zip(MEMBER_FIELDS, member_row, strict=True))
     state.policy = {name: [value, 0, time_ms] for name, value in charter["policy"].items()}
     for name, (notice, window, quorum, threshold, timelock) in DEFAULT_RULES.items():

@@ -427,6 +427,40 @@ def build_key_change_vectors() -> list[Vector]:
     return vectors
 
 
+def build_presence_vectors() -> list[Vector]:
+    vectors: list[Vector] = []
+    bert = BASE_STATE.state.members[make_member_id("bert")]
+
+    def add_case(name: str, description: str, expect: str, action: dict[str, Any], **changes: Any) -> None:
+        fixture = BASE_STATE.with_changes(replace(bert, **changes))
+        add_block_vector(vectors, f"{action['kind']}: {name}", description, [action], expect, fixture=fixture)
+
+    def make_ready(until_ms: int = AT_MS) -> dict[str, Any]:
+        return {"kind": "ready", "statement": COOP.sign_statement("ready", "bert", {"slot": 99, "until_ms": until_ms})}
+
+    def make_silent(*names: str, dormant: bool = False) -> dict[str, Any]:
+        return {"kind": "silent", "members": list(map(make_member_id, names)), "dormant": dormant}
+
+    ready, dormant = make_ready(), {"status": "dormant", "ready_ms": None}
+    add_case("an active member", "becomes a teller", "ok", ready, ready_ms=None)
+    add_case("recorded already", "has no effect", "bad_action", ready)
+    add_case("expired", "by a millisecond", "bad_action", make_ready(AT_MS - 1), ready_ms=None)
+    add_case("replayed", "the member was silent since", "bad_action", ready, ready_ms=None, since_slot=100)
+    add_case("an associate", "cannot be a teller", "bad_action", ready, status="associate", ready_ms=None)
+    add_case("a dormant member", "is reactivated", "ok", ready, **dormant, absent_since_ms=AT_MS - 180 * DAY_MS + 1)
+    add_case("a non-voter", "stays dormant", "bad_action", ready, **dormant, absent_since_ms=AT_MS - 180 * DAY_MS)
+    for days, action in ((7, make_silent("bert")), (30, make_silent("bert", dormant=True))):
+        add_case(f"{days} days after readiness", "the default period", "ok", action, ready_ms=AT_MS - days * DAY_MS)
+        add_case(f"within {days} days", "by a millisecond", "bad_action", action, ready_ms=AT_MS - days * DAY_MS + 1)
+        add_case(f"{days} days, recorded already", "has no effect", "bad_action", action, **dormant)
+    never_ready = {"ready_ms": None, "since_ms": AT_MS - 30 * DAY_MS}
+    add_case("never ready", "counts from admission", "ok", make_silent("bert", dormant=True), **never_ready)
+    add_case("a former member", "no member", "not_member", make_silent("hugo"))
+    everybody = {**make_silent(), "members": sorted(BASE_STATE.state.members.teller_candidates)}
+    add_case("every candidate", "no teller would remain", "bad_action", everybody)
+    return vectors
+
+
 def build_evidence_vectors() -> list[Vector]:
     vectors: list[Vector] = []
 
@@ -488,6 +522,14 @@ def build_evidence_vectors() -> list[Vector]:
     )
     guilty = BASE_STATE.with_changes(replace(BASE_STATE.state.members[make_member_id("bert")], fault_slot=90))
     add_case("recorded already", "of the same slot", "bad_action", *accepts, fixture=guilty)
+    call, first, second, elsewhere = (
+        COOP.sign_statement("reconvene", "bert", {"parent": parent * 32, "updated_at_ms": 1, "group": group * 32})
+        for parent, group in ((b"p", b""), (b"p", b"a"), (b"p", b"b"), (b"q", b"c"))
+    )
+    add_case("two confirmations", "of different groups", "ok", first, second)
+    add_case("two confirmations, recorded already", "only a first offense", "bad_action", first, second, fixture=guilty)
+    add_case("call and confirmation", "honest members sign both", "bad_action", call, first)
+    add_case("confirmations for two blocks", "no contradiction", "bad_action", first, elsewhere)
     add_case("forged", "one bit of the second is flipped", "bad_signature", accepts[0], flip_bit(accepts[1], 0))
     add_case(
         "of a former member", "no member", "not_member", make_vote("skip", by="hugo"), make_vote("final", by="hugo")

@@ -11,7 +11,7 @@ from dataclasses import replace
 from typing import Any
 
 from coopnode.protocol.encoding import encode
-from coopnode.protocol.governance import block_validation, blocks, statements
+from coopnode.protocol.governance import block_validation, blocks, reconvene, statements
 from tests.conformance.reference import encoding
 from tests.conformance.vectors.builders import (
     NOW_MS,
@@ -79,7 +79,7 @@ class ChainBuilder:
         """Reconvene without the members who did not call."""
         self.calls = list(calls)
         parsed, now_ms = [statements.decode_statement(call) for call in calls], self.state.time_ms + after_ms
-        self.state = self.epoch_state = block_validation.apply_reconvene(self.state, parsed, now_ms, self.identities)
+        self.state = self.epoch_state = reconvene.apply_calls(self.state, parsed, now_ms, self.identities.get_identity)
         self.state = replace(self.state, time_ms=now_ms - 10)
         return self
 
@@ -406,13 +406,47 @@ def build_certificate_vectors() -> list[Vector]:
     return vectors
 
 
+def build_graded_reconvene_vectors() -> list[Vector]:
+    coop = VectorCoop(("anna", "bert", "cleo", "dora"))
+    senior, *others = sorted(coop.names, key=make_member_id)  # founders rank by member ID
+
+    def make_case(name: str, description: str, expect: str, callers: list[str], after_ms: int) -> Vector:
+        group = reconvene.hash_group(coop.coop_id, map(make_member_id, callers))
+        fields = {"parent": coop.coop_id, "updated_at_ms": FOUNDED_MS, "group": group}
+        builder = ChainBuilder(coop)
+        builder.calls = [coop.sign_statement("reconvene", caller, fields) for caller in callers]
+        builder.epoch_state = reconvene.build_state(builder.state, list(map(make_member_id, callers)))
+        builder.state = replace(builder.epoch_state, time_ms=FOUNDED_MS + after_ms - 10)
+        inputs: dict[str, Any] = {"bundle": coop.bundle.hex(), "coop": coop.coop_id.hex(), "identities": []}
+        certificates = [builder.add_block().encode_certificate().hex()]
+        return make_vector(name, description, "certificates", expect, **inputs, certificates=certificates)
+
+    half = [senior, others[0]]
+    return [
+        make_case("three of four", "more than two thirds wait 14 days", "ok", others, 14 * DAY_MS),
+        make_case("three of four, too early", "by a millisecond", "wrong_time", others, 14 * DAY_MS - 1),
+        make_case("half with the senior", "a majority waits 30 days", "ok", half, 30 * DAY_MS),
+        make_case("half with the senior, too early", "by a millisecond", "wrong_time", half, 30 * DAY_MS - 1),
+        make_case("half without the senior", "is no majority", "not_enough_finals", others[1:], 365 * DAY_MS),
+    ]
+
+
 def build_reconvene_vectors() -> list[Vector]:
     vectors: list[Vector] = []
-    coop, wait_ms = SMALL_COOP, 14 * DAY_MS
+    coop, wait_ms = SMALL_COOP, 30 * DAY_MS
     called_at_ms = FOUNDED_MS + DAY_MS
 
-    def make_call(name: str, when_ms: int = called_at_ms, *, revision: int = 1, parent: bytes = coop.coop_id) -> bytes:
-        return coop.sign_statement("reconvene", name, {"parent": parent, "updated_at_ms": when_ms}, revision=revision)
+    def make_call(
+        name: str,
+        when_ms: int = called_at_ms,
+        *,
+        revision: int = 1,
+        parent: bytes = coop.coop_id,
+        group: tuple[str, ...] = ("anna", "bert"),
+    ) -> bytes:
+        group_id = reconvene.hash_group(parent, map(make_member_id, group)) if group else b""
+        fields = {"parent": parent, "updated_at_ms": when_ms, "group": group_id}
+        return coop.sign_statement("reconvene", name, fields, revision=revision)
 
     def add_calls_case(
         name: str, description: str, expect: str, calls: Iterable[bytes], after_ms: int = DAY_MS + wait_ms
@@ -477,6 +511,13 @@ def build_reconvene_vectors() -> list[Vector]:
     anna, bert = make_call("anna"), make_call("bert")
     add_calls_case("reconvened", "two of three go on; the third is dormant", "ok", [anna, bert])
     add_calls_case("calls in another order, one twice", "does no harm", "ok", [bert, anna, bert])
+    add_calls_case("unconfirmed calls", "a majority confirms", "not_enough_finals", [anna, make_call("bert", group=())])
+    add_calls_case(
+        "another group confirmed",
+        "the group is all authors",
+        "not_enough_finals",
+        [anna, bert, make_call("cleo", group=())],
+    )
     add_calls_case("one call", "two of three are needed", "not_enough_finals", [anna])
     add_calls_case("one calls twice", "it is one", "not_enough_finals", [anna, make_call("anna", revision=2)])
     add_calls_case(
@@ -527,6 +568,9 @@ def build_parameter_vectors() -> list[Vector]:
         "dormant_ms",
         "teller_seats",
         "reconvene_ms",
+        "reconvene_majority_ms",
+        "teller_silence_ms",
+        "member_silence_ms",
     )
     for name in (*numbers, "ballot_grace_ms", "quota_active_heads_per_minute", "quota_applicant_bytes"):
         add_case(f"{name}, missing", "the default", name)
@@ -554,6 +598,7 @@ def build_chain_vectors() -> list[Vector]:
         *build_genesis_vectors(),
         *build_certificate_vectors(),
         *build_reconvene_vectors(),
+        *build_graded_reconvene_vectors(),
         make_vector("five minutes ahead", "may be signed", "block_time", block=block.hex(), now_ms=NOW_MS - 300_000),
         make_vector(
             "a millisecond more", "may not", "block_time", "wrong_time", block=block.hex(), now_ms=NOW_MS - 300_001

@@ -91,6 +91,7 @@ def make_member_entry(name: str, status: str = state.ACTIVE, **changes: Any) -> 
         make_member_id("anna"),
         5,
         NOW_MS - 365 * DAY_MS,
+        ready_ms=NOW_MS - 365 * DAY_MS if status == state.ACTIVE else None,
     )
     return replace(entry, **changes)
 

@@ -12,7 +12,7 @@ from typing import Any
 from coopnode.protocol.catalog import trie
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.governance import blocks as governance_blocks
-from coopnode.protocol.governance import state_proofs, visibility
+from coopnode.protocol.governance import reconvene, state_proofs, visibility
 from coopnode.protocol.governance.blocks import FinalityCertificate
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.state_proofs import MEMBER_PREFIX, TELLERS_KEY, StateProofStep

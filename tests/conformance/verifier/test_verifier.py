@@ -14,8 +14,7 @@ from typing import Any
 
 import pytest
 
-from coopnode.protocol.governance import block_validation
-from coopnode.protocol.governance.statements import RECONVENE
+from coopnode.protocol.governance import reconvene
 from coopnode.protocol.messaging.messages import make_party_id
 from tests.unit.core.consensus import test_state_proofs
 from tests.unit.protocol.builders import make_member
@@ -129,12 +128,9 @@ def test_verifier_accepts_state_proofs_after_reconvening(tmp_path: Path, create_
     add_vector()
     for remaining in (chain.members[:4], chain.members[:3]):
         before = chain.state
-        calls = [
-            chain.sign_statement(caller, RECONVENE, parent=before.block_id, updated_at_ms=chain.now_ms)
-            for caller in remaining
-        ]
+        calls = chain.make_confirmations(remaining)
         chain.advance_clock(30)
-        chain.state = block_validation.apply_reconvene(before, calls, chain.now_ms, chain.action_context)
+        chain.state = reconvene.apply_calls(before, calls, chain.now_ms, chain.identities.get)
         block, chain.state = chain.make_block(), before
         chain.apply_certificate(chain.make_certificate(block, signers=remaining, calls=calls))
         add_vector()

@@ -23,7 +23,7 @@ from coopnode.protocol.crypto import identity, keys, signing
 from coopnode.protocol.crypto.identity import IdentityStatement, MemberIdentity
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance import block_validation, statements
+from coopnode.protocol.governance import block_validation, reconvene, statements
 from coopnode.protocol.governance import blocks as governance_blocks
 from coopnode.protocol.governance.actions import poll_lifecycle
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
@@ -338,6 +338,18 @@ class CoopHarness:
     def admit(self, *newcomers: MemberSigner) -> CoopState:
         """Commit a block that admits *newcomers*."""
         return self.commit_block(*(self.make_admit_action(newcomer) for newcomer in newcomers))
+
+    def make_ready_action(self, who: MemberSigner) -> Action:
+        """Return the action that makes *who* a teller candidate."""
+        offer = self.sign_statement(who, statements.READY, slot=self.state.slot, until_ms=2**53)
+        return {"kind": "ready", "statement": to_wire(offer)}
+
+    def make_confirmations(self, callers: Iterable[MemberSigner], **changes: Any) -> list[SignedStatement]:
+        """Sign, for each of *callers*, the confirmation that they reconvene together."""
+        signers, parent = list(callers), changes.get("parent", self.state.block_id)
+        group = reconvene.hash_group(parent, {who.member_id for who in signers})
+        fields = {"parent": parent, "updated_at_ms": self.now_ms, "group": group, **changes}
+        return [self.sign_statement(who, statements.RECONVENE, **fields) for who in signers]
 
     # Voting
 

@@ -25,6 +25,8 @@ ACTION_HANDLERS: dict[str, Callable[[Action, CoopState, BlockContext], CoopState
     "key": membership_changes.apply_key_change,
     "leave": membership_changes.apply_leave,
     "open": poll_lifecycle.apply_open_poll,
+    "ready": membership_changes.apply_ready,
+    "silent": membership_changes.apply_silent,
     "return": membership_changes.apply_teller_return,
     "reactivate": membership_changes.apply_reactivate,
 }

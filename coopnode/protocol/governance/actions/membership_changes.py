@@ -1,6 +1,6 @@
-"""Block actions on membership: admission, attestation, key change, leaving, reactivation and misconduct evidence.
+"""Block actions on membership: admission, attestation, key change, leaving, presence and misconduct evidence.
 
-Each action carries the signed statements it is based on, so the teller who proposes a block can delay an action but
+Each action but `silent` carries the signed statements it is based on, so a block's proposer can delay an action but
 cannot forge one. See protocol/spec/consensus.md.
 """
 
@@ -13,7 +13,7 @@ from coopnode.protocol import validation
 from coopnode.protocol.crypto import identity
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance import admission, parameters, statements
+from coopnode.protocol.governance import admission, parameters, presence, reconvene, statements
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from coopnode.protocol.governance.member_effects import record_key_change
 from coopnode.protocol.governance.state import ACTIVE, DORMANT, LEFT, CoopState
@@ -23,11 +23,13 @@ from coopnode.protocol.governance.statements import (
     FINAL,
     LEAVE,
     REACTIVATE,
+    READY,
+    RECONVENE,
     RETURN,
     SKIP,
     SignedStatement,
 )
-from coopnode.protocol.limits import MAX_SIGNED_BYTES
+from coopnode.protocol.limits import MAX_SIGNED_BYTES, MAX_SILENT_MEMBERS
 
 Action = dict[str, Any]
 _SIGNED = validation.blob(65, MAX_SIGNED_BYTES)
@@ -41,7 +43,12 @@ _ADMIT = _action_fields("admit", invitation=_SIGNED, application=_SIGNED)
 _ATTEST = _action_fields("attest", attestations=validation.array(_SIGNED, 1, 64))
 _KEY = _action_fields("key", member=validation.binary(MEMBER_ID_BYTES), log=validation.array(_SIGNED, 1, 8))
 _EVIDENCE = _action_fields("evidence", first=_SIGNED, second=_SIGNED)
-_SELF_STATEMENT_FIELDS = {name: _action_fields(name, statement=_SIGNED) for name in (LEAVE, REACTIVATE, RETURN)}
+_SELF_STATEMENT_FIELDS = {name: _action_fields(name, statement=_SIGNED) for name in (LEAVE, REACTIVATE, READY, RETURN)}
+_SILENT = _action_fields(
+    "silent",
+    members=validation.array(validation.binary(MEMBER_ID_BYTES), 1, MAX_SILENT_MEMBERS),
+    dormant=validation.boolean,
+)
 
 
 def apply_admit(action: Action, state: CoopState, block_context: BlockContext) -> CoopState:
@@ -95,9 +102,8 @@ def apply_leave(action: Action, state: CoopState, block_context: BlockContext) -
     statement = _verify_self_statement(action, LEAVE, state, block_context)
     if state.active == (statement.member_id,):
         raise ProtocolError(RejectionReason.BAD_ACTION, "the last active member cannot leave: no teller would remain")
-    entry = state.require_member(statement.member_id)
-    updated = replace(entry, status=LEFT, suspended_until_ms=0, since_slot=state.slot)
-    return state.with_member(updated)
+    entry = state.require_member(statement.member_id).without_readiness(state.slot, LEFT)
+    return state.with_member(replace(entry, suspended_until_ms=0))
 
 
 def apply_reactivate(action: Action, state: CoopState, block_context: BlockContext) -> CoopState:
@@ -107,6 +113,36 @@ def apply_reactivate(action: Action, state: CoopState, block_context: BlockConte
     if entry.status != DORMANT:
         raise ProtocolError(RejectionReason.BAD_ACTION, "the member is not dormant")
     return state.with_member(replace(entry, status=ACTIVE, absent_since_ms=0, since_slot=state.slot))
+
+
+def apply_ready(action: Action, state: CoopState, block_context: BlockContext) -> CoopState:
+    """Record that a member's node runs and has caught up. Raises ProtocolError (bad_action) if that has no effect."""
+    statement = _verify_self_statement(action, READY, state, block_context)
+    entry = state.members[statement.member_id]
+    if not presence.can_become_ready(entry, state) or statement.fields["until_ms"] < state.time_ms:
+        raise ProtocolError(RejectionReason.BAD_ACTION, "the statement has expired, or the member cannot become ready")
+    if entry.status == DORMANT:
+        entry = replace(entry, status=ACTIVE, since_slot=state.slot)
+    return state.with_member(replace(entry, ready_ms=state.time_ms))
+
+
+def apply_silent(action: Action, state: CoopState, block_context: BlockContext) -> CoopState:
+    """Take the readiness, and with `dormant` also the vote, from members whose nodes have gone silent.
+
+    Tellers vouch for the silence (see `presence`). Raises ProtocolError (not_member; bad_action if the chain itself
+    contradicts it, or no teller candidate would remain).
+    """
+    validation.check_fields(action, _SILENT)
+    is_dormant, entries = action["dormant"], [state.require_member(member_id) for member_id in action["members"]]
+    latest_ms = state.time_ms - presence.get_silence_ms(state, is_dormant=is_dormant)
+    for entry in entries:
+        if not presence.can_be_silenced(entry, is_dormant=is_dormant):
+            raise ProtocolError(RejectionReason.BAD_ACTION, "the member's silence is already recorded")
+        if presence.get_recorded_presence_ms(entry) > latest_ms:
+            raise ProtocolError(RejectionReason.BAD_ACTION, "the member has not been silent for long enough")
+    if state.members.teller_candidates.issubset(action["members"]):
+        raise ProtocolError(RejectionReason.BAD_ACTION, "no teller candidate would remain")
+    return state.with_members(entry.without_readiness(state.slot, DORMANT if is_dormant else None) for entry in entries)
 
 
 def apply_teller_return(action: Action, state: CoopState, block_context: BlockContext) -> CoopState:
@@ -147,22 +183,27 @@ def apply_evidence(action: Action, state: CoopState, block_context: BlockContext
     if first.member_id != second.member_id or not is_equivocation(first, second):
         raise ProtocolError(RejectionReason.BAD_ACTION, "the two statements do not conflict")
     entry = state.require_member(first.member_id)
+    # Confirmations name no slot, so to prevent replay they count only as a first offense.
+    slot = (0 if entry.fault_slot else state.slot) if first.kind == RECONVENE else first.fields["slot"]
     # Evidence for a future slot would block all other evidence until that slot.
-    if not entry.fault_slot < first.fields["slot"] <= state.slot:
+    if not entry.fault_slot < slot <= state.slot:
         raise ProtocolError(
             RejectionReason.BAD_ACTION, "the evidence is for a future slot or is not newer than the recorded evidence"
         )
     for statement in (first, second):
         state.verify_statement(statement, block_context.get_identity)
-    return state.with_member(replace(entry, fault_slot=first.fields["slot"])).without_elected(entry.member_id)
+    return state.with_member(replace(entry, fault_slot=slot)).without_elected(entry.member_id)
 
 
 def is_equivocation(first: SignedStatement, second: SignedStatement) -> bool:
     """Return whether two consensus messages for the same round contradict each other.
 
-    They do if they are proposals, accept votes or final votes for different blocks, or a skip vote and a final vote.
+    They do if they are proposals, accept votes or final votes for different blocks, or a skip vote and a final vote,
+    or if they confirm different groups to reconvene.
     """
     kinds = {first.kind, second.kind}
+    if kinds == {RECONVENE}:
+        return reconvene.is_double_confirmation(first, second)
     if not kinds <= {BLOCK, ACCEPT, SKIP, FINAL}:
         return False
     if any(first.fields[name] != second.fields[name] for name in ("teller_epoch", "slot")):

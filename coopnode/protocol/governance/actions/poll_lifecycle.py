@@ -266,7 +266,7 @@ def _record_participation(state: CoopState, poll: PollState, voters: frozenset[b
             entry = replace(entry, absent_since_ms=since_ms)
             changed.append(entry)
         if since_ms and entry.is_active and 0 < limit_ms <= now_ms - since_ms:
-            dormant.append(replace(entry, status=DORMANT, since_slot=state.slot))
+            dormant.append(entry.without_readiness(state.slot, DORMANT))
     if len(dormant) < len(state.active):
         changed += dormant
     return state.with_members(changed)

@@ -130,7 +130,7 @@ export function buildGenesisEntries(genesis) {
   const { founders, founderStatements, time_ms: timeMs } = genesis;
   const members = founders.map((founder, index) => {
     const { key, epoch, id } = founderStatements[index];
-    return [concatBytes(encodeUtf8("member/"), founder), ["active", key, epoch, id, null, 0, timeMs, 0, 0, 0]];
+    return [concatBytes(encodeUtf8("member/"), founder), ["active", key, epoch, id, null, 0, timeMs, 0, 0, 0, timeMs]];
   });
   const parameters = Array.from(genesis.policy, ([name, value]) => [encodeUtf8(`policy/${name}`), [value, 0, timeMs]]);
   const pollRules = Object.entries(DEFAULT_POLL_RULES).map(([name, defaultRule]) => [
@@ -164,7 +164,7 @@ function getInitialTellers({ founders, policy: policy }) {
   return founders.slice(0, countTellerSeats(founders.length, policy.get("teller_seats")));
 }
 
-/** Return the number of tellers for this many active members (10.2). `configuredSeats` may be undefined. */
+/** Return the number of tellers for this many teller candidates (10.2). `configuredSeats` may be undefined. */
 export function countTellerSeats(activeMembers, configuredSeats) {
   const seats = typeof configuredSeats === "number" ? configuredSeats : 7;
   return activeMembers <= 6
@@ -179,9 +179,10 @@ export function getQuorumSize(tellerCount) {
 }
 
 const validateSlot = integer(1, MAX_EPOCH);
+const validateGroup = (value) => (value?.length === 0 ? binary(0, 32) : binary(32))(value);
 const STATEMENT_SCHEMAS = {
   final: { teller_epoch: integer(0, MAX_EPOCH), slot: validateSlot, block: binary(32) },
-  reconvene: { parent: binary(32), updated_at_ms: integer(0, MAX_MS) },
+  reconvene: { parent: binary(32), updated_at_ms: integer(0, MAX_MS), group: validateGroup },
 };
 const HEADER_FIELDS = {
   v: integer(0, 255),

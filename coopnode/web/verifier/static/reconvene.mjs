@@ -1,27 +1,34 @@
-// Reconvening: how members replace tellers that have been lost. Spec section 10.10.
+// Reconvening: how members replace tellers that have been lost. See consensus.md, section 10.
 
 import { countTellerSeats } from "./blocks.mjs";
 import { bytesEqual, compareBytes, ensure, toHex } from "./bytes.mjs";
+import { encode } from "./encoding.mjs";
+import { sha256 } from "./sha2.mjs";
 
 const RECONVENE_EPOCH_GAP = 1000;
 
 /** Verify reconvene calls and return the new {tellers, tellerEpoch}. `state` must hold all entries. */
 export async function applyReconvene(state, calls) {
   const active = state.listMembers().filter((member) => member.status === "active" && member.suspendedUntilMs === 0);
-  const callers = new Map();
-  for (const call of calls) {
-    ensure(bytesEqual(call.parent, state.blockId), "wrong_parent", "call does not name the last verified block");
-    const caller = active.find((member) => bytesEqual(member.id, call.member));
-    ensure(caller !== undefined, "not_entitled");
-    ensure(await state.isSignedByAuthor(call), "bad_signature");
-    callers.set(toHex(caller.id), caller);
-  }
-  const isEnough = active.length === 3 ? callers.size >= 2 : 3 * callers.size > 2 * active.length;
-  ensure(isEnough, "not_enough_finals", `${callers.size} of ${active.length} members`);
-
-  const ranked = [...callers.values()].sort(
+  const ready = active.filter((member) => member.readyMs !== null);
+  const electorate = (ready.length ? ready : active).sort(
     (a, b) => a.faultSlot - b.faultSlot || a.sinceMs - b.sinceMs || compareBytes(a.id, b.id),
   );
+  const callers = new Set();
+  for (const call of calls) {
+    ensure(bytesEqual(call.parent, state.blockId), "wrong_parent", "call does not name the last verified block");
+    const caller = electorate.find((member) => bytesEqual(member.id, call.member));
+    ensure(caller !== undefined, "not_entitled");
+    ensure(await state.isSignedByAuthor(call), "bad_signature");
+    callers.add(caller);
+  }
+  const ranked = electorate.filter((member) => callers.has(member));
+  const group = sha256(encode([state.blockId, ranked.map((member) => member.id).sort(compareBytes)]));
+  const confirmers = new Set(calls.filter((call) => bytesEqual(call.group, group)).map((call) => toHex(call.member)));
+  // At exactly half, the longest-standing member breaks the tie.
+  const isMajority = 2 * confirmers.size + Number(confirmers.has(toHex(electorate[0].id))) > electorate.length;
+  ensure(isMajority, "not_enough_finals", `${confirmers.size} of ${electorate.length} members confirmed`);
+
   const tellers = ranked.slice(0, countTellerSeats(ranked.length, state.getPolicyValue("teller_seats")));
   return {
     tellers: tellers.map((member) => member.id).sort(compareBytes),

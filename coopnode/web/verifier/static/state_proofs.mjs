@@ -47,6 +47,7 @@ const MEMBER_ENTRY_FIELDS = {
   absentSinceMs: integer(0, MAX_MS),
   suspendedUntilMs: integer(0, MAX_MS),
   faultSlot: integer(0, MAX_EPOCH),
+  readyMs: nullable(integer(0, MAX_MS)),
 };
 const TELLERS_ROW = tupleOf(
   integer(0, MAX_EPOCH),

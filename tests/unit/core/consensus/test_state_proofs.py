@@ -14,13 +14,13 @@ from coopnode.core import local_coop_state
 from coopnode.core.consensus import state_proofs
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.protocol.encoding import decode
-from coopnode.protocol.governance import block_validation, blocks
+from coopnode.protocol.governance import blocks, reconvene
 from coopnode.protocol.governance import state_proofs as governance_state_proofs
 from coopnode.protocol.governance.blocks import FinalityCertificate
 from coopnode.protocol.governance.simplex import quorum_size
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.state_proofs import VerifiedState
-from coopnode.protocol.governance.statements import LEAVE, RECONVENE
+from coopnode.protocol.governance.statements import LEAVE
 from coopnode.protocol.limits import MAX_MESSAGE_BYTES
 from coopnode.storage import Database, Transaction, open_database
 from tests.unit.protocol.builders import CoopHarness, MemberSigner, make_coop, make_member, to_wire
@@ -158,12 +158,9 @@ def test_proof_verifies_after_reconvening(create_chain: Any) -> None:
     chain.commit_block()
     for rest in (chain.members[:4], chain.members[:3]):
         before = chain.state
-        calls = [
-            chain.sign_statement(caller, RECONVENE, parent=before.block_id, updated_at_ms=chain.now_ms)
-            for caller in rest
-        ]
+        calls = chain.make_confirmations(rest)
         chain.advance_clock(30)
-        chain.state = block_validation.apply_reconvene(before, calls, chain.now_ms, chain.action_context)
+        chain.state = reconvene.apply_calls(before, calls, chain.now_ms, chain.identities.get)
         block = chain.make_block()
         chain.state = before
         chain.apply_certificate(chain.make_certificate(block, signers=rest, calls=calls))

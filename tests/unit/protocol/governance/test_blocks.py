@@ -174,7 +174,7 @@ def test_certificate_round_trips_with_sorted_votes() -> None:
     chain_blocks = [first, harness.make_block(parent_state=harness.validate_block(first))]
     finals = [harness.sign_final(chain_blocks[-1], signer) for signer in harness.members]
     calls = [
-        harness.sign_statement(signer, "reconvene", parent=harness.coop_id, updated_at_ms=1)
+        harness.sign_statement(signer, "reconvene", parent=harness.coop_id, updated_at_ms=1, group=b"")
         for signer in harness.members
     ]
     data = blocks.encode_certificate(chain_blocks, finals, calls)
@@ -195,7 +195,7 @@ def test_certificate_parts_must_have_the_right_kinds() -> None:
     block = harness.make_block()
     final, call = (
         harness.sign_final(block, harness.members[0]),
-        harness.sign_statement(harness.members[0], "reconvene", parent=harness.coop_id, updated_at_ms=1),
+        harness.sign_statement(harness.members[0], "reconvene", parent=harness.coop_id, updated_at_ms=1, group=b""),
     )
     parts = [[to_wire(block.statement)], [to_wire(final)], [to_wire(call)]]
     assert blocks.decode_certificate(encode(parts)).calls == (call,)

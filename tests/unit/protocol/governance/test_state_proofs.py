@@ -12,11 +12,11 @@ from coopnode.protocol.crypto import identity, keys, signing
 from coopnode.protocol.crypto.identity import IdentityStatement
 from coopnode.protocol.encoding import decode, encode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance import block_validation, state_proofs, statements
+from coopnode.protocol.governance import reconvene, state_proofs, statements
 from coopnode.protocol.governance.blocks import Block, FinalityCertificate
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.state_proofs import MEMBER_PREFIX, TELLERS_KEY, StateProofStep
-from coopnode.protocol.governance.statements import LEAVE, RECONVENE
+from coopnode.protocol.governance.statements import LEAVE
 from coopnode.protocol.governance.visibility import redact_state
 from coopnode.protocol.limits import MAX_MESSAGE_BYTES
 from tests.unit.protocol.builders import (
@@ -406,12 +406,9 @@ def test_teller_vote_counts_only_with_recorded_identity_statement(chain: Recordi
 def reconvene_members(chain: RecordingCoop, *members: MemberSigner) -> StateProofStep:
     """Have the given members reconvene without the others and return the proof step."""
     before = chain.state
-    calls = [
-        chain.sign_statement(caller, RECONVENE, parent=before.block_id, updated_at_ms=chain.now_ms)
-        for caller in members
-    ]
+    calls = chain.make_confirmations(members)
     chain.advance_clock(30)
-    chain.state = block_validation.apply_reconvene(before, calls, chain.now_ms, chain.action_context)
+    chain.state = reconvene.apply_calls(before, calls, chain.now_ms, chain.identities.get)
     block = chain.make_block()
     chain.state = before
     certificate = chain.make_certificate(block, signers=members, calls=calls)

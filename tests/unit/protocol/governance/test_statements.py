@@ -62,7 +62,9 @@ EXAMPLE_FIELDS: dict[str, dict[str, Any]] = {
     "skip": CONSENSUS_FIELDS,
     "final": {**CONSENSUS_FIELDS, "block": HASH},
     "return": {"slot": 0, "nonce": bytes(16)},
-    "reconvene": {"parent": HASH, "updated_at_ms": 1},
+    "reconvene": {"parent": HASH, "updated_at_ms": 1, "group": b""},
+    "ready": {"slot": 0, "until_ms": 1},
+    "heartbeat": {"updated_at_ms": 1, "group": b""},
 }
 
 

@@ -1,0 +1,157 @@
+"""Heartbeats: signs this node's signs of life, and finds the members whose nodes have gone silent.
+
+A heartbeat replaces its author's previous one and enters no block, so an idle co-op's chain does not grow. See
+protocol/spec/consensus.md §9.9.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from typing import Any
+
+from coopnode.core.consensus.tally import NEVER_MS
+from coopnode.core.ingest.statement_rules import ValidationContext
+from coopnode.protocol.governance import presence, statements
+from coopnode.protocol.governance.actions import Action
+from coopnode.protocol.governance.simplex import quorum_size
+from coopnode.protocol.governance.state import ASSOCIATE, CoopState
+from coopnode.protocol.governance.statements import HEARTBEAT, READY, SignedStatement
+from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS, MAX_SILENT_MEMBERS
+from coopnode.protocol.p2p.items import GossipItem, ItemKind
+from coopnode.storage import Transaction
+
+LISTENING_SINCE_KEY = "listening_since_ms"
+"""Key in `meta`: when this node last came back from a long absence."""
+
+
+@dataclass(frozen=True, slots=True)
+class MemberHeartbeat:
+    """A member's latest heartbeat."""
+
+    time_ms: int
+    """Its date, or its arrival if that is earlier. Nodes that received it at different times thus agree."""
+    group: bytes
+    """The group with which the member is prepared to reconvene; normally empty."""
+
+
+class HeartbeatMonitor:
+    """Tracks the members' heartbeats. A cache of stored statements; writer thread only."""
+
+    def __init__(self, own_id: bytes, publish: Callable[[Transaction, str, dict[str, Any]], GossipItem]) -> None:
+        self._own_id = own_id
+        self._publish = publish
+        self.is_node_running = True
+        """False in a command that opens a stopped node's database. It must not claim that the node is running."""
+        self.reset_cache()
+
+    def reset_cache(self) -> None:
+        """Drop in-memory state after a transaction rollback."""
+        self._heartbeats: dict[bytes, MemberHeartbeat] = {}
+        self._last_seq = 0
+        self._listening_since_ms = 0
+        self._scanned_state: CoopState | None = None
+        self._next_scan_ms = 0
+        self._silent_actions: list[Action] = []
+
+    def load_heartbeats(self, tx: Transaction) -> None:
+        """Read the heartbeats that have arrived since the last call."""
+        for item in tx.gossip_items.list_by_topic(HEARTBEAT.encode(), after=self._last_seq):
+            heartbeat = statements.decode_statement(item.data)
+            time_ms = min(heartbeat.fields["updated_at_ms"], item.received_ms)
+            self._heartbeats[heartbeat.member_id] = MemberHeartbeat(time_ms, heartbeat.fields["group"])
+            self._last_seq = item.seq
+            if self._silent_actions:
+                self._next_scan_ms = 0
+            if heartbeat.member_id == self._own_id:
+                self._listening_since_ms = tx.meta.get_int(LISTENING_SINCE_KEY)
+
+    def get_group(self, member_id: bytes) -> bytes:
+        """Return the group with which a member is prepared to reconvene, or empty bytes."""
+        heartbeat = self._heartbeats.get(member_id)
+        return b"" if heartbeat is None else heartbeat.group
+
+    # This node's signs of life
+
+    def publish_heartbeat(self, ctx: ValidationContext, group: bytes) -> list[GossipItem]:
+        """Sign a heartbeat if one is due, or if the `group` with which this node would reconvene has changed."""
+        entry, interval_ms = ctx.roster.members[self._own_id], presence.get_heartbeat_interval_ms(ctx.roster)
+        # Commands on a stopped node keep the member's vote, but must not keep their seat.
+        if entry.status == ASSOCIATE or (not self.is_node_running and entry.ready_ms is not None):
+            return []
+        age_ms = ctx.now_ms - self._get_heard_ms(ctx.roster, self._own_id)
+        if age_ms < interval_ms and group == self.get_group(self._own_id):
+            return []
+        if age_ms >= 2 * interval_ms:
+            ctx.tx.meta.set_int(LISTENING_SINCE_KEY, ctx.now_ms)
+        item = self._publish(ctx.tx, HEARTBEAT, {"updated_at_ms": ctx.now_ms, "group": group})
+        self.load_heartbeats(ctx.tx)
+        return [item]
+
+    def publish_readiness(self, ctx: ValidationContext) -> list[GossipItem]:
+        """Offer to serve as a teller, unless that is recorded or offered already. The node must have caught up."""
+        state = ctx.roster
+        if not self.is_node_running or not presence.can_become_ready(state.members[self._own_id], state):
+            return []
+        data = ctx.tx.gossip_items.get_by_slot(ItemKind.STATEMENT, statements.compute_slot(READY, self._own_id))
+        offer: SignedStatement | None = None if data is None else statements.decode_statement(data)
+        now_ms = max(ctx.now_ms, state.time_ms)
+        if offer is not None and offer.fields["until_ms"] >= now_ms:
+            return []
+        # The offer expires, so that one made during a stall does not seat a node that has stopped since.
+        until_ms = now_ms + presence.get_heartbeat_interval_ms(state) + MAX_CLOCK_SKEW_MS
+        return [self._publish(ctx.tx, READY, {"slot": state.slot, "until_ms": until_ms})]
+
+    # Other members' silence
+
+    def is_silent(self, state: CoopState, member_id: bytes, now_ms: int, *, is_dormant: bool = False) -> bool:
+        """Return whether this node has heard nothing from a member for the charter's period."""
+        return now_ms >= self._get_silent_from_ms(
+            state, member_id, presence.get_silence_ms(state, is_dormant=is_dormant)
+        )
+
+    def can_accept(self, state: CoopState, action: Action, now_ms: int) -> bool:
+        """Return whether every member named in a valid `silent` action is silent here too."""
+        return all(
+            member_id in state.members and self.is_silent(state, member_id, now_ms, is_dormant=action["dormant"])
+            for member_id in action["members"]
+        )
+
+    def get_silent_actions(self, state: CoopState, now_ms: int) -> list[Action]:
+        """Return the `silent` actions to propose. The roster is scanned only when the result can have changed."""
+        if self._scanned_state is not state or now_ms >= self._next_scan_ms:
+            self._scanned_state, self._next_scan_ms = state, NEVER_MS
+            self._silent_actions = list(self._iter_silent_actions(state, now_ms))
+        return self._silent_actions
+
+    def _iter_silent_actions(self, state: CoopState, now_ms: int) -> Iterator[Action]:
+        # Propose a little later than tellers accept, so that differences between clocks do not cost a round.
+        margin_ms = min(MAX_CLOCK_SKEW_MS, presence.get_heartbeat_interval_ms(state))
+        for is_dormant in (True, False):
+            period_ms, silent = presence.get_silence_ms(state, is_dormant=is_dormant), []
+            for entry in state.members.values():
+                if presence.can_be_silenced(entry, is_dormant=is_dormant):
+                    due_ms = self._get_silent_from_ms(state, entry.member_id, period_ms) + margin_ms
+                    if due_ms <= now_ms:
+                        silent.append(entry.member_id)
+                    else:
+                        self._next_scan_ms = min(self._next_scan_ms, due_ms)
+            if silent:
+                yield {"kind": "silent", "members": sorted(silent)[:MAX_SILENT_MEMBERS], "dormant": is_dormant}
+
+    def has_quorum(self, state: CoopState, now_ms: int) -> bool:
+        """Return whether the tellers that are not silent form a quorum."""
+        present = sum(not self.is_silent(state, teller, now_ms) for teller in state.tellers)
+        return present >= quorum_size(len(state.tellers))
+
+    def _get_silent_from_ms(self, state: CoopState, member_id: bytes, period_ms: int) -> int:
+        """Return when a member counts as silent unless a heartbeat arrives. A node that was away first listens."""
+        if member_id == self._own_id:
+            return NEVER_MS
+        listened_ms = self._listening_since_ms + presence.get_heartbeat_interval_ms(state)
+        return max(self._get_heard_ms(state, member_id) + period_ms, listened_ms)
+
+    def _get_heard_ms(self, state: CoopState, member_id: bytes) -> int:
+        heartbeat = self._heartbeats.get(member_id)
+        recorded_ms = presence.get_recorded_presence_ms(state.members[member_id])
+        return recorded_ms if heartbeat is None else max(recorded_ms, heartbeat.time_ms)

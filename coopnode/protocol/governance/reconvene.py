@@ -1,0 +1,114 @@
+"""Reconvening: how members continue without tellers that have been lost. See protocol/spec/consensus.md §10.
+
+Members sign *calls* that name the last block. More than two thirds wait `reconvene_ms`; a majority waits
+`reconvene_majority_ms`. After the wait, a majority *confirms* the group of callers that takes over. Any two majorities
+share a member, so two groups can take over from one block only if a member confirms both, which is provable.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+
+from coopnode.protocol.encoding import encode
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.governance import parameters
+from coopnode.protocol.governance.state import DORMANT, CoopState
+from coopnode.protocol.governance.statements import IdentityLookup, SignedStatement
+from coopnode.protocol.limits import RECONVENE_EPOCH_GAP
+
+
+@dataclass(frozen=True, slots=True)
+class ReconveneRule:
+    """Who can reconvene after one block, and when."""
+
+    electorate: frozenset[bytes]
+    """The members who can call: the teller candidates."""
+    senior: bytes
+    """The longest-standing of them, whose half counts as a majority."""
+    wait_ms: int
+    """How long more than two thirds wait."""
+    majority_wait_ms: int
+    """How long a majority waits. At least `wait_ms`."""
+
+    @property
+    def supermajority_size(self) -> int:
+        """The smallest number of members that is more than two thirds."""
+        return len(self.electorate) * 2 // 3 + 1
+
+    def get_majority_size(self, *, has_senior: bool) -> int:
+        """Return the size of the smallest majority with or without the longest-standing member."""
+        return (len(self.electorate) + (1 if has_senior else 2)) // 2
+
+    def is_majority(self, members: Collection[bytes]) -> bool:
+        """Return whether distinct members of the electorate are more than half, or the half with the senior."""
+        return len(members) >= self.get_majority_size(has_senior=self.senior in members)
+
+    def get_start_ms(self, call_times_ms: Mapping[bytes, int]) -> int | None:
+        """Return the earliest time at which callers can take over, given when each called; None if they are too few."""
+        callers: set[bytes] = set()
+        starts = []
+        for member_id in sorted(call_times_ms, key=call_times_ms.__getitem__):
+            callers.add(member_id)
+            if self.is_majority(callers):
+                wait_ms = self.wait_ms if len(callers) >= self.supermajority_size else self.majority_wait_ms
+                starts.append(call_times_ms[member_id] + wait_ms)
+        return min(starts, default=None)
+
+
+def get_rule(state: CoopState) -> ReconveneRule:
+    """Return the rule for reconvening after the block of `state`."""
+    wait_ms = parameters.get_int_parameter(state.policy, "reconvene_ms")
+    majority_wait_ms = max(wait_ms, parameters.get_int_parameter(state.policy, "reconvene_majority_ms"))
+    return ReconveneRule(state.members.teller_candidates, state.members.seniors[0], wait_ms, majority_wait_ms)
+
+
+def hash_group(parent: bytes, callers: Iterable[bytes]) -> bytes:
+    """Return the 32-byte ID of the group of `callers` that takes over after the block `parent`."""
+    return hashlib.sha256(encode([parent, sorted(callers)])).digest()
+
+
+def is_double_confirmation(first: SignedStatement, second: SignedStatement) -> bool:
+    """Return whether two `reconvene` statements confirm different groups after the same block."""
+    groups = {first.fields["group"], second.fields["group"]} - {b""}
+    return first.fields["parent"] == second.fields["parent"] and len(groups) == 2
+
+
+def build_state(before: CoopState, callers: Collection[bytes]) -> CoopState:
+    """Return the state with which `callers` take over. The other teller candidates are dormant until they return."""
+    absent = (before.members[member_id] for member_id in before.members.teller_candidates.difference(callers))
+    state = before.with_members(entry.without_readiness(before.slot, DORMANT) for entry in absent)
+    return replace(state.with_elected((), 0), teller_epoch=before.teller_epoch + RECONVENE_EPOCH_GAP)
+
+
+def apply_calls(
+    before: CoopState, calls: Sequence[SignedStatement], time_ms: int, get_identity: IdentityLookup
+) -> CoopState:
+    """Verify calls and confirmations, and return the state on which a first new block dated `time_ms` builds.
+
+    Raises ProtocolError (wrong_parent, not_entitled, not_enough_finals, wrong_time), or for an invalid signature.
+    """
+    rule = get_rule(before)
+    call_times_ms: dict[bytes, int] = {}
+    for call in calls:
+        if call.fields["parent"] != before.block_id:
+            raise ProtocolError(RejectionReason.WRONG_PARENT, "a reconvene call names a different block")
+        if call.member_id not in rule.electorate:
+            raise ProtocolError(RejectionReason.NOT_ENTITLED, "only teller candidates can reconvene the co-op")
+        before.verify_statement(call, get_identity)
+        # A call cannot be older than the block that it names.
+        call_times_ms[call.member_id] = max(
+            call.fields["updated_at_ms"], call_times_ms.get(call.member_id, before.time_ms)
+        )
+    group = hash_group(before.block_id, call_times_ms)
+    confirmers = {call.member_id for call in calls if call.fields["group"] == group}
+    start_ms = rule.get_start_ms(call_times_ms)
+    if start_ms is None or not rule.is_majority(confirmers):
+        raise ProtocolError(
+            RejectionReason.NOT_ENOUGH_FINALS,
+            f"{len(confirmers)} of {len(rule.electorate)} members confirmed these callers, which is not a majority",
+        )
+    if time_ms < start_ms:
+        raise ProtocolError(RejectionReason.WRONG_TIME, "the waiting period for the old tellers has not ended")
+    return build_state(before, call_times_ms)
