@@ -345,7 +345,7 @@ class InMemoryCoop:
         for name in names[1:]:
             self.create_member(name)
             self.join(name, self.create_invitation(names[0]))
-            self.sync_blocks()
+        self.sync_blocks()
         for name in names:
             self.connect(name)
 

@@ -593,6 +593,7 @@ def build_action_vectors() -> list[Vector]:
         build_attestation_vectors,
         build_key_change_vectors,
         build_membership_vectors,
+        build_presence_vectors,
         build_evidence_vectors,
         build_expiry_vectors,
     )

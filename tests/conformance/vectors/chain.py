@@ -417,7 +417,8 @@ def build_graded_reconvene_vectors() -> list[Vector]:
         builder.calls = [coop.sign_statement("reconvene", caller, fields) for caller in callers]
         builder.epoch_state = reconvene.build_state(builder.state, list(map(make_member_id, callers)))
         builder.state = replace(builder.epoch_state, time_ms=FOUNDED_MS + after_ms - 10)
-        inputs: dict[str, Any] = {"bundle": coop.bundle.hex(), "coop": coop.coop_id.hex(), "identities": []}
+        inputs: dict[str, Any] = {"bundle": coop.bundle.hex(), "coop": coop.coop_id.hex()}
+        inputs["identities"] = [share_value(person, make_identity(person).hex()) for person in coop.names]
         certificates = [builder.add_block().encode_certificate().hex()]
         return make_vector(name, description, "certificates", expect, **inputs, certificates=certificates)
 

@@ -85,7 +85,9 @@ def build_state_proof_vectors() -> list[Vector]:
     five = ProvableChain("anna", "bert", "cleo", "dora", "emil")
     leave_statement = five.coop.sign_statement("leave", "emil", {"slot": 0, "reason": ""})
     five.add_block().add_block({"kind": "leave", "statement": leave_statement}).add_block().add_block()
-    alone = ProvableChain("anna").admit("bert").admit("cleo").admit("dora").admit("emil").add_block()
+    alone = ProvableChain("anna").admit("bert").admit("cleo").admit("dora").admit("emil")
+    offers = (alone.coop.sign_statement("ready", name, {"slot": 4, "until_ms": 2**53}) for name in PEOPLE[1:5])
+    alone.add_block(*({"kind": "ready", "statement": offer} for offer in offers)).add_block()
 
     def add_case(
         name: str,
@@ -123,17 +125,17 @@ def build_state_proof_vectors() -> list[Vector]:
     add_case("a term left out", "four of the five founders have signed, who are all current tellers", [four])
     add_case("backward in the chain", "only forward", [change, later, five.make_step(2, FEE_KEY)], "wrong_slot")
     add_case("the same block again", "not back either", [change, later, five.make_step(3, anna)])
-    grown = alone.make_step(4, FEE_KEY, with_tellers=True)
+    grown = alone.make_step(5, FEE_KEY, with_tellers=True)
     add_case("four admissions left out", "the founder alone is known, and has signed", [grown], source=alone)
-    teller_names = [get_member_name(teller) for teller in alone.states[4].tellers]
+    teller_names = [get_member_name(teller) for teller in alone.states[5].tellers]
     others = alone.make_step(
-        4, FEE_KEY, with_tellers=True, signers=[teller for teller in teller_names if teller != "anna"]
+        5, FEE_KEY, with_tellers=True, signers=[teller for teller in teller_names if teller != "anna"]
     )
     add_case(
         "without the founder", "the other four are not known as tellers", [others], "not_enough_finals", source=alone
     )
     three = alone.make_step(
-        4, FEE_KEY, with_tellers=True, signers=["anna", *[teller for teller in teller_names if teller != "anna"][:2]]
+        5, FEE_KEY, with_tellers=True, signers=["anna", *[teller for teller in teller_names if teller != "anna"][:2]]
     )
     description = "too few of the current tellers: the block may still be dropped"
     add_case("the founder and two more", description, [three], "not_enough_finals", source=alone)

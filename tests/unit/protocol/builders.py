@@ -339,6 +339,11 @@ class CoopHarness:
         """Commit a block that admits *newcomers*."""
         return self.commit_block(*(self.make_admit_action(newcomer) for newcomer in newcomers))
 
+    def seat(self, *newcomers: MemberSigner) -> CoopState:
+        """Commit a block that admits *newcomers*, and one that records their readiness."""
+        self.admit(*newcomers)
+        return self.commit_block(*map(self.make_ready_action, newcomers))
+
     def make_ready_action(self, who: MemberSigner) -> Action:
         """Return the action that makes *who* a teller candidate."""
         offer = self.sign_statement(who, statements.READY, slot=self.state.slot, until_ms=2**53)

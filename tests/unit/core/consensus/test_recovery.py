@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from coopnode.governance.members.rpc_schemas import CallToReconvene, ReactivateMembership
+from coopnode.governance.members.rpc_schemas import CallToReconvene
 from coopnode.governance.rpc_schemas import CreateProposal
 from coopnode.protocol.governance.state import DORMANT
-from coopnode.protocol.governance.statements import BLOCK, FINAL
+from coopnode.protocol.governance.statements import FINAL, RECONVENE
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 from tests.support.voting import (
@@ -25,6 +25,7 @@ NAMES = ("anna", "bert", "cora", "dora", "emil", "fine", "gina", "hans", "ines",
 HOUR_MS = 3_600_000
 WAIT_S = 5
 """`reconvene_ms` of the `fast` charter, in seconds."""
+MAJORITY_WAIT_S = 10
 
 
 def call_reconvene(net: InMemoryCoop, *names: str) -> None:
@@ -36,13 +37,13 @@ def get_dormant_ids(net: InMemoryCoop) -> set[bytes]:
     return {entry.member_id for entry in get_coop_state(net).members.values() if entry.status == DORMANT}
 
 
-def test_two_of_three_reconvene_and_third_reactivates_later(net: InMemoryCoop) -> None:
+def test_two_of_three_reconvene_and_third_is_reactivated_on_return(net: InMemoryCoop) -> None:
     net.create_coop(*NAMES[:3])
     net.stop("cora")
     net.run_operation("anna", rpc(CreateProposal), title="Open on Mondays?", window_ms=HOUR_MS)
     advance_time(net, 20)
     call_reconvene(net, "anna", "bert")
-    advance_time(net, WAIT_S - 1)
+    advance_time(net, MAJORITY_WAIT_S - 1)
     assert get_coop_state(net).polls == {}
     advance_time(net, 3)
     assert len(get_coop_state(net).polls) == 1
@@ -50,7 +51,6 @@ def test_two_of_three_reconvene_and_third_reactivates_later(net: InMemoryCoop) -
     assert_quiescent(net)
     net.start("cora")
     sync_all(net)
-    net.run_operation("cora", rpc(ReactivateMembership))
     advance_time(net, 2)
     assert get_dormant_ids(net) == set()
     assert_chain_consistent(net)
@@ -87,7 +87,7 @@ def test_live_tellers_void_reconvene_calls_with_a_block(net: InMemoryCoop) -> No
 
 
 def test_partially_delivered_call_does_not_fork_chain(net: InMemoryCoop) -> None:
-    """The third member called and went offline. Only one of the others got the call, so their proposals differ."""
+    """The third member called and went offline. Only one of the others got the call, so neither confirms."""
     net.create_coop(*NAMES[:3])
     cora = net["cora"].member_id
     net.is_lost = lambda source, target, item: target == "anna" and item.author == cora
@@ -96,9 +96,7 @@ def test_partially_delivered_call_does_not_fork_chain(net: InMemoryCoop) -> None
     call_reconvene(net, "anna", "bert")
     net.run_operation("anna", rpc(CreateProposal), title="Open on Mondays?", window_ms=HOUR_MS)
     advance_time(net, 4 * WAIT_S)
-    assert {proposal.fields["teller_epoch"] for proposal in get_sent_statements(net, BLOCK)} >= {
-        get_coop_state(net).teller_epoch + 1_000
-    }
+    assert [call for call in get_sent_statements(net, RECONVENE) if call.fields["group"]] == []
     assert get_coop_state(net).polls == {}
     net.offline = set()
     heal_network(net)
@@ -109,19 +107,20 @@ def test_partially_delivered_call_does_not_fork_chain(net: InMemoryCoop) -> None
     assert_quiescent(net)
 
 
-def test_late_reconvene_call_is_ignored(net: InMemoryCoop) -> None:
+def test_late_reconvene_call_is_left_out(net: InMemoryCoop) -> None:
     net.create_coop(*NAMES[:3])
     net.stop("cora")
     call_reconvene(net, "anna", "bert")
-    advance_time(net, WAIT_S - 1)
+    advance_time(net, MAJORITY_WAIT_S - 1)
     net.start("cora")
     net.connect("cora", "bert")
-    net.is_lost = lambda source, target, item: target == "anna"
+    net.is_lost = lambda source, target, item: target == "anna" and item.author == net["cora"].member_id
     call_reconvene(net, "cora")
     advance_time(net, 3)
+    assert net["cora"].member_id in get_dormant_ids(net)
     heal_network(net)
     advance_time(net, 10)
-    assert get_dormant_ids(net) == {net["cora"].member_id}
+    assert get_dormant_ids(net) == set()
     open_poll(net)
     assert_chain_consistent(net)
 

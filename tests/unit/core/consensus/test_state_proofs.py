@@ -100,7 +100,7 @@ def test_every_block_of_growing_coop_is_provable(create_chain: Any) -> None:
     chain = create_chain(1)
     assert (chain.count_steps(), chain.check().slot) == (0, 0)
     for number in range(2, 12):
-        chain.admit(make_member(number))
+        chain.seat(make_member(number))
         chain.check()
         chain.commit_block(days=1)
         chain.check()
@@ -116,7 +116,7 @@ def test_proofs_stay_short_under_member_churn(create_chain: Any) -> None:
     chain = create_chain(4)
     max_steps = 0
     for number in range(5, 25):
-        chain.admit(make_member(number))
+        chain.seat(make_member(number))
         for _ in range(6):
             chain.commit_block(days=10)
         chain.check()

@@ -248,7 +248,9 @@ def admit_allies(harness: CoopHarness, count: int) -> list[MemberSigner]:
 def attempt_takeover(harness: CoopHarness) -> tuple[int, int, str]:
     """Return the attacker's number of tellers, the total number of tellers and the result of their motion."""
     harness.advance_clock(days=60).commit_block()
-    allies = {ally.member_id for ally in admit_allies(harness, 4)} | {harness.members[0].member_id}
+    admitted = admit_allies(harness, 4)
+    harness.commit_block(*map(harness.make_ready_action, admitted))
+    allies = {ally.member_id for ally in admitted} | {harness.members[0].member_id}
     poll = harness.decide_poll(
         "resolve", "".join("y" if voter in allies else "n" for voter in harness.open_poll().voters)
     )

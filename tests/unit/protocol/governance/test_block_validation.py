@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
+from itertools import combinations
 from typing import Any
 
 import pytest
 
 from coopnode.protocol.errors import RejectionReason
-from coopnode.protocol.governance import block_validation
+from coopnode.protocol.governance import block_validation, reconvene
 from coopnode.protocol.governance.blocks import Block
 from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.governance.simplex import quorum_size
@@ -126,10 +127,10 @@ def test_duplicate_final_vote_counts_once() -> None:
     assert harness.apply_certificate(harness.make_certificate(block, signers=[first, first, second, third])).slot == 1
 
 
-def test_member_admitted_by_a_block_cannot_finalize_it() -> None:
+def test_member_seated_by_a_block_cannot_finalize_it() -> None:
     harness = make_coop(2, wait_ms=0)
-    harness.identities[NEWCOMER.member_id] = NEWCOMER.identity
-    block = harness.make_block(harness.make_admit_action(NEWCOMER))
+    assert NEWCOMER.member_id not in harness.admit(NEWCOMER).tellers
+    block = harness.make_block(harness.make_ready_action(NEWCOMER))
     with raises_rejection(RejectionReason.NOT_ENTITLED):
         harness.apply_certificate(harness.make_certificate(block, signers=harness.members))
     assert NEWCOMER.member_id in harness.apply_certificate(harness.make_certificate(block)).tellers
@@ -213,7 +214,8 @@ def test_empty_blocks_after_teller_change_are_discarded() -> None:
 def test_old_tellers_finalize_the_teller_change() -> None:
     harness = make_coop(2, wait_ms=0)
     old = harness.tellers
-    block = harness.make_block(harness.make_admit_action(NEWCOMER))
+    harness.admit(NEWCOMER)
+    block = harness.make_block(harness.make_ready_action(NEWCOMER))
     assert len(harness.apply_certificate(harness.make_certificate(block, signers=old)).tellers) == 3
     with raises_rejection(RejectionReason.NOT_ENOUGH_FINALS):
         harness.apply_certificate(harness.make_certificate(harness.make_block(), signers=old))
@@ -222,50 +224,68 @@ def test_old_tellers_finalize_the_teller_change() -> None:
 def test_small_coop_changes_tellers_with_each_new_voter() -> None:
     harness = make_coop(1, wait_ms=0)
     for number in range(7):
-        harness.advance_clock(days=1).admit(make_member(60 + number))
+        harness.advance_clock(days=1).seat(make_member(60 + number))
         assert (harness.state.teller_epoch, len(harness.state.tellers)) == (min(number + 1, 6), min(number + 2, 7))
 
 
 # Reconvening
 
 
-def make_reconvene_call(
-    harness: CoopHarness, who: MemberSigner, signed_at_ms: int | None = None, **overrides: Any
-) -> SignedStatement:
-    fields = {
-        "parent": harness.state.block_id,
-        "updated_at_ms": harness.now_ms if signed_at_ms is None else signed_at_ms,
-        **overrides,
-    }
-    return harness.sign_statement(who, "reconvene", **fields)
-
-
 def reconvene_after(harness: CoopHarness, callers: list[MemberSigner], days: float = 14) -> CoopState:
-    """Have `callers` sign reconvene calls, then finalize their first block `days` later."""
-    calls = [make_reconvene_call(harness, who) for who in callers]
+    """Have `callers` call and confirm, then finalize their first block `days` later."""
+    calls = harness.make_confirmations(callers)
     return finalize_reconvened_block(harness.advance_clock(days=days), calls)
 
 
 def finalize_reconvened_block(harness: CoopHarness, calls: list[SignedStatement]) -> CoopState:
     before = harness.state
-    harness.state = block_validation.apply_reconvene(before, calls, harness.now_ms, harness.action_context)
+    harness.state = reconvene.apply_calls(before, calls, harness.now_ms, harness.identities.get)
     certificate = harness.make_certificate(harness.make_block(), calls=calls)
     harness.state = before
     return harness.apply_certificate(certificate)
 
 
 @pytest.mark.parametrize(
-    ("active", "needed"), [(1, 1), (2, 2), (3, 2), (4, 3), (5, 4), (6, 5), (7, 5), (9, 7), (10, 7)]
+    ("size", "callers", "days"),
+    [
+        *((1, "0", 14), (2, "01", 14), (3, "012", 14), (4, "123", 14), (6, "12345", 14), (9, "2345678", 14)),
+        *((3, "12", 30), (5, "234", 30), (6, "2345", 30), (9, "012345", 30), (9, "45678", 30)),
+        *((2, "0", 30), (4, "03", 30), (10, "06789", 30)),
+        *((2, "1", None), (3, "0", None), (4, "12", None), (5, "01", None), (10, "12345", None)),
+    ],
 )
-def test_reconvening_needs_over_two_thirds_or_two_of_three(active: int, needed: int) -> None:
-    harness = make_coop(active)
+def test_fewer_callers_wait_longer(size: int, callers: str, days: int | None) -> None:
+    """`callers` are ranks of seniority. Founders rank by member ID."""
+    harness = make_coop(size)
+    ranked = sorted(harness.members, key=lambda who: who.member_id)
+    group = [ranked[int(rank)] for rank in callers]
+    calls = harness.make_confirmations(group)
+    with raises_rejection(RejectionReason.WRONG_TIME if days else RejectionReason.NOT_ENOUGH_FINALS):
+        finalize_reconvened_block(harness.advance_clock(days=days or 999, ms=-1), calls)
+    if days:
+        after = finalize_reconvened_block(harness.advance_clock(ms=1), calls)
+        assert [after.members[who.member_id].status for who in ranked] == [
+            ACTIVE if who in group else DORMANT for who in ranked
+        ]
+        assert after.teller_epoch == RECONVENE_EPOCH_GAP
+        assert {who.member_id for who in group} >= set(after.tellers)
+
+
+@pytest.mark.parametrize("size", range(1, 9))
+def test_any_two_majorities_share_a_member(size: int) -> None:
+    rule = reconvene.get_rule(make_coop(size).state)
+    subsets = (set(subset) for count in range(size + 1) for subset in combinations(rule.electorate, count))
+    majorities = list(filter(rule.is_majority, subsets))
+    assert all(first & second for first, second in combinations(majorities, 2))
+    assert len(majorities) == 2 ** (size - 1), "of a group and the rest, exactly one can continue"
+
+
+def test_one_confirmation_cannot_serve_two_groups() -> None:
+    harness = make_coop(5)
+    left, right = harness.make_confirmations(harness.members[:3]), harness.make_confirmations(harness.members[2:])
     with raises_rejection(RejectionReason.NOT_ENOUGH_FINALS):
-        reconvene_after(harness, harness.members[: needed - 1])
-    after = reconvene_after(harness, harness.members[:needed])
-    status = [after.members[who.member_id].status for who in harness.members]
-    assert status == [ACTIVE] * needed + [DORMANT] * (active - needed)
-    assert after.teller_epoch == RECONVENE_EPOCH_GAP
-    assert {who.member_id for who in harness.members[:needed]} >= set(after.tellers)
+        finalize_reconvened_block(harness.advance_clock(days=30), [left[-1], *right[1:]])
+    assert reconvene.is_double_confirmation(left[-1], right[0])
 
 
 def test_member_absent_from_reconvening_can_reactivate() -> None:
@@ -285,8 +305,8 @@ def test_reconvening_requires_14_day_wait() -> None:
     harness = make_coop(4)
     days = (0, 0, 5, 9)
     calls = [
-        make_reconvene_call(harness, who, harness.now_ms + day * DAY_MS)
-        for who, day in zip(harness.members, days, strict=True)
+        harness.make_confirmations(harness.members, updated_at_ms=harness.now_ms + day * DAY_MS)[index]
+        for index, day in enumerate(days)
     ]
     with raises_rejection(RejectionReason.WRONG_TIME):
         finalize_reconvened_block(harness.advance_clock(days=18), calls)
@@ -297,7 +317,7 @@ def test_reconvene_call_cannot_predate_its_parent_block() -> None:
     """Otherwise two thirds could take over the chain from tellers who have just finalized a block."""
     harness = make_coop(4)
     harness.advance_clock(days=100).commit_block()
-    calls = [make_reconvene_call(harness, who, signed_at_ms=0) for who in harness.members[:3]]
+    calls = harness.make_confirmations(harness.members[:3], updated_at_ms=0)
     with raises_rejection(RejectionReason.WRONG_TIME):
         finalize_reconvened_block(harness, calls)
     assert finalize_reconvened_block(harness.advance_clock(days=14), calls)
@@ -305,7 +325,7 @@ def test_reconvene_call_cannot_predate_its_parent_block() -> None:
 
 def test_new_block_invalidates_reconvene_calls() -> None:
     harness = make_coop(4)
-    calls = [make_reconvene_call(harness, who) for who in harness.members[:3]]
+    calls = harness.make_confirmations(harness.members[:3])
     harness.advance_clock(days=13).commit_block()
     with raises_rejection(RejectionReason.WRONG_PARENT):
         finalize_reconvened_block(harness.advance_clock(days=2), calls)
@@ -323,18 +343,11 @@ def test_newcomers_and_forgers_cannot_reconvene() -> None:
 
 def test_only_latest_reconvene_call_per_member_counts() -> None:
     harness = make_coop(2)
-    first = harness.members[0]
-    calls = [make_reconvene_call(harness, first), make_reconvene_call(harness, first, harness.now_ms + 3 * DAY_MS)]
-    with raises_rejection(RejectionReason.NOT_ENOUGH_FINALS):
-        finalize_reconvened_block(harness.advance_clock(days=20), calls)
+    calls = harness.make_confirmations(harness.members)
+    calls.append(harness.advance_clock(days=3).make_confirmations(harness.members)[0])
     for order in (calls, calls[::-1]):
         with raises_rejection(RejectionReason.WRONG_TIME):
-            block_validation.apply_reconvene(
-                harness.state,
-                [*order, make_reconvene_call(harness, harness.members[1])],
-                harness.now_ms - 5 * DAY_MS,
-                harness.action_context,
-            )
+            reconvene.apply_calls(harness.state, order, harness.now_ms + 13 * DAY_MS, harness.identities.get)
 
 
 def test_reconvened_members_finalize_an_accepted_block() -> None:
@@ -342,10 +355,10 @@ def test_reconvened_members_finalize_an_accepted_block() -> None:
     harness = make_coop(4)
     unfinished = harness.make_block(harness.make_open_action(harness.make_proposal()))
     state = harness.validate_block(unfinished)
-    calls = [make_reconvene_call(harness, who, parent=unfinished.block_id) for who in harness.members[:3]]
+    calls = harness.make_confirmations(harness.members[:3], parent=unfinished.block_id)
     before, harness.state = (
         harness.state,
-        block_validation.apply_reconvene(state, calls, harness.advance_clock(days=14).now_ms, harness.action_context),
+        reconvene.apply_calls(state, calls, harness.advance_clock(days=14).now_ms, harness.identities.get),
     )
     certificate = harness.make_certificate(unfinished, harness.make_block(), calls=calls)
     incomplete = harness.make_certificate(unfinished, calls=calls)

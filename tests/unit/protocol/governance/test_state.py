@@ -84,7 +84,7 @@ def test_teller_count_is_all_up_to_six_then_4_7_10_or_13(active: int, configured
 def test_elected_tellers_come_first_then_longest_serving_members() -> None:
     harness = make_coop(4, wait_ms=0, teller_seats=4)
     for number in range(6):
-        harness.advance_clock(days=1).admit(make_member(60 + number))
+        harness.advance_clock(days=1).seat(make_member(60 + number))
     founders = {who.member_id for who in harness.members[:4]}
     assert set(harness.state.tellers) == founders
     elect_members(harness, 9, 8, office="tellers", seats=2)

@@ -72,10 +72,17 @@ class RecordingCoop(CoopHarness):
 
 
 def make_chain(founders: int, newcomers: int = 0) -> RecordingCoop:
-    """Return a co-op whose founders have admitted `newcomers` members, one per block."""
+    """Return a co-op whose founders have admitted `newcomers` members, and seated one per block.
+
+    The history leaves out the block with the admissions, which changes no tellers.
+    """
     chain = RecordingCoop(**vars(make_coop(founders, wait_ms=0, poll_extension_ms=0)))
-    for number in range(founders + 1, founders + newcomers + 1):
-        chain.admit(make_member(number))
+    joiners = [make_member(founders + 1 + index) for index in range(newcomers)]
+    if joiners:
+        chain.admit(*joiners)
+        chain.history.clear()
+    for joiner in joiners:
+        chain.commit_block(chain.make_ready_action(joiner))
     return chain
 
 
@@ -139,7 +146,7 @@ def test_teller_change_block_requires_its_predecessor() -> None:
         FinalityCertificate((earlier.blocks[0], last.blocks[0]), last.finals),
         state_proofs.prove_entries(before, [TELLERS_KEY, *(MEMBER_PREFIX + item for item in before.tellers)]),
     )
-    assert chain.verify_proof(both, alone).slot == 3
+    assert chain.verify_proof(both, alone).slot == 4
 
 
 # Forged proofs
@@ -395,7 +402,7 @@ def test_teller_vote_counts_only_with_recorded_identity_statement(chain: Recordi
     chain.commit_block()
     certificate = FinalityCertificate(chain.history[1][0].blocks, chain.history[1][0].finals[-4:])
     assert newcomer[0].member_id in {item.member_id for item in certificate.finals}
-    assert chain.verify_proof(step, StateProofStep(certificate), log=newcomer).slot == 2
+    assert chain.verify_proof(step, StateProofStep(certificate), log=newcomer).slot == 3
     with raises_rejection(RejectionReason.NOT_ENOUGH_FINALS):
         chain.verify_proof(step, StateProofStep(certificate), log=())
 
@@ -438,7 +445,7 @@ def test_proof_follows_a_reconvened_chain(pages_before: int) -> None:
 
 def test_full_state_before_reconvening_must_match_signed_state(chain: RecordingCoop) -> None:
     step = reconvene_members(chain, *chain.members[:4])
-    assert chain.verify_proof(chain.make_tellers_step(0), step).slot == 2
+    assert chain.verify_proof(chain.make_tellers_step(0), step).slot == 3
     assert step.parent_state is not None
     fewer = tuple(line for line in step.parent_state if line[0] != MEMBER_PREFIX + make_member(5).member_id)
     with raises_rejection(RejectionReason.WRONG_STATE):
