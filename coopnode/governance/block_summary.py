@@ -233,6 +233,10 @@ def _describe_member_change(previous: MemberEntry, entry: MemberEntry) -> Iterat
             LEFT: make_phrase("{member} leaves the co-op.", member=member_id),
             EXPELLED: make_phrase("{member} is expelled.", member=member_id),
         }[entry.status]
+    elif entry.ready_ms is not None and previous.ready_ms is None:
+        yield make_phrase("{member} runs a node and can be a teller.", member=member_id)
+    elif entry.ready_ms is None and previous.ready_ms is not None:
+        yield make_phrase("{member} cannot be a teller until their node runs again.", member=member_id)
     if entry.suspended_until_ms > previous.suspended_until_ms:
         yield make_phrase(
             "{member} is suspended until {time:datetime}.", member=member_id, time=entry.suspended_until_ms

@@ -1,8 +1,9 @@
 /* Members can replace lost tellers without forking the chain.
  *
- * More than two thirds of the active members sign a `reconvene` call, which names the parent block of the new chain
- * and the new tellers. The call is then complete.
- *   1  A member signs at most one call per parent block.
+ * Members sign `reconvene` calls, which name the parent block of the new chain. The calls are complete once they come
+ * from a majority: more than half, or exactly half with the senior member. WAIT is the last `reconvene_ms` of the
+ * waiting period; a bare majority waits longer, which only delays the model's start.
+ *   1  A majority confirms the group of callers that takes over. A member confirms one group per parent block.
  *   2  The new tellers start WAIT after seeing the call complete, unless they have learned of a later block
  *      from the old tellers with a quorum of accepts (a "warning").
  *   3  An old teller continues for STOP after seeing the call complete. If it has a warning by then, it
@@ -16,14 +17,18 @@
  * members can reveal their signatures selectively.
  *
  * Property if WAIT >= STOP + 2 DELAY: the new chain does not start if the later block is or can be finalized.
- * Unconditional property: two calls with the same parent are never both complete.
+ * Property without any timing: if two groups with the same parent are both confirmed, some member has signed both.
+ * Without Byzantine members, it therefore never happens.
  *
  * -DOFF=1, -DOFF=4                 disable that rule
  * -DBY_DATE                        rules 2 and 3 measure time from the signatures' timestamps
  * -DFINALIZED_ONLY                 in rules 2 and 3, only a finalized block is a warning
  * -DPARTITIONED                    old and new tellers cannot communicate
  * -DWAIT=n, -DSTOP=n, -DDELAY=n    durations in time steps
- * -DMEMBERS=n, -DBYZANTINE_MEMBERS=n, -DTHRESHOLD=n   active members, Byzantine members, signatures required
+ * -DMEMBERS=n                      members who can call; member 0 is the senior
+ * -DBYZANTINE_MEMBERS=n            how many of them, whichever they are, confirm both groups
+ * -DACCOUNTABLE                    two confirmed groups are tolerated if a double signature proves who caused them
+ * -DANY_HALF                       exactly half suffices without the senior member
  */
 
 #ifndef OFF
@@ -39,13 +44,10 @@
 #define DELAY 1
 #endif
 #ifndef MEMBERS
-#define MEMBERS 7
+#define MEMBERS 6
 #endif
 #ifndef BYZANTINE_MEMBERS
-#define BYZANTINE_MEMBERS ((MEMBERS - 1) / 3)
-#endif
-#ifndef THRESHOLD
-#define THRESHOLD (2 * MEMBERS / 3 + 1)
+#define BYZANTINE_MEMBERS 0
 #endif
 #define NEW 3 /* tellers 0 to 2 are the honest old tellers; 3 is the new one */
 
@@ -53,7 +55,9 @@
 #define ELAPSED(time, steps) ((time) > (steps))
 #define TICK(time, steps) time = (time == 0 || ELAPSED(time, steps) -> time : time + 1)
 
-byte signatures[2]; /* honest members' signatures on two calls with the same parent */
+byte weight[2];     /* of the confirmations of two groups: 2 per member, and 1 more for the senior */
+byte member;        /* the next member to decide */
+byte double_signers;
 byte complete;      /* age of the first honest observation of a complete call */
 byte seen[4];       /* age of each teller's observation */
 bool offline[4];
@@ -70,7 +74,16 @@ byte signature_age = 1;     /* age of the signatures according to their timestam
 #define INITIAL_AGE 1
 #endif
 
-#define COMPLETE(call) (signatures[call] + BYZANTINE_MEMBERS >= THRESHOLD)
+#ifdef ANY_HALF
+#define CONFIRMED(group) (weight[group] >= MEMBERS)
+#else
+#define CONFIRMED(group) (weight[group] > MEMBERS)
+#endif
+#ifdef ACCOUNTABLE
+#define EXCUSED (double_signers > 0)
+#else
+#define EXCUSED false
+#endif
 #define IN_TIME(teller) (!ELAPSED(seen[teller], STOP))
 #define CAN_SIGN(teller) (!offline[teller] && (warned[teller] || IN_TIME(teller)))
 #define CHECK assert(!started || finals + 1 < 3)
@@ -94,12 +107,8 @@ byte signature_age = 1;     /* age of the signatures according to their timestam
 	(!ELAPSED(warning, DELAY) || (teller != NEW && (warned[teller] || !IN_TIME(teller)))))
 #endif
 
-inline sign(call) {
-	d_step {
-		signatures[call] + (OFF == 1 -> 0 : signatures[1 - call]) < MEMBERS - BYZANTINE_MEMBERS ->
-		signatures[call]++;
-		assert(!COMPLETE(0) || !COMPLETE(1))
-	}
+inline confirm(group) {
+	weight[group] = weight[group] + (member == 0 -> 3 : 2)
 }
 
 inline see_complete(teller) {
@@ -163,14 +172,20 @@ inline go_online(teller) {
 	:: go_online(teller)
 
 active proctype Coop() {
-	/* Signing is independent of everything below, so it can happen first. */
+	/* Who confirms which group is independent of everything below, so it can be decided first. */
 	do
-	:: sign(0)
-	:: sign(1)
-	:: COMPLETE(0) || COMPLETE(1) -> break
+	:: member < MEMBERS ->
+		if
+		:: confirm(0)
+		:: confirm(1)
+		:: OFF == 1 || double_signers < BYZANTINE_MEMBERS -> confirm(0); confirm(1); double_signers++
+		:: skip
+		fi;
+		member++
+	:: else -> break
 	od;
-	signatures[0] = 0;
-	signatures[1] = 0;
+	assert(!CONFIRMED(0) || !CONFIRMED(1) || EXCUSED);
+	d_step { weight[0] = 0; weight[1] = 0; double_signers = 0 };
 	do
 	OLD_TELLER(0)
 	OLD_TELLER(1)

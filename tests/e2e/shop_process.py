@@ -206,6 +206,18 @@ def create_coop_with_cli(shops: list[ShopProcess]) -> None:
             lambda shop=shop: shop.get_status()["publication"]["state"] == "ready",  # type: ignore[misc]
             f"{shop.home.name} to be ready",
         )
+    _wait_for_readiness(shops)
+
+
+def _wait_for_readiness(shops: list[ShopProcess]) -> None:
+    """Wait until every node knows that all can be tellers, after which no further block is due."""
+
+    def is_settled(shop: ShopProcess) -> bool:
+        is_complete = len(shop.rpc("coop.roster")["members"]) >= len(shops)
+        return is_complete and not shop.rpc("status")["liveness"]["tellers"]["unready"]
+
+    if all(shop.process is not None for shop in shops):
+        wait_until(lambda: all(map(is_settled, shops)), "all members to be teller candidates")
 
 
 def start_all(shops: list[ShopProcess]) -> None:
@@ -228,6 +240,7 @@ def create_coop(shops: list[ShopProcess]) -> None:
             lambda shop=shop: shop.rpc("status")["publication"]["state"] == "ready",  # type: ignore[misc]
             f"{shop.home.name} to be ready",
         )
+    _wait_for_readiness(shops)
 
 
 def wait_for_sync(shops: list[ShopProcess]) -> None:

@@ -187,7 +187,14 @@ class LiveCluster:
             lambda: all(live_node.phase is PublisherPhase.READY for live_node in self.nodes.values()),
             "for all to be ready",
         )
-        return [self.nodes[name] for name in names]
+        nodes = [self.nodes[name] for name in names]
+
+        def count_ready_members(live_node: LiveNode) -> int:
+            members = live_node.context.require_membership().roster.members
+            return sum(entry.ready_ms is not None for entry in members.values())
+
+        await wait_until(lambda: min(map(count_ready_members, nodes)) == len(nodes), "for all to be teller candidates")
+        return nodes
 
 
 @asynccontextmanager

@@ -101,14 +101,20 @@ def apply_calls(
         call_times_ms[call.member_id] = max(
             call.fields["updated_at_ms"], call_times_ms.get(call.member_id, before.time_ms)
         )
-    group = hash_group(before.block_id, call_times_ms)
-    confirmers = {call.member_id for call in calls if call.fields["group"] == group}
+    check_confirmed(before, call_times_ms, calls)
     start_ms = rule.get_start_ms(call_times_ms)
-    if start_ms is None or not rule.is_majority(confirmers):
+    assert start_ms is not None, "the confirmers are callers"
+    if time_ms < start_ms:
+        raise ProtocolError(RejectionReason.WRONG_TIME, "the waiting period for the old tellers has not ended")
+    return build_state(before, call_times_ms)
+
+
+def check_confirmed(before: CoopState, callers: Iterable[bytes], verified: Iterable[SignedStatement]) -> None:
+    """Raise ProtocolError (not_enough_finals) unless a majority confirms `callers` in the `verified` statements."""
+    rule, group = get_rule(before), hash_group(before.block_id, callers)
+    confirmers = rule.electorate & {call.member_id for call in verified if call.fields["group"] == group}
+    if not rule.is_majority(confirmers):
         raise ProtocolError(
             RejectionReason.NOT_ENOUGH_FINALS,
             f"{len(confirmers)} of {len(rule.electorate)} members confirmed these callers, which is not a majority",
         )
-    if time_ms < start_ms:
-        raise ProtocolError(RejectionReason.WRONG_TIME, "the waiting period for the old tellers has not ended")
-    return build_state(before, call_times_ms)

@@ -19,14 +19,13 @@ from coopnode.protocol.crypto import identity as crypto_identity
 from coopnode.protocol.crypto.identity import IdentityStatement, MemberIdentity
 from coopnode.protocol.encoding import decode, encode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance import block_validation, blocks, state_restoration, statements, visibility
-from coopnode.protocol.governance.actions.validation_inputs import BlockContext
+from coopnode.protocol.governance import blocks, reconvene, state_restoration, statements, visibility
 from coopnode.protocol.governance.blocks import BlockHeader, CoopGenesis, HeaderCertificate
 from coopnode.protocol.governance.simplex import quorum_size
 from coopnode.protocol.governance.state import CoopState, MemberEntry, PolicyEntry, create_genesis_state
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.protocol.governance.visibility import StateRows
-from coopnode.protocol.limits import MAX_INT, MAX_MESSAGE_BYTES, MAX_SIGNED_BYTES
+from coopnode.protocol.limits import MAX_MESSAGE_BYTES, MAX_SIGNED_BYTES
 
 TELLERS_KEY, MEMBER_PREFIX, POLICY_PREFIX = b"tellers", b"member/", b"policy/"
 """State keys and key prefixes."""
@@ -336,10 +335,6 @@ class StateProofVerifier:
             return False
         return True
 
-    def _get_identity(self, member_id: bytes) -> MemberIdentity:
-        log = self.identity_logs[member_id]
-        return crypto_identity.resolve_identity(log, member_id, self.recorded_identities[member_id])
-
     def _reconvene(self, calls: Sequence[SignedStatement], before: CoopState, headers: Sequence[BlockHeader]) -> None:
         """Trust the tellers that result from reconvene calls.
 
@@ -350,10 +345,9 @@ class StateProofVerifier:
         if [header.parent for header in headers] != block_ids[:-1]:
             raise ProtocolError(RejectionReason.WRONG_PARENT, "the unfinalized blocks do not extend the previous step")
         self.recorded_identities = {entry.member_id: entry.identity_id for entry in before.members.values()}
-        state = block_validation.apply_reconvene(
-            replace(before, block_id=block_ids[-1]),
-            [call for call in calls if before.is_active(call.member_id) and self._is_valid_vote(call)],
-            MAX_INT,
-            BlockContext(self._get_identity).for_finalized_blocks(),
-        )
+        if any(call.fields["parent"] != block_ids[-1] for call in calls):
+            raise ProtocolError(RejectionReason.WRONG_PARENT, "a reconvene call names a different block")
+        callers = {call.member_id for call in calls}
+        reconvene.check_confirmed(replace(before, block_id=block_ids[-1]), callers, filter(self._is_valid_vote, calls))
+        state = reconvene.build_state(before, callers)
         self.teller_epoch, self.tellers = state.teller_epoch, state.tellers

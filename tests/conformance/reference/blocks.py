@@ -303,21 +303,30 @@ def apply_reconvene(before: ReferenceState, calls: list[dict[str, Any]], time_ms
         require(call["member"] in active, "not_entitled")
         before.verify(call)
         call_times[call["member"]] = max(call["updated_at_ms"], before.time_ms, call_times.get(call["member"], 0))
-    senior = min(active, key=before.rank)
-
-    def is_majority(members: set[bytes]) -> bool:
-        return 2 * len(members) > len(active) or (2 * len(members) == len(active) and senior in members)
+    state = hand_over(before, set(call_times), calls)
 
     def called_before(wait_ms: int) -> set[bytes]:
         return {member for member, called_ms in call_times.items() if called_ms + wait_ms <= time_ms}
 
-    group = sha256(encode_canonical([before.block_id, sorted(call_times)]))
-    require(is_majority({call["member"] for call in calls if call["group"] == group}), "not_enough_finals")
     short_ms = before.get_number("reconvene_ms")
     long_ms = max(short_ms, before.get_number("reconvene_majority_ms"))
-    require(3 * len(called_before(short_ms)) > 2 * len(active) or is_majority(called_before(long_ms)), "wrong_time")
+    is_supermajority = 3 * len(called_before(short_ms)) > 2 * len(active)
+    require(is_supermajority or is_majority(before, called_before(long_ms)), "wrong_time")
+    return state
+
+
+def is_majority(state: ReferenceState, members: set[bytes]) -> bool:
+    candidates = state.teller_candidates()
+    has_senior = min(candidates, key=state.rank) in members
+    return 2 * len(members) > len(candidates) or (2 * len(members) == len(candidates) and has_senior)
+
+
+def hand_over(before: ReferenceState, callers: set[bytes], signed: list[dict[str, Any]]) -> ReferenceState:
+    """Return the reconvened state, if a majority confirms the callers."""
+    group = sha256(encode_canonical([before.block_id, sorted(callers)]))
+    require(is_majority(before, {call["member"] for call in signed if call["group"] == group}), "not_enough_finals")
     state = before.copy()
-    for member in set(active) - set(call_times):
+    for member in set(before.teller_candidates()) - callers:
         state.members[member].update(status="dormant", since_slot=before.slot, ready_ms=None)
     state.elected = []
     state.teller_epoch += 1000

@@ -5,7 +5,7 @@ from __future__ import annotations
 from itertools import pairwise
 from typing import Any
 
-from tests.conformance.reference.blocks import QUORUM_SIZES, SIGNED, apply_reconvene
+from tests.conformance.reference.blocks import QUORUM_SIZES, SIGNED, hand_over
 from tests.conformance.reference.catalog import COUNT, encode_entry, fold_proof_path, summarize_subtree
 from tests.conformance.reference.encoding import (
     RejectionError,
@@ -120,8 +120,9 @@ class StateProofVerifier:
             require(header["parent"] == before.block_id, "wrong_parent")
             before.block_id = header["id"]
         self.recorded = {member_id: member_row["identity"] for member_id, member_row in before.members.items()}
-        before.is_certified = True
-        after = apply_reconvene(before, [call for call in calls if self.count_signers(before.active(), [call])], 2**63)
+        require(all(call["parent"] == before.block_id for call in calls), "wrong_parent")
+        signed = [call for call in calls if self.count_signers(before.teller_candidates(), [call])]
+        after = hand_over(before, {call["member"] for call in calls}, signed)
         self.epoch, self.tellers = after.teller_epoch, after.tellers()
 
 

@@ -176,13 +176,14 @@ def build_state_proof_vectors() -> list[Vector]:
 
 def _build_reconvene_vectors() -> Iterator[Vector]:
     """Three of four members continue from a block that was never finalized, while the state has a private entry."""
-    chain = ProvableChain("anna", "bert", "cleo").admit("dora")
+    chain = ProvableChain("anna", "bert", "cleo", "dora").admit("emil")
     motion = {"title": "Motion", "text": "", "method": "yes_no", "options": [], "seats": 1, "window_ms": 0}
     motion |= {"hidden": False, "review_ms": 0, "effect": {"kind": "resolve"}, "salt": make_bytes("salt", 16)}
     chain.add_block({"kind": "open", "proposal": chain.coop.sign_statement("proposal", "anna", motion), "seconds": []})
     before = chain.states[-1]
     named = chain.builder.add_block().state
-    fields = {"parent": named.block_id, "updated_at_ms": named.time_ms}
+    group = reconvene.hash_group(named.block_id, map(make_member_id, ("anna", "bert", "dora")))
+    fields = {"parent": named.block_id, "updated_at_ms": named.time_ms, "group": group}
     calls = [chain.coop.sign_statement("reconvene", name, fields) for name in ("anna", "bert", "dora")]
     chain.builder.reconvene(*calls, after_ms=20 * DAY_MS)
     chain.add_block()

@@ -3,8 +3,9 @@
 Run `make faults-consensus` or
 `python -m tests.faults.consensus [--runs 100000] [--seed 0] [--tellers 4] [--json]`. The first runs
 stay within the tolerated number of Byzantine tellers and must not violate any invariant. Then each mutant (too many
-Byzantine tellers, or one rule disabled) must cause a violation. `--trace` prints the events of the single run given by
-`--seed`. Exits with 1 on failure.
+Byzantine tellers, or one rule disabled) must cause a violation. The same number of runs then simulates attempts to
+reconvene (see `reconvening`). `--trace` prints the events of the single consensus run given by `--seed`.
+Exits with 1 on failure.
 """
 
 from __future__ import annotations
@@ -20,6 +21,7 @@ from typing import TextIO
 
 from tests.faults.consensus.cluster import RunConfig
 from tests.faults.consensus.mutants import MUTANTS, find_violation
+from tests.faults.consensus.reconvening import run_reconvene_batch
 from tests.faults.consensus.simulation import ConsensusRunResult, simulate_run
 
 MAX_TRACES_SHOWN = 3
@@ -94,6 +96,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
     started_s = time.process_time()
     batches = run_batch(options.seed, options.runs, config)
+    coverage, reconvene_violations = run_reconvene_batch(options.seed, options.runs)
     seconds = time.process_time() - started_s
     mutant_results = {mutant.name: find_violation(mutant) for mutant in MUTANTS}
     missed = [name for name, result in mutant_results.items() if result is None]
@@ -105,13 +108,14 @@ def main(arguments: Sequence[str] | None = None) -> int:
             for name, result in mutant_results.items()
         }
         seeds = [result.seed for result in violations]
-        print(
-            json.dumps({"seconds": round(seconds, 1), "tellers": rows, "broken": seeds, "twins": detections}, indent=2)
-        )
+        report = {"seconds": round(seconds, 1), "tellers": rows, "broken": seeds, "twins": detections}
+        print(json.dumps({**report, "reconvening": {"paths": coverage, "broken": reconvene_violations}}, indent=2))
     else:
         print(f"{options.runs} runs in {seconds:.0f} s of CPU time")
         for tellers, row in rows.items():
             print(f"{tellers:>3} tellers: " + ", ".join(f"{name} {value}" for name, value in row.items()))
+        print("reconvening: " + ", ".join(f"{name} {count}" for name, count in sorted(coverage.items())))
+        print(f"reconvening: violations by seed: {reconvene_violations or 'none'}")
         for name, result in mutant_results.items():
             print(
                 f"  mutant: {name}: "
@@ -119,7 +123,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
             )
     for result in violations[:MAX_TRACES_SHOWN]:
         print_trace(result.seed, config, sys.stderr)
-    return 1 if violations or missed else 0
+    return 1 if violations or reconvene_violations or missed else 0
 
 
 def print_trace(seed: int, config: RunConfig, out: TextIO) -> int:

@@ -13,6 +13,7 @@ import pytest
 from tests.faults.consensus.__main__ import main, run_batch
 from tests.faults.consensus.cluster import RunConfig
 from tests.faults.consensus.mutants import MUTANTS, ConsensusMutant, find_violation
+from tests.faults.consensus.reconvening import COVERAGE, ReconveneMutation, run_reconvene_batch
 
 ROOT = Path(__file__).resolve().parents[3]
 FAST_MUTANTS = tuple(mutant for mutant in MUTANTS if mutant.runs < 10_000)
@@ -32,6 +33,19 @@ def test_invariants_hold_within_fault_tolerance() -> None:
 @pytest.mark.parametrize("mutant", FAST_MUTANTS, ids=lambda mutant: mutant.name.replace(" ", "-"))
 def test_mutant_is_detected(mutant: ConsensusMutant) -> None:
     assert find_violation(mutant) is not None
+
+
+def test_reconvening_is_safe_on_every_path() -> None:
+    coverage, violations = run_reconvene_batch(0, 600)
+    assert violations == {}
+    assert [path for path in COVERAGE if not coverage[path]] == []
+
+
+@pytest.mark.parametrize("rule", ["any_half", "unconfirmed", "old_tellers_continue"])
+def test_reconvening_mutant_is_detected(rule: str) -> None:
+    mutation = ReconveneMutation(**{rule: True})
+    violations = (text for seed in range(500) for text in run_reconvene_batch(seed, 1, mutation)[1].values())
+    assert any(text.startswith("conflict") for text in violations)
 
 
 def test_trace_is_reproducible(capsys: pytest.CaptureFixture[str]) -> None:

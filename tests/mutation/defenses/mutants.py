@@ -29,8 +29,8 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/node/liveness/evidence.py",
         (
-            "None if calls is None or calls.quorum is None else calls.quorum.reached_at_ms,",
-            "None if calls is None else calls.first_received_ms,",
+            "None if calls is None or calls.start_ms is None else max(",
+            "None if calls is None else max(",
             "unit/node/test_liveness.py::test_waiting_for_members_is_no_stall",
         ),
         (
@@ -1107,6 +1107,22 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "    headers.append((hdrs.X_FORWARDED_FOR, get_client_address(request)))",
             '    headers.append((hdrs.X_FORWARDED_FOR, request.headers.get("X-Forwarded-For", "")))',
             "unit/web/middleware/test_tenant_proxy.py::test_untrusted_forwarded_for_is_not_passed_on",
+        ),
+    ),
+    *_in_file(
+        "coopnode/core/consensus/engine.py",
+        (
+            'action["kind"] == "silent" and not',
+            "False and not",
+            "unit/core/consensus/test_heartbeats.py::test_leader_cannot_evict_a_member_by_ignoring_heartbeats",
+        ),
+    ),
+    *_in_file(
+        "coopnode/protocol/governance/reconvene.py",
+        (
+            'for call in verified if call.fields["group"] == group}',
+            "for call in verified}",
+            "unit/protocol/governance/test_block_validation.py::test_one_confirmation_cannot_serve_two_groups",
         ),
     ),
     *_in_file(

@@ -99,10 +99,10 @@ def test_reactivate_and_reconvene(net: InMemoryCoop, members: dict[str, NetworkC
     assert "not dormant" in anna.run_failing("coop", "reactivate")
     assert anna.invoke("coop", "reconvene", stdin="\n").exit_code == 1
     output = anna.run_ok("coop", "reconvene", "--yes")
-    assert output == (
-        "1 member of the 2 required calls for it.\nOnce there are enough calls, the tellers have 5 seconds to return "
-        "before the others continue without them.\n"
+    assert "resume 10 seconds after the number of calls reaches 2, or 5 seconds after it reaches 3" in " ".join(
+        output.split()
     )
+    assert "1 of the 2 required" in output
 
 
 def test_policy_shows_values_and_history(net: InMemoryCoop, members: dict[str, NetworkCliRunner]) -> None:
@@ -120,8 +120,8 @@ def test_policy_shows_values_and_history(net: InMemoryCoop, members: dict[str, N
     assert "Allowed range: 0 % to 20 %. A single decision can set it from 0.5 % to 2.5 %." in history
     assert [line.split()[2:5] for line in history.splitlines()[-3:]] == [
         ["0", "0", "%"],
-        ["4", "0.8", "%"],
-        ["6", "1.5", "%"],
+        ["6", "0.8", "%"],
+        ["8", "1.5", "%"],
     ]
     assert "invitation, vote" in anna.run_ok("policy", "admission")
     assert "coopnode policy" in anna.run_failing("policy", "weather")
@@ -133,23 +133,23 @@ def test_minutes_as_text_json_and_html(net: InMemoryCoop, members: dict[str, Net
     run_poll(net, {"anna": "yes", "bert": "yes"}, title="<b>Open</b> on Mondays?")
     output = anna.run_ok("minutes")
     assert output.startswith(
-        "Minutes of North\nComplete up to block 4, the latest that this node has.\n\n"
+        "Minutes of North\nComplete up to block 6, the latest that this node has.\n\n"
         "Charter, 15 Jan 2027, 08:00 UTC\n  The co-op is founded by anna.\n"
     )
     assert "  '<b>Open</b> on Mondays?': 2 yes, 0 no. 2 of 3 voted;" in output
     assert "    Voted: anna, bert.\n    Did not vote: carl.\n" in output
-    assert anna.run_ok("minutes", "--block", "4").count("\nBlock ") == 1
+    assert anna.run_ok("minutes", "--block", "6").count("\nBlock ") == 1
     assert "The minutes have no entry 99" in anna.run_failing("minutes", "--block", "99")
     last = anna.invoke("minutes", "--limit", "1")
     assert last.stdout.count("UTC\n") == 1
-    assert "Excerpt: 1 of 5 blocks." in last.stdout
-    assert [block["block"] for block in anna.run_json("minutes", "--since", "3")["blocks"]] == [3, 4]
+    assert "Excerpt: 1 of 7 blocks." in last.stdout
+    assert [block["block"] for block in anna.run_json("minutes", "--since", "5")["blocks"]] == [5, 6]
     assert anna.run_json("minutes", "--since", "2027-01-16")["blocks"] == []
-    assert len(anna.run_json("minutes", "--since", "2027-01-15")["blocks"]) == 5
+    assert len(anna.run_json("minutes", "--since", "2027-01-15")["blocks"]) == 7
     assert "is not a valid date" in anna.run_failing("minutes", "--since", "2027-02-30")
     assert "use 20s" in anna.run_failing("minutes", "--since", "yesterday")
     path = anna.work_dir / "minutes.html"
-    assert "5 blocks" in anna.invoke("minutes", "--html", str(path)).stderr
+    assert "7 blocks" in anna.invoke("minutes", "--html", str(path)).stderr
     text = path.read_text("utf-8")
     assert "&lt;b&gt;Open&lt;/b&gt;" in text
     assert "<b>" not in text
@@ -167,7 +167,7 @@ def test_exported_minutes_are_complete_or_say_that_they_are_not(
     last_block, view = get_coop_state(net).slot, anna.run_json("minutes")
     assert (view["is_complete"], view["blocks"][0]["block"], view["blocks"][-1]["block"]) == (True, 0, last_block)
     assert view["total"] == len(view["blocks"]) > 20
-    assert view["blocks"][4]["entries"][0]["wording"]["text"] == "We <i>move</i>.\n\nBlock 99"
+    assert view["blocks"][6]["entries"][0]["wording"]["text"] == "We <i>move</i>.\n\nBlock 99"
     quoted = "    > We <i>move</i>.\n    >\n    > Block 99\n    > Options: North, South.\n    Voted: anna.\n"
     assert quoted in anna.run_ok("minutes")
     anna.run_ok("minutes", "--html", str(path))
@@ -186,7 +186,7 @@ def test_minutes_verify_reports_checks_and_detects_corruption(
 ) -> None:
     anna = members["anna"]
     run_poll(net, YES)
-    expected = "4 blocks verified, including signatures; 1 count recomputed; no faults found.\n"
+    expected = "6 blocks verified, including signatures; 1 count recomputed; no faults found.\n"
     assert anna.run_ok("minutes", "verify") == expected
     assert anna.run_json("minutes", "verify")["is_valid"] is True
     with closing(sqlite3.connect(net["anna"].context.data_dir.database)) as db, db:

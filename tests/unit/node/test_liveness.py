@@ -16,7 +16,6 @@ from coopnode.governance.rpc_schemas import CreateProposal
 from coopnode.node.liveness import report as liveness
 from coopnode.node.liveness.models import LivenessReport
 from coopnode.node.notifications import scheduler
-from coopnode.node.rpc_schemas import ForcePublish
 from coopnode.protocol.governance import invitation, statements
 from coopnode.protocol.governance.parameters import PolicyValue
 from coopnode.protocol.p2p import overlay
@@ -107,16 +106,19 @@ def test_two_of_three_are_guided_through_reconvening(net: InMemoryCoop) -> None:
     assert get_codes(get_report(net)) == ["no_spare_teller"]
     net.stop("cora")
     assert (get_codes(get_report(net)), get_report(net).stall) == (["no_quorum"], None)
+    assert get_report(net).findings[0].severity == "error", "`doctor` fails although nothing is due"
 
     proposed_ms = propose(net)
     wait_minutes(net, 1)
     report = get_report(net)
     assert report.stall is not None
     assert (report.stall.since_ms, report.stall.remedy, get_missing(report)) == (proposed_ms, "reconvene", ["cora"])
-    assert "resume 5 seconds after 2 members have called (so far: 0)" in str(report.findings[0].advice)
+    assert "10 seconds after the number of calls reaches 2, or 5 seconds after it reaches 3" in str(
+        report.findings[0].advice
+    )
     alone = get_report(net, connected=()).stall
     assert alone is not None
-    assert alone.remedy == "connect"
+    assert (alone.remedy, alone.can_reconvene) == ("connect", False)
     context = net["anna"].context
     stopped = context.database.read(liveness.build_report, context, None)
     assert (stopped.stall, get_codes(stopped)[0]) == (None, "unconfirmed")
@@ -124,8 +126,6 @@ def test_two_of_three_are_guided_through_reconvening(net: InMemoryCoop) -> None:
     net.stop("anna")
     net.start("anna")
     net.connect("anna")
-    assert get_codes(get_report(net)) == ["stalled", "not_signing"]
-    net.run_operation("anna", rpc(ForcePublish))
     assert get_codes(get_report(net)) == ["stalled"]
 
     assert take_notices(net, "bert") == []
@@ -138,9 +138,9 @@ def test_two_of_three_are_guided_through_reconvening(net: InMemoryCoop) -> None:
     report = get_report(net)
     assert report.stall is not None
     assert report.reconvene is not None
-    assert (report.stall.remedy, report.reconvene.resumes_at_ms) == ("wait", net.clock.now_us // 1_000 + 5_000)
+    assert (report.stall.remedy, report.reconvene.resumes_at_ms) == ("wait", net.clock.now_us // 1_000 + 10_000)
 
-    advance_time(net, 8)
+    advance_time(net, 13)
     assert len(get_coop_state(net).polls) == 1
     assert get_codes(get_report(net)) == ["no_spare_teller"]
 
@@ -280,7 +280,7 @@ async def test_loss_of_two_of_five_is_explained_everywhere(tmp_path: Path) -> No
         for text in texts:
             assert f"stalled since {since}" in text
             assert "4 of 5 tellers must sign. Missing: dora, emil." in text
-            assert "reconvening takes 4, and at most 3 are left" in text
+            assert "after the number of calls reaches 3, or 5 seconds after it reaches 4" in text
             assert "No problems found" not in text
 
         public = parse_page(await site.get(f"/votes/{proposal.id}")).text
@@ -290,7 +290,7 @@ async def test_loss_of_two_of_five_is_explained_everywhere(tmp_path: Path) -> No
         metrics = parse_unlabeled_metrics((await site.get("/metrics")).text)
         assert metrics["coopnode_decisions_stalled_seconds"] > 0
         names = ("missing_tellers", "spare_tellers", "reconvene_calls", "reconvene_required_calls")
-        assert [metrics[f"coopnode_{name}"] for name in names] == [2, -1, 1, 4]
+        assert [metrics[f"coopnode_{name}"] for name in names] == [2, -1, 1, 3]
 
 
 async def test_dashboard_button_calls_to_reconvene(tmp_path: Path) -> None:

@@ -14,17 +14,18 @@ export async function applyReconvene(state, calls) {
   const electorate = (ready.length ? ready : active).sort(
     (a, b) => a.faultSlot - b.faultSlot || a.sinceMs - b.sinceMs || compareBytes(a.id, b.id),
   );
-  const callers = new Set();
-  for (const call of calls) {
-    ensure(bytesEqual(call.parent, state.blockId), "wrong_parent", "call does not name the last verified block");
-    const caller = electorate.find((member) => bytesEqual(member.id, call.member));
-    ensure(caller !== undefined, "not_entitled");
-    ensure(await state.isSignedByAuthor(call), "bad_signature");
-    callers.add(caller);
-  }
-  const ranked = electorate.filter((member) => callers.has(member));
-  const group = sha256(encode([state.blockId, ranked.map((member) => member.id).sort(compareBytes)]));
-  const confirmers = new Set(calls.filter((call) => bytesEqual(call.group, group)).map((call) => toHex(call.member)));
+  ensure(
+    calls.every((call) => bytesEqual(call.parent, state.blockId)),
+    "wrong_parent",
+    "a call does not name the last verified block",
+  );
+  const callers = new Map(calls.map((call) => [toHex(call.member), call.member]));
+  const group = sha256(encode([state.blockId, [...callers.values()].sort(compareBytes)]));
+  const ranked = electorate.filter((member) => callers.has(toHex(member.id)));
+  const entitled = new Set(ranked.map((member) => toHex(member.id)));
+  const confirmations = calls.filter((call) => entitled.has(toHex(call.member)) && bytesEqual(call.group, group));
+  const isSigned = await Promise.all(confirmations.map((call) => state.isSignedByAuthor(call)));
+  const confirmers = new Set(confirmations.filter((_, index) => isSigned[index]).map((call) => toHex(call.member)));
   // At exactly half, the longest-standing member breaks the tie.
   const isMajority = 2 * confirmers.size + Number(confirmers.has(toHex(electorate[0].id))) > electorate.length;
   ensure(isMajority, "not_enough_finals", `${confirmers.size} of ${electorate.length} members confirmed`);

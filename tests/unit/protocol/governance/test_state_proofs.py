@@ -16,7 +16,7 @@ from coopnode.protocol.governance import reconvene, state_proofs, statements
 from coopnode.protocol.governance.blocks import Block, FinalityCertificate
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.state_proofs import MEMBER_PREFIX, TELLERS_KEY, StateProofStep
-from coopnode.protocol.governance.statements import LEAVE
+from coopnode.protocol.governance.statements import LEAVE, RECONVENE
 from coopnode.protocol.governance.visibility import redact_state
 from coopnode.protocol.limits import MAX_MESSAGE_BYTES
 from tests.unit.protocol.builders import (
@@ -238,7 +238,7 @@ def test_blocks_in_a_step_must_be_consecutive(chain: RecordingCoop) -> None:
         chain.verify_proof(
             chain.make_tellers_step(0), StateProofStep(FinalityCertificate((second, third), chain.history[2][0].finals))
         ).slot
-        == 2
+        == 3
     )
     with raises_rejection(RejectionReason.WRONG_PARENT):
         chain.verify_proof(StateProofStep(FinalityCertificate((first, third), chain.history[2][0].finals), lines))
@@ -458,6 +458,9 @@ def test_reconvene_calls_of_strangers_do_not_count(chain: RecordingCoop) -> None
     forged = replace(step.certificate, calls=(*step.certificate.calls[:1], stranger))
     with raises_rejection(RejectionReason.NOT_ENOUGH_FINALS):
         chain.verify_proof(chain.make_tellers_step(0), replace(step, certificate=forged))
+    elsewhere = replace(step.certificate, calls=tuple(chain.make_confirmations(chain.members[:4])))
+    with raises_rejection(RejectionReason.WRONG_PARENT):
+        chain.verify_proof(chain.make_tellers_step(0), replace(step, certificate=elsewhere))
 
 
 # Members-only data
@@ -468,7 +471,7 @@ def test_proofs_disclose_neither_actions_nor_polls(chain: RecordingCoop) -> None
     opening = chain.make_step(-1, FEE)
     proof = chain.encode_proof(chain.make_tellers_step(0), opening, reconvene_members(chain, *chain.members[:4]))
     assert b"the accusation" in b"".join(chain.chain)
-    assert state_proofs.verify_state_proof(proof, chain.coop_id).slot == 3
+    assert state_proofs.verify_state_proof(proof, chain.coop_id).slot == 4
     assert b"the accusation" not in proof
 
 
