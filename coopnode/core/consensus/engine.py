@@ -185,7 +185,7 @@ class ConsensusEngine:
             return False
         if self._publisher.phase is PublisherPhase.READY:
             output.statements.extend(resubmit_after_key_change.resubmit_statements(tx, self.publish_statement))
-        if self._show_presence(ctx, calls, group, output):
+        if self._repeat_call(ctx, old_rounds.parent.block_id, output) or self._show_presence(ctx, calls, group, output):
             return True
         return rounds is not None and self._act_as_teller(ctx, rounds, output)
 
@@ -201,6 +201,15 @@ class ConsensusEngine:
             output.statements.extend(items)
             return True
         return self._vote_or_propose(ctx, rounds, output)
+
+    def _repeat_call(self, ctx: ValidationContext, tip_id: bytes, output: ConsensusOutput) -> bool:
+        """Call again if a later block was notarized after the old tellers had stopped. Return whether it was."""
+        for block_id, calls in self._calls_cache[1].items():
+            if block_id != tip_id and self._member_id in calls.calls and calls.must_stop(self._member_id, ctx.now_ms):
+                fields = {"parent": tip_id, "updated_at_ms": ctx.now_ms, "group": b""}
+                output.statements.append(self.publish_statement(ctx.tx, statements.RECONVENE, fields))
+                return True
+        return False
 
     def _show_presence(
         self,

@@ -53,7 +53,7 @@ def test_valid_chain_has_no_faults(three_members: InMemoryCoop) -> None:
         [],
         [],
     )
-    assert report.text == "6 blocks verified, including signatures; 2 counts recomputed; no faults found."
+    assert report.text == "8 blocks verified, including signatures; 2 counts recomputed; no faults found."
     assert report.to_result().is_valid
 
 

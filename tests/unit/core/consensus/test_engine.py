@@ -33,6 +33,10 @@ def count_tellers(net: InMemoryCoop, name: str) -> int:
     return len(net[name].context.require_membership().roster.tellers)
 
 
+def count_members(net: InMemoryCoop) -> int:
+    return len(net["anna"].context.require_membership().roster.current)
+
+
 def get_sent_of_kind(net: InMemoryCoop, kind: str) -> list[statements.SignedStatement]:
     decoded = [statements.decode_statement(item.data) for item in net.sent if item.kind is ItemKind.STATEMENT]
     return [statement for statement in decoded if statement.kind == kind]
@@ -83,7 +87,7 @@ def test_coop_requires_a_name(net: InMemoryCoop) -> None:
 
 def test_sequential_joins_produce_the_same_chain(net: InMemoryCoop) -> None:
     net.create_coop("anna", "bert", "cora", "dora", "emil")
-    assert {member.slot for member in net.members.values()} == {4}
+    assert {member.slot for member in net.members.values()} == {8}, "four admissions, and four members who become ready"
     assert len(get_state_hashes(net)) == 1
     connect_all(net)
     assert len({member.frontier for member in net.members.values()}) == 1
@@ -150,12 +154,12 @@ def test_invitation_expires(net: InMemoryCoop) -> None:
     net.clock.tick(DAY_MINUTES + 10)
     net.create_member("bert")
     net.join("bert", text)
-    assert count_tellers(net, "anna") == 1, "the block would be dated after the expiry"
+    assert count_members(net) == 1, "the block would be dated after the expiry"
     text = net.create_invitation("anna", days=1)
     parsed = invitation.parse_invitation(text)
     application = net["bert"].context.write(lambda tx: net["bert"].context.create_application(tx, parsed))
     net.submit_items("anna", None, ItemKind.STATEMENT, application)
-    assert count_tellers(net, "anna") == 2
+    assert count_members(net) == 2
 
 
 def test_application_with_foreign_identity_is_rejected(net: InMemoryCoop) -> None:
@@ -175,7 +179,7 @@ def test_application_with_foreign_identity_is_rejected(net: InMemoryCoop) -> Non
         data = sign_statement(member, statements.APPLICATION, coop=parsed.coop_id, **fields)
         [outcome] = net.submit_items("anna", None, ItemKind.STATEMENT, data)
         assert outcome.status in (IngestStatus.DEFERRED, IngestStatus.REJECTED)
-    assert count_tellers(net, "anna") == 1
+    assert count_members(net) == 1
     good = sign_statement(
         cora,
         statements.APPLICATION,
@@ -189,7 +193,7 @@ def test_application_with_foreign_identity_is_rejected(net: InMemoryCoop) -> Non
         is RejectionReason.BAD_SIGNATURE
     )
     assert net.submit_items("anna", None, ItemKind.STATEMENT, good)[0].status is IngestStatus.ACCEPTED
-    assert count_tellers(net, "anna") == 2
+    assert count_members(net) == 2
 
 
 # Verification
@@ -244,17 +248,17 @@ def test_forged_blocks_are_rejected_and_earlier_ones_kept(net: InMemoryCoop) -> 
     net.create_coop("anna", "bert", "cora")
     bundle, blocks = get_genesis_and_blocks(net)
     coop_id = net["anna"].context.require_membership().coop_id
-    first, second = blocks.certificates
+    *earlier, first, second = blocks.certificates
     certificate = governance_blocks.decode_certificate(second)
     missing = governance_blocks.encode_certificate(certificate.blocks, certificate.finals[:1])
     foreign = governance_blocks.encode_certificate(
         certificate.blocks, governance_blocks.decode_certificate(first).finals
     )
     cases = [
-        ([first, missing], 1, RejectionReason.NOT_ENOUGH_FINALS),
-        ([first, foreign], 1, RejectionReason.WRONG_SLOT),
+        ([*earlier, first, missing], 3, RejectionReason.NOT_ENOUGH_FINALS),
+        ([*earlier, first, foreign], 3, RejectionReason.WRONG_SLOT),
         ([second], 0, RejectionReason.WRONG_SLOT),
-        ([first[:-1] + bytes([first[-1] ^ 1]), second], 0, None),
+        ([*earlier, first[:-1] + bytes([first[-1] ^ 1]), second], 2, None),
     ]
     for number, (data, slot, reason) in enumerate(cases):
         new = net.create_member(f"new {number}").context
@@ -265,7 +269,7 @@ def test_forged_blocks_are_rejected_and_earlier_ones_kept(net: InMemoryCoop) -> 
         post_commit, rejection = new.write(new.import_blocks, blocks.certificates, blocks.identities)
         assert rejection is None
         assert post_commit.roster_changed
-        assert new.require_membership().roster.slot == 2
+        assert new.require_membership().roster.slot == 4
 
 
 # Tellers
@@ -283,10 +287,10 @@ def test_block_waits_for_offline_teller(net: InMemoryCoop) -> None:
     net.create_coop("anna", "bert", "cora")
     net.offline.add("cora")
     submit_application(net, "dora", "anna")
-    assert {net[name].slot for name in ("anna", "bert")} <= {2}
+    assert {net[name].slot for name in ("anna", "bert")} <= {4}
     net.offline.discard("cora")
     connect_all(net)
-    assert {net[name].slot for name in ("anna", "bert", "cora")} == {3}
+    assert {net[name].slot for name in ("anna", "bert", "cora")} == {5}
     assert_one_final_per_slot(net)
 
 
@@ -303,7 +307,7 @@ def test_restarted_teller_signs_nothing_until_ready(net: InMemoryCoop) -> None:
     assert len(net.sent) == before, "it could propose or vote, but must stay silent"
     net.offline.discard("bert")
     connect_all(net)
-    assert net["bert"].slot == 3
+    assert net["bert"].slot == 5
     assert_one_final_per_slot(net)
 
 
@@ -323,7 +327,7 @@ def test_restored_teller_never_signs_two_finals_in_a_slot(net: InMemoryCoop, nam
     net.clock.tick()
     net.offline.discard(others[1])
     connect_all(net)
-    assert {net[other].slot for other in ("anna", "bert", "cora")} == {3}
+    assert {net[other].slot for other in ("anna", "bert", "cora")} == {5}
     assert_one_final_per_slot(net)
     proposals = {block.fields["slot"]: parse_block(block).block_id for block in get_sent_of_kind(net, statements.BLOCK)}
     assert len({proposal.statement_id for proposal in get_sent_of_kind(net, statements.BLOCK)}) == len(proposals)

@@ -117,7 +117,9 @@ def test_late_reconvene_call_is_left_out(net: InMemoryCoop) -> None:
     net.is_lost = lambda source, target, item: target == "anna" and item.author == net["cora"].member_id
     call_reconvene(net, "cora")
     advance_time(net, 3)
-    assert net["cora"].member_id in get_dormant_ids(net)
+    confirmers = {call.member_id for call in get_sent_statements(net, RECONVENE) if call.fields["group"]}
+    assert confirmers == {net["anna"].member_id, net["bert"].member_id}
+    assert get_coop_state(net).teller_epoch >= 1_000
     heal_network(net)
     advance_time(net, 10)
     assert get_dormant_ids(net) == set()

@@ -162,8 +162,8 @@ async def test_about_policy_and_minutes_pages(four_members: InMemoryCoop) -> Non
         value = parse_page(await node.get("/policy/fee_bp"))
         text = parse_page(await node.get("/policy/criterion_local"))
         minutes = parse_page(await node.get("/minutes?limit=3"))
-        page = parse_page(await node.get("/minutes/5"))
-        rest = parse_page(await node.get("/minutes?limit=3&offset=6"))
+        page = parse_page(await node.get("/minutes/8"))
+        rest = parse_page(await node.get("/minutes?limit=3&offset=9"))
     assert "Each entry in the minutes must be certified by 3 of these 4 tellers." in about.text
     assert "Is it from here?" in about.text
     assert all(name in about.text for name in MEMBER_NAMES)
@@ -171,7 +171,7 @@ async def test_about_policy_and_minutes_pages(four_members: InMemoryCoop) -> Non
     assert policy.attribute_values("path", "d")[0].startswith("M0 100H")
     assert "0.4 % since" in value.text
     assert "Is it from here?" in text.text
-    assert "Entry 7" in minutes.text
+    assert "Entry 10" in minutes.text
     assert "Voted: anna." in page.text or "Voted: anna ." in page.text
     assert "Charter" in rest.text
 
