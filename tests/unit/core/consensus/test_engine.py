@@ -351,17 +351,17 @@ def test_teller_honors_own_final_received_from_peers(net: InMemoryCoop) -> None:
 
 def test_future_dated_block_is_not_signed_early(net: InMemoryCoop) -> None:
     net.create_coop("anna", "bert")
-    leader = net["anna"].context.require_membership().roster.get_leader(2)
+    leader = net["anna"].context.require_membership().roster.get_leader(3)
     late = "anna" if net["anna"].member_id == leader else "bert"
     on_time = "bert" if late == "anna" else "anna"
     net.stop(late)
     net.start(late, type(net.clock)(net.clock.now_us + 20 * 60_000_000))
     net.connect(late)
     submit_application(net, "cora", on_time)
-    assert net[on_time].slot == 1
+    assert net[on_time].slot == 2
     net.clock.tick(16)
     net.run_checks(on_time)
-    assert net[on_time].slot == 2
+    assert net[on_time].slot == 3
 
 
 def test_finals_without_proposal_are_pruned_with_the_block(net: InMemoryCoop) -> None:
@@ -371,15 +371,15 @@ def test_finals_without_proposal_are_pruned_with_the_block(net: InMemoryCoop) ->
     new = net.create_member("new").context
     assert (
         adopt_chain(
-            new, bundle, net["anna"].context.require_membership().coop_id, blocks.certificates[:1], blocks.identities
+            new, bundle, net["anna"].context.require_membership().coop_id, blocks.certificates[:3], blocks.identities
         )
         is None
     )
-    finals = governance_blocks.decode_certificate(blocks.certificates[1]).finals
+    finals = governance_blocks.decode_certificate(blocks.certificates[3]).finals
     items = [(ItemKind.STATEMENT, final.signed.to_bytes()) for final in finals]
     outcomes, _ = new.write(new.ingest_items, items)
     assert [outcome.status for outcome in outcomes] == [IngestStatus.ACCEPTED] * 2
-    new.write(new.import_blocks, blocks.certificates[1:], blocks.identities)
-    assert new.require_membership().roster.slot == 2
+    new.write(new.import_blocks, blocks.certificates[3:], blocks.identities)
+    assert new.require_membership().roster.slot == 4
     remaining = new.database.read(lambda tx: tx.gossip_items.list_by_kind(ItemKind.STATEMENT))
     assert [item for item in remaining if statements.decode_statement(item.data).kind == statements.FINAL] == []
